@@ -33,12 +33,12 @@ def run_clip(
     bar: str = "",
 ) -> None:
     """Writes NAME.zip with the array NAME."""
-    found = backends.load(p, clips=clips, device=device, given=given, bar=bar)
-    if callable(found):
+    maps = backends.load(p, clips=clips, device=device, given=given, bar=bar)
+    if callable(maps):
         frames = arrays.reading(clips / "frames.zip")
-        batches = map(found, ahead(frames.batches("rgb", p.batch_size)))
-        found = track(chain.from_iterable(batches), bar, len(frames["rgb"]))
-    write(out, name, found, made_by | {"is_distance": bool(given and given.holds_distances())})
+        batches = map(maps, ahead(frames.batches("rgb", p.batch_size)))
+        maps = track(chain.from_iterable(batches), bar, len(frames["rgb"]))
+    write(out, name, maps, made_by | {"is_distance": bool(given and given.holds_distances())})
 
 
 def write(folder: Path, name: str, maps: Iterable[np.ndarray], made_by: dict[str, Any]) -> None:
@@ -47,11 +47,11 @@ def write(folder: Path, name: str, maps: Iterable[np.ndarray], made_by: dict[str
         for values in maps:
             writer.append(name, values)
             known = values[np.isfinite(values)]
-            attributes["range"] = _widened(attributes["range"], known)
-            attributes["distances"] = _widened(attributes["distances"], known[known > 0], NEAREST_SHARE)
+            attributes["range"] = _widen_range(attributes["range"], known)
+            attributes["distances"] = _widen_range(attributes["distances"], known[known > 0], NEAREST_SHARE)
 
 
-def _widened(ends: list[float], values: np.ndarray, ignored: float = 0.0) -> list[float]:
+def _widen_range(ends: list[float], values: np.ndarray, ignored: float = 0.0) -> list[float]:
     """Returns a range that also holds these values, except for the share `ignored` of the smallest."""
     if not values.size:
         return ends

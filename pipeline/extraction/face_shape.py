@@ -44,21 +44,21 @@ def to_pixels(points: Points, side: int) -> Points:
 
 
 def upright(points: Points) -> tuple[Points, Float[np.ndarray, "*faces 4"]]:
-    """Returns the face centred, with level eyes and the size 1, and its placement: x, y, logarithm of the size, and
-    roll.
+    """Returns the face centred, with level eyes and the size 1, and its placement.
+
+    The placement is x, y, the logarithm of the size, and the roll.
     """
     z = points[..., 0] + 1j * points[..., 1]
     centre = z[..., STEADY].mean(axis=-1, keepdims=True)
     size = np.sqrt(np.square(np.abs(z[..., STEADY] - centre)).mean(axis=-1, keepdims=True))
     roll = np.angle((z[..., [42, 45, 16]] - z[..., [39, 36, 0]]).sum(axis=-1, keepdims=True))
     shape = (z - centre) * np.exp(-1j * roll) * (1 / size)  # dividing by a complex NaN would warn
-    return np.stack([shape.real, shape.imag], axis=-1), np.concatenate(
-        [centre.real, centre.imag, np.log(size), roll], axis=-1
-    )
+    placement = np.concatenate([centre.real, centre.imag, np.log(size), roll], axis=-1)
+    return np.stack([shape.real, shape.imag], axis=-1), placement
 
 
 def placed(shape: Points, placement: Float[np.ndarray, "*faces 4"]) -> Points:
-    """The opposite of `upright`."""
+    """Moves, scales and turns a face to its placement: the opposite of `upright`."""
     x, y, size, roll = np.split(placement, 4, axis=-1)
     z = (shape[..., 0] + 1j * shape[..., 1]) * np.exp(size + 1j * roll) + x + 1j * y
     return np.stack([z.real, z.imag], axis=-1)
@@ -78,21 +78,21 @@ def flows(
     terms = _spline_terms(centres, centres)
     system = np.concatenate([terms + 2e-3 * np.eye(*terms.shape), np.pad(terms[:, -3:].T, ((0, 0), (0, 3)))])
     factors = np.linalg.solve(system, np.concatenate(list(moves), axis=1)).astype(np.float32)
-    found = _spline_terms(places(GRID).reshape(-1, 2), centres.astype(np.float32)) @ factors
-    return np.ascontiguousarray(found.reshape(GRID, GRID, -1, 2).transpose(2, 0, 1, 3))
+    on_grid = _spline_terms(places(GRID).reshape(-1, 2), centres.astype(np.float32)) @ factors
+    return np.ascontiguousarray(on_grid.reshape(GRID, GRID, -1, 2).transpose(2, 0, 1, 3))
 
 
 def _with_skull(points: Points, wide: float = 1.3, high: float = 1.6) -> Float[np.ndarray, "*faces more 2"]:
     """Adds an arc from ear to ear, by default over the hair. Its size is in half widths of the face."""
-    middle, half = (points[..., 16:17, :] + points[..., :1, :]) / 2, (points[..., 16:17, :] - points[..., :1, :]) / 2
+    middle = (points[..., 16:17, :] + points[..., :1, :]) / 2
+    half = (points[..., 16:17, :] - points[..., :1, :]) / 2
     angles = np.linspace(0, np.pi, 7)[:, None]
-    return np.concatenate(
-        [points, middle + wide * np.cos(angles) * half + high * np.sin(angles) * half[..., ::-1] * (1, -1)], axis=-2
-    )
+    arc = middle + wide * np.cos(angles) * half + high * np.sin(angles) * half[..., ::-1] * (1, -1)
+    return np.concatenate([points, arc], axis=-2)
 
 
 def _spline_terms(at: np.ndarray, centres: np.ndarray) -> np.ndarray:
-    """The distance to each centre, as in a biharmonic spline, and the terms of an affine map."""
+    """Returns the distance to each centre, as in a biharmonic spline, and the terms of an affine map."""
     distances = np.sqrt(np.square(at[:, :1] - centres[:, 0]) + np.square(at[:, 1:] - centres[:, 1]) + 1e-5)
     return np.concatenate([-distances, np.ones_like(at[:, :1]), at], axis=1)
 
@@ -105,13 +105,13 @@ def _border() -> Float[np.ndarray, "n 2"]:
 
 @lru_cache(maxsize=8)
 def places(side: int) -> Float32[np.ndarray, "side side 2"]:
-    """The coordinates of each pixel."""
+    """Returns the coordinates of each pixel."""
     axis = (np.arange(side, dtype=np.float32) + 0.5) / side * 2 - 1
     return np.stack(np.meshgrid(axis, axis), axis=-1)
 
 
 def masks(points: Float[np.ndarray, "68 2"], side: int) -> UInt8[np.ndarray, "side side 6"]:
-    """Draws MASKS. All are 0 if the points are NaN."""
+    """Draws the six masks that MASKS describes. All are 0 if the points are NaN."""
     drawn = np.zeros((MASKS, side, side), np.uint8)
     if np.isfinite(points).all():
         # OpenCV takes sixteenths
@@ -121,7 +121,7 @@ def masks(points: Float[np.ndarray, "68 2"], side: int) -> UInt8[np.ndarray, "si
             cv2.convexHull(pixels[[*range(22, 27), *range(42, 48)]]),
         ]
         face = cv2.convexHull(pixels)
-        parts = [
+        shapes = [
             [face],
             [pixels[LIPS]],
             [pixels[INNER_LIPS]],
@@ -129,7 +129,7 @@ def masks(points: Float[np.ndarray, "68 2"], side: int) -> UInt8[np.ndarray, "si
             [pixels[LIPS]],
             around_eyes,
         ]
-        for image, polygons in zip(drawn, parts, strict=True):
+        for image, polygons in zip(drawn, shapes, strict=True):
             cv2.fillPoly(image, polygons, 255, cv2.LINE_AA, 4)
         blur = max(0.5, float(np.linalg.norm(points[16] - points[0])) * side / 50)
         for image, wider in zip(drawn[-2:], (4.0, 1.5), strict=True):

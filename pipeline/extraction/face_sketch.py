@@ -1,6 +1,4 @@
-"""Draws face landmarks as NVIDIA's vid2vid does: one channel with a sketch, and 14 with the distance to each of its
-lines.
-"""
+"""Draws face landmarks as NVIDIA's vid2vid does: a channel with a sketch, and 14 with the distance to each line."""
 
 import cv2
 import numpy as np
@@ -30,7 +28,7 @@ FOREHEAD = 2 / 3
 CANNY = (100.0, 200.0)
 """Thresholds of cv2.Canny for the edges outside the face."""
 
-MIN_PART = 0.1
+MIN_END_DISTANCE = 0.1
 """Minimum distance of the middle point of a parabola from both ends, divided by its length."""
 
 MAX_COORDINATE = 1e4
@@ -50,7 +48,7 @@ def edges(rgb: UInt8[np.ndarray, "h w 3"]) -> UInt8[np.ndarray, "h w"]:
 
 
 def draw_over(sketch: UInt8[np.ndarray, "h w"], landmarks: Float[np.ndarray, "68 2"]) -> UInt8[np.ndarray, "h w 15"]:
-    """Like `draw`, with the edges of the frame, which are changed."""
+    """Draws as `draw` does, into `sketch`, which has the edges of the frame and is changed."""
     if np.isnan(landmarks).any():
         return np.zeros((*sketch.shape, CHANNELS), np.uint8)
     points = np.concatenate([landmarks, forehead(landmarks)])
@@ -61,8 +59,9 @@ def draw_over(sketch: UInt8[np.ndarray, "h w"], landmarks: Float[np.ndarray, "68
 
 
 def forehead(landmarks: Float[np.ndarray, "68 2"]) -> Float[np.ndarray, "15 2"]:
-    """Estimates points on the forehead: the jaw, mirrored at the line between its ends and scaled to FOREHEAD of its
-    height.
+    """Estimates points on the forehead.
+
+    They are the jaw, mirrored at the line between its ends and scaled to FOREHEAD of its height.
     """
     first, last = landmarks[0], landmarks[16]
     along = (last - first) / max(float(np.linalg.norm(last - first)), 1e-6)
@@ -91,7 +90,7 @@ def parabola(points: Float[np.ndarray, "n 2"]) -> Float[np.ndarray, "m 2"]:
     over, values = points[:, axis], points[:, 1 - axis]
     length = over[-1] - over[0]
     to_middle = (over[1] - over[0]) * np.sign(length)
-    if len(points) < 3 or not MIN_PART * abs(length) < to_middle < (1 - MIN_PART) * abs(length):
+    if len(points) < 3 or not MIN_END_DISTANCE * abs(length) < to_middle < (1 - MIN_END_DISTANCE) * abs(length):
         return points
     at = np.linspace(over[0], over[-1], 1 + min(int(np.ceil(abs(length))), int(MAX_COORDINATE)))
     fitted = np.polyval(np.polyfit(over - over[0], values, 2), at - over[0])

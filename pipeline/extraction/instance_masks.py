@@ -61,7 +61,7 @@ def combine(
     margin: int,
     rest: Literal["none", "components"],
 ) -> Objects:
-    """Follows the steps at the top of this file."""
+    """Returns the objects of a frame, from a detector's masks and the labels, by the steps at the top of this file."""
     instance = np.zeros(label.shape, np.uint16)
     kept: dict[int, Mask] = {}
     for mask in sorted(masks, key=lambda mask: -mask.score):
@@ -111,10 +111,10 @@ def components(label: UInt8[np.ndarray, "h w"], classes: list[int], min_pixels: 
             continue
         # OpenCV numbers regions by blocks of 2x2 pixels
         box = np.s_[top - top % 2 : top + height, left - left % 2 : left + width]
-        count, parts, statistics, _ = cv2.connectedComponentsWithStats(mask[box], connectivity=8)
+        count, regions, statistics, _ = cv2.connectedComponentsWithStats(mask[box], connectivity=8)
         large = [n for n in range(1, count) if statistics[n, cv2.CC_STAT_AREA] >= min_pixels]
         numbers = np.zeros(count, np.uint16)
         numbers[large] = np.arange(len(large)) + len(things) + 1
-        instance[box] += numbers.take(parts)  # classes do not overlap
+        instance[box] += numbers.take(regions)  # classes do not overlap
         things |= {int(numbers[n]): DetectedObject(class_, 1.0) for n in large}
     return Objects(instance, things)

@@ -70,7 +70,7 @@ def run_clip(
 
 
 @dataclass(frozen=True)
-class Lost:
+class LostObject:
     """An object that is not visible at the moment."""
 
     pixels: Int[np.ndarray, "n 2"]
@@ -99,19 +99,19 @@ class InstanceTracker:
     """The ids that occur in it."""
     _previous_flow: Float[np.ndarray, "h w 2"] | None = None
     """Flow from the previous frame to the one before it."""
-    _lost: dict[int, Lost] = field(default_factory=dict)
+    _lost: dict[int, LostObject] = field(default_factory=dict)
     """By id."""
 
     def update(self, objects: Objects, flow_to_previous: Float[np.ndarray, "h w 2"]) -> UInt16[np.ndarray, "h w"]:
-        """Takes the objects of the next frame, and its optical flow to the previous frame.
-        Returns the id at each pixel.
+        """Returns the id at each pixel of the next frame, from its objects and its flow to the previous frame.
 
         The back-end numbers the objects of each frame.
         Linked objects have the same number in all frames, so it becomes their id.
         """
-        ids = (
-            {number: number for number in objects.things} if objects.linked else self._match(objects, flow_to_previous)
-        )
+        if objects.linked:
+            ids = {number: number for number in objects.things}
+        else:
+            ids = self._match(objects, flow_to_previous)
         for number, id_ in ids.items():
             thing = objects.things[number]
             self.things[id_] = DetectedObject(thing.label, max(thing.score, self.things.get(id_, thing).score))
@@ -138,9 +138,7 @@ class InstanceTracker:
         return ids
 
     def _overlaps(self, objects: Objects, flow_to_previous: np.ndarray) -> list[tuple[float, int, int]]:
-        """Returns (-overlap, id, number) of all pairs that can be the same object, so that the largest overlap is
-        sorted first.
-        """
+        """Returns (-overlap, id, number) of all pairs that can be the same object. The best pair sorts first."""
         if self._previous is None:
             return []
         warped = warped_ids(self._previous, flow_to_previous)
@@ -151,20 +149,20 @@ class InstanceTracker:
         expected = {id_: numbers[ids == id_] for id_ in self._visible}
         expected |= {id_: objects.instance[lost.expected(*warped.shape)] for id_, lost in self._lost.items()}
         overlaps = []
-        for id_, found in expected.items():
-            shared = np.bincount(found)
+        for id_, at_pixels in expected.items():
+            shared = np.bincount(at_pixels)
             for number in (np.flatnonzero(shared[1:]) + 1).tolist():
-                overlap = float(shared[number] / (len(found) + size[number] - shared[number]))
+                overlap = float(shared[number] / (len(at_pixels) + size[number] - shared[number]))
                 if overlap >= MIN_OVERLAP and self.things[id_].label == objects.things[number].label:
                     overlaps.append((-overlap, id_, number))
         return overlaps
 
     def _update_lost(self, visible: set[int]) -> None:
         """Remembers objects of the previous frame that are not visible now."""
-        lost = {id_: replace(one, frames=one.frames + 1) for id_, one in self._lost.items() if id_ not in visible}
+        lost = {id_: replace(obj, frames=obj.frames + 1) for id_, obj in self._lost.items() if id_ not in visible}
         if self._previous is not None and self._previous_flow is not None:
             for id_ in self._visible - visible:
                 y, x = np.divmod(np.flatnonzero(self._previous == id_), self._previous.shape[1])
                 speed = -np.median(self._previous_flow[y, x], axis=0)  # the flow leads back in time
-                lost[id_] = Lost(np.stack([x, y], axis=1), speed, 1)
-        self._lost = {id_: one for id_, one in lost.items() if one.frames <= MEMORY_FRAMES}
+                lost[id_] = LostObject(np.stack([x, y], axis=1), speed, 1)
+        self._lost = {id_: obj for id_, obj in lost.items() if obj.frames <= MEMORY_FRAMES}

@@ -54,13 +54,13 @@ def run_clip(
             for k, motion in by_stride.items():
                 flow = stored_flow.as_float32(motion.optical_flow)
                 if k in p.coarse_strides:
-                    append(f"{stored_flow.COARSE}{k}", _rounded(stored_flow.coarse(flow)))
+                    append(f"{stored_flow.COARSE}{k}", _round_flow(stored_flow.coarse(flow)))
                 else:
-                    append(f"optical_flow_{k}", _rounded(flow))
+                    append(f"optical_flow_{k}", _round_flow(flow))
                     append(f"confidence_{k}", _binary(motion.confidence) if p.binary_confidence else motion.confidence)
 
 
-def _rounded(flow: Float32[np.ndarray, "h w 2"]) -> Float16[np.ndarray, "h w 2"]:
+def _round_flow(flow: Float32[np.ndarray, "h w 2"]) -> Float16[np.ndarray, "h w 2"]:
     return stored_flow.as_float16(np.rint(flow / ROUNDING) * ROUNDING)
 
 
@@ -118,11 +118,10 @@ def _motion(
     forward_only: bool,
     round_trip: bool,
 ) -> Motion:
-    flows = (
-        measure(frame[None], earlier[None])
-        if forward_only or not round_trip
-        else measure(np.stack([frame, earlier]), np.stack([earlier, frame]))
-    )
+    if forward_only or not round_trip:
+        flows = measure(frame[None], earlier[None])
+    else:
+        flows = measure(np.stack([frame, earlier]), np.stack([earlier, frame]))
     if not np.isfinite(flows).all():
         raise InputError(
             f"optical_flow: the flow of frames of {frame.shape[1]}x{frame.shape[0]} pixels is NaN: try larger frames"

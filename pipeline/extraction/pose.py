@@ -7,6 +7,7 @@ The attribute `missing` lists the frames without the main person.
 The attribute `carried` lists the frames where the main person was not found, and is repeated from another frame.
 """
 
+from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -26,9 +27,9 @@ from pipeline.io import arrays
 from pipeline.io.keypoints import BODY, POINTS
 from pipeline.prefetch import ahead, behind
 
-MOST_PEOPLE = 255
+MAX_PEOPLE = 255
 """The array `person` has a byte for the slot."""
-LEAST_FRAMES = 4
+MIN_FRAMES = 4
 """Other people than the main one must be found in this many successive frames. False detections are mostly shorter."""
 
 NOBODY = np.zeros((POINTS, 3), np.float32)
@@ -59,18 +60,8 @@ def run_clip(clips: Path, out: Path, p: params.Pose, made_by: dict[str, Any], de
     detections: list[list[DetectedPerson]] = []
     for rgb in progress.track(ahead(frames.batches("rgb", p.batch_size)), bar, len(frames["rgb"]), p.batch_size):
         for people in poses.find(rgb):
-            detections.append([found for person in people if (found := detection(person, width, height))])
-    # After a cut, people stand elsewhere.
-    of_shots = [track({t: detections[t] for t in shot}) for shot in scene_cuts.of_clip(frames)]
-    if p.people == "all":
-        of_shots = [_without_glimpses(tracks, len(detections)) for tracks in of_shots]
-    count = min(max(1, *map(len, of_shots)), MOST_PEOPLE) if p.people == "all" else p.people
-    if p.missing == "keep" and (p.people != "all" or count == MOST_PEOPLE) and max(map(len, detections)) > count:
-        progress.notice(f"warning: some people get no pose, because pose.people is {p.people}")
-    tracks: list[dict[int, DetectedPerson]] = [{} for _ in range(count)]
-    for of_shot in of_shots:
-        for whole, part in zip(tracks, of_shot, strict=False):
-            whole |= part
+            detections.append([detected for person in people if (detected := detection(person, width, height))])
+    tracks = _track_people(detections, scene_cuts.of_clip(frames), p)
     slots = [fill_gaps([person.get(t) for t in range(len(detections))], p.carry) for person in tracks]
     missing = [t for t, person in enumerate(slots[0]) if person is None]
     refuse_gaps(missing, clips.name, p)
@@ -89,17 +80,36 @@ def run_clip(clips: Path, out: Path, p: params.Pose, made_by: dict[str, Any], de
                 append("person", slot)
 
 
-def _without_glimpses(tracks: list[dict[int, DetectedPerson]], num_frames: int) -> list[dict[int, DetectedPerson]]:
+def _track_people(
+    detections: list[list[DetectedPerson]], shots: Iterable[range], p: params.Pose
+) -> list[dict[int, DetectedPerson]]:
+    """Returns a track for each slot: the person's detection in each frame that has one. The main person is first."""
+    # After a cut, people stand elsewhere.
+    by_shot = [track({t: detections[t] for t in shot}) for shot in shots]
+    if p.people == "all":
+        by_shot = [_drop_short_tracks(shot_tracks, len(detections)) for shot_tracks in by_shot]
+    count = min(max(1, *map(len, by_shot)), MAX_PEOPLE) if p.people == "all" else p.people
+    if p.missing == "keep" and (p.people != "all" or count == MAX_PEOPLE) and max(map(len, detections)) > count:
+        progress.notice(f"warning: some people get no pose, because pose.people is {p.people}")
+    tracks: list[dict[int, DetectedPerson]] = [{} for _ in range(count)]
+    for shot_tracks in by_shot:
+        for clip_track, shot_track in zip(tracks, shot_tracks, strict=False):
+            clip_track |= shot_track
+    return tracks
+
+
+def _drop_short_tracks(tracks: list[dict[int, DetectedPerson]], num_frames: int) -> list[dict[int, DetectedPerson]]:
     """Drops the tracks that are probably false detections. The main person stays."""
-    least = min(LEAST_FRAMES, num_frames)
-    return tracks[:1] + [one for one in tracks[1:] if max(map(len, runs(one))) >= least]
+    least = min(MIN_FRAMES, num_frames)
+    return tracks[:1] + [other for other in tracks[1:] if max(map(len, runs(other))) >= least]
 
 
 def detection(person: Person, width: int, height: int) -> DetectedPerson | None:
-    """Returns None if no point or pixel of the person is inside the frame."""
-    keypoints, surface = NOBODY if person.keypoints is None else person.keypoints, b""
-    found = keypoints[:, 2:] > 0
-    points = keypoints[found[:, 0], :2].astype(np.float64)
+    """Prepares a back-end's person for tracking. Returns None if no point or pixel of it is inside the frame."""
+    keypoints = NOBODY if person.keypoints is None else person.keypoints
+    surface = b""
+    is_found = keypoints[:, 2:] > 0
+    points = keypoints[is_found[:, 0], :2].astype(np.float64)
     points = points[((points >= -0.5) & (points < (width - 0.5, height - 0.5))).all(axis=1)]
     if person.surface is not None:
         y, x = np.nonzero(person.surface[..., 0])
@@ -107,10 +117,9 @@ def detection(person: Person, width: int, height: int) -> DetectedPerson | None:
         surface = cv2.imencode(".png", person.surface)[1].tobytes()
     if not len(points):
         return None
-    body = np.where(found, keypoints[:, :2], np.nan)[BODY]  # hands and faces move too much for tracking
-    return DetectedPerson(
-        keypoints, np.stack([points.min(axis=0) - 0.5, points.max(axis=0) + 0.5, *body]), person.score, surface
-    )
+    body = np.where(is_found, keypoints[:, :2], np.nan)[BODY]  # hands and faces move too much for tracking
+    corners = points.min(axis=0) - 0.5, points.max(axis=0) + 0.5
+    return DetectedPerson(keypoints, np.stack([*corners, *body]), person.score, surface)
 
 
 def fill_gaps(slot: Slot, longest: int) -> Slot:

@@ -42,7 +42,7 @@ POSITION_CHANNELS = 2 * OCTAVES
 
 
 @dataclass(frozen=True)
-class Dropped:
+class DroppedBodyParts:
     """Body parts that augmentation removes from all poses of a frame."""
 
     parts: frozenset[int] = frozenset()
@@ -54,31 +54,34 @@ class Dropped:
     face: bool = False
 
 
-NOTHING = Dropped()
+NOTHING = DroppedBodyParts()
 
 
-def pose_map(pose: arrays.ArrayFile, t: int, dropped: Dropped = NOTHING) -> UInt8[np.ndarray, "h w c"]:
+def pose_map(pose: arrays.ArrayFile, t: int, dropped: DroppedBodyParts = NOTHING) -> UInt8[np.ndarray, "h w c"]:
     """Returns frame t: 3 channels with the body surface, 3 with the drawing of the keypoints, and those of `position`.
 
     The surface or the keypoints may be missing.
     """
-    parts = []
+    layers = []
     if "iuv" in pose:
-        parts.append(surface_map(pose["iuv"][t], dropped))
+        layers.append(surface_map(pose["iuv"][t], dropped))
     if "keypoints" in pose:
-        parts.append(draw_keypoints(pose["keypoints"][t], pose.attributes["height"], pose.attributes["width"], dropped))
-    return np.concatenate([*parts, position(*parts[0].shape[:2])], axis=-1)
+        layers.append(
+            draw_keypoints(pose["keypoints"][t], pose.attributes["height"], pose.attributes["width"], dropped)
+        )
+    return np.concatenate([*layers, position(*layers[0].shape[:2])], axis=-1)
 
 
 def pictures(pose: UInt8[np.ndarray, "h w c"]) -> list[UInt8[np.ndarray, "h w 3"]]:
-    """Returns the parts of a `pose_map` that people can read: body surface, keypoints."""
+    """Returns the pictures in a `pose_map` that people can read: body surface, keypoints."""
     return [pose[..., first : first + 3] for first in range(0, pose.shape[-1] - POSITION_CHANNELS, 3)]
 
 
 @cache
 def position(height: int, width: int) -> UInt8[np.ndarray, "h w c"]:
-    """Returns waves of different lengths from top to bottom, then from left to right: the Fourier features of Tancik et
-    al. (2020).
+    """Returns waves of different lengths from top to bottom, then from left to right.
+
+    They are the Fourier features of Tancik et al. (2020).
     """
 
     def waves(length: int) -> Float[np.ndarray, "length octaves"]:
@@ -90,7 +93,7 @@ def position(height: int, width: int) -> UInt8[np.ndarray, "h w c"]:
     return np.rint(np.concatenate(sides, axis=-1)).astype(np.uint8)
 
 
-def surface_map(iuv: UInt8[np.ndarray, "h w 3"], dropped: Dropped = NOTHING) -> UInt8[np.ndarray, "h w 3"]:
+def surface_map(iuv: UInt8[np.ndarray, "h w 3"], dropped: DroppedBodyParts = NOTHING) -> UInt8[np.ndarray, "h w 3"]:
     """Scales the number of the body part to 0..255, as NVIDIA's vid2vid does.
 
     U and V, the position on the part, stay as they are.
@@ -102,7 +105,7 @@ def surface_map(iuv: UInt8[np.ndarray, "h w 3"], dropped: Dropped = NOTHING) -> 
 
 
 def draw_keypoints(
-    keypoints: Float32[np.ndarray, "person 137 3"], height: int, width: int, dropped: Dropped = NOTHING
+    keypoints: Float32[np.ndarray, "person 137 3"], height: int, width: int, dropped: DroppedBodyParts = NOTHING
 ) -> UInt8[np.ndarray, "h w 3"]:
     """Draws limbs and fingers in different colours, and faces in white. Lines are thicker in larger pictures."""
     picture = np.zeros((height, width, 3), np.uint8)
@@ -116,8 +119,9 @@ def draw_keypoints(
             for finger, colour in zip(FINGERS, _colours(len(FINGERS)), strict=True):
                 if number not in dropped.hands:
                     _draw_line(picture, points[hand][list(finger)], LEAST_SCORE, colour, thin)
-        for line in () if dropped.face else FACE_LINES:
-            _draw_line(picture, points[FACE][list(line)], LEAST_FACE_SCORE, (255, 255, 255), thin)
+        if not dropped.face:
+            for line in FACE_LINES:
+                _draw_line(picture, points[FACE][list(line)], LEAST_FACE_SCORE, (255, 255, 255), thin)
     return picture
 
 

@@ -31,13 +31,13 @@ def run_clip(
     attributes = {**made_by, "palette": labels.palette.as_attributes()}
     given = clips / "segmentation.zip"
     keeps_given = p.keep_given and given.is_file()
-    found = out / ("predicted.zip" if keeps_given else "segmentation.zip")
-    with arrays.writing(found, attributes) as writer, behind(writer.append) as append:
+    predicted_file = out / ("predicted.zip" if keeps_given else "segmentation.zip")
+    with arrays.writing(predicted_file, attributes) as writer, behind(writer.append) as append:
         for rgb in track(ahead(frames.batches("rgb", p.batch_size)), bar, len(frames["rgb"]), p.batch_size):
             for label in labels.find(rgb):
                 append("label", label)
     if keeps_given:
-        true, predicted = arrays.ArrayFile(given), arrays.ArrayFile(found)
+        true, predicted = arrays.ArrayFile(given), arrays.ArrayFile(predicted_file)
         if Palette(**true.attributes["palette"]).names() != labels.palette.names():
             raise InputError(
                 f"{clips.name}: the back-end has other classes than the true labels: "

@@ -1,7 +1,7 @@
-"""clips -> segmentation_model: a network trained on the true labels of the training clips, or on parts that are found
-without labels.
+"""clips -> segmentation_model: the network that labels the pixels of frames.
 
-Or a finished network, limited to the classes that occur.
+It is trained on the true labels of the training clips, or on regions of the scene that are found without labels. Or it
+is a finished network, limited to the classes that occur.
 
 If the training is stopped, it resumes from the last saved state and gives the same result.
 """
@@ -60,17 +60,19 @@ def run(
     elif p.architecture == "dinov2" and not labelled:
         segmenter = patch_model.from_frames(clips, p.parts, p.balance, device, join_kinds=p.join_kinds)
     else:
-        seen = _chosen(labelled, p, dataset_name)
+        seen = _select_frames(labelled, p, dataset_name)
         if p.architecture == "dinov2":
             segmenter = patch_model.from_labels(seen, seen[0].palette(), p.balance, device)
         elif trial:
-            segmenter = _rehearsed(seen, p, work, device, trial)
+            segmenter = _rehearse(seen, p, work, device, trial)
         else:
             segmenter = _trained(seen, p, work, device)
     segmenter.save(out / "network.safetensors")
 
 
-def _chosen(labelled: list[LabelledFrame], p: params.SegmentationModel, dataset_name: str) -> list[LabelledFrame]:
+def _select_frames(
+    labelled: list[LabelledFrame], p: params.SegmentationModel, dataset_name: str
+) -> list[LabelledFrame]:
     """Returns the frames from whose labels the model learns."""
     where = f"datasets.{dataset_name}"
     if not labelled:
@@ -88,32 +90,32 @@ def _chosen(labelled: list[LabelledFrame], p: params.SegmentationModel, dataset_
 
 
 def _trained(seen: list[LabelledFrame], p: params.SegmentationModel, work: Path, device: str) -> Segmenter:
-    segmenter = _untrained(seen, p, device)
+    segmenter = _new_segmenter(seen, p, device)
     train(segmenter, seen, p, paths.training_state(work))
     update_norms(segmenter, seen, p)
     return segmenter
 
 
-def _rehearsed(seen: list[LabelledFrame], p: params.SegmentationModel, work: Path, device: str, log: Path) -> Segmenter:
+def _rehearse(seen: list[LabelledFrame], p: params.SegmentationModel, work: Path, device: str, log: Path) -> Segmenter:
     """Takes a step, and one more from the saved state. Then times a few."""
-    with logging_part(log, "training", "segmentation_model") as part:
-        segmenter = _untrained(seen, p, device)
+    with logging_part(log, "training", "segmentation_model") as measurement:
+        segmenter = _new_segmenter(seen, p, device)
         for steps in (1, 2):
             train(segmenter, seen, p.model_copy(update={"steps": steps}), paths.training_state(work))
         start = time.perf_counter()
         train(segmenter, seen, p.model_copy(update={"steps": TIMED_STEPS}), None)
         cost = cost_since(start)
-        part.cost, part.unit = replace(cost, seconds=cost.seconds / TIMED_STEPS), "step"
-        part.total_seconds = p.steps * part.cost.seconds
+        measurement.cost, measurement.unit = replace(cost, seconds=cost.seconds / TIMED_STEPS), "step"
+        measurement.total_seconds = p.steps * measurement.cost.seconds
     return segmenter
 
 
-def _untrained(seen: list[LabelledFrame], p: params.SegmentationModel, device: str) -> Segmenter:
+def _new_segmenter(seen: list[LabelledFrame], p: params.SegmentationModel, device: str) -> Segmenter:
     assert p.architecture
     torch.manual_seed(p.seed)
     segmenter = Segmenter.untrained(p.architecture, seen[0].palette(), p.enlarge, device)
     if p.backbone_weights:
-        segmenter.start_from(path_of(p.backbone_weights))
+        segmenter.load_backbone(path_of(p.backbone_weights))
     return segmenter
 
 
@@ -156,9 +158,8 @@ def cross_entropy(
     """
     pixels = torch.bincount(channel[channel != VOID], minlength=logits.shape[1])
     weight = pixels.clamp(min=1) ** -balance
-    return F.cross_entropy(logits, channel, weight, ignore_index=VOID, reduction="sum") / (pixels * weight).sum().clamp(
-        min=1
-    )
+    total = F.cross_entropy(logits, channel, weight, ignore_index=VOID, reduction="sum")
+    return total / (pixels * weight).sum().clamp(min=1)
 
 
 def update_norms(segmenter: Segmenter, seen: list[LabelledFrame], p: params.SegmentationModel) -> None:
@@ -166,7 +167,7 @@ def update_norms(segmenter: Segmenter, seen: list[LabelledFrame], p: params.Segm
 
     The running averages are still inaccurate if the training was short.
     """
-    # its features are frozen, and the norms of its head are accurate
+    # EfficientNet's features are frozen, and the norms of its head are accurate
     if segmenter.architecture != "efficientnet_lite0":
         torch.manual_seed(p.seed)  # for dropout
         update_bn(

@@ -25,10 +25,10 @@ def _scores(segmentation: Path, labelled: list[LabelledFrame]) -> dict[str, Any]
     for frame in labelled:
         predicted = segmentation / frame.folder.name / "predicted.zip"
         labels = arrays.reading(predicted if predicted.is_file() else predicted.with_name("segmentation.zip"))
-        if (found := Palette(**labels.attributes["palette"])) != palette:
+        if (predicted_palette := Palette(**labels.attributes["palette"])) != palette:
             raise InputError(
                 f"{segmentation / frame.folder.name}: "
-                f"the labels have palette {found.name}, but the true labels have {palette.name}: "
+                f"the labels have palette {predicted_palette.name}, but the true labels have {palette.name}: "
                 "use the same one (source.palette, segmentation.weights_from)"
             )
         counts += confusion(palette.learned_labels(frame.label()), labels["label"][frame.t], palette.num_labels)

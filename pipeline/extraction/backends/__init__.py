@@ -17,165 +17,34 @@ A built-in back-end may also have these constants. They are read without importi
 
 WEIGHTS             the names in weights.csv that it needs without an option; * stands for any text
 VERSION             raise it when its results change; the default is 1
+
+loading.py finds and builds them.
 """
 
-import ast
-import importlib
-import inspect
-import json
-from dataclasses import replace
-from pathlib import Path
-from typing import Any
+from pipeline.extraction.backends.loading import (
+    FOLDER,
+    built_in,
+    check_options,
+    chosen,
+    has_options,
+    load,
+    missing_libraries,
+    module_of,
+    own_hash,
+    raised_versions,
+    uses_segmentation_model,
+)
 
-from pydantic import ConfigDict, ValidationError, create_model
-
-from pipeline import fingerprint, params
-from pipeline.errors import InputError
-from pipeline.extraction.backends import _own_files, _own_models
-from pipeline.params.file import format_error
-
-FOLDER = Path(__file__).parent
-
-PASSED_BY_STAGE = {
-    "segmentation": ("segmentation_model",),
-    "instances": ("palette", "min_pixels"),
-    "extra_maps": ("given", "bar"),
-}
-"""Besides `clips` and `device`."""
-
-BUILT_FROM_SOURCE = ("detectron2", "detectron2-densepose", "pyopenpose")
-"""Libraries that have no packages."""
-
-
-def load(section: params.Backend, **passed: Any) -> Any:
-    """Calls `build` of the chosen back-end with its options, and with those `passed` arguments that it accepts."""
-    build = _build_of(section)
-    accepted = inspect.signature(build).parameters
-    options = check_options(section) if section.own_file else section.options
-    arguments = options | {name: value for name, value in passed.items() if name in accepted}
-    if not section.own_file:
-        return build(**arguments)
-    # It is imported by name, so that the contracts of other kinds do not count as code of a stage.
-    contract = importlib.import_module(f"{__name__}._contracts").Contract(
-        params.section_name(type(section)), section.own_file
-    )
-    calling = _own_models.beside(section.own_file.absolute()).calling
-    built = getattr(contract, contract.kind)(calling(build)(**arguments))
-    if callable(built):
-        return calling(built)
-    return replace(built, **{name: calling(value) for name, value in vars(built).items() if callable(value)})
-
-
-def _build_of(section: params.Backend) -> Any:
-    return (
-        _own_files.imported(section.own_file) if section.own_file else importlib.import_module(module_of(section))
-    ).build
-
-
-def own_hash(section: params.Backend) -> str | None:
-    """Returns the sha256 of a user's back-end."""
-    return _own_files.sha256(section.own_file) if section.own_file else None
-
-
-def uses_segmentation_model(section: params.Segmentation) -> bool:
-    """With given labels, the model only scores the generated videos."""
-    return _own_files.takes(section.own_file, "segmentation_model") if section.own_file else section.backend is not None
-
-
-def built_in() -> dict[str, str]:
-    """Returns the module of each back-end, by a name such as `edges_canny`."""
-    files = sorted(FOLDER.glob("*/[!_]*.py"))
-    return {f"{file.parent.name}_{file.stem}": f"{__name__}.{file.parent.name}.{file.stem}" for file in files}
-
-
-def raised_versions() -> dict[str, int]:
-    """Returns the versions above 1, by the names of `built_in`. A project has them under `versions` in params.yaml."""
-    return {
-        name: version
-        for name, module in built_in().items()
-        if (version := fingerprint.constant(module, "VERSION", 1)) > 1
-    }
-
-
-def chosen(entry: params.Entry) -> list[params.Backend]:
-    """Returns the sections of a data set that have a back-end."""
-    sections = [*dict(entry).values(), *entry.extra_maps.values()]
-    return [section for section in sections if isinstance(section, params.Backend) and section.backend]
-
-
-def module_of(section: params.Backend) -> str:
-    """Returns the name of the back-end's module; for a user's file, that of its contract.
-
-    Raises InputError if there is none.
-    """
-    modality = params.section_name(type(section))
-    if section.own_file:
-        return f"{__name__}.{modality}"
-    names = sorted(file.stem for file in (FOLDER / modality).glob("[!_]*.py"))
-    if section.backend not in names:
-        raise InputError(
-            f"{modality}.backend is {section.backend!r}: there are {', '.join(names)}; the path of your own ends in .py"
-        )
-    return f"pipeline.extraction.backends.{modality}.{section.backend}"
-
-
-def missing_libraries(section: params.Backend) -> list[str]:
-    """Returns the missing libraries of the back-end, with how to install them."""
-    versions = fingerprint.library_versions(fingerprint.reached_modules(module_of(section)))
-    missing = [name for name, version in versions.items() if version == fingerprint.NOT_INSTALLED]
-    return [
-        f"{name}: {'see docs/reference/backends.md' if name in BUILT_FROM_SOURCE else f'pip install {name}'}"
-        for name in missing
-    ]
-
-
-def has_options(section: params.Backend) -> bool:
-    """Returns whether options are given or required. `check_options` imports the back-end, which may take seconds."""
-    if section.options or section.own_file:
-        return True
-    definitions = fingerprint.syntax_tree(module_of(section)).body
-    build = next(node.args for node in definitions if isinstance(node, ast.FunctionDef) and node.name == "build")
-    required = build.args[: len(build.args) - len(build.defaults)]
-    required += [keyword for keyword, default in zip(build.kwonlyargs, build.kw_defaults, strict=True) if not default]
-    return any(argument.arg not in _passed_to(section) for argument in required)
-
-
-def _passed_to(section: params.Backend) -> tuple[str, ...]:
-    """Returns the arguments of `build` that are no options."""
-    return "clips", "device", *PASSED_BY_STAGE.get(params.section_name(type(section)), ())
-
-
-def check_options(section: params.Backend) -> dict[str, Any]:
-    """Returns the options with the types that `build` names, or raises InputError.
-
-    The libraries of the back-end must be installed.
-    """
-    passed = _passed_to(section)
-    try:
-        parameters = inspect.signature(_build_of(section), eval_str=True).parameters.values()
-    except NameError as error:
-        raise InputError(f"{section.backend}: in the annotations of `build`, {error}: import it") from None
-    fields: dict[str, Any] = {
-        one.name: (
-            Any if one.annotation is one.empty else one.annotation,
-            ... if one.default is one.empty else one.default,
-        )
-        for one in parameters
-        if one.name not in passed and one.kind not in (one.VAR_POSITIONAL, one.VAR_KEYWORD)
-    }
-    takes_any = any(one.kind is one.VAR_KEYWORD for one in parameters)
-    config = ConfigDict(
-        extra="allow" if takes_any else "forbid", strict=True, allow_inf_nan=False, arbitrary_types_allowed=True
-    )
-    options = create_model("Options", __config__=config, **fields)
-    try:
-        # From JSON, text can become a Path, and a list a tuple.
-        checked = (
-            options.model_validate_json(json.dumps(section.options, default=str))
-            if section.own_file
-            else options(**section.options)
-        )
-    except ValidationError as error:
-        where = f"{params.section_name(type(section))}.options"
-        raise InputError("; ".join(format_error(where, problem, list(fields)) for problem in error.errors())) from None
-    return {name: value for name, value in checked if name in section.options}
+__all__ = [
+    "FOLDER",
+    "built_in",
+    "check_options",
+    "chosen",
+    "has_options",
+    "load",
+    "missing_libraries",
+    "module_of",
+    "own_hash",
+    "raised_versions",
+    "uses_segmentation_model",
+]

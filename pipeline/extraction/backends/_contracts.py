@@ -40,12 +40,12 @@ class Contract:
                 )
             return edges
 
+        def locate(rgb: Any) -> np.ndarray:
+            return self._array(built.locate(rgb), "landmarks", "float32", (sum(1 for _ in rgb), 68, 2))
+
         if isinstance(built, LandmarkDetector):
-            return replace(
-                built,
-                locate=lambda rgb: self._array(built.locate(rgb), "landmarks", "float32", (sum(1 for _ in rgb), 68, 2)),
-            )
-        self._instance(built, "the result of `build`", Callable)
+            return replace(built, locate=locate)
+        self._require_type(built, "the result of `build`", Callable)
         return draw
 
     def extra_maps(self, built: Any) -> Any:
@@ -53,7 +53,7 @@ class Contract:
 
         def find(rgb: np.ndarray) -> np.ndarray:
             maps = built(rgb)
-            self._instance(maps, "maps", np.ndarray)
+            self._require_type(maps, "maps", np.ndarray)
             if maps.dtype.name not in TYPES or maps.shape[:-1] != rgb.shape[:-1] or not maps.size:
                 shape = ", ".join(map(str, rgb.shape[:3]))
                 self._refuse(f"{maps.dtype} {maps.shape}", f"the shape ({shape}, channels) in {' or '.join(TYPES)}")
@@ -61,23 +61,23 @@ class Contract:
             dtype, channels = forms[0]
             return self._array(maps, "a later batch", dtype, (*rgb.shape[:3], channels))
 
-        self._instance(built, "the result of `build`", Callable)
+        self._require_type(built, "the result of `build`", Callable)
         return find
 
     def optical_flow(self, built: Any) -> Any:
         def motions(strides: list[int]) -> Iterator[dict[int, Motion]]:
-            for found in built.motions(strides):
-                self._instance(found, "the result for a frame", dict)
+            for by_stride in built.motions(strides):
+                self._require_type(by_stride, "the result for a frame", dict)
                 for k in strides:
-                    self._instance(found.get(k), f"stride {k}", Motion)
-                    size = np.shape(found[k].confidence)[:2]
-                    self._array(found[k].confidence, "confidence", "uint8", size)
-                    self._array(found[k].optical_flow, "flow", "float32", (*size, 2))
-                yield found
+                    self._require_type(by_stride.get(k), f"stride {k}", Motion)
+                    size = np.shape(by_stride[k].confidence)[:2]
+                    self._array(by_stride[k].confidence, "confidence", "uint8", size)
+                    self._array(by_stride[k].optical_flow, "flow", "float32", (*size, 2))
+                yield by_stride
 
         if isinstance(built, KnownMotion):
             return KnownMotion(motions)
-        self._instance(built, "the result of `build`", Callable)
+        self._require_type(built, "the result of `build`", Callable)
         return lambda source, target: self._array(built(source, target), "flow", "float32", (*source.shape[:3], 2))
 
     def segmentation(self, built: Any) -> Any:
@@ -87,63 +87,63 @@ class Contract:
                 self._refuse(f"the label id {min(unknown)}", f"ids of its palette, or {VOID}")
             return labels
 
-        self._instance(built, "the result of `build`", Labels)
-        self._instance(built.palette, "the palette", Palette)
+        self._require_type(built, "the result of `build`", Labels)
+        self._require_type(built.palette, "the palette", Palette)
         return replace(built, find=find)
 
     def instances(self, built: Any) -> Any:
         def find(rgb: np.ndarray, labels: np.ndarray) -> list[Objects]:
-            found = self._per_frame(built(rgb, labels), Objects, len(rgb))
-            for objects in found:
-                self._instance(objects.things, "things", dict)
-                for number in filter(
-                    None, np.unique(self._array(objects.instance, "instances", "uint16", rgb.shape[1:3])).tolist()
-                ):
-                    self._instance(objects.things.get(number), f"things[{number}]", DetectedObject)
+            by_frame = self._require_per_frame(built(rgb, labels), Objects, len(rgb))
+            for objects in by_frame:
+                self._require_type(objects.things, "things", dict)
+                instance = self._array(objects.instance, "instances", "uint16", rgb.shape[1:3])
+                for number in filter(None, np.unique(instance).tolist()):
+                    self._require_type(objects.things.get(number), f"things[{number}]", DetectedObject)
             # NumPy's numbers cannot be stored as JSON.
             return [
                 replace(
-                    one, things={int(n): DetectedObject(int(x.label), float(x.score)) for n, x in one.things.items()}
+                    objects,
+                    things={int(n): DetectedObject(int(x.label), float(x.score)) for n, x in objects.things.items()},
                 )
-                for one in found
+                for objects in by_frame
             ]
 
-        self._instance(built, "the result of `build`", Callable)
+        self._require_type(built, "the result of `build`", Callable)
         return find
 
     def pose(self, built: Any) -> Any:
         def find(rgb: np.ndarray) -> list[list[Person]]:
-            found = self._per_frame(built.find(rgb), list, len(rgb))
-            for person in (person for people in found for person in people):
-                self._instance(person, "a person", Person)
+            by_frame = self._require_per_frame(built.find(rgb), list, len(rgb))
+            for person in (person for people in by_frame for person in people):
+                self._require_type(person, "a person", Person)
                 if built.keypoints:
                     self._array(person.keypoints, "keypoints", "float32", (POINTS, 3))
                 if built.surface:
                     self._array(person.surface, "the surface", "uint8", rgb.shape[1:])
-            return found
+            return by_frame
 
-        self._instance(built, "the result of `build`", Poses)
+        self._require_type(built, "the result of `build`", Poses)
         return replace(built, find=find)
 
     def _array(self, value: Any, what: str, dtype: str, shape: tuple[int, ...]) -> np.ndarray:
         if not isinstance(value, np.ndarray) or value.dtype != dtype or value.shape != shape:
-            found = f"{value.dtype} {value.shape}" if isinstance(value, np.ndarray) else type(value).__name__
-            self._refuse(f"{found} as {what}", f"a NumPy array of {dtype} {shape}")
+            actual = f"{value.dtype} {value.shape}" if isinstance(value, np.ndarray) else type(value).__name__
+            self._refuse(f"{actual} as {what}", f"a NumPy array of {dtype} {shape}")
         return value
 
-    def _per_frame(self, values: Any, cls: type, frames: int) -> list[Any]:
-        self._instance(values, "the result for a batch", list)
+    def _require_per_frame(self, values: Any, cls: type, frames: int) -> list[Any]:
+        self._require_type(values, "the result for a batch", list)
         if len(values) != frames:
             self._refuse(f"{len(values)} results for {frames} frames", "one for each frame")
-        for one in values:
-            self._instance(one, "the result for a frame", cls)
+        for value in values:
+            self._require_type(value, "the result for a frame", cls)
         return values
 
-    def _instance(self, value: Any, what: str, cls: Any) -> None:
+    def _require_type(self, value: Any, what: str, cls: Any) -> None:
         if not isinstance(value, cls):
             self._refuse(f"{type(value).__name__} as {what}", "a function" if cls is Callable else f"`{cls.__name__}`")
 
-    def _refuse(self, found: str, wanted: str) -> NoReturn:
+    def _refuse(self, actual: str, wanted: str) -> NoReturn:
         raise InputError(
-            f"{self.file} returned {found}, but the contract of {self.kind} asks for {wanted}: see {GUIDE}"
+            f"{self.file} returned {actual}, but the contract of {self.kind} asks for {wanted}: see {GUIDE}"
         )

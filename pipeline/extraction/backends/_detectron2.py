@@ -29,9 +29,8 @@ def load_weights(model: nn.Module, file: Path) -> None:
     with unreadable(f"{file} does not fit the network"):  # if shapes differ
         result = model.load_state_dict(weights, strict=False)
     for what, names in (("lacks", result.missing_keys), ("has an unknown", result.unexpected_keys)):
-        if wrong := [
-            name for name in names if not name.startswith(OPTIONAL) and not name.endswith("num_batches_tracked")
-        ]:
+        wrong = [name for name in names if not name.startswith(OPTIONAL) and not name.endswith("num_batches_tracked")]
+        if wrong:
             raise InputError(f"{file} does not fit the network: it {what} {wrong[0]}")
 
 

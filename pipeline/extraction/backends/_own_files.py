@@ -19,12 +19,15 @@ def sha256(file: Path) -> str:
 
 
 def imported(file: Path) -> ModuleType:
-    return _run(file, file.absolute(), _read(file))
+    return _execute(file, file.absolute(), _read(file))
 
 
 def takes(file: Path, argument: str) -> bool:
-    """Whether a function in the file has this argument. The file is not run, because its libraries may take seconds."""
-    return any(isinstance(node, ast.arg) and node.arg == argument for node in ast.walk(_parsed(file, _read(file))))
+    """Returns whether a function in the file has this argument.
+
+    The file is not run, because its libraries may take seconds.
+    """
+    return any(isinstance(node, ast.arg) and node.arg == argument for node in ast.walk(_parse(file, _read(file))))
 
 
 def located(error: Exception, file: Path) -> str:
@@ -44,7 +47,7 @@ def _read(file: Path) -> bytes:
         ) from None
 
 
-def _parsed(file: Path, source: bytes) -> ast.Module:
+def _parse(file: Path, source: bytes) -> ast.Module:
     try:
         return ast.parse(source)
     except (SyntaxError, ValueError) as error:
@@ -54,16 +57,18 @@ def _parsed(file: Path, source: bytes) -> ast.Module:
 
 
 @cache
-def _run(file: Path, absolute: Path, source: bytes) -> ModuleType:
-    """Python's own import could take an older version from __pycache__, if an edit keeps the size and the second of the
+def _execute(file: Path, absolute: Path, source: bytes) -> ModuleType:
+    """Runs the source as a new module, and returns that. Raises InputError if it fails or has no `build`.
+
+    Python's own import could take an older version from __pycache__, if an edit keeps the size and the second of the
     file.
     """
-    code = compile(_parsed(file, source), absolute, "exec")
+    code = compile(_parse(file, source), absolute, "exec")
     module = ModuleType(f"own_backend_{hashlib.sha256(source).hexdigest()[:16]}")
     module.__file__ = str(absolute)
     sys.modules[module.__name__] = module
     try:
-        with _own_models.beside(absolute).importable():
+        with _own_models.finder_for(absolute).importable():
             exec(code, vars(module))
     except Exception as error:
         raise InputError(located(error, file)) from None

@@ -24,8 +24,8 @@ _lock = RLock()
 
 
 @cache
-def beside(backend: Path) -> "OwnModels":
-    """`backend`: the absolute path of its file."""
+def finder_for(backend: Path) -> "OwnModels":
+    """Returns the one finder for the package beside a back-end. `backend` is the absolute path of its file."""
     return OwnModels(backend.parent)
 
 
@@ -43,6 +43,7 @@ class OwnModels(Loader):
 
     @contextmanager
     def importable(self) -> Iterator[None]:
+        """Lets `import models` find the back-end's package, within the `with` block."""
         with _lock:
             importlib.import_module(NAME)
             self._ours, self._path = _take_modules(), list(sys.path)
@@ -60,40 +61,40 @@ class OwnModels(Loader):
         if sys.modules.get(NAME) is not self._ours[NAME]:
             self._theirs = _take_modules()
             sys.modules.update(self._ours)
-        self._folders = self._added()
+        self._folders = self._added_folders()
         self._first = list(takewhile(lambda folder: folder not in self._path, sys.path))
         # New processes inherit the path, and must find our package.
         others = [folder for folder in self._folders if folder not in self._path and not _has_models(folder)]
         sys.path[:] = [folder for folder in sys.path if folder in self._path or folder in others]
 
-    def _added(self) -> list[str]:
+    def _added_folders(self) -> list[str]:
         return list(dict.fromkeys([*(folder for folder in sys.path if folder not in self._path), *self._folders]))
 
-    def calling(self, function: Callable[..., Any]) -> Callable[..., Any]:
+    def wrap_calls(self, function: Callable[..., Any]) -> Callable[..., Any]:
         """Returns a function that can import the package when it is called, or later if it is a generator."""
 
         def call(*arguments: Any, **keywords: Any) -> Any:
             with self.importable():
                 result = function(*arguments, **keywords)
-            return iter(self.calling(lambda: next(result, None)), None) if isinstance(result, Iterator) else result
+            return iter(self.wrap_calls(lambda: next(result, None)), None) if isinstance(result, Iterator) else result
 
         return call
 
     def find_spec(self, name: str, path: Any, target: ModuleType | None = None) -> ModuleSpec | None:
         if name != NAME:
             return None
-        spec = PathFinder.find_spec(NAME, [*filter(_has_models, [*self._added(), *sys.path])][:1])
+        spec = PathFinder.find_spec(NAME, [*filter(_has_models, [*self._added_folders(), *sys.path])][:1])
         if spec and spec.submodule_search_locations:  # without an __init__.py, Python would search sys.path again
             spec.submodule_search_locations = list(spec.submodule_search_locations)
         return spec or ModuleSpec(NAME, self)
 
     def exec_module(self, module: ModuleType) -> None:
-        """A back-end without such a package gets ours."""
+        """Gives our package to a back-end that has none of its own."""
         sys.modules.update(self._ours)
 
 
 def _has_models(folder: str) -> bool:
-    """A folder with only weights is no package."""
+    """Returns whether the folder has somebody else's module or package `models`. Weights alone are no package."""
     has_code = Path(folder, f"{NAME}.py").is_file() or any(Path(folder, NAME).rglob("*.py"))
     return has_code and Path(folder).resolve() != ROOT.resolve()
 

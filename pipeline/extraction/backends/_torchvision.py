@@ -31,5 +31,5 @@ def load(file: Path, architecture: str, sides: tuple[int, int], min_score: float
 def detect(network: nn.Module, rgb: UInt8[np.ndarray, "b h w 3"], device: str) -> list[dict[str, Tensor]]:
     """Returns the detections in each frame."""
     images = torch.from_numpy(rgb).to(device).movedim(-1, 1).float() / 255
-    found: list[dict[str, Tensor]] = network(list(images))
-    return found
+    detections: list[dict[str, Tensor]] = network(list(images))
+    return detections

@@ -1,1 +1,6 @@
-"""The segmentation network, its training examples and its scores."""
+"""The segmentation network, its training examples and its scores.
+
+network.py           the network of any architecture: begin here
+patch_model.py       fits one in seconds, to labelled frames or to those that scene_regions.py labels
+pretrained_model.py  limits a finished one to the classes that occur
+"""

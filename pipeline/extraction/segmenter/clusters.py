@@ -1,13 +1,10 @@
-"""Groups the patches of some frames into parts: regions that look alike, and keep their features when the picture
-moves.
+"""Groups the patches of some frames into clusters that look alike, and keep their features when the picture moves.
 
-1. A frame is seen in several views: the next frame, the mirrored frame, and the frame with a part cut off.
-Features that differ between
-   the views say where a patch is, not what it shows, and count less.
-2. Patches with similar features are a part (k-means).
-3. Parts that are taken for each other in the views are joined.
-Those that an outline separates, such as the road and the pavement, are
-   joined last.
+1. A frame is seen in several views: the next frame, the mirrored frame, and crops of the frame. Features that differ
+   between the views say where a patch is, not what it shows, and count less.
+2. Patches with similar features are a cluster (k-means).
+3. Clusters that are taken for each other in the views are joined. Those that an outline separates, such as the road
+   and the pavement, are joined last.
 """
 
 from collections.abc import Iterator, Sequence
@@ -20,23 +17,23 @@ from scipy.cluster.vq import kmeans2, vq
 from torch import Tensor
 
 from pipeline.extraction.segmenter.outlines import Outlines
-from pipeline.extraction.segmenter.patches import PatchFeatures, in_patches, shares_of
+from pipeline.extraction.segmenter.patches import PatchFeatures, scale_to_patches, shares_of
 from pipeline.weights import dinov2
 
-FIRST_PARTS = 48
-"""The number of parts before some are joined."""
+FIRST_CLUSTERS = 48
+"""The number of clusters before some are joined."""
 
 AXES = 32
-"""The number of combinations of features that tell parts apart."""
+"""The number of combinations of features that tell clusters apart."""
 
 VIEW_WEIGHT = 4.0
 """How much a difference between views counts against one between patches."""
 
 CROP = 0.7
-"""Share of the height and width that is left where a part of the frame is cut off."""
+"""Share of the height and width that is left in a crop of the frame."""
 
 SEPARATION = 1.0
-"""Each outline between two parts makes them exp(SEPARATION) times less alike."""
+"""Each outline between two clusters makes them exp(SEPARATION) times less alike."""
 
 
 @dataclass(frozen=True)
@@ -52,32 +49,32 @@ class AugmentedView:
 def views(
     backbone: PatchFeatures, frame: int, image: Float[Tensor, "1 3 h w"], following: Float[Tensor, "1 3 h w"]
 ) -> Iterator[AugmentedView]:
-    """`following` is the next frame of the video."""
-    whole, image = slice(None), in_patches(image)
+    """Yields the other views of a frame, with their features. `following` is the next frame of the video."""
+    whole, image = slice(None), scale_to_patches(image)
     yield AugmentedView(frame, whole, whole, backbone(following)["out"][0])
     yield AugmentedView(frame, whole, whole, backbone.of_patches(image.flip(-1))[0].flip(-1))
     sides = [side // dinov2.PATCH for side in image.shape[-2:]]
-    for rows in _ends(sides[0]):
-        for columns in _ends(sides[1]):
+    for rows in _crop_spans(sides[0]):
+        for columns in _crop_spans(sides[1]):
             top, bottom, left, right = (
-                edge * dinov2.PATCH for one in (rows, columns) for edge in (one.start, one.stop)
+                edge * dinov2.PATCH for span in (rows, columns) for edge in (span.start, span.stop)
             )
             yield AugmentedView(frame, rows, columns, backbone.of_patches(image[..., top:bottom, left:right])[0])
 
 
-def _ends(side: int) -> tuple[slice, slice]:
+def _crop_spans(side: int) -> tuple[slice, slice]:
     length = max(1, round(CROP * side))
     return slice(0, length), slice(side - length, side)
 
 
-def clustered(
+def cluster_patches(
     features: Float[Tensor, "t c rows columns"],
     seen: Sequence[AugmentedView],
     outlines: Sequence[Outlines],
     background: Bool[np.ndarray, "t rows columns"],
     count: int,
 ) -> Int64[np.ndarray, "t rows columns"]:
-    """Returns the number of each patch's part, less than `count`; -1 outside of `background`."""
+    """Returns the number of each patch's cluster, less than `count`; -1 outside of `background`."""
     pairs = []
     for view in seen:
         inside = torch.from_numpy(background[view.frame, view.rows, view.columns]).flatten()
@@ -85,14 +82,14 @@ def clustered(
         pairs.append((_points(once)[inside], _points(again)[inside]))
     points = _points(features.movedim(1, 0))[torch.from_numpy(background).flatten()]
     axes = _steady_axes(points, torch.cat([a - b for a, b in pairs]))
-    part = np.full(background.shape, -1)
-    centres, part[background] = kmeans2((points @ axes).numpy(), FIRST_PARTS, minit="++", rng=0)
-    confusion = np.zeros((FIRST_PARTS, FIRST_PARTS))
+    cluster = np.full(background.shape, -1)
+    centres, cluster[background] = kmeans2((points @ axes).numpy(), FIRST_CLUSTERS, minit="++", rng=0)
+    confusion = np.zeros((FIRST_CLUSTERS, FIRST_CLUSTERS))
     for pair in pairs:
-        np.add.at(confusion, tuple(vq((one @ axes).numpy(), centres)[0] for one in pair), 1)
-    joined = _joined(confusion + confusion.T, *_separations(part, outlines), count)
-    part[background] = np.unique(joined[part[background]], return_inverse=True)[1]
-    return part
+        np.add.at(confusion, tuple(vq((view_points @ axes).numpy(), centres)[0] for view_points in pair), 1)
+    joined = _join_clusters(confusion + confusion.T, *_separations(cluster, outlines), count)
+    cluster[background] = np.unique(joined[cluster[background]], return_inverse=True)[1]
+    return cluster
 
 
 def _points(features: Float[Tensor, "c ..."]) -> Float[Tensor, "n c"]:
@@ -100,9 +97,7 @@ def _points(features: Float[Tensor, "c ..."]) -> Float[Tensor, "n c"]:
 
 
 def _steady_axes(points: Float[Tensor, "n c"], differences: Float[Tensor, "m c"]) -> Float[Tensor, "c axes"]:
-    """Returns the combinations of features that differ most between patches, compared with how much they differ between
-    views.
-    """
+    """Returns the combinations of features that differ most between patches, and least between views."""
     between_patches, between_views = torch.cov(points.T), differences.T @ differences / max(1, len(differences))
     floor = between_patches.diagonal().mean() * torch.eye(len(between_patches))
     whitened = torch.linalg.inv(torch.linalg.cholesky(VIEW_WEIGHT * between_views + floor))
@@ -110,34 +105,32 @@ def _steady_axes(points: Float[Tensor, "n c"], differences: Float[Tensor, "m c"]
 
 
 def _separations(
-    part: Int64[np.ndarray, "t rows columns"], outlines: Sequence[Outlines]
+    cluster: Int64[np.ndarray, "t rows columns"], outlines: Sequence[Outlines]
 ) -> tuple[Float[np.ndarray, "k k"], Float[np.ndarray, "k k"]]:
-    """For each two parts, counts their pairs of patches in the same frame, and how often an outline separates such a
-    pair.
-    """
-    pairs, separated = np.zeros((2, FIRST_PARTS, FIRST_PARTS))
-    for frame, found in zip(part, outlines, strict=True):
+    """Counts for each two clusters their pairs of patches in a frame, and how often an outline separates a pair."""
+    pairs, separated = np.zeros((2, FIRST_CLUSTERS, FIRST_CLUSTERS))
+    for frame, frame_outlines in zip(cluster, outlines, strict=True):
         known = frame >= 0
-        size = np.bincount(frame[known], minlength=FIRST_PARTS)
+        size = np.bincount(frame[known], minlength=FIRST_CLUSTERS)
         pairs += np.outer(size, size)
-        for region in found.regions:
-            inside = np.bincount(frame[known], covered(region, frame.shape)[known], FIRST_PARTS)
+        for mask in frame_outlines.unnamed_masks:
+            inside = np.bincount(frame[known], patch_coverage(mask, frame.shape)[known], FIRST_CLUSTERS)
             separated += np.outer(inside, size - inside)
     return pairs, separated + separated.T
 
 
-def _joined(
+def _join_clusters(
     confusion: Float[np.ndarray, "k k"],
     pairs: Float[np.ndarray, "k k"],
     separated: Float[np.ndarray, "k k"],
     count: int,
 ) -> Int64[np.ndarray, " k"]:
-    """Joins the two parts that are most alike, until `count` are left. Returns the part that each belongs to."""
+    """Joins the two clusters that are most alike, until `count` are left. Returns the cluster that each belongs to."""
     new = np.arange(len(confusion))
     while (left := pairs.diagonal() > 0).sum() > count:
-        # Similarity: how often two parts are confused, relative to the rarer one. Outlines between them lower it.
-        # It is 0 for parts that are empty or already joined.
-        # The 1e-9 lets parts that are never confused be joined, too.
+        # Similarity: how often two clusters are confused, relative to the rarer one. Outlines between them lower it.
+        # It is 0 for clusters that are empty or already joined.
+        # The 1e-9 lets clusters that are never confused be joined, too.
         seen = confusion.sum(axis=1) + 1e-6
         alike = (
             (confusion + 1e-9)
@@ -155,6 +148,6 @@ def _joined(
     return new
 
 
-def covered(pixels: Bool[np.ndarray, "h w"], size: Sequence[int]) -> Float[np.ndarray, "rows columns"]:
+def patch_coverage(pixels: Bool[np.ndarray, "h w"], size: Sequence[int]) -> Float[np.ndarray, "rows columns"]:
     """Returns how much of each patch the pixels cover."""
     return shares_of(pixels[None].view(np.uint8), [1], size)[0, 0].numpy()

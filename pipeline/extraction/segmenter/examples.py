@@ -21,11 +21,11 @@ def batch(
     """
     random = np.random.Generator(np.random.Philox(key=[p.seed, step]))
     chosen = random.choice(len(seen), p.batch_size, replace=len(seen) < p.batch_size)
-    examples = [augmented(seen[i].rgb(), seen[i].label(), p.crop, p.scale_range, random) for i in chosen]
+    examples = [augment(seen[i].rgb(), seen[i].label(), p.crop, p.scale_range, random) for i in chosen]
     return np.stack([rgb for rgb, _ in examples]), np.stack([label for _, label in examples])
 
 
-def augmented(
+def augment(
     rgb: UInt8[np.ndarray, "h w 3"],
     label: UInt8[np.ndarray, "h w"],
     crop: list[int] | None,
@@ -45,6 +45,6 @@ def augmented(
     rgb = cv2.copyMakeBorder(rgb, *padding, cv2.BORDER_CONSTANT, value=MEAN)
     label = cv2.copyMakeBorder(label, *padding, cv2.BORDER_CONSTANT, value=VOID)
     top, left = random.integers(label.shape[0] - height + 1), random.integers(label.shape[1] - width + 1)
-    part = slice(top, top + height), slice(left, left + width)
-    rgb, label = rgb[part], label[part]
+    window = slice(top, top + height), slice(left, left + width)
+    rgb, label = rgb[window], label[window]
     return (rgb[:, ::-1], label[:, ::-1]) if random.random() < 0.5 else (rgb, label)

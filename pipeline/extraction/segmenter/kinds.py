@@ -1,6 +1,6 @@
-"""Gives one object one class. DETR may call a cup a bottle in the next frame, and miss it in the third.
+"""Gives each object one class in all frames.
 
-Its label would be a patchwork.
+DETR may call a cup a bottle in the next frame, and miss it in the third. Its label would then be a patchwork.
 """
 
 from collections.abc import Sequence
@@ -12,10 +12,10 @@ from jaxtyping import Float
 from torch import Tensor
 from torch.nn import functional as F
 
-from pipeline.extraction.segmenter.clusters import covered
+from pipeline.extraction.segmenter.clusters import patch_coverage
 from pipeline.extraction.segmenter.outlines import Outlines
-from pipeline.extraction.segmenter.parts import Found
 from pipeline.extraction.segmenter.patches import shares_of
+from pipeline.extraction.segmenter.scene_regions import SceneLabels
 from pipeline.io.palettes import VOID
 from pipeline.weights import dinov2
 
@@ -30,7 +30,7 @@ Otherwise both stay: `bottle or cup`."""
 
 def joined(outlines: Sequence[Outlines], features: Float[Tensor, "t c rows columns"]) -> list[Outlines]:
     """Joins a kind with a more frequent one if most of its objects look like one of these."""
-    appearances = _appearances(outlines, _centred(features))
+    appearances = _appearances(outlines, _centred_features(features))
     groups: list[list[str]] = []
     for name in sorted(appearances, key=lambda name: -len(appearances[name])):
         alike = [(appearances[name] @ appearances[group[0]].T).amax(dim=1).median().item() for group in groups]
@@ -39,34 +39,36 @@ def joined(outlines: Sequence[Outlines], features: Float[Tensor, "t c rows colum
         else:
             groups.append([name])
     new = {
-        name: " or ".join(one for one in group if len(appearances[one]) >= RARE * len(appearances[group[0]]))
+        name: " or ".join(member for member in group if len(appearances[member]) >= RARE * len(appearances[group[0]]))
         for group in groups
         for name in group
     }
     return [
-        replace(found, objects=[replace(obj, name=new.get(obj.name, obj.name)) for obj in found.objects])
-        for found in outlines
+        replace(
+            frame_outlines, objects=[replace(obj, name=new.get(obj.name, obj.name)) for obj in frame_outlines.objects]
+        )
+        for frame_outlines in outlines
     ]
 
 
-def with_missed_objects(scene: Found, features: Float[Tensor, "t c rows columns"]) -> Found:
-    """Adds a part to the kind of objects that it looks like. The parts come first in `scene`."""
-    classes, num_parts = len(scene.names), scene.are_objects.count(False)
+def relabel_missed_objects(scene: SceneLabels, features: Float[Tensor, "t c rows columns"]) -> SceneLabels:
+    """Adds a region to the kind of objects that it looks like. The regions come first in `scene`."""
+    classes, num_regions = len(scene.names), scene.are_objects.count(False)
     weights = shares_of(scene.label, range(classes), features.shape[-2:]) ** 2
-    appearances = F.normalize(torch.einsum("tchw,tkhw->kc", _centred(features), weights))
-    alike = (appearances[:num_parts] @ appearances[num_parts:].T).numpy()
-    missed = {n: num_parts + int(row.argmax()) for n, row in enumerate(alike) if row.max(initial=0) >= ALIKE}
-    if len(missed) in (0, num_parts):
+    appearances = F.normalize(torch.einsum("tchw,tkhw->kc", _centred_features(features), weights))
+    alike = (appearances[:num_regions] @ appearances[num_regions:].T).numpy()
+    missed = {n: num_regions + int(row.argmax()) for n, row in enumerate(alike) if row.max(initial=0) >= ALIKE}
+    if len(missed) in (0, num_regions):
         return scene
     left = [n for n in range(classes) if n not in missed]
     new = np.full(VOID + 1, VOID, np.uint8)
     new[:classes] = [left.index(missed.get(n, n)) for n in range(classes)]
-    names = scene.names[: num_parts - len(missed)] + scene.names[num_parts:]  # parts are named by their number
-    return Found(new[scene.label], names, [scene.are_objects[n] for n in left])
+    names = scene.names[: num_regions - len(missed)] + scene.names[num_regions:]  # regions are named by their number
+    return SceneLabels(new[scene.label], names, [scene.are_objects[n] for n in left])
 
 
-def _centred(features: Float[Tensor, "t c rows columns"]) -> Float[Tensor, "t _ rows columns"]:
-    """Returns those of the last layer, without what all patches share."""
+def _centred_features(features: Float[Tensor, "t c rows columns"]) -> Float[Tensor, "t _ rows columns"]:
+    """Returns the features of the last layer, without what all patches share."""
     last = features[:, -dinov2.WIDTH :]
     return last - last.mean(dim=(0, 2, 3), keepdim=True)
 
@@ -75,10 +77,10 @@ def _appearances(
     outlines: Sequence[Outlines], features: Float[Tensor, "t c rows columns"]
 ) -> dict[str, Float[Tensor, "_ c"]]:
     """Returns a unit vector for each object, by its kind."""
-    found: dict[str, list[Tensor]] = {}
-    for frame, one in zip(features, outlines, strict=True):
-        for obj in (obj for obj in one.objects if obj.is_sure):
+    by_kind: dict[str, list[Tensor]] = {}
+    for frame, frame_outlines in zip(features, outlines, strict=True):
+        for obj in (obj for obj in frame_outlines.objects if obj.is_sure):
             # patches at the outline also show the background
-            weight = torch.from_numpy(covered(obj.pixels, frame.shape[1:])) ** 2
-            found.setdefault(obj.name, []).append((frame * weight).sum(dim=(1, 2)))
-    return {name: F.normalize(torch.stack(vectors)) for name, vectors in found.items()}
+            weight = torch.from_numpy(patch_coverage(obj.pixels, frame.shape[1:])) ** 2
+            by_kind.setdefault(obj.name, []).append((frame * weight).sum(dim=(1, 2)))
+    return {name: F.normalize(torch.stack(vectors)) for name, vectors in by_kind.items()}

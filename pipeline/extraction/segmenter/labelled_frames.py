@@ -35,13 +35,13 @@ class LabelledFrame:
 
 def labelled_frames(clips: Path, split: str) -> list[LabelledFrame]:
     """Returns the frames of a split that have a true label."""
-    found = []
+    frames = []
     for row in manifest.clips(clips, split):
         folder = clips / row["clip"]
         if (folder / "segmentation.zip").is_file():
             times = arrays.reading(folder / "segmentation.zip").attributes["labelled_frames"]
-            found += [LabelledFrame(folder, t, row["first_frame"] + t) for t in times]
-    return found
+            frames += [LabelledFrame(folder, t, row["first_frame"] + t) for t in times]
+    return frames
 
 
 @dataclass(frozen=True)

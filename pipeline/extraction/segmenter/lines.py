@@ -22,12 +22,13 @@ surroundings."""
 
 def with_class(palette: Palette) -> Palette:
     """Adds a last class for lines."""
-    taken = [one.colour for one in palette.classes]
+    taken = [class_.colour for class_ in palette.classes]
     colour = colours.distinct(1, taken)[0] if WHITE in taken else WHITE
     return replace(palette, classes=(*palette.classes, Class(palette.num_labels, NAME, colour)))
 
 
 def find(rgb: UInt8[np.ndarray, "h w 3"]) -> Bool[np.ndarray, "h w"]:
+    """Returns the mask of the light lines in a frame."""
     grey = cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY)
     window, surroundings, shortest = (
         round(length * max(1, sqrt(grey.size / PIXELS))) | 1 for length in (WINDOW, SURROUNDINGS, SHORTEST)

@@ -22,5 +22,5 @@ def read_metadata(checkpoint: Path) -> dict[str, Any]:
         return dict(json.loads(file.metadata()[METADATA_KEY]))
 
 
-def palette_in(checkpoint: Path) -> Palette:
+def read_palette(checkpoint: Path) -> Palette:
     return Palette(**read_metadata(checkpoint)["palette"])

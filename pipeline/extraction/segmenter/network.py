@@ -1,5 +1,6 @@
-"""The segmentation network: DeepLabV3, a small trained head on a frozen DINOv2 or EfficientNet-Lite0, or a finished
-one.
+"""The segmentation network, which labels each pixel of a frame.
+
+It is DeepLabV3, a small trained head on a frozen DINOv2 or EfficientNet-Lite0, or a finished network.
 """
 
 import json
@@ -61,9 +62,9 @@ class Head(nn.Module):
         self.last = nn.Sequential(nn.BatchNorm2d(width), nn.ReLU(), nn.Conv2d(width, num_classes, 3, padding=1))
 
     def forward(self, features: list[Float[Tensor, "b _ _ _"]]) -> Float[Tensor, "b n h w"]:
-        *larger, total = [level(of_level) for level, of_level in zip(self.levels, features, strict=True)]
-        for found in reversed(larger):
-            total = found + _resized(total, found.shape[-2:])
+        *larger, total = [level(level_features) for level, level_features in zip(self.levels, features, strict=True)]
+        for finer in reversed(larger):
+            total = finer + _resize(total, finer.shape[-2:])
         return self.last(total)
 
 
@@ -78,13 +79,13 @@ class Segmenter:
     """dinov2, efficientnet_lite0, the name of a DeepLabV3 in torchvision, or transformers for a PretrainedNetwork."""
     enlarge: float
     """Frames are enlarged by this factor for the network. Labels keep the original size."""
-    saved_part = ""
+    saved_submodule = ""
     """The name of the submodule that a checkpoint has. Empty for the whole network."""
 
     @classmethod
     def untrained(cls, architecture: str, palette: Palette, enlarge: float, device: str) -> "Segmenter":
-        """Has random weights, except in the frozen EfficientNet-Lite0."""
-        if architecture == "efficientnet_lite0":  # the parts have the same names as in torchvision's models
+        """Returns a model with random weights, except in the frozen EfficientNet-Lite0."""
+        if architecture == "efficientnet_lite0":  # the submodules have the same names as in torchvision's models
             network: nn.Module = nn.ModuleDict({"backbone": FrozenFeatures(), "classifier": Head(len(palette.learned))})
         else:
             import torchvision  # takes seconds
@@ -95,7 +96,7 @@ class Segmenter:
 
     @staticmethod
     def linear(backbone: patches.PatchFeatures, palette: Palette, layer: patches.PatchClassifier) -> "Segmenter":
-        """Returns a model with a layer that `patches.fitted` has made."""
+        """Returns a model of DINOv2 and a layer that `patches.fit_classifier` has made."""
         network = nn.ModuleDict({"backbone": backbone, "classifier": layer}).requires_grad_(False)
         return PatchSegmenter(network.to(layer.weight.device), palette, "dinov2", enlarge=1.0)
 
@@ -121,13 +122,14 @@ class Segmenter:
             )
         else:
             segmenter = cls.untrained(metadata["architecture"], palette, metadata["enlarge"], device)
-        segmenter.network.get_submodule(segmenter.saved_part).load_state_dict(weights)
+        segmenter.network.get_submodule(segmenter.saved_submodule).load_state_dict(weights)
         segmenter.network.eval().requires_grad_(False)
         return segmenter
 
-    def start_from(self, path: Path) -> None:
-        """Loads torchvision's weights of a classifier or a DeepLabV3, except for the last layer, which depends on the
-        classes.
+    def load_backbone(self, path: Path) -> None:
+        """Loads torchvision's weights of a classifier or a DeepLabV3.
+
+        The last layer is left out, because it depends on the classes.
         """
         weights, network, last = read_weights(path), self.network, "classifier.4."
         if any(name.startswith("backbone.") for name in weights):  # a DeepLabV3
@@ -148,7 +150,7 @@ class Segmenter:
 
     def save(self, path: Path) -> None:
         metadata = {"architecture": self.architecture, "palette": self.palette.as_attributes(), "enlarge": self.enlarge}
-        weights = self.network.get_submodule(self.saved_part).state_dict()
+        weights = self.network.get_submodule(self.saved_submodule).state_dict()
         if isinstance(self.network, PretrainedNetwork):
             weights, metadata["settings"] = self.network.packed()
             metadata["channels"] = self.network.channels
@@ -161,7 +163,7 @@ class Segmenter:
 
         `successive`: the frames follow each other in a video, so that DINOv2 need not see all.
         """
-        return _resized(self._outputs(rgb), rgb.shape[1:3])
+        return _resize(self._outputs(rgb), rgb.shape[1:3])
 
     def _outputs(self, rgb: UInt8[np.ndarray, "b h w 3"]) -> Float[Tensor, "b n _ _"]:
         if isinstance(self.network, PretrainedNetwork):
@@ -181,7 +183,7 @@ class Segmenter:
 
     def images(self, rgb: UInt8[np.ndarray, "b h w 3"]) -> Float[Tensor, "b 3 height width"]:
         """Enlarges and normalises frames for the network."""
-        return _resized(normalised(rgb, self.device), [round(side * self.enlarge) for side in rgb.shape[1:3]])
+        return _resize(normalised(rgb, self.device), [round(side * self.enlarge) for side in rgb.shape[1:3]])
 
     @property
     def device(self) -> torch.device:
@@ -200,7 +202,7 @@ class PatchSegmenter(Segmenter):
     A checkpoint has only the layer, because DINOv2 is in a file of its own.
     """
 
-    saved_part = "classifier"
+    saved_submodule = "classifier"
 
     def logits(self, rgb: UInt8[np.ndarray, "b h w 3"], *, successive: bool = False) -> Float[Tensor, "b n h w"]:
         shares = between_frames.scores(rgb, self._outputs) if successive else self._outputs(rgb)
@@ -217,9 +219,7 @@ def normalised(rgb: UInt8[np.ndarray, "b h w 3"], device: torch.device | str) ->
     return ((torch.tensor(rgb, device=device) - mean) / deviation).movedim(-1, 1)
 
 
-def _resized(image: Float[Tensor, "b c h w"], size: Sequence[int]) -> Float[Tensor, "b c height width"]:
-    return (
-        image
-        if tuple(image.shape[-2:]) == tuple(size)
-        else F.interpolate(image, size=list(size), mode="bilinear", align_corners=False)
-    )
+def _resize(image: Float[Tensor, "b c h w"], size: Sequence[int]) -> Float[Tensor, "b c height width"]:
+    if tuple(image.shape[-2:]) == tuple(size):
+        return image
+    return F.interpolate(image, size=list(size), mode="bilinear", align_corners=False)

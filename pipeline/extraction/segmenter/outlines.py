@@ -2,7 +2,7 @@
 This takes seconds, so it is only done for a few frames, from which a faster model learns.
 
 DETR finds cars, people and 78 other kinds of objects, each with a box.
-SAM 2 finds their outlines, and regions such as the sky or the road.
+SAM 2 finds their outlines, and masks without a name, such as those of the sky or the road.
 """
 
 from collections.abc import Sequence
@@ -31,14 +31,14 @@ SAM_SIDE = 512
 It was trained with 1024, which gives nearly the same outlines, and takes four times as long."""
 
 UNSURE, SURE = 0.5, 0.8
-"""Objects and regions count if their score is at least SURE.
+"""Objects and masks count if their score is at least SURE.
 Objects with a score between UNSURE and SURE stay unlabelled."""
 
 POINTS = 5
-"""SAM looks for regions around POINTS x POINTS points."""
+"""SAM looks for masks around POINTS x POINTS points."""
 
 OVERLAP = 0.5
-"""Two regions with a higher IoU are the same."""
+"""Two masks with a higher IoU are the same."""
 
 
 @dataclass(frozen=True)
@@ -55,8 +55,8 @@ class Segment:
 @dataclass(frozen=True)
 class Outlines:
     objects: Sequence[Segment]
-    regions: Sequence[Bool[np.ndarray, "h w"]]
-    """Pixels that belong together, but have no name. Regions can overlap, and do not cover the picture."""
+    unnamed_masks: Sequence[Bool[np.ndarray, "h w"]]
+    """Pixels that belong together, but have no name. Masks can overlap, and do not cover the picture."""
 
 
 class OutlineFinder:
@@ -72,32 +72,31 @@ class OutlineFinder:
 
     @torch.inference_mode()
     def __call__(self, rgb: UInt8[np.ndarray, "h w 3"], size: Sequence[int]) -> Outlines:
-        """`size`: the height and width of the masks."""
+        """Returns the objects and the unnamed masks of a frame. `size`: the height and width of the masks."""
         image = normalised(rgb[None], self.device)
-        embeddings = self.sam.get_image_embeddings(_resized(image, [SAM_SIDE] * 2))
-        return Outlines(self._objects(image, embeddings, size), self._regions(embeddings, size))
+        embeddings = self.sam.get_image_embeddings(_resize(image, [SAM_SIDE] * 2))
+        return Outlines(self._objects(image, embeddings, size), self._unnamed_masks(embeddings, size))
 
     def _objects(self, image: Float[Tensor, "1 3 h w"], embeddings: list[Tensor], size: Sequence[int]) -> list[Segment]:
-        detected = self.detr(
-            _resized(image, [round(side * DETR_SIDE / min(image.shape[2:])) for side in image.shape[2:]])
-        )
+        detr_size = [round(side * DETR_SIDE / min(image.shape[2:])) for side in image.shape[2:]]
+        detected = self.detr(_resize(image, detr_size))
         score, kind = detected.logits[0].softmax(dim=-1)[:, :-1].max(dim=-1)
         kept = score >= UNSURE
         if not kept.any():
             return []
         boxes = torchvision.ops.box_convert(detected.pred_boxes[:, kept], "cxcywh", "xyxy") * SAM_SIDE
-        found = self.sam(image_embeddings=embeddings, input_boxes=boxes, multimask_output=False)
-        return list(map(Segment, [NAMES[n] for n in kind[kept]], score[kept].tolist(), _masks(found.pred_masks, size)))
+        output = self.sam(image_embeddings=embeddings, input_boxes=boxes, multimask_output=False)
+        return list(map(Segment, [NAMES[n] for n in kind[kept]], score[kept].tolist(), _masks(output.pred_masks, size)))
 
-    def _regions(self, embeddings: list[Tensor], size: Sequence[int]) -> list[Bool[np.ndarray, "h w"]]:
+    def _unnamed_masks(self, embeddings: list[Tensor], size: Sequence[int]) -> list[Bool[np.ndarray, "h w"]]:
         places = (torch.arange(POINTS, device=self.device) + 0.5) * SAM_SIDE / POINTS
-        found = self.sam(image_embeddings=embeddings, input_points=torch.cartesian_prod(places, places)[None, :, None])
-        score, order = found.iou_scores.flatten().sort(descending=True)
-        regions = list[np.ndarray]()
-        for mask in _masks(found.pred_masks, size)[order[score >= SURE].tolist()]:
-            if mask.any() and all((mask & better).sum() < OVERLAP * (mask | better).sum() for better in regions):
-                regions.append(mask)
-        return regions
+        output = self.sam(image_embeddings=embeddings, input_points=torch.cartesian_prod(places, places)[None, :, None])
+        score, order = output.iou_scores.flatten().sort(descending=True)
+        distinct = list[np.ndarray]()
+        for mask in _masks(output.pred_masks, size)[order[score >= SURE].tolist()]:
+            if mask.any() and all((mask & better).sum() < OVERLAP * (mask | better).sum() for better in distinct):
+                distinct.append(mask)
+        return distinct
 
 
 def load_detr(device: str) -> Any:
@@ -109,19 +108,19 @@ def load_detr(device: str) -> Any:
 
 
 def _trained(network: Any, config: Any, name: str, device: str) -> Any:
-    """`network` is a class of transformers, and `name` that of its weights."""
+    """Builds a network with its trained weights.
+
+    `network` is a class of transformers, and `name` that of its weights.
+    """
     from transformers import logging
 
     logging.set_verbosity_error()
     logging.disable_progress_bar()
-    return (
-        network.from_pretrained(None, config=config, state_dict=load_file(weights.path_of(name)), use_kernels=False)
-        .to(device)
-        .eval()
-    )
+    state_dict = load_file(weights.path_of(name))
+    return network.from_pretrained(None, config=config, state_dict=state_dict, use_kernels=False).to(device).eval()
 
 
-def _resized(image: Float[Tensor, "1 3 h w"], size: list[int]) -> Float[Tensor, "1 3 height width"]:
+def _resize(image: Float[Tensor, "1 3 h w"], size: list[int]) -> Float[Tensor, "1 3 height width"]:
     return F.interpolate(image, size, mode="bicubic", antialias=True)
 
 

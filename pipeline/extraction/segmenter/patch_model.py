@@ -1,6 +1,4 @@
-"""Makes a segmentation model on the features of DINOv2: from labelled frames, or from parts that are found without any
-label.
-"""
+"""Makes a segmentation model on the features of DINOv2, from labelled frames or from frames without any label."""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -12,7 +10,7 @@ from jaxtyping import Float, UInt8
 from torch import Tensor
 
 from pipeline.errors import InputError
-from pipeline.extraction.segmenter import clusters, kinds, parts
+from pipeline.extraction.segmenter import clusters, kinds, scene_regions
 from pipeline.extraction.segmenter.labelled_frames import LabelledFrame, LabelledPicture
 from pipeline.extraction.segmenter.network import Segmenter, normalised
 from pipeline.extraction.segmenter.outlines import OutlineFinder, Outlines
@@ -25,7 +23,7 @@ MOST_LABELLED = 200
 """Of more labelled frames, this many are used, evenly spread."""
 
 FRAMES = 24
-"""The number of frames, evenly spread, in which parts are looked for."""
+"""The number of frames, evenly spread, in which regions are looked for."""
 
 VIEWED_EVERY = 3
 """Every n-th of them is also seen in other views."""
@@ -34,8 +32,9 @@ VIEWED_EVERY = 3
 def from_labels(
     labelled: Sequence[LabelledFrame | LabelledPicture], palette: Palette, balance: float, device: str
 ) -> Segmenter:
-    """`balance`: see `segmentation_model.balance`."""
-    backbone, features, shares = PatchFeatures().to(device), list[Tensor](), list[Tensor]()
+    """Fits a model to labelled frames. `balance`: see `segmentation_model.balance`."""
+    backbone = PatchFeatures().to(device)
+    features, shares = list[Tensor](), list[Tensor]()
     used = labelled[:: -(-len(labelled) // MOST_LABELLED)]
     for frame in track(used, "segmentation_model", len(used)):
         features.append(backbone(normalised(frame.rgb()[None], device))["out"][0])
@@ -44,15 +43,16 @@ def from_labels(
 
 
 def from_frames(clips: Path, count: int, balance: float, device: str, *, join_kinds: bool = False) -> Segmenter:
-    """Finds about `count` parts, and the cars, people and other objects that DETR knows. `join_kinds`: see kinds.py."""
+    """Fits a model to about `count` regions of the scene, and to the objects that DETR knows.
+
+    `join_kinds`: see kinds.py.
+    """
     backbone, find_outlines = PatchFeatures().to(device), OutlineFinder(device)
-    features, views, shown, outlines = (
-        list[Tensor](),
-        list[clusters.AugmentedView](),
-        list[np.ndarray](),
-        list[Outlines](),
-    )
-    frames = spread(clips)
+    features: list[Tensor] = []
+    views: list[clusters.AugmentedView] = []
+    shown: list[np.ndarray] = []
+    outlines: list[Outlines] = []
+    frames = sample_frame_pairs(clips)
     for t, (rgb, following) in enumerate(track(frames, "finding the parts of the scene", len(frames))):
         image = normalised(np.stack([rgb, following]), device)
         features.append(backbone(image[:1])["out"][0])
@@ -62,10 +62,11 @@ def from_frames(clips: Path, count: int, balance: float, device: str, *, join_ki
         shown.append(cv2.resize(rgb, size[::-1], interpolation=cv2.INTER_AREA))
         outlines.append(find_outlines(rgb, size))
     stacked = torch.stack(features).cpu()
-    scene = parts.find(
-        stacked, views, np.stack(shown), kinds.joined(outlines, stacked) if join_kinds else outlines, count
-    )
-    scene = kinds.with_missed_objects(scene, stacked) if join_kinds else scene
+    if join_kinds:
+        outlines = kinds.joined(outlines, stacked)
+    scene = scene_regions.label_scene(stacked, views, np.stack(shown), outlines, count)
+    if join_kinds:
+        scene = kinds.relabel_missed_objects(scene, stacked)
     palette = _palette(scene, np.stack(shown))
     shares = shares_of(scene.label, palette.learned, _size(features[0], CELLS))
     # more examples of outlines
@@ -73,16 +74,17 @@ def from_frames(clips: Path, count: int, balance: float, device: str, *, join_ki
     return Segmenter.linear(backbone, palette, fitted([*features, *mirrored], [*shares, *shares.flip(-1)], balance))
 
 
-def _palette(scene: parts.Found, rgb: UInt8[np.ndarray, "t h w 3"]) -> Palette:
-    """Parts have no names, so their colours say what they are: the sky is blue, and a lawn is green.
+def _palette(scene: scene_regions.SceneLabels, rgb: UInt8[np.ndarray, "t h w 3"]) -> Palette:
+    """Returns the classes of a scene, in which objects have colours that stand out.
+
+    Regions have no names, so their colours say what they are: the sky is blue, and a lawn is green.
 
     Objects stand out.
     """
     real = [np.median(rgb[scene.label == n], axis=0) for n in range(scene.are_objects.count(False))]
-    of_parts = colours.resembling(np.array(real, np.uint8))
-    classes = zip(
-        scene.names, of_parts + colours.distinct(sum(scene.are_objects), of_parts), scene.are_objects, strict=True
-    )
+    region_colours = colours.resembling(np.array(real, np.uint8))
+    object_colours = colours.distinct(sum(scene.are_objects), region_colours)
+    classes = zip(scene.names, region_colours + object_colours, scene.are_objects, strict=True)
     return Palette(
         "found", tuple(Class(n, name, colour, thing=obj) for n, (name, colour, obj) in enumerate(classes)), (VOID,)
     )
@@ -93,7 +95,9 @@ def _size(features: Float[Tensor, "c rows columns"], side: int) -> list[int]:
     return [side * count for count in features.shape[1:]]
 
 
-def spread(clips: Path, most: int = FRAMES) -> list[tuple[UInt8[np.ndarray, "h w 3"], UInt8[np.ndarray, "h w 3"]]]:
+def sample_frame_pairs(
+    clips: Path, most: int = FRAMES
+) -> list[tuple[UInt8[np.ndarray, "h w 3"], UInt8[np.ndarray, "h w 3"]]]:
     """Returns up to `most` frames of all training clips, each with the one after it."""
     rows = manifest.clips(clips, "train")
     pairs = [(row["clip"], t) for row in rows for t in range(row["num_frames"] - 1)]

@@ -1,7 +1,7 @@
 """A segmentation model that one can fit in seconds: a linear layer on the features of DINOv2, which is not trained.
 
 Each patch of the frame is divided into cells, which get a score for each class.
-`sharpened` then lets the outlines follow the picture.
+`sharpen` then lets the outlines follow the picture.
 """
 
 from collections.abc import Sequence
@@ -40,16 +40,16 @@ class PatchFeatures(nn.Module):
         self.network = dinov2.dinov2_small()
 
     def forward(self, image: Float[Tensor, "b 3 h w"]) -> dict[str, Float[Tensor, "b c rows columns"]]:
-        """`image` is normalised as for ImageNet."""
-        return {"out": self.of_patches(in_patches(image))}
+        """Returns the features of each patch under `out`. `image` is normalised as for ImageNet."""
+        return {"out": self.of_patches(scale_to_patches(image))}
 
     def of_patches(self, image: Float[Tensor, "b 3 h w"]) -> Float[Tensor, "b c rows columns"]:
-        """The sides of `image` must be multiples of a patch."""
-        found: Tensor = self.network(image, LAYERS)
-        return found
+        """Returns the features of each patch. The sides of `image` must be multiples of a patch."""
+        features: Tensor = self.network(image, LAYERS)
+        return features
 
 
-def in_patches(image: Float[Tensor, "b 3 h w"]) -> Float[Tensor, "b 3 height width"]:
+def scale_to_patches(image: Float[Tensor, "b 3 h w"]) -> Float[Tensor, "b 3 height width"]:
     """Scales an image to whole patches, about PATCHES in all."""
     size = [count * dinov2.PATCH for count in _rows_and_columns(*image.shape[-2:])]
     return F.interpolate(image, size, mode="bicubic", antialias=True)
@@ -83,7 +83,7 @@ def shares_of(
 ) -> Float[Tensor, "t k rows columns"]:
     """Divides frames into `size` rows and columns, and returns how much of each rectangle has each id."""
     return torch.cat(
-        [F.interpolate(torch.from_numpy(label == one)[:, None].float(), tuple(size), mode="area") for one in ids], dim=1
+        [F.interpolate(torch.from_numpy(label == id_)[:, None].float(), tuple(size), mode="area") for id_ in ids], dim=1
     )
 
 
@@ -96,8 +96,8 @@ def fitted(
     `balance`: see `segmentation_model.balance`.
     """
     classes, side = len(shares[0]), shares[0].shape[1] // features[0].shape[1]
-    points = torch.cat([one.flatten(1).T for one in features])
-    truth = torch.cat([F.pixel_unshuffle(one, side).flatten(1).T for one in shares]).to(points.device)
+    points = torch.cat([frame.flatten(1).T for frame in features])
+    truth = torch.cat([F.pixel_unshuffle(frame, side).flatten(1).T for frame in shares]).to(points.device)
     known = truth.any(dim=1)
     if not known.any():
         raise InputError(
@@ -134,24 +134,28 @@ def sharpened(scores: Float[Tensor, "b k rows columns"], image: Float[Tensor, "b
     This is the fast guided filter (He and Sun 2015). `image` has colours from 0 to 1.
     """
     if len(scores) > 1:  # one frame fits into the cache of the processor
-        return torch.cat([sharpened(*one) for one in zip(scores[:, None], image[:, None], strict=True)])
+        return torch.cat([sharpened(*tensors) for tensors in zip(scores[:, None], image[:, None], strict=True)])
     size = cells(*image.shape[-2:])
     colours, scores = F.interpolate(image, size, mode="area"), F.interpolate(scores, size, mode="bicubic")
-    mean, mean_score = _blurred(colours), _blurred(scores)
-    products = torch.stack([_blurred(colours * colours[:, c, None]) - mean * mean[:, c, None] for c in range(3)], dim=2)
+    mean, mean_score = _box_blur(colours), _box_blur(scores)
+    products = torch.stack(
+        [_box_blur(colours * colours[:, c, None]) - mean * mean[:, c, None] for c in range(3)], dim=2
+    )
     covariance = products.movedim((1, 2), (-2, -1)) + OUTLINE * torch.eye(3, device=image.device)
     with_score = torch.stack(
-        [_blurred(scores * colours[:, c, None]) - mean_score * mean[:, c, None] for c in range(3)], dim=-1
+        [_box_blur(scores * colours[:, c, None]) - mean_score * mean[:, c, None] for c in range(3)], dim=-1
     )
     slope = torch.einsum("bkhwc,bhwcd->dbkhw", with_score, torch.linalg.inv(covariance))
     offset = mean_score - sum(slope[c] * mean[:, c, None] for c in range(3))
-    *slopes, offset = (F.interpolate(_blurred(one), image.shape[-2:], mode="bilinear") for one in (*slope, offset))
-    return _blurred(
+    *slopes, offset = (
+        F.interpolate(_box_blur(tensors), image.shape[-2:], mode="bilinear") for tensors in (*slope, offset)
+    )
+    return _box_blur(
         offset + sum(slopes[c] * image[:, c, None] for c in range(3)), reach=max(1, image.shape[-1] // size[1] // 2)
     )
 
 
-def _blurred(values: Float[Tensor, "b c h w"], reach: int = REACH) -> Float[Tensor, "b c h w"]:
+def _box_blur(values: Float[Tensor, "b c h w"], reach: int = REACH) -> Float[Tensor, "b c h w"]:
     """Returns the mean of each window."""
     values = values.contiguous(memory_format=torch.channels_last)  # pooling is several times as fast
     padded, side = F.pad(values, [reach] * 4, mode="replicate"), 2 * reach + 1

@@ -7,7 +7,7 @@ from pathlib import Path, PurePath
 import torch
 
 from pipeline.extraction.segmenter.network import Segmenter
-from pipeline.extraction.segmenter.patch_model import spread
+from pipeline.extraction.segmenter.patch_model import sample_frame_pairs
 from pipeline.extraction.segmenter.pretrained_network import PretrainedNetwork
 from pipeline.io import palettes
 from pipeline.io.palettes import VOID, Class, Palette, colours
@@ -23,22 +23,25 @@ SMALLEST = 0.001
 
 @torch.inference_mode()
 def from_frames(name: str, clips: Path, device: str) -> Segmenter:
-    """`name`: see `segmentation_model.pretrained_weights`."""
-    network, frames = PretrainedNetwork(path_of(name)).to(device), spread(clips, FRAMES)
+    """Returns the pretrained model, limited to the classes that it finds in the training clips.
+
+    `name`: see `segmentation_model.pretrained_weights`.
+    """
+    network, frames = PretrainedNetwork(path_of(name)).to(device), sample_frame_pairs(clips, FRAMES)
     share = torch.zeros(len(network.names))
     for rgb, _ in track(frames, "looking for the classes that occur", len(frames)):
-        found = network(rgb[None]).argmax(dim=1).flatten().cpu()
-        share += torch.bincount(found, minlength=len(share)) / len(found) / len(frames)
+        predicted = network(rgb[None]).argmax(dim=1).flatten().cpu()
+        share += torch.bincount(predicted, minlength=len(share)) / len(predicted) / len(frames)
     network.channels = (share >= SMALLEST).nonzero().flatten().tolist()
-    palette = palette_of(PurePath(name.partition("@")[0]).name, [network.names[n] for n in network.channels])
+    palette = make_palette(PurePath(name.partition("@")[0]).name, [network.names[n] for n in network.channels])
     return Segmenter(network, palette, "transformers", enlarge=1.0)
 
 
-def palette_of(model: str, names: Sequence[str]) -> Palette:
-    """Classes of Cityscapes keep their colours, and are countable as there."""
+def make_palette(model: str, names: Sequence[str]) -> Palette:
+    """Returns a palette with these classes. Those of Cityscapes keep their colours, and are countable as there."""
     short = [name.partition(",")[0] for name in names]  # ADE20K has `car, auto, automobile`
-    known = {one.name: one for one in palettes.load("cityscapes_train").classes if one.name in short}
-    new = iter(colours.distinct(len(short), [one.colour for one in known.values()]))
+    known = {class_.name: class_ for class_ in palettes.load("cityscapes_train").classes if class_.name in short}
+    new = iter(colours.distinct(len(short), [class_.colour for class_ in known.values()]))
     classes = [
         replace(known[name], id=n) if name in known else Class(n, name, next(new)) for n, name in enumerate(short)
     ]

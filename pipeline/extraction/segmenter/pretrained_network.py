@@ -1,6 +1,4 @@
-"""Segmentation models in the format of transformers, such as SegFormer and Mask2Former, in a folder that
-`save_pretrained` has written.
-"""
+"""Segmentation models of transformers, such as SegFormer and Mask2Former, in a folder of `save_pretrained`."""
 
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
@@ -56,21 +54,18 @@ class PretrainedNetwork(nn.Module):
         with TemporaryDirectory() as folder:
             self.network.save_pretrained(folder, max_shard_size="1TB")
             self.processor.save_pretrained(folder)
-            return load_file(Path(folder) / WEIGHTS), {
-                name: (Path(folder) / name).read_text(encoding="utf-8") for name in SETTINGS
-            }
+            tensors = load_file(Path(folder) / WEIGHTS)
+            return tensors, {name: (Path(folder) / name).read_text(encoding="utf-8") for name in SETTINGS}
 
     def forward(self, rgb: UInt8[np.ndarray, "b h w 3"]) -> Float[Tensor, "b k rows columns"]:
         """Returns scores, in the size of the frames or smaller."""
         device = self.network.device
-        image = self.processor(images=torch.from_numpy(rgb).movedim(-1, 1).to(device), return_tensors="pt")[
-            "pixel_values"
-        ]
-        found = self.network(pixel_values=image.to(device))
-        if "logits" in found:
-            return found.logits[:, self.channels]
-        classes = found.class_queries_logits.softmax(dim=-1)[..., self.channels]
-        masks = F.interpolate(found.masks_queries_logits, rgb.shape[1:3], mode="bilinear").sigmoid()
+        inputs = self.processor(images=torch.from_numpy(rgb).movedim(-1, 1).to(device), return_tensors="pt")
+        output = self.network(pixel_values=inputs["pixel_values"].to(device))
+        if "logits" in output:
+            return output.logits[:, self.channels]
+        classes = output.class_queries_logits.softmax(dim=-1)[..., self.channels]
+        masks = F.interpolate(output.masks_queries_logits, rgb.shape[1:3], mode="bilinear").sigmoid()
         return torch.einsum("bqk,bqhw->bkhw", classes, masks)
 
 
@@ -81,10 +76,10 @@ def from_folder(folder: Path, auto: str, task: str) -> tuple[Any, Any]:
     with _quiet(transformers.logging), unreadable(f"{folder}: transformers cannot load this model"):
         only_data = {"use_safetensors": True, "trust_remote_code": False, "use_kernels": False}  # no code from the hub
         load = getattr(transformers, auto).from_pretrained
-        network, found = load(folder, dtype=torch.float32, output_loading_info=True, **only_data)
+        network, loading_info = load(folder, dtype=torch.float32, output_loading_info=True, **only_data)
         processor = transformers.AutoImageProcessor.from_pretrained(folder, trust_remote_code=False)
     used = {name for name, _ in network.named_parameters() if not any(layer in name for layer in UNUSED)}
-    if missing := found["missing_keys"] & used:
+    if missing := loading_info["missing_keys"] & used:
         raise InputError(f"{folder} has no weights for {min(missing)}: it has not been trained for {task}")
     return network, processor
 

@@ -5,7 +5,7 @@ from torch.nn import functional as F
 
 from pipeline.errors import InputError
 from pipeline.extraction.segmenter.network import PatchSegmenter, Segmenter
-from pipeline.extraction.segmenter.patches import FEATURES, PatchFeatures, fitted, in_patches, sharpened
+from pipeline.extraction.segmenter.patches import FEATURES, PatchFeatures, fitted, scale_to_patches, sharpened
 from pipeline.io import palettes
 
 
@@ -63,7 +63,7 @@ def test_outlines_follow_the_picture():
 
 def test_any_frame_becomes_about_600_patches():
     for height, width in ((120, 208), (1080, 1920), (300, 64)):
-        rows, columns = (side / 14 for side in in_patches(torch.zeros(1, 3, height, width)).shape[-2:])
+        rows, columns = (side / 14 for side in scale_to_patches(torch.zeros(1, 3, height, width)).shape[-2:])
         assert rows.is_integer()
         assert 500 < rows * columns < 700
         assert abs(columns / rows / (width / height) - 1) < 0.12

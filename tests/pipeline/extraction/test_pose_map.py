@@ -1,7 +1,7 @@
 import numpy as np
 import pytest
 
-from pipeline.extraction.pose_map import LIMBS, Dropped, draw_keypoints, position, surface_map
+from pipeline.extraction.pose_map import LIMBS, DroppedBodyParts, draw_keypoints, position, surface_map
 from pipeline.io.annotations import keypoint_files
 
 NECK, RIGHT_SHOULDER, ELBOW, LEFT_SHOULDER, JAW, NEXT_JAW, WRIST, THUMB = 1, 2, 3, 5, 25, 26, 95, 96
@@ -17,7 +17,7 @@ def person(points: dict[int, tuple[float, float, float]]) -> np.ndarray:
 def test_surface_map_scales_body_parts_to_0_to_255():
     iuv = np.array([[[0, 0, 0], [1, 7, 9], [12, 100, 200], [24, 255, 255]]], np.uint8)
     assert surface_map(iuv).tolist() == [[[0, 0, 0], [11, 7, 9], [128, 100, 200], [255, 255, 255]]]
-    assert surface_map(iuv, Dropped(parts=frozenset({1, 24}))).tolist() == [
+    assert surface_map(iuv, DroppedBodyParts(parts=frozenset({1, 24}))).tolist() == [
         [[0, 0, 0], [0, 0, 0], [128, 100, 200], [0, 0, 0]]
     ]
 
@@ -39,16 +39,20 @@ def test_every_pixel_has_another_position():
 @pytest.mark.parametrize(
     ("start", "end", "least", "dropped"),
     [
-        (RIGHT_SHOULDER, ELBOW, 0.01, Dropped(limbs=frozenset({LIMBS.index((RIGHT_SHOULDER, ELBOW))}))),
-        (WRIST, THUMB, 0.01, Dropped(hands=frozenset({0}))),
-        (JAW, NEXT_JAW, 0.1, Dropped(face=True)),
+        (RIGHT_SHOULDER, ELBOW, 0.01, DroppedBodyParts(limbs=frozenset({LIMBS.index((RIGHT_SHOULDER, ELBOW))}))),
+        (WRIST, THUMB, 0.01, DroppedBodyParts(hands=frozenset({0}))),
+        (JAW, NEXT_JAW, 0.1, DroppedBodyParts(face=True)),
     ],
 )
 def test_points_with_a_low_score_and_dropped_parts_are_not_drawn(start, end, least, dropped):
-    def is_drawn(score: float, dropped: Dropped) -> bool:
+    def is_drawn(score: float, dropped: DroppedBodyParts) -> bool:
         return bool(draw_keypoints(person({start: (10, 10, 1), end: (10, 30, score)}), 48, 64, dropped).any())
 
-    assert is_drawn(least * 1.1, Dropped()) and not is_drawn(least * 0.9, Dropped()) and not is_drawn(1, dropped)
+    assert (
+        is_drawn(least * 1.1, DroppedBodyParts())
+        and not is_drawn(least * 0.9, DroppedBodyParts())
+        and not is_drawn(1, dropped)
+    )
 
 
 def test_left_and_right_shoulder_of_a_real_person_have_different_colours(shared_data):

@@ -21,10 +21,10 @@ def build() -> LandmarkDetector:
 
 
 def _locate(frames: Frames) -> Float32[np.ndarray, "t 68 2"]:
-    seen = face_tracking.detect_faces(ahead(frames), every=1)
-    boxes = face_tracking.smooth_track(face_tracking.main_track(seen), range(len(seen)), MAX_GAP, BOX_SMOOTHING)
-    points = np.full((len(seen), 68, 2), np.nan, np.float32)
+    faces = face_tracking.detect_faces(ahead(frames), every=1)
+    boxes = face_tracking.smooth_track(face_tracking.main_track(faces), range(len(faces)), MAX_GAP, BOX_SMOOTHING)
+    points = np.full((len(faces), 68, 2), np.nan, np.float32)
     for t, rgb in enumerate(ahead(frames)):
-        if t in boxes and (found := face_mesh.landmarks(rgb, boxes[t])) is not None:
-            points[t] = found
+        if t in boxes and (landmarks := face_mesh.landmarks(rgb, boxes[t])) is not None:
+            points[t] = landmarks
     return points

@@ -14,7 +14,9 @@ from pipeline.weights import path_of
 
 
 def build(predictor_weights: str, enlarge: Literal[0, 1, 2, 3] = 0) -> LandmarkDetector:
-    """`predictor_weights`: a shape predictor for 68 landmarks (.dat).
+    """Loads dlib's predictor, and returns a detector that uses it.
+
+    `predictor_weights`: a shape predictor for 68 landmarks (.dat).
 
     `enlarge`: how many times frames are doubled in size, to find faces smaller than 80 pixels.
     """

@@ -15,8 +15,9 @@ INTEGERS = 10_000
 
 
 def build(device: str, low: Fraction = 0.2, high: Fraction = 0.5) -> Draw:
-    """`low`, `high`: a line is drawn where edges are at least `low` probable, if they are `high` somewhere along the
-    line.
+    """Returns a function that draws the edges that the network HED finds in a frame.
+
+    `low`, `high`: a line is drawn where edges are at least `low` probable, if they are `high` somewhere along the line.
     """
     network = Hed(device)
 
@@ -29,7 +30,7 @@ def build(device: str, low: Fraction = 0.2, high: Fraction = 0.5) -> Draw:
             interpolation=cv2.INTER_AREA if scale < 1 else cv2.INTER_CUBIC,
         )
         (probability,) = network.edges(resized[None])
-        back = cv2.INTER_LINEAR if scale <= 0.5 else cv2.INTER_AREA  # which repeats pixels when it doubles the size
+        back = cv2.INTER_LINEAR if scale <= 0.5 else cv2.INTER_AREA  # INTER_AREA would repeat pixels at twice the size
         return thin(cv2.resize(probability, (width, height), interpolation=back), low, high)[..., None]
 
     return draw
@@ -41,5 +42,5 @@ def thin(probability: Float32[np.ndarray, "h w"], low: float, high: float) -> UI
     dx, dy = cv2.Sobel(smooth, cv2.CV_32F, 1, 0), cv2.Sobel(smooth, cv2.CV_32F, 0, 1)
     xx, yy, xy = (cv2.GaussianBlur(product, (0, 0), 1.5) for product in (dx * dx, dy * dy, dx * dy))
     across = np.arctan2(2 * xy, xx - yy) / 2  # the main direction of the gradients on both sides of the ridge
-    x, y = ((INTEGERS * probability * part).astype(np.int16) for part in (np.cos(across), np.sin(across)))
+    x, y = ((INTEGERS * probability * component).astype(np.int16) for component in (np.cos(across), np.sin(across)))
     return cv2.Canny(x, y, INTEGERS * low, INTEGERS * high, L2gradient=True)

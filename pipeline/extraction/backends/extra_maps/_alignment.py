@@ -15,7 +15,7 @@ PULL = 0.01
 """Each frame moves by this share towards a mean of 0 and a deviation of 1. So errors do not add up in a long clip."""
 
 
-def aligned(frames: Iterable[Float32[np.ndarray, "h w"]]) -> Iterator[Float32[np.ndarray, "h w"]]:
+def align_frames(frames: Iterable[Float32[np.ndarray, "h w"]]) -> Iterator[Float32[np.ndarray, "h w"]]:
     """Fits each frame to the one before, at the same pixels.
 
     Optical flow would be wrong here: when the camera moves forward, all points come nearer, but the ground keeps its
@@ -50,7 +50,7 @@ def _fit(values: Float[np.ndarray, " n"], target: Float[np.ndarray, " n"]) -> tu
 
 
 def _best_guess(values: Float[np.ndarray, " n"], target: Float[np.ndarray, " n"]) -> tuple[float, float]:
-    """RANSAC: each pair of pixels gives a scale and a shift. Returns those that suit most others."""
+    """Returns the scale and shift that suit most pixels, of those that random pairs of pixels give (RANSAC)."""
     first, second = np.random.default_rng(0).integers(len(values), size=(2, GUESSES))
     steps, wanted = values[first] - values[second], target[first] - target[second]
     scales = np.divide(wanted, steps, out=np.ones_like(steps), where=steps * wanted > NOISE**2)

@@ -9,7 +9,9 @@ from pipeline.io import arrays
 
 
 def build(clips: Path, given: GivenMap, named: str | None = None, smooth: bool = False) -> WholeClip:
-    """`named`: the suffix or folder of the files, if it is not the name of the map. The planner looks for them.
+    """Returns the given maps of the clip, in the size of its frames.
+
+    `named`: the suffix or folder of the files, if it is not the name of the map. The planner looks for them.
 
     `smooth`: average pixels when scaling, which keeps thin lines. Otherwise, no new value is invented.
     """

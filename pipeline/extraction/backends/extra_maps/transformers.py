@@ -12,7 +12,7 @@ from jaxtyping import Float32
 
 from pipeline.errors import InputError
 from pipeline.extraction.backends.extra_maps import WholeClip
-from pipeline.extraction.backends.extra_maps._alignment import aligned
+from pipeline.extraction.backends.extra_maps._alignment import align_frames
 from pipeline.extraction.segmenter.pretrained_network import from_folder
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
@@ -25,16 +25,18 @@ NEAREST_METRES = 0.01
 
 
 def build(clips: Path, device: str, weights: str, smooth: bool = False, bar: str = "") -> WholeClip:
-    """`weights`: OWNER/MODEL@COMMIT on the Hugging Face hub, or a folder that `save_pretrained` has written.
+    """Estimates the depth of each frame of the clip, and returns the maps one after the other.
+
+    `weights`: OWNER/MODEL@COMMIT on the Hugging Face hub, or a folder that `save_pretrained` has written.
 
     `smooth`: scale the maps bilinearly, as the makers of the models do. Otherwise, the nearest pixel is taken.
     """
     network, processor = load_once(_load, path_of(weights), device)
     frames = arrays.reading(clips / "frames.zip")["rgb"]
-    found = (_inverse_depth(network, processor, rgb, device) for rgb in track(frames, bar, len(frames)))
+    depths = (_inverse_depth(network, processor, rgb, device) for rgb in track(frames, bar, len(frames)))
     size = frames.shape[2], frames.shape[1]
     interpolation = cv2.INTER_LINEAR if smooth else cv2.INTER_NEAREST_EXACT
-    return _from_0_to_1(aligned(cv2.resize(one, size, interpolation=interpolation) for one in found))
+    return _scale_to_unit_range(align_frames(cv2.resize(depth, size, interpolation=interpolation) for depth in depths))
 
 
 def _load(folder: Path, device: str) -> tuple[Any, Any]:
@@ -51,14 +53,14 @@ def _load(folder: Path, device: str) -> tuple[Any, Any]:
 @torch.inference_mode()
 def _inverse_depth(network: Any, processor: Any, rgb: Picture, device: str) -> Float32[np.ndarray, "h w"]:
     image = processor(images=torch.from_numpy(rgb).movedim(-1, 0), return_tensors="pt")["pixel_values"]
-    found = network(pixel_values=image.to(device)).predicted_depth[0].cpu().numpy()
+    depth = network(pixel_values=image.to(device)).predicted_depth[0].cpu().numpy()
     if getattr(network.config, "depth_estimation_type", "") == "metric":
-        found = 1 / found.clip(NEAREST_METRES)
-    return found
+        depth = 1 / depth.clip(NEAREST_METRES)
+    return depth
 
 
-def _from_0_to_1(frames: Iterator[np.ndarray]) -> WholeClip:
-    """The frames wait in a file until the range of the clip is known."""
+def _scale_to_unit_range(frames: Iterator[np.ndarray]) -> WholeClip:
+    """Scales the frames of a clip together to 0..1. They wait in a file until the range is known."""
     with TemporaryFile() as file:
         ends = []
         for frame in frames:

@@ -9,7 +9,7 @@ from pipeline.io.palettes import Palette
 
 
 def build(palette: Palette, min_pixels: int) -> Find:
-    """`palette`: only its classes with `thing: true` have objects."""
+    """Returns a function that finds the regions of each label map. Only classes with `thing: true` have objects."""
 
     def find(rgb: UInt8[np.ndarray, "b h w 3"], labels: UInt8[np.ndarray, "b h w"]) -> list[Objects]:
         return [components(label, palette.things, min_pixels) for label in labels]

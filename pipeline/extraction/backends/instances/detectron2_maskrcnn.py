@@ -30,7 +30,9 @@ def build(
     rest: Literal["none", "components"],
     shortest_side: Pixels | None = None,
 ) -> Find:
-    """`config`: a file of the model zoo, such as Cityscapes/mask_rcnn_R_50_FPN.yaml.
+    """Loads the network, and returns a function that combines its masks with the labels.
+
+    `config`: a file of the model zoo, such as Cityscapes/mask_rcnn_R_50_FPN.yaml.
 
     `score`: detections with a lower score are ignored. `margin`, `rest`: see pipeline/extraction/instance_masks.py.
     `shortest_side`: frames are resized so that their shorter side has this many pixels; null = the value in `config`.
@@ -45,9 +47,9 @@ def build(
 
 
 def _masks(predictor: DefaultPredictor, rgb: UInt8[np.ndarray, "h w 3"]) -> list[Mask]:
-    found = predictor(np.ascontiguousarray(rgb[..., ::-1]))["instances"].to("cpu")  # BGR
+    instances = predictor(np.ascontiguousarray(rgb[..., ::-1]))["instances"].to("cpu")  # BGR
     names = predictor.metadata.thing_classes
-    each = zip(found.pred_masks.numpy(), found.pred_classes.tolist(), found.scores.tolist(), strict=True)
+    each = zip(instances.pred_masks.numpy(), instances.pred_classes.tolist(), instances.scores.tolist(), strict=True)
     return [Mask(mask, names[number], score) for mask, number, score in each]
 
 
@@ -61,10 +63,8 @@ def _load(file: Path, config: str, score: float, shortest_side: int | None, devi
         )
     if shortest_side is not None:
         sizes = settings.INPUT  # the limit for the longer side changes in proportion
-        sizes.MIN_SIZE_TEST, sizes.MAX_SIZE_TEST = (
-            shortest_side,
-            shortest_side * sizes.MAX_SIZE_TEST // sizes.MIN_SIZE_TEST,
-        )
+        longest_side = shortest_side * sizes.MAX_SIZE_TEST // sizes.MIN_SIZE_TEST
+        sizes.MIN_SIZE_TEST, sizes.MAX_SIZE_TEST = shortest_side, longest_side
     settings.MODEL.WEIGHTS, settings.MODEL.DEVICE, settings.MODEL.ROI_HEADS.SCORE_THRESH_TEST = "", device, score
     predictor = DefaultPredictor(settings)
     _detectron2.load_weights(predictor.model, file)

@@ -32,7 +32,9 @@ def build(
     margin: CountOrZero,
     rest: Literal["none", "components"],
 ) -> Find:
-    """`shortest_side`: frames are resized so that their shorter side has this many pixels, or fewer if `longest_side`
+    """Loads the network, and returns a function that combines its masks with the labels.
+
+    `shortest_side`: frames are resized so that their shorter side has this many pixels, or fewer if `longest_side`
     would be exceeded.
 
     `score`: detections with a lower score are ignored.

@@ -28,7 +28,7 @@ def measure_with(network: Callable[[Tensor, Tensor], Tensor], *, stride: int, de
         return F.pad(image, (0, right, 0, bottom), mode="replicate")
 
     @torch.inference_mode()
-    def of_pair(
+    def measure_pair(
         source: UInt8[np.ndarray, "1 h w 3"], target: UInt8[np.ndarray, "1 h w 3"]
     ) -> Float32[np.ndarray, "1 h w 2"]:
         with torch.autocast(device, torch.bfloat16, enabled=precision == "bfloat16"):
@@ -39,6 +39,6 @@ def measure_with(network: Callable[[Tensor, Tensor], Tensor], *, stride: int, de
         source: UInt8[np.ndarray, "b h w 3"], target: UInt8[np.ndarray, "b h w 3"]
     ) -> Float32[np.ndarray, "b h w 2"]:
         # One pair after the other. At 2048x1024, RAFT needs 9 GB for each, and two exceed a limit of cuDNN.
-        return np.concatenate([of_pair(start[None], end[None]) for start, end in zip(source, target, strict=True)])
+        return np.concatenate([measure_pair(start[None], end[None]) for start, end in zip(source, target, strict=True)])
 
     return measure

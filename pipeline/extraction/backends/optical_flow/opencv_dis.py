@@ -10,7 +10,7 @@ from pipeline.extraction.backends.optical_flow import Measure
 
 
 def build(preset: Literal["ultrafast", "fast", "medium"]) -> Measure:
-    """`preset`: slower presets are more accurate."""
+    """Returns a function that measures the flow with DIS. Slower presets are more accurate."""
     dis = cv2.DISOpticalFlow.create(getattr(cv2, f"DISOPTICAL_FLOW_PRESET_{preset.upper()}"))
 
     def measure(

@@ -23,7 +23,10 @@ CHUNK = 7
 
 
 def build(model: str, device: str, weights: str, precision: Literal["float32", "bfloat16"] = "float32") -> Measure:
-    """`model`: its name in ptlflow, such as flownet2."""
+    """Loads a network, and returns a function that measures the flow with it.
+
+    `model`: its name in ptlflow, such as flownet2.
+    """
     network: Any = load_once(_load, path_of(weights), model, device)
 
     def flow(source: Tensor, target: Tensor) -> Tensor:

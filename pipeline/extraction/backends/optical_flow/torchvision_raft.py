@@ -41,7 +41,10 @@ def build(
     updates: Few = 12,
     precision: Literal["float32", "bfloat16"] = "float32",
 ) -> Measure:
-    """`updates`: how often RAFT refines the flow. More updates are slower and more accurate."""
+    """Loads RAFT, and returns a function that measures the flow with it.
+
+    `updates`: how often RAFT refines the flow. More updates are slower and more accurate.
+    """
     network: Any = load_once(_load, path_of(weights), model, device)
 
     def flow(source: Tensor, target: Tensor) -> Tensor:

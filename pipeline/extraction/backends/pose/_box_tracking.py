@@ -147,8 +147,10 @@ def follow_people(frames: Iterable[Frame], detect: Detect) -> Iterator[list[Pers
         confirmed = [track for track in tracks + new if last in track.outside]
         ending = [track for track in tracks if last not in track.outside]
         for t, rgb in enumerate(window):
-            yield [track.person(rgb, t) for track in _distinct(confirmed + ending, t)]
-        tracks = [BoxTrack({-1: track.bodies[last]}, {-1: track.outside[last]}) for track in _distinct(confirmed, last)]
+            yield [track.person(rgb, t) for track in _distinct_tracks(confirmed + ending, t)]
+        tracks = [
+            BoxTrack({-1: track.bodies[last]}, {-1: track.outside[last]}) for track in _distinct_tracks(confirmed, last)
+        ]
         window = list(islice(frames, KEYFRAME_EVERY))
 
 
@@ -166,10 +168,10 @@ def _match_boxes(tracks: list[BoxTrack], rgb: Frame, t: int, detected: Float32[n
         if overlaps[row, column] >= MIN_OVERLAP:
             present[row].outside[t] = present[row].bodies[t].outside(boxes[column])
             is_new[column] = False
-    return [BoxTrack({t: body}, {t: body.outside(box)}) for box in boxes[is_new] if (body := _body_in(rgb, box))]
+    return [BoxTrack({t: body}, {t: body.outside(box)}) for box in boxes[is_new] if (body := _best_body(rgb, box))]
 
 
-def _body_in(rgb: Frame, box: Corners) -> Body | None:
+def _best_body(rgb: Frame, box: Corners) -> Body | None:
     """Returns the body that fits the box best, or None if none agrees with it."""
     # A first region is not centred on the hips, so the first look only corrects it.
     bodies = [Body.find(rgb, Body.find(rgb, region).region) for region in _first_regions(rgb, box)]
@@ -185,11 +187,13 @@ def _first_regions(rgb: Frame, box: Corners) -> Iterator[Square]:
     left, top, right, bottom = np.ceil(box).astype(int).clip(0)
     crop = rgb[top:bottom, left:right]
     offset = np.array([left, top], np.float32)
-    for _, _, hips, circle, *_ in DETECTOR.detect(crop)[:1] if crop.size else []:
+    detections = DETECTOR.detect(crop) if crop.size else []
+    if len(detections):
+        _, _, hips, circle, *_ = detections[0]
         yield Square.between(hips + offset, circle + offset, BODY_MARGIN)
 
 
-def _distinct(tracks: list[BoxTrack], t: int) -> list[BoxTrack]:
+def _distinct_tracks(tracks: list[BoxTrack], t: int) -> list[BoxTrack]:
     """Returns the tracks that have a body in this frame. Of those that show one person, the first stays."""
     kept: list[BoxTrack] = []
     for track in tracks:

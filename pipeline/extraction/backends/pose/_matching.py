@@ -12,17 +12,16 @@ from pipeline.io.keypoints import BODY
 
 
 def match(skeletons: list[Person], surfaces: list[Person]) -> list[Person]:
-    """Merges people with keypoints (`skeletons`) and people with surfaces, so that as many keypoints as possible lie
-    inside the surfaces.
+    """Merges people with keypoints (`skeletons`) and people with surfaces.
 
-    People without a partner stay as they are.
+    As many keypoints as possible then lie inside the surfaces. People without a partner stay as they are.
     """
     # The number of keypoints of each skeleton (row) inside each surface (column).
     inside = np.zeros((len(skeletons), len(surfaces)), int)
     for row, column in np.ndindex(inside.shape):
         keypoints, surface = skeletons[row].keypoints, surfaces[column].surface
         assert keypoints is not None and surface is not None
-        inside[row, column] = np.count_nonzero(_at_keypoints(keypoints, surface[..., 0]))
+        inside[row, column] = np.count_nonzero(_sample_keypoints(keypoints, surface[..., 0]))
     people, unmatched = list(skeletons), dict(enumerate(surfaces))
     for row, column in zip(*linear_sum_assignment(inside, maximize=True), strict=True):
         if inside[row, column]:
@@ -31,7 +30,7 @@ def match(skeletons: list[Person], surfaces: list[Person]) -> list[Person]:
     return [*people, *unmatched.values()]
 
 
-def _at_keypoints(
+def _sample_keypoints(
     keypoints: Float32[np.ndarray, "137 3"], image: Shaped[np.ndarray, "h w"]
 ) -> Shaped[np.ndarray, " n"]:
     """Returns the values of the image at the keypoints that were found."""
@@ -39,7 +38,7 @@ def _at_keypoints(
     return image[y, x]
 
 
-def divide(keypoints: list[Float32[np.ndarray, "137 3"]], iuv: UInt8[np.ndarray, "h w 3"]) -> list[Person]:
+def split_surfaces(keypoints: list[Float32[np.ndarray, "137 3"]], iuv: UInt8[np.ndarray, "h w 3"]) -> list[Person]:
     """Splits the surfaces of a whole frame into people. Each connected piece belongs to one person.
 
     Without keypoints, all surfaces are one person.
@@ -58,11 +57,9 @@ def divide(keypoints: list[Float32[np.ndarray, "137 3"]], iuv: UInt8[np.ndarray,
 
 
 def _owner(keypoints: list[Float32[np.ndarray, "137 3"]], piece: np.ndarray) -> int:
-    """Returns the index of the person with the most keypoints in this piece, or of the nearest person if
-    none has any.
-    """
+    """Returns the index of the person with the most keypoints in this piece, or else of the nearest person."""
     distance = cv2.distanceTransform((~piece).astype(np.uint8), cv2.DIST_L2, 3)
-    distances = [_at_keypoints(points, distance) for points in keypoints]
+    distances = [_sample_keypoints(points, distance) for points in keypoints]
     return max(
         range(len(keypoints)), key=lambda n: (np.count_nonzero(distances[n] == 0), -distances[n].min(initial=np.inf))
     )

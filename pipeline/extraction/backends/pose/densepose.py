@@ -26,7 +26,9 @@ def build(
     min_score: Fraction = 0.7,
     shortest_side: Pixels = 800,
 ) -> Poses:
-    """`network`: the name in DensePose's model zoo, without densepose_rcnn_.
+    """Loads DensePose, and returns a back-end that finds body surfaces.
+
+    `network`: the name in DensePose's model zoo, without densepose_rcnn_.
 
     `min_score`: people with a lower score are ignored.
     `shortest_side`: frames are resized so that their shorter side has this many pixels.
@@ -34,18 +36,18 @@ def build(
     predictor = load_once(_load, path_of(weights), network, min_score, shortest_side, device)
 
     def find(rgb: UInt8[np.ndarray, "b h w 3"]) -> list[list[Person]]:
-        found = [predictor(np.ascontiguousarray(frame[..., ::-1]))["instances"].to("cpu") for frame in rgb]  # BGR
-        return [_people(instances, *rgb.shape[1:3]) for instances in found]
+        by_frame = [predictor(np.ascontiguousarray(frame[..., ::-1]))["instances"].to("cpu") for frame in rgb]  # BGR
+        return [_people(instances, *rgb.shape[1:3]) for instances in by_frame]
 
     return Poses(find, keypoints=False, surface=True)
 
 
-def _people(found: Instances, height: int, width: int) -> list[Person]:
-    results, boxes = DensePoseResultExtractor()(found)
+def _people(instances: Instances, height: int, width: int) -> list[Person]:
+    results, boxes = DensePoseResultExtractor()(instances)
     if results is None:
         return []
     people = []
-    for result, (left, top, *_), score in zip(results, boxes.int().tolist(), found.scores.tolist(), strict=True):
+    for result, (left, top, *_), score in zip(results, boxes.int().tolist(), instances.scores.tolist(), strict=True):
         # The body part, and its U and V, which are scaled from 0..1 to 0..255.
         uv = (result.uv.clamp(0, 1) * 255).to(torch.uint8) * (result.labels > 0)
         iuv = np.stack([result.labels.to(torch.uint8).numpy(), *uv.numpy()], axis=-1)

@@ -21,7 +21,10 @@ def build(
     face: bool = True,
     hands: bool = True,
 ) -> Poses:
-    """The options are those of densepose.py (up to `shortest_side`) and openpose.py."""
+    """Returns a back-end that runs both networks, and matches their people.
+
+    The options are those of densepose.py (up to `shortest_side`) and openpose.py.
+    """
     surfaces = densepose.build(weights, device, network, min_score, shortest_side)
     skeletons = openpose.build(folder_weights, net_resolution, face, hands)
 

@@ -8,20 +8,21 @@ from jaxtyping import UInt8
 
 from pipeline.extraction.backends import _source_maps
 from pipeline.extraction.backends.pose import Person, Poses
-from pipeline.extraction.backends.pose._matching import divide
+from pipeline.extraction.backends.pose._matching import split_surfaces
 from pipeline.io.keypoints import BODY
 
 
 def build(clips: Path) -> Poses:
     maps = _source_maps.read(clips, "pose")
-    has_keypoints, has_surface, numbers = "keypoints" in maps, "iuv" in maps, count()
+    has_keypoints, has_surface = "keypoints" in maps, "iuv" in maps
+    numbers = count()
 
     def people(t: int) -> list[Person]:
         # Arrays have the same size in all frames. Unused places are 0.
-        found = [points for points in maps["keypoints"][t] if points.any()] if has_keypoints else []
+        skeletons = [points for points in maps["keypoints"][t] if points.any()] if has_keypoints else []
         if has_surface:
-            return divide(found, maps["iuv"][t])
-        return [Person(points, None, float(points[BODY, 2].mean())) for points in found]
+            return split_surfaces(skeletons, maps["iuv"][t])
+        return [Person(points, None, float(points[BODY, 2].mean())) for points in skeletons]
 
     def find(rgb: UInt8[np.ndarray, "b h w 3"]) -> list[list[Person]]:
         return [people(next(numbers)) for _ in rgb]

@@ -13,11 +13,11 @@ WEIGHTS = ("mediapipe-*",)
 
 def build() -> Poses:
     people = People()
-    return Poses(
-        lambda rgb: [[Person(points, None, score) for points, score in people.find(one)] for one in rgb],
-        True,
-        surface=False,
-    )
+
+    def find(rgb: UInt8[np.ndarray, "b h w 3"]) -> list[list[Person]]:
+        return [[Person(points, None, score) for points, score in people.find(frame)] for frame in rgb]
+
+    return Poses(find, keypoints=True, surface=False)
 
 
 def in_shot(frames: Iterable[UInt8[np.ndarray, "h w 3"]]) -> Iterator[list[Person]]:

@@ -14,7 +14,9 @@ from pipeline.weights import load_once, path_of
 
 
 def build(folder_weights: str, net_resolution: str = "-1x368", face: bool = True, hands: bool = True) -> Poses:
-    """`folder_weights`: the folder `models` of OpenPose.
+    """Starts OpenPose, and returns a back-end that finds keypoints.
+
+    `folder_weights`: the folder `models` of OpenPose.
 
     `net_resolution`: input size of the network as WIDTHxHEIGHT, in multiples of 16; -1 = keep the shape of the frame.
     `face`, `hands`: whether to find their keypoints, too.
@@ -33,20 +35,20 @@ def _people(wrapper: Any, rgb: UInt8[np.ndarray, "h w 3"]) -> list[Person]:
     wrapper.emplaceAndPop(pyopenpose.VectorDatum([datum]))
     keypoints = np.zeros((len(_points(datum.poseKeypoints)), POINTS, 3), np.float32)
     left, right = datum.handKeypoints if datum.handKeypoints is not None else (None, None)
-    for where, found in (
+    for where, result in (
         (BODY, datum.poseKeypoints),
         (FACE, datum.faceKeypoints),
         (LEFT_HAND, left),
         (RIGHT_HAND, right),
     ):
-        if len(points := _points(found)):
+        if len(points := _points(result)):
             keypoints[:, where] = np.where(points[..., 2:] > 0, points, 0)
     return [Person(person, None, float(person[BODY, 2].mean())) for person in keypoints]
 
 
-def _points(found: np.ndarray | None) -> Float32[np.ndarray, "person n 3"]:
-    """Without people, some versions return None, others an empty array."""
-    return found if found is not None and np.ndim(found) == 3 else np.zeros((0, 0, 3), np.float32)
+def _points(result: np.ndarray | None) -> Float32[np.ndarray, "person n 3"]:
+    """Returns OpenPose's points as an array. Without people, some versions give None, others an empty array."""
+    return result if result is not None and np.ndim(result) == 3 else np.zeros((0, 0, 3), np.float32)
 
 
 def _start(models: Path, net_resolution: str, face: bool, hands: bool) -> Any:

@@ -18,7 +18,9 @@ def build(
     precision: Literal["float32", "bfloat16"] = "float32",
     light_lines: bool = False,
 ) -> Labels:
-    """`light_lines`: add a class for road markings, poles and other thin, light structures, except on cars, people and
+    """Loads the trained network, and returns a back-end that labels frames with it.
+
+    `light_lines`: add a class for road markings, poles and other thin, light structures, except on cars, people and
     other objects.
     """
     segmenter = load_once(Segmenter.load, segmentation_model / "network.safetensors", device)
@@ -27,9 +29,8 @@ def build(
     def find(rgb: UInt8[np.ndarray, "b h w 3"]) -> UInt8[np.ndarray, "b h w"]:
         label = segmenter.predict(rgb, precision, successive=True)
         if light_lines:
-            label[np.stack([lines.find(frame) for frame in rgb]) & ~np.isin(label, palette.things)] = palette.classes[
-                -1
-            ].id
+            is_line = np.stack([lines.find(frame) for frame in rgb]) & ~np.isin(label, palette.things)
+            label[is_line] = palette.classes[-1].id
         return label
 
     return Labels(palette, find)

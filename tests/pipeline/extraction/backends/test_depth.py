@@ -8,7 +8,7 @@ from PIL import Image
 from pipeline import sample_world
 from pipeline.errors import InputError
 from pipeline.extraction.backends.extra_maps import transformers as backend
-from pipeline.extraction.backends.extra_maps._alignment import aligned
+from pipeline.extraction.backends.extra_maps._alignment import align_frames
 from pipeline.io import arrays
 from tests.pipeline.io.video.test_stored import pan
 
@@ -49,14 +49,14 @@ def exact_and_disturbed(seed, frames=40):
 def test_alignment_removes_a_random_scale_and_shift(seed):
     truth, disturbed = exact_and_disturbed(seed)
     assert flicker(disturbed, truth) > 10
-    assert flicker(np.stack(list(aligned(disturbed))), truth) < 0.2
+    assert flicker(np.stack(list(align_frames(disturbed))), truth) < 0.2
 
 
 def test_a_near_object_and_an_empty_frame_leave_the_background_as_it_is():
     truth, _ = exact_and_disturbed(1, frames=1)
     with_object = 3 * truth[0] + 1
     with_object[10:, :20] = 2 * with_object.max()
-    first, _, last = aligned([truth[0], np.zeros_like(with_object), with_object])
+    first, _, last = align_frames([truth[0], np.zeros_like(with_object), with_object])
     np.testing.assert_allclose(last[:, 20:], first[:, 20:], atol=0.01 * np.ptp(first))
 
 

@@ -1,7 +1,7 @@
 import numpy as np
 import pytest
 
-from pipeline.extraction.segmenter.examples import augmented
+from pipeline.extraction.segmenter.examples import augment
 from tests.pipeline.extraction.test_segmentation_model import COLOURS, bands
 
 
@@ -10,7 +10,7 @@ def test_frames_and_labels_are_augmented_together(crop):
     label = bands(20, 30)
     rgb = COLOURS[label].astype(np.uint8)
     for seed in range(20):
-        new_rgb, new_label = augmented(rgb, label, crop, [0.5, 2.0], np.random.default_rng(seed))
+        new_rgb, new_label = augment(rgb, label, crop, [0.5, 2.0], np.random.default_rng(seed))
         size = label.shape if crop is None else (crop[1], crop[0])
         assert (new_rgb.shape, new_label.shape) == ((*size, 3), size)
         known = new_label != 255

@@ -6,7 +6,7 @@ import torch
 
 from pipeline.extraction.segmenter import kinds
 from pipeline.extraction.segmenter.outlines import Outlines, Segment
-from pipeline.extraction.segmenter.parts import Found
+from pipeline.extraction.segmenter.scene_regions import SceneLabels
 from pipeline.io.palettes import VOID
 from pipeline.weights import dinov2
 
@@ -25,8 +25,8 @@ def test_names_of_one_thing_are_joined(bottles, name):
 def test_a_thing_that_was_missed_is_no_part_of_its_own():
     label = np.stack([np.array([0, 2, 1 if t < 2 else 3, 4], np.uint8)[OBJECTS] for t in range(6)])
     label[:, 0, 0] = VOID
-    found = kinds.with_missed_objects(
-        Found(label, ["part 1", "part 2", "part 3", "cup", "person"], [False] * 3 + [True] * 2), FEATURES
+    found = kinds.relabel_missed_objects(
+        SceneLabels(label, ["part 1", "part 2", "part 3", "cup", "person"], [False] * 3 + [True] * 2), FEATURES
     )
     assert (found.names, found.are_objects) == (["part 1", "part 2", "cup", "person"], [False, False, True, True])
     assert (found.label == np.where(label == VOID, VOID, OBJECTS)).all()

@@ -53,7 +53,7 @@ def test_a_training_can_start_from_a_classifier(tmp_path, architecture, classifi
     source = getattr(torchvision.models, classifier)(weights=None).state_dict()
     torch.save({name: weight for name, weight in source.items() if "num_batches" not in name}, tmp_path / "a.pth")
     segmenter = untrained(architecture)
-    segmenter.start_from(tmp_path / "a.pth")
+    segmenter.load_backbone(tmp_path / "a.pth")
     wanted = [weight for name, weight in source.items() if not name.startswith(("classifier.", "fc."))]
     assert all(torch.equal(a, b) for a, b in zip(segmenter.network.backbone.state_dict().values(), wanted, strict=True))
 
@@ -64,7 +64,7 @@ def test_a_training_can_start_from_a_deeplabv3_with_other_classes(tmp_path):
     ).state_dict()
     torch.save(coco, tmp_path / "a.pth")
     segmenter = untrained()
-    segmenter.start_from(tmp_path / "a.pth")
+    segmenter.load_backbone(tmp_path / "a.pth")
     found = segmenter.network.state_dict()
     assert all(
         torch.equal(weight, coco[name]) for name, weight in found.items() if not name.startswith("classifier.4.")
@@ -76,7 +76,7 @@ def test_weights_of_another_architecture_are_refused(tmp_path):
     torch.save(torchvision.models.resnet101(weights=None).state_dict(), tmp_path / "a.pth")
     for architecture in (MOBILE, RESNET):
         with pytest.raises(InputError, match=rf"a.pth does not fit {architecture}"):
-            untrained(architecture).start_from(tmp_path / "a.pth")
+            untrained(architecture).load_backbone(tmp_path / "a.pth")
 
 
 def test_read_only_frames_give_no_warning():

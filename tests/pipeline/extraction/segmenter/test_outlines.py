@@ -20,5 +20,5 @@ def test_outlines_are_those_of_camvid(shared_data):
     rgb, label = (np.array(Image.open(sorted((folder / name).iterdir())[36])) for name in ("images", "labels"))
     found = OutlineFinder("cpu")(rgb, label.shape)
     assert best_iou([thing.pixels for thing in found.objects if thing.name == "car"], label == CAR) > 0.8
-    assert best_iou(found.regions, label == SKY) > 0.8
-    assert best_iou(found.regions, label == ROAD) > 0.8
+    assert best_iou(found.unnamed_masks, label == SKY) > 0.8
+    assert best_iou(found.unnamed_masks, label == ROAD) > 0.8

@@ -12,7 +12,7 @@ from pipeline import params
 from pipeline.errors import InputError
 from pipeline.extraction import segmentation_model
 from pipeline.extraction.segmenter.network import Segmenter
-from pipeline.extraction.segmenter.pretrained_model import palette_of
+from pipeline.extraction.segmenter.pretrained_model import make_palette
 from pipeline.extraction.segmenter.pretrained_network import PretrainedNetwork
 from pipeline.io import arrays, manifest, palettes
 from pipeline.params.file import load
@@ -41,7 +41,7 @@ def test_labels_are_those_of_transformers(tmp_path, save):
         found = auto.from_pretrained(folder)(**processor(images=list(rgb), return_tensors="pt"))
     expected = np.stack(processor.post_process_semantic_segmentation(found, target_sizes=[(384, 384)] * 2))
     assert len(np.unique(expected)) > 1
-    segmenter = Segmenter(PretrainedNetwork(folder), palette_of("tiny", NAMES), "transformers", enlarge=1.0)
+    segmenter = Segmenter(PretrainedNetwork(folder), make_palette("tiny", NAMES), "transformers", enlarge=1.0)
     np.testing.assert_array_equal(segmenter.predict(rgb), expected)
 
 
@@ -64,7 +64,7 @@ def test_only_classes_that_occur_are_kept(tmp_path):
 
 def test_palette_has_the_colours_of_cityscapes_and_others_that_differ():
     road, car = (palettes.load("cityscapes_train").classes[n] for n in (0, 13))
-    found = palette_of("tiny", NAMES).classes
+    found = make_palette("tiny", NAMES).classes
     assert [one.name for one in found] == ["road", "tree", "sky", "car"] and [one.id for one in found] == [0, 1, 2, 3]
     assert (found[0].colour, found[3].colour, found[3].thing) == (road.colour, car.colour, True)
     assert len({one.colour for one in found}) == 4

@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 import torch
 
-from pipeline.extraction.segmenter import clusters, parts
+from pipeline.extraction.segmenter import clusters, scene_regions
 from pipeline.extraction.segmenter.outlines import Outlines, Segment
 from pipeline.io.palettes import VOID
 from pipeline.weights import dinov2
@@ -66,42 +66,42 @@ def changed(features: torch.Tensor, where: np.ndarray, seed: int) -> torch.Tenso
     )
 
 
-def found(features: torch.Tensor, things=(), regions=(), count: int = 3) -> parts.Found:
-    """All frames have the same things and regions."""
-    return parts.find(
-        features, views(features), COLOURS[in_pixels(scene()[0])], [Outlines(things, regions)] * FRAMES, count
+def label_scene(features: torch.Tensor, things=(), masks=(), count: int = 3) -> scene_regions.SceneLabels:
+    """All frames have the same things and masks."""
+    return scene_regions.label_scene(
+        features, views(features), COLOURS[in_pixels(scene()[0])], [Outlines(things, masks)] * FRAMES, count
     )
 
 
-def test_parts_are_what_a_patch_shows_not_where_it_is():
+def test_regions_are_what_a_patch_shows_not_where_it_is():
     truth, features = scene()
-    scene_parts = found(features)
-    assert scene_parts.names == ["part 1", "part 2", "part 3"]
+    labels = label_scene(features)
+    assert labels.names == ["part 1", "part 2", "part 3"]
     road_sky_trees = np.array([1, 0, 2])  # the largest first
-    assert (road_sky_trees[scene_parts.label] == in_pixels(truth)).mean() > 0.98
+    assert (road_sky_trees[labels.label] == in_pixels(truth)).mean() > 0.98
 
 
 def test_things_have_their_outlines_and_the_smaller_one_is_in_front():
     car, person, unsure = (
         in_pixels(rectangle(*where)) for where in (np.s_[8:11, 2:8], np.s_[6:10, 4:5], np.s_[8:10, 12:14])
     )
-    scene_parts = found(
+    labels = label_scene(
         scene()[1], [Segment("person", 0.9, person), Segment("car", 0.9, car), Segment("car", 0.6, unsure)]
     )
-    assert scene_parts.names[3:] == ["person", "car"]
-    assert scene_parts.are_objects == [False] * 3 + [True] * 2
+    assert labels.names[3:] == ["person", "car"]
+    assert labels.are_objects == [False] * 3 + [True] * 2
     for number, pixels in ((3, person), (4, car & ~person), (VOID, unsure)):
-        assert ((scene_parts.label == number) == pixels).all()
+        assert ((labels.label == number) == pixels).all()
 
 
-def test_no_part_surrounds_a_large_thing():
+def test_no_region_surrounds_a_large_thing():
     car, around = rectangle(*np.s_[9:, 5:10]), rectangle(*np.s_[8:, 4:11])
-    label = found(changed(scene()[1], around, 1), [Segment("car", 0.9, in_pixels(car))], count=4).label
+    label = label_scene(changed(scene()[1], around, 1), [Segment("car", 0.9, in_pixels(car))], count=4).label
     assert set(label[:, in_pixels(around & ~car)].flat) <= set(label[:, in_pixels(~rectangle(*np.s_[7:, 3:12]))].flat)
 
 
-def test_a_thing_that_fills_the_frames_is_divided_into_parts():
-    assert found(scene()[1], [Segment("person", 0.99, in_pixels(rectangle(np.s_[:])))]).names == [
+def test_a_thing_that_fills_the_frames_is_divided_into_regions():
+    assert label_scene(scene()[1], [Segment("person", 0.99, in_pixels(rectangle(np.s_[:])))]).names == [
         "part 1",
         "part 2",
         "part 3",
@@ -109,16 +109,16 @@ def test_a_thing_that_fills_the_frames_is_divided_into_parts():
 
 
 @pytest.mark.parametrize("kerb", [8, 10])
-def test_only_parts_with_an_outline_between_them_stay_apart(kerb):
+def test_only_regions_with_an_outline_between_them_stay_apart(kerb):
     """The ground has three stripes with features of their own. The outlines say which two belong together."""
     features = changed(changed(scene()[1], rectangle(np.s_[8:10]), 1), rectangle(np.s_[10:]), 2)
-    regions = [in_pixels(rectangle(rows)) for rows in (np.s_[:3], np.s_[6:kerb], np.s_[kerb:])]
-    label = found(features, regions=regions, count=4).label
-    (pavement,), (road,) = (np.unique(label[:, region]) for region in regions[1:])
+    masks = [in_pixels(rectangle(rows)) for rows in (np.s_[:3], np.s_[6:kerb], np.s_[kerb:])]
+    label = label_scene(features, masks=masks, count=4).label
+    (pavement,), (road,) = (np.unique(label[:, mask]) for mask in masks[1:])
     assert pavement != road
 
 
-def test_a_part_gets_the_outline_of_its_region():
+def test_a_region_gets_the_outline_of_its_mask():
     road = in_pixels(rectangle(np.s_[6:]))
     road[33:36, :40] = True  # half a patch higher than the features say
-    assert (found(scene()[1], regions=[road]).label[:, road] == 0).all()
+    assert (label_scene(scene()[1], masks=[road]).label[:, road] == 0).all()
