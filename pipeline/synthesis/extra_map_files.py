@@ -43,13 +43,13 @@ def _find(given: Path, name: str, *, is_alone: bool) -> list[Path]:
     if given.is_file() and is_alone:
         return [given]
     files = folders.files(given) if given.is_dir() else []
-    found = finding.files_of(name, {"": "video.mp4"}, files).get("")
-    if is_alone and not found:
+    names = finding.files_of(name, {"": "video.mp4"}, files).get("")
+    if is_alone and not names:
         endings = (*IMAGES, *array_files.ARRAYS, *array_files.FLOAT_IMAGES)
-        found = in_order([file for file in files if "/" not in file and file.lower().endswith(endings)])
-    if not found:
+        names = in_order([file for file in files if "/" not in file and file.lower().endswith(endings)])
+    if not names:
         raise InputError(f"{given}: has no {name} maps: put them into {name}/, {name}.npy or {name}.mp4")
-    return [given / file for file in found]
+    return [given / file for file in names]
 
 
 def _read(files: MapFiles, kind: ExtraMapCondition, size: Size, full_size: Size) -> Iterator[Values]:

@@ -81,13 +81,13 @@ def store(
     `palette`: that of the label images; by default the model's, unless they only look like a street in another.
     `full_size`: see `clips.full_size`.
     """
-    extra = [one for one in trained_on if isinstance(one, ExtraMapCondition)]
+    extra = [condition for condition in trained_on if isinstance(condition, ExtraMapCondition)]
     if extra:
         if not folder.exists():
             raise InputError(f"{folder}: no such folder or file")
         if folder.is_file() and not trained_on.only:
             raise InputError(f"{folder}: the model needs {' and '.join(trained_on.names())}: give a folder with all")
-        others = MapKind(*(one for one in trained_on if one not in extra))
+        others = MapKind(*(condition for condition in trained_on if condition not in extra))
         stored = store(folder, out, others, size, min_pixels, palette, full_size) if others.conditions else Maps()
         return extra_map_files.add(stored, extra, folder, out, size=size, full_size=full_size)
     files = _files(folder, trained_on, out)
@@ -97,42 +97,46 @@ def store(
     if (width, height) != own_size:
         print(f"{folder}: the maps are scaled from {own_size[0]}x{own_size[1]} to {width}x{height}, as in the training")
     shown_as = full_size if (width, height) != own_size else None  # maps of the size of the clips are squeezed already
-    footage, clip = (
-        _open(images, files, _palette_of(files.get("labels", []), trained_on.palette, palette)),
-        out / "clip",
-    )
+    footage = _open_as_footage(images, files, _choose_palette(files.get("labels", []), trained_on.palette, palette))
+    clip = out / "clip"
     if footage.palette and trained_on.palette and footage.palette != trained_on.palette:
-        footage = _converted(footage, footage.palette, trained_on.palette)
+        footage = _convert_labels(footage, footage.palette, trained_on.palette)
     frames = (
         fit(frame, Box(0, 0, frame.rgb.shape[1], frame.rgb.shape[0]), width, height, shown_as)
         for frame in footage.frames
     )
     clip_files.write(frames, clip, footage, made_by={"width": width, "height": height})
     if trained_on.palette and trained_on.has(InstanceCondition) and "labels" in files and "instances" not in files:
-        # an object keeps its id, and so its appearance
-        tracker, still = InstanceTracker(), np.zeros((height, width, 2), np.float32)
-        with arrays.writing(clip / "instances.zip", {}) as writer:
-            for label in arrays.reading(clip / "segmentation.zip")["label"]:
-                writer.append(
-                    "instance",
-                    tracker.update(instance_masks.components(label, trained_on.palette.things, min_pixels), still),
-                )
+        _write_instances(clip, trained_on.palette, (width, height), min_pixels)
     if "landmarks" in files:
         edges.run_clip(clip, out, FACE_SKETCH, made_by={}, device="cpu")
     elif "edges" in files:
-        with arrays.writing(out / "edges.zip", {}) as writer:
-            for file, rgb in zip(files["edges"], image_files.read_images(Path(), files["edges"]), strict=True):
-                lines = scaled(_light_on_black(Path(file), rgb), width, height, shown_as)[..., :1] > LEAST_EDGE
-                writer.append("edge", np.where(lines, 255, 0).astype(np.uint8))
+        _write_drawn_edges(files["edges"], out, (width, height), shown_as)
     elif "labels" in files and trained_on.has(EdgeCondition):
         notice(f"{folder} has no edges, so the borders of the classes are used: the video will have less detail")
-        lines_of_labels = (
-            borders(label)[..., None] * np.uint8(255) for label in arrays.reading(clip / "segmentation.zip")["label"]
-        )
-        arrays.write(out / "edges.zip", {}, edge=lines_of_labels)
+        labels = arrays.reading(clip / "segmentation.zip")["label"]
+        arrays.write(out / "edges.zip", {}, edge=(borders(label)[..., None] * np.uint8(255) for label in labels))
     if (out / "edges.zip").is_file():
         (out / "edges.zip").replace(clip / "edges.zip")
     return Maps.in_folder(clip)
+
+
+def _write_instances(clip: Path, palette: Palette, size: tuple[int, int], min_pixels: int) -> None:
+    """Makes instances of the connected regions of the labels. They are tracked, so that each keeps its appearance."""
+    width, height = size
+    tracker, no_motion = InstanceTracker(), np.zeros((height, width, 2), np.float32)
+    with arrays.writing(clip / "instances.zip", {}) as writer:
+        for label in arrays.reading(clip / "segmentation.zip")["label"]:
+            objects = instance_masks.components(label, palette.things, min_pixels)
+            writer.append("instance", tracker.update(objects, no_motion))
+
+
+def _write_drawn_edges(files: list[str], out: Path, size: tuple[int, int], shown_as: tuple[int, int] | None) -> None:
+    """Scales drawings to `size`, and writes their lines to edges.zip in the folder `out`."""
+    with arrays.writing(out / "edges.zip", {}) as writer:
+        for file, rgb in zip(files, image_files.read_images(Path(), files), strict=True):
+            lines = scaled(_light_on_black(Path(file), rgb), *size, shown_as)[..., :1] > LEAST_EDGE
+            writer.append("edge", np.where(lines, 255, 0).astype(np.uint8))
 
 
 def _files(given: Path, trained_on: MapKind, out: Path) -> dict[str, list[str]]:
@@ -141,7 +145,11 @@ def _files(given: Path, trained_on: MapKind, out: Path) -> dict[str, list[str]]:
         "labels": not trained_on.palette,
         "instances": not trained_on.has(InstanceCondition) or not (given / "labels").is_dir(),
     }
-    drawn = "labels" if trained_on.palette else "edges" if trained_on.has(EdgeCondition) else None
+    drawn = None  # the kind of map that an image shows if no folder says it
+    if trained_on.palette:
+        drawn = "labels"
+    elif trained_on.has(EdgeCondition):
+        drawn = "edges"
     if drawn and given.is_file():
         files = {drawn: [str(given)]}
     elif (
@@ -151,7 +159,7 @@ def _files(given: Path, trained_on: MapKind, out: Path) -> dict[str, list[str]]:
     ):
         files = {drawn: [str(path) for path in sorted_files(given, IMAGES)]}
     else:
-        files = _find(given, [name for name in ENDINGS if not unused.get(name)])
+        files = _list_subfolders(given, [name for name in ENDINGS if not unused.get(name)])
     if trained_on.palette and "labels" in files:
         saved = saved_maps.unpacked(files["labels"], trained_on.palette, out)
         needed = {
@@ -160,13 +168,16 @@ def _files(given: Path, trained_on: MapKind, out: Path) -> dict[str, list[str]]:
             "edges": trained_on.has(EdgeCondition),
         }
         files |= {
-            kind: found for kind, found in saved.items() if needed[kind] and (kind == "labels" or kind not in files)
+            kind: paths for kind, paths in saved.items() if needed[kind] and (kind == "labels" or kind not in files)
         }
-    return {kind: found * (STILL_FRAMES if given.is_file() else 1) for kind, found in files.items()}
+    repeats = STILL_FRAMES if given.is_file() else 1
+    return {kind: paths * repeats for kind, paths in files.items()}
 
 
 def _light_on_black(file: Path, rgb: np.ndarray) -> np.ndarray:
-    """Takes a drawing as a frame, in which transparent parts are black.
+    """Turns a drawing with dark lines, on white or on nothing, into one with light lines on black.
+
+    `rgb` is the drawing as a frame, in which transparent pixels are black.
 
     Turns dark lines, on white or on nothing, into light ones.
     """
@@ -178,14 +189,14 @@ def _light_on_black(file: Path, rgb: np.ndarray) -> np.ndarray:
 
 
 def sorted_files(folder: Path, endings: tuple[str, ...]) -> list[Path]:
-    """Sorts by the numbers in the file names."""
+    """Returns the files with these endings, sorted by the numbers in their names."""
     files = [path.name for path in folder.glob("*") if path.suffix.lower() in endings and not is_hidden(path.name)]
     if not files:
         raise InputError(f"{folder}: found no files that end in {', '.join(endings)}")
     return [folder / name for name in in_order(files)]
 
 
-def _find(folder: Path, names: list[str]) -> dict[str, list[str]]:
+def _list_subfolders(folder: Path, names: list[str]) -> dict[str, list[str]]:
     """Returns the files in each of the subfolders `names`, in order."""
     files = {
         name: [str(path) for path in sorted_files(folder / name, ENDINGS[name])]
@@ -194,9 +205,9 @@ def _find(folder: Path, names: list[str]) -> dict[str, list[str]]:
     }
     if not files.keys() - {"images"}:
         raise InputError(f"{folder}: found no maps in folders named {', '.join(names)}")
-    if len({len(found) for found in files.values()}) > 1:
-        found = ", ".join(f"{len(found)} in {name}" for name, found in files.items())
-        raise InputError(f"{folder}: the numbers of files differ: {found}")
+    if len({len(paths) for paths in files.values()}) > 1:
+        counts = ", ".join(f"{len(paths)} in {name}" for name, paths in files.items())
+        raise InputError(f"{folder}: the numbers of files differ: {counts}")
     for first, other in pairwise(files.values()):
         _require_same_numbers(first, other)
     if "images" not in files and ("landmarks" in files or files.keys() == {"openpose"}):
@@ -205,30 +216,33 @@ def _find(folder: Path, names: list[str]) -> dict[str, list[str]]:
 
 
 def _require_same_numbers(first: list[str], other: list[str]) -> None:
-    """Takes the files of two folders. One may count from 0, and the other from 1."""
+    """Raises InputError if the files of two folders have other numbers. One may count from 0, and the other from 1."""
     pairs = pairing.partners(first, other)
-    wrong = [(one, file) for one, file in zip(first, other, strict=True) if pairs.get(one, file) != file]
+    wrong = [
+        (first_file, file) for first_file, file in zip(first, other, strict=True) if pairs.get(first_file, file) != file
+    ]
     if wrong and not pairing.shift_problem(first, other, pairs):
         raise InputError(
             f"{wrong[0][0]} and {wrong[0][1]} would be one frame: remove the files whose number is not in all folders"
         )
 
 
-def _palette_of(labels: list[str], of_model: Palette | None, chosen: str) -> Palette | None:
-    if not of_model or not labels or chosen == of_model.name:
-        return of_model
-    if not chosen and (better := better_palette([*map(Path, labels)], of_model.name)):
+def _choose_palette(labels: list[str], model_palette: Palette | None, chosen: str) -> Palette | None:
+    """Returns the palette of the label images: the `chosen` one, one that fits better, or the model's."""
+    if not model_palette or not labels or chosen == model_palette.name:
+        return model_palette
+    if not chosen and (better := better_palette([*map(Path, labels)], model_palette.name)):
         notice(
             f"The labels have the ids of {better}, and are converted to those of the model; "
-            f"--palette {of_model.name} keeps them"
+            f"--palette {model_palette.name} keeps them"
         )
         return palettes.load(better)
-    return palettes.load(chosen) if chosen else of_model
+    return palettes.load(chosen) if chosen else model_palette
 
 
-def _converted(footage: Footage, old: Palette, new: Palette) -> Footage:
+def _convert_labels(footage: Footage, old: Palette, new: Palette) -> Footage:
     """Gives each class the id that its name has in the new palette. Pixels of other classes lose their label."""
-    id_of = {one.name: one.id for one in new.classes}
+    id_of = {class_.name: class_.id for class_ in new.classes}
     table = np.full(VOID + 1, VOID, np.uint8)
     table[[*old.names()]] = [id_of.get(name, VOID) for name in old.names().values()]
     if missing := [name for name in old.names().values() if name not in id_of]:
@@ -239,12 +253,12 @@ def _converted(footage: Footage, old: Palette, new: Palette) -> Footage:
     return replace(footage, frames=frames, palette=new)
 
 
-def _open(frames: list[str], files: dict[str, list[str]], palette: Palette | None) -> Footage:
+def _open_as_footage(frames: list[str], files: dict[str, list[str]], palette: Palette | None) -> Footage:
     """Reads the files as if they were raw data."""
     truth = {field: dict(enumerate(files[name])) for name, field in FIELDS.items() if name in files}
-    parameters = {"palette": palette and palette.as_attributes(), "frames_per_second": "1/1"}
-    of_instances = [Path(file) for file in files.get("instances", [])]
-    instances = InstanceImages(of_instances, zero_is_object=background_of(of_instances, 0) == NO_OBJECT)
+    parameters = {"palette": palette.as_attributes() if palette else None, "frames_per_second": "1/1"}
+    instance_files = [Path(file) for file in files.get("instances", [])]
+    instances = InstanceImages(instance_files, zero_is_object=background_of(instance_files, 0) == NO_OBJECT)
     return image_files.footage(
         SourceSequence("maps", "maps", tuple(frames), parameters, truth), Path(), {"instance": instances.read}
     )

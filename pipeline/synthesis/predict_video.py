@@ -26,7 +26,10 @@ from pipeline.trained.generator import TrainedGenerator
 
 @outputs.cleaning_up()
 def run(*, model: str, seen: Path, num_frames: int, out: Path) -> None:
-    """The arguments are the options of the command. `seen` is the video to continue."""
+    """Predicts how a video goes on, and writes these frames to `out`.
+
+    The arguments are the options of the command. `seen` is the video to continue.
+    """
     all_params = load(paths.PARAMS)
     all_params.require(model)
     entry, device = all_params.entry(model), prepare_torch(all_params.machine, None)
@@ -46,9 +49,8 @@ def run(*, model: str, seen: Path, num_frames: int, out: Path) -> None:
     # the networks know the motion at this rate
     rate = min(own, getattr(entry.source, "frames_per_second", None) or own)
     rgb = _last_frames(seen, rate, max(predictor.network.past_frames, vid2vid.network.past_frames), entry.clips)
-    maps = append_predicted_maps(
-        predictor, rgb, _find_maps(rgb, predictor, ModelFolder(model, trained[0], entry), device), num_frames
-    )
+    seen_maps = _find_maps(rgb, predictor, ModelFolder(model, trained[0], entry), device)
+    maps = append_predicted_maps(predictor, rgb, seen_maps, num_frames)
     frames = tensor_to_frames(predict_frames(vid2vid, rgb, maps).image[0])
     write_video(out, frames, frames_per_second=rate, crf=entry.synthesize.crf)
 

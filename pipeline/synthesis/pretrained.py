@@ -28,11 +28,9 @@ def synthesize(
     `instances` has a different number on each object. Leave it out if the generator was trained without instances.
     `seed` changes how the instances look, if the generator was trained with `train.appearance`.
     """
-    maps = (
-        {"label": labels}
-        if instances is None
-        else {"label": labels, "instance": [one.astype(np.uint16) for one in instances]}
-    )
+    maps: dict[str, Sequence[np.ndarray]] = {"label": labels}
+    if instances is not None:
+        maps["instance"] = [instance.astype(np.uint16) for instance in instances]
     return np.stack(list(load(model, device).generate(maps, seed=seed)))
 
 
@@ -41,7 +39,7 @@ def export(train: str | Path, folder: Path) -> None:
     """Copies the generator from `train`, the output folder of a training, with all that finds its maps.
     Stores the weights as float16.
 
-    That of the stage train_image_generator makes single frames, and has files with other names.
+    The generator of the stage train_image_generator makes single frames, and has files with other names.
     """
     model = ModelFolder.find(train)
     networks = model.networks

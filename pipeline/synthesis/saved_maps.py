@@ -17,15 +17,16 @@ from pipeline.io.palettes import VOID, Palette
 
 PNG_END = b"IEND\xaeB`\x82"
 
-SLIGHT = 2
+COLOUR_TOLERANCE = 2
 """Some browsers change the colours by up to this much, so that pages cannot recognize a visitor."""
 
 
 def is_saved(file: Path) -> bool:
-    return bool(_after_image(file))
+    """Returns whether the page has saved this image: it then has data after its end."""
+    return bool(_trailing_bytes(file))
 
 
-def _after_image(file: Path) -> bytes:
+def _trailing_bytes(file: Path) -> bytes:
     with unreadable(f"{file}: cannot be read"):
         return file.read_bytes().partition(PNG_END)[2]
 
@@ -35,31 +36,32 @@ def unpacked(files: list[str], palette: Palette, out: Path) -> dict[str, list[st
 
     Returns nothing unless the page has saved all files. Other programs drop the end of a file.
     """
-    found: dict[str, list[str]] = {}
+    by_kind: dict[str, list[str]] = {}
     for t, file in enumerate(files):
-        if not (images := _images(Path(file), palette)):
+        if not (images := _decode_maps(Path(file), palette)):
             return {}
         for kind, values in images.items():
-            found.setdefault(kind, []).append(str(out / f"{kind}-{t}.png"))
-            Image.fromarray(values).save(found[kind][-1])
-    return {kind: written for kind, written in found.items() if len(written) == len(files)}
+            by_kind.setdefault(kind, []).append(str(out / f"{kind}-{t}.png"))
+            Image.fromarray(values).save(by_kind[kind][-1])
+    return {kind: written for kind, written in by_kind.items() if len(written) == len(files)}
 
 
-def _images(file: Path, palette: Palette) -> dict[str, np.ndarray]:
-    (width, height), more = read_size(file), b""
+def _decode_maps(file: Path, palette: Palette) -> dict[str, np.ndarray]:
+    width, height = read_size(file)
+    payload = b""
     with suppress(zlib.error):
-        more = zlib.decompressobj().decompress(_after_image(file), 5 * width * height + 1)
-    if len(more) not in (4 * width * height, 5 * width * height):
+        payload = zlib.decompressobj().decompress(_trailing_bytes(file), 5 * width * height + 1)
+    if len(payload) not in (4 * width * height, 5 * width * height):
         return {}
     colours, place = np.unique(read_layer(file)[0].reshape(-1, 3), axis=0, return_inverse=True)
     ids = np.array([*palette.names(), VOID], np.uint8)
     distance = np.abs(colours[:, None].astype(int) - palette.paint(ids[None])).max(axis=-1)
-    if distance.min(axis=1).max() > SLIGHT:  # the map of another model
+    if distance.min(axis=1).max() > COLOUR_TOLERANCE:  # the map of another model
         return {}
-    instance = np.frombuffer(more, "<i4", width * height)
+    instance = np.frombuffer(payload, "<i4", width * height)
     images = {
         "labels": ids[distance.argmin(axis=1)][place],
         "instances": np.unique(np.append(instance, 0), return_inverse=True)[1][:-1].astype(np.uint16),  # 0 stays 0
-        "edges": np.frombuffer(more, np.uint8, offset=instance.nbytes),
+        "edges": np.frombuffer(payload, np.uint8, offset=instance.nbytes),
     }
     return {kind: values.reshape(height, width) for kind, values in images.items() if values.size}

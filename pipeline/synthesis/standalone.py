@@ -55,16 +55,18 @@ def run(
     whole_frame: bool = False,
     palette: str = "",
 ) -> None:
-    """The arguments are the options of the command; `seen` is --video.
+    """Generates a video, or one for each look, and writes it.
+
+    The arguments are the options of the command; `seen` is --video. All other settings are from params.yaml, or the
+    defaults.
 
     All other settings are from params.yaml, or the defaults.
     """
-    all_params, name = load_or_released(), str(seen or clip or maps)
-    if (
-        (looks is not None and looks < 1)
-        or (frames_per_second is not None and not 0 < frames_per_second <= 1000)
-        or seed < 0
-    ):
+    all_params = load_or_released()
+    name = str(seen or clip or maps)
+    has_bad_looks = looks is not None and looks < 1
+    has_bad_rate = frames_per_second is not None and not 0 < frames_per_second <= 1000
+    if has_bad_looks or has_bad_rate or seed < 0:
         raise InputError(
             "--looks and --frames-per-second must be more than 0, the latter at most 1000, and --seed 0 or more"
         )
@@ -72,9 +74,10 @@ def run(
         raise InputError("--palette only works with --maps")
     trained = load(model, prepare_torch(all_params.machine, device))
     entry = trained.folder.entry
-    results = _results(
-        out, lossless, looks, [*([seen] if seen else []), *(footage(trained.name, entry) if entry else [])]
-    )
+    inputs = [seen] if seen else []
+    if entry:
+        inputs += footage(trained.name, entry)
+    results = _output_paths(out, lossless, looks, inputs)
     if looks and not trained.generator.mixtures:
         raise InputError(f"--looks: {model} knows only one look; train a model with train.appearance")
     options = trained.options(seed, face, whole_frame)
@@ -110,31 +113,32 @@ def run(
             size = (entry.clips.width, entry.clips.height) if entry and model == trained.name else None
             size = trained.map_size or size
             instances = entry.instances if entry else all_params.shared(params.Instances)
-            palette = palette or _usual_palette(trained)
+            palette = palette or _mislabelled_palette(trained)
             stored = map_files.store(
                 maps, Path(temporary), trained.kind, size, instances.min_pixels, palette, trained.full_size
             )
-            if not (frames_per_second := frames_per_second or (map_files.STILL_RATE if maps.is_file() else None)):
+            if not frames_per_second and maps.is_file():
+                frames_per_second = map_files.STILL_RATE
+            if not frames_per_second:
                 raise InputError("--frames-per-second is needed for a folder of maps")
         else:
             stored, own_rate = _maps_of_clip(trained, str(clip))
             frames_per_second = frames_per_second or own_rate
-        first, given = range(min(len(stored), trained.generator.network.past_frames)), None
+        first = range(min(len(stored), trained.generator.network.past_frames))
+        given = None
         if first_frames:
             given = _read_first_frames(first_frames, len(first), stored.picture(0).shape)
         elif image_generator:
-            given = generate_first_frames(
-                TrainedImageGenerator(networks_in(image_generator), trained.device), stored, first, trained.device
-            )
+            single_frames = TrainedImageGenerator(networks_in(image_generator), trained.device)
+            given = generate_first_frames(single_frames, stored, first, trained.device)
         for look, result in enumerate(results, start=seed):
             write(trained.frames_of(stored, name, seed=look, first_frames=given), *result)
 
 
-def _usual_palette(model: MapModel) -> str:
-    """Returns the model's palette if it has learned from other ids under this name, as older data sets may have.
-    Otherwise, empty.
+def _mislabelled_palette(model: MapModel) -> str:
+    """Returns the name of the model's palette if it has learned from other ids under this name, or else empty text.
 
-    Maps with such ids must not be converted.
+    Older data sets may have such ids. Maps with them must not be converted.
     """
     palette, networks = model.kind.palette, model.folder.networks
     if not palette or palette.name not in STREETS:
@@ -172,14 +176,19 @@ def footage(dataset: str, entry: params.Entry) -> list[Path]:
     return [*raw, *params.other_paths(entry.source).values()]
 
 
-def _results(out: Path, lossless: Path | None, looks: int | None, needed: list[Path]) -> list[tuple[Path, Path | None]]:
+def _output_paths(
+    out: Path, lossless: Path | None, looks: int | None, needed: list[Path]
+) -> list[tuple[Path, Path | None]]:
     """Returns the video and the folder of images to write for each look.
 
     Raises InputError if one would replace a `needed` file.
     """
     results = [(out, lossless)]
     if looks:
-        results = [(_numbered(out, number), lossless and _numbered(lossless, number)) for number in range(1, looks + 1)]
+        results = [
+            (_numbered_path(out, number), _numbered_path(lossless, number) if lossless else None)
+            for number in range(1, looks + 1)
+        ]
     for file, images in results:
         outputs.require_file("--out", file, FORMATS, needed)
         if images:
@@ -189,7 +198,7 @@ def _results(out: Path, lossless: Path | None, looks: int | None, needed: list[P
     return results
 
 
-def _numbered(path: Path, number: int) -> Path:
+def _numbered_path(path: Path, number: int) -> Path:
     """Adds the number of a video to the name: street.mp4 -> street-1.mp4."""
     return path.with_stem(f"{path.stem}-{number}")
 
@@ -203,9 +212,8 @@ def _maps_of_clip(model: MapModel, clip: str) -> tuple[Maps, float]:
     if clip not in manifest.keys(clips):
         test_clips = ", ".join(row["clip"] for row in manifest.clips(clips, "test"))
         raise InputError(f"--clip must name a clip of {model.name}, such as its test clips: {test_clips}")
-    return model.maps_of_clip(clip), float(
-        Fraction(arrays.reading(clips / clip / "frames.zip").attributes["frames_per_second"])
-    )
+    maps = model.maps_of_clip(clip)
+    return maps, float(Fraction(arrays.reading(clips / clip / "frames.zip").attributes["frames_per_second"]))
 
 
 def _read_first_frames(folder: Path, number: int, shape: tuple[int, ...]) -> UInt8[np.ndarray, "t h w 3"]:

@@ -33,14 +33,16 @@ class Appearances:
         frames: Iterable[tuple[UInt8[np.ndarray, "h w"], UInt16[np.ndarray, "h w"]]],
         seed: int,
     ) -> "Appearances":
-        """`frames`: the labels and instances of the whole video.
+        """Draws features for each instance from the mixture of its class.
+
+        `frames`: the labels and instances of the whole video.
 
         The samples depend only on the seed, the class and the id.
         """
-        found = classes(frames)["label"]
-        ids = found.index.tolist()
+        labels = classes(frames)["label"]
+        ids = labels.index.tolist()
         features = np.zeros((max(ids) + 1, FEATURES), np.float32)  # 0 for classes that the training did not have
-        for id_, label in zip(ids, found.tolist(), strict=True):
+        for id_, label in zip(ids, labels.tolist(), strict=True):
             if str(label) in mixtures:
                 features[id_] = _sample(**mixtures[str(label)], seed=[seed, id_])
         return cls(features)
@@ -48,6 +50,7 @@ class Appearances:
     def of(
         self, label: UInt8[np.ndarray, "*t h w"], instance: UInt16[np.ndarray, "*t h w"]
     ) -> Float32[np.ndarray, "*t features h w"]:
+        """Returns the features of the instance at each pixel."""
         return np.moveaxis(self.features[appearance_ids(label, instance)], -1, -3)
 
 

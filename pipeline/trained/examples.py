@@ -1,4 +1,4 @@
-"""The maps that somebody begins with, so that what they see first is a picture and not an empty canvas."""
+"""Example maps, with which `vid2vid play` and an exported model begin, in place of an empty canvas."""
 
 from dataclasses import dataclass, field
 from fractions import Fraction
@@ -21,7 +21,7 @@ CITY, SEED = 2, 9001
 """A street of the city on which the included model was trained, which it has not seen."""
 FRAMES = 45
 """Maximum length of an example."""
-APART = 9
+OBJECTS_EVERY = 9
 """After this many frames, the street shows other cars."""
 SIZE = 256, 128
 FILE = "example.npz"
@@ -66,22 +66,26 @@ class ExampleMaps:
 
 
 def of_dataset(dataset: str, kind: MapKind) -> ExampleMaps:
-    """The first test clip, and a frame of the first training clip."""
+    """Returns the maps of the first test clip, with a frame of the first training clip."""
     clips = paths.stage(dataset, "clips")
     test, train = ((manifest.clips(clips, split) or manifest.clips(clips))[0]["clip"] for split in ("test", "train"))
     maps, real = Maps.of_clip(dataset, test), arrays.reading(clips / test / "frames.zip")
     read = maps.read(maps.usable_frames(len(maps))[:FRAMES] or range(1))
     still = arrays.reading(clips / train / "frames.zip")["rgb"][0]
     names = [row["clip"] for row in manifest.clips(clips, "train")]
-    augmentation, added = load(paths.PARAMS).entry(dataset).train.augmentation, {}
+    augmentation = load(paths.PARAMS).entry(dataset).train.augmentation
+    added = {}
     if kind.palette and kind.has(InstanceCondition):  # a model is best at the objects that its training has added
         choice: objects.Choice = (
             "whole_among_largest" if augmentation.add_things and not augmentation.whole_things else "whole"
         )
-        added = objects.of_clips(clips, names, partial(Maps.of_clip, dataset), kind.palette, choice)
+        added = objects.find_in_clips(clips, names, partial(Maps.of_clip, dataset), kind.palette, choice)
     added.pop("rgb", None)
     return ExampleMaps(
-        {one.name: read[one.name] for one in kind}, still, float(Fraction(real.attributes["frames_per_second"])), added
+        {condition.name: read[condition.name] for condition in kind},
+        still,
+        float(Fraction(real.attributes["frames_per_second"])),
+        added,
     )
 
 
@@ -89,7 +93,7 @@ def without_dataset(kind: MapKind, width: int, height: int) -> ExampleMaps:
     """Renders a street if the model was trained on one. Other models begin with empty maps."""
     if kind.palette and kind.palette.name == "sample_street" and len(kind.names()) == 1:
         frames = list(sample_world.render(city=CITY, seed=SEED, num_frames=FRAMES, width=width, height=height))
-        maps = {one.name: np.stack([getattr(frame, one.name) for frame in frames]) for one in kind}
-        parts = [{name: values[t : t + 1] for name, values in maps.items()} for t in range(0, FRAMES, APART)]
-        return ExampleMaps(maps, frames[0].rgb, objects=objects.choose(parts, kind.palette, each=len(parts)))
-    return ExampleMaps({name: one[None] for name, one in kind.blank(height, width).items()})
+        maps = {condition.name: np.stack([getattr(frame, condition.name) for frame in frames]) for condition in kind}
+        excerpts = [{name: values[t : t + 1] for name, values in maps.items()} for t in range(0, FRAMES, OBJECTS_EVERY)]
+        return ExampleMaps(maps, frames[0].rgb, objects=objects.choose(excerpts, kind.palette, each=len(excerpts)))
+    return ExampleMaps({name: blank[None] for name, blank in kind.blank(height, width).items()})

@@ -30,18 +30,17 @@ def cropped_to_face(
     """
     faces, shapes = face_tracking.Faces(), list[tuple[int, ...]]()
 
-    def searched() -> Iterator[Picture]:
-        for t, rgb in enumerate(
-            checked_frames(track(frames, "finding the face", len(frames) if isinstance(frames, Sized) else None))
-        ):
+    def detect_while_reading() -> Iterator[Picture]:
+        num_frames = len(frames) if isinstance(frames, Sized) else None
+        for t, rgb in enumerate(checked_frames(track(frames, "finding the face", num_frames))):
             shapes.append(rgb.shape[:2])
             if t % crop.every == 0:
                 faces[t] = face_tracking.detect_faces([rgb], every=1)[0]
             yield rgb
 
-    cuts = scene_cuts.shots(searched(), scene_cuts.USUAL_THRESHOLD)
+    cuts = scene_cuts.shots(detect_while_reading(), scene_cuts.USUAL_THRESHOLD)
     shots = scene_cuts.between(cuts, len(shapes))
-    people = {shot: _people({t: faces[t] for t in shot if t in faces}) for shot in shots}
+    people = {shot: _face_tracks({t: faces[t] for t in shot if t in faces}) for shot in shots}
     if not (most := max(map(len, people.values()))):
         raise InputError("no face was found in the video, but this model needs one")
     if face is not None and not 1 <= face <= most:
@@ -51,27 +50,26 @@ def cropped_to_face(
     boxes: list[Box | None] = []
     others: dict[int, list[face_tracking.FaceBox]] = {}
     for shot, tracks in people.items():
-        chosen = _chosen(tracks, face)
+        chosen = _choose_track(tracks, face)
         boxes += crop_boxes(chosen, shot, crop.follow, crop.enlarge, *shapes[0]) if chosen else [None] * len(shot)
-        followed = [face_tracking.smooth_track(one, shot, len(shot), 0.0) for one in tracks if one is not chosen]
-        others |= {t: [one[t] for one in followed] for t in shot if followed}
-    return (_cropped(rgb, boxes[t], others.get(t, [])) for t, rgb in enumerate(checked_frames(frames))), cuts
+        followed = [face_tracking.smooth_track(other, shot, len(shot), 0.0) for other in tracks if other is not chosen]
+        others |= {t: [other[t] for other in followed] for t in shot if followed}
+    return (_crop(rgb, boxes[t], others.get(t, [])) for t, rgb in enumerate(checked_frames(frames))), cuts
 
 
-def _people(faces: face_tracking.Faces) -> list[Track]:
+def _face_tracks(faces: face_tracking.Faces) -> list[Track]:
     """Returns the largest face of a shot, then those that are seen together with it."""
     largest, *others = tracking.track(faces) or [{}]
-    return (
-        [largest, *(one for one in others if len(one.keys() & largest.keys()) > TOGETHER * len(largest))]
-        if largest
-        else []
-    )
+    if not largest:
+        return []
+    return [largest, *(other for other in others if len(other.keys() & largest.keys()) > TOGETHER * len(largest))]
 
 
-def _chosen(tracks: list[Track], face: int | None) -> Track:
+def _choose_track(tracks: list[Track], face: int | None) -> Track:
+    """Returns the track of the face with this number from the left, or of the largest one. Empty if there is none."""
     if len(tracks) < 2:
         return tracks[0] if tracks else {}
-    from_left = sorted(tracks, key=lambda one: float(np.mean([found.left for found in one.values()])))
+    from_left = sorted(tracks, key=lambda candidate: float(np.mean([box.left for box in candidate.values()])))
     number = min(face or 1 + from_left.index(tracks[0]), len(tracks))
     notice(
         f"the video shows {len(tracks)} faces; number {number} from the left is followed, and --face chooses another"
@@ -79,11 +77,14 @@ def _chosen(tracks: list[Track], face: int | None) -> Track:
     return from_left[number - 1]
 
 
-def _cropped(rgb: Picture, box: Box | None, others: list[face_tracking.FaceBox]) -> Picture:
-    """Covers the other faces, which could be taken for the chosen one. A shot without a face is black."""
+def _crop(rgb: Picture, box: Box | None, others: list[face_tracking.FaceBox]) -> Picture:
+    """Crops a frame to the box, or returns a black picture if its shot has no face.
+
+    The other faces are covered, because they could be taken for the chosen one.
+    """
     if box is None:
         return np.zeros((16, 16, 3), np.uint8)
     rgb = rgb.copy() if others else rgb
-    for (left, top), (right, bottom) in (np.maximum(one.points, 0).astype(int) for one in others):
+    for (left, top), (right, bottom) in (np.maximum(other.points, 0).astype(int) for other in others):
         rgb[top:bottom, left:right] = 128
     return rgb[box.top : box.top + box.height, box.left : box.left + box.width]

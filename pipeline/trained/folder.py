@@ -1,11 +1,11 @@
-"""Where the parts of a trained model are. An exported model has all of them in one folder:
+"""Finds the files of a trained model. An exported model has all of them in one folder:
 
 generator.safetensors, generator.json   the weights, and the conditions that they see: see generator.py
 references.npz                          the real frames that a portrait, a place or a cut-out person is made of
 finding.json                            the preprocessing: how these are found in a video
 usual.npz                               the training statistics: the face or body, to which those of other videos are
-                                        fitted; the scene of a
-                                        cut-out person; the keyframes of an edit; the frame rate of a portrait
+                                        fitted; the scene of a cut-out person; the keyframes of an edit; the frame rate
+                                        of a portrait
 segmentation_model/                     the network that finds labels
 first_frames/                           the image generator, if the model has not learned to begin a video
 
@@ -28,7 +28,7 @@ from pipeline.conditions.preprocessing import CHANGED, FaceCrop, Preprocessing
 from pipeline.errors import InputError, did_you_mean, unreadable
 from pipeline.extraction import backends
 from pipeline.extraction.segmenter import lines
-from pipeline.extraction.segmenter.metadata import palette_in
+from pipeline.extraction.segmenter.metadata import read_palette
 from pipeline.io import manifest, outputs
 from pipeline.params.file import load
 from pipeline.params.sources import cuts_out
@@ -53,7 +53,7 @@ class ModelFolder:
 
     @classmethod
     def find(cls, model: str | Path) -> "ModelFolder":
-        """`model` is a data set, `data/NAME/train`, another folder, or hf:OWNER/MODEL."""
+        """Finds the files of `model`, which is a data set, `data/NAME/train`, another folder, or hf:OWNER/MODEL."""
         model = Path(model).expanduser() if str(model).startswith("~") else model
         path = Path(model)
         dataset = path.parent.name if path.resolve() == paths.stage(path.parent.name, "train").resolve() else str(model)
@@ -62,7 +62,7 @@ class ModelFolder:
             networks = networks_in(paths.stage(dataset, "train"))
             if not (networks / "generator.json").is_file():
                 raise InputError(f"{dataset} has no trained model yet: `vid2vid run {dataset}` trains one")
-            return cls(dataset, networks, _as_stored(dataset, load(paths.PARAMS).entry(dataset)))
+            return cls(dataset, networks, _stored_settings(dataset, load(paths.PARAMS).entry(dataset)))
         networks = networks_in(model)
         if not networks.is_dir():
             raise InputError(f"{model} is neither a data set nor the folder of a model{did_you_mean(model, datasets)}")
@@ -98,7 +98,7 @@ class ModelFolder:
         return (clips / rows[0]["clip"] / "scene.zip").is_file() if rows else self.entry.task == "cut_out"
 
     def preprocessing(self, kind: MapKind) -> Preprocessing | None:
-        """Returns None for a folder that does not say how its maps are found."""
+        """Returns how the model's maps are found in a video, or None for a folder that does not say it."""
         if not self.entry:
             file = self.networks / PREPROCESSING_FILE
             with unreadable(f"{file} is damaged: export the model again"):
@@ -106,23 +106,25 @@ class ModelFolder:
         source, crop = self.entry.source, None
         if isinstance(source, params.FaceForensics):
             crop = FaceCrop(every=source.face_every, enlarge=source.face_enlarge, follow=source.face_follow)
-        stages = {stage: section.model_dump() for one in kind for stage, section in one.stages(self.entry).items()}
+        stages = {
+            stage: section.model_dump() for condition in kind for stage, section in condition.stages(self.entry).items()
+        }
         threshold = source.scene_threshold if isinstance(source, params.Edit) else None
-        size = {
+        settings = {
             "width": self.entry.clips.width,
             "height": self.entry.clips.height,
             "search_height": 720 if cuts_out(source) else None,
         }
-        size |= {"ignore_flashes": isinstance(source, params.Edit) and source.ignore_flashes}
+        settings |= {"ignore_flashes": isinstance(source, params.Edit) and source.ignore_flashes}
         bars = isinstance(source, params.VideoFiles | params.Frames) and source.cut_bars
         return Preprocessing.model_validate(
-            {**size, "face_crop": crop, "stages": stages, "scene_threshold": threshold, "cut_bars": bars}
+            {**settings, "face_crop": crop, "stages": stages, "scene_threshold": threshold, "cut_bars": bars}
         )
 
     def training_statistics(self, kind: MapKind) -> TrainingStatistics:
         if self.entry:
             finders = (
-                kind.only and kind.only.training_statistics,
+                kind.only.training_statistics if kind.only else None,
                 applications.function(self.application(self.task()), "statistics"),
             )
             return {
@@ -156,7 +158,7 @@ class ModelFolder:
     def require_same_classes(self, kind: MapKind) -> None:
         """Raises InputError if the segmentation model of the data set has got other classes since the training."""
         if self.entry and kind.palette and self.entry.segmentation.backend == "trained" and self.labeller.is_file():
-            now = palette_in(self.labeller)
+            now = read_palette(self.labeller)
             if kind.palette not in (now, lines.with_class(now)):
                 raise InputError(
                     f"the labels of {self.name} have changed since it was trained: run `vid2vid run {self.name}`"
@@ -166,21 +168,20 @@ class ModelFolder:
         """Adds all that finds the maps of a video to the exported model in `out`."""
         self.require_same_classes(kind)
         has_data = not self.entry or paths.stage(self.name, "clips").is_dir()
-        preprocessing, statistics = (
-            (self.preprocessing(kind), self.training_statistics(kind)) if has_data else (None, {})
-        )
-        # of another model that was exported here
+        preprocessing = self.preprocessing(kind) if has_data else None
+        statistics = self.training_statistics(kind) if has_data else {}
+        # Remove the files of another model that was exported here.
         for name in (PREPROCESSING_FILE, STATISTICS_FILE, LABELLER, REFERENCES):
             (out / name).unlink(missing_ok=True)
         if (self.networks / REFERENCES).is_file():
             with outputs.replacing(out / REFERENCES) as file:
                 shutil.copyfile(self.networks / REFERENCES, file)
-            of_place = (
+            place_warning = (
                 "the place, with the people and number plates that were there: "
                 "only share the model if you may publish them"
             )
-            of_person = "a real person: only share the model with their consent"
-            notice(f"{out / REFERENCES} holds photographs of {of_place if kind.palette else of_person}")
+            person_warning = "a real person: only share the model with their consent"
+            notice(f"{out / REFERENCES} holds photographs of {place_warning if kind.palette else person_warning}")
         if not preprocessing:
             return notice(f"{out} takes maps, but no video: that needs the data set of the model, with its clips")
         preprocessing = preprocessing.without_code()
@@ -210,16 +211,15 @@ def networks_in(model: str | Path) -> Path:
     `model`: the output of a training, a copy of its folder `networks`, pretrained/street, or hf:OWNER/MODEL on the
     Hugging Face hub.
     """
-    folder = (
-        weights.newest_shared(model)
-        if isinstance(model, str) and model.startswith(hub.SHARED)
-        else paths.here_or_included(model)
-    )
+    if isinstance(model, str) and model.startswith(hub.SHARED):
+        folder = weights.newest_shared(model)
+    else:
+        folder = paths.here_or_included(model)
     inside = paths.networks(folder)
     return inside if inside.is_dir() else folder
 
 
-def _as_stored(dataset: str, entry: params.Entry) -> params.Entry:
+def _stored_settings(dataset: str, entry: params.Entry) -> params.Entry:
     """Returns the settings with which the stages have made the maps. params.yaml may have been changed since."""
     clips = paths.stage(dataset, "clips")
     rows = manifest.clips(clips, "train") if paths.manifest(clips).is_file() else []
@@ -251,7 +251,7 @@ def _as_stored(dataset: str, entry: params.Entry) -> params.Entry:
 
 
 def _datasets(*, required: bool) -> list[str]:
-    """Unless they are `required`, params.yaml may belong to another program."""
+    """Returns the data sets in params.yaml. Unless they are `required`, that file may belong to another program."""
     try:
         return load(paths.PARAMS).datasets() if paths.PARAMS.is_file() else []
     except InputError:

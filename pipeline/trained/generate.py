@@ -1,6 +1,4 @@
-"""Generate videos from maps: frame by frame, so that memory does not grow with the length, or as a continuation of real
-frames.
-"""
+"""Generates videos from maps, frame by frame so that memory does not grow, or as a continuation of real frames."""
 
 from collections.abc import Callable, Iterable, Iterator
 from itertools import repeat
@@ -55,16 +53,15 @@ def read_one_by_one(maps: Maps, frames: range, generator: TrainedGenerator, seed
 def with_appearances(
     read: Callable[[], Iterable[FrameMaps]], generator: TrainedGenerator, seed: int
 ) -> Iterator[FrameMaps]:
-    """Adds the features of the instances if the generator was trained with `train.appearance`, and then calls `read`
-    twice.
+    """Yields the maps of `read`, with the features of the instances if the generator has `train.appearance`.
 
-    `seed` changes how objects look.
+    It then calls `read` twice. `seed` changes how objects look.
     """
-    appearances = (
-        Appearances.sample(generator.mixtures, ((one["label"], one["instance"]) for one in read()), seed)
-        if generator.mixtures
-        else None
-    )
+    appearances = None
+    if generator.mixtures:
+        appearances = Appearances.sample(
+            generator.mixtures, ((maps["label"], maps["instance"]) for maps in read()), seed
+        )
     for maps in read():
         yield maps | ({"appearance": appearances.of(maps["label"], maps["instance"])} if appearances else {})
 
@@ -81,7 +78,9 @@ def generate_first_frames(
 def generate_single_frames(
     generator: TrainedImageGenerator, maps: list[FrameMaps], device: str
 ) -> UInt8[np.ndarray, "t h w 3"]:
-    stacked = {one.name: np.stack([of_frame[one.name] for of_frame in maps]) for one in generator.kind}
+    stacked = {
+        condition.name: np.stack([frame_maps[condition.name] for frame_maps in maps]) for condition in generator.kind
+    }
     channels = network_input(maps_as_tensors(stacked), generator.kind)
     return tensor_to_frames(generator.network(channels.to(device)[None]).image[0])
 
@@ -100,21 +99,21 @@ def generate(
     video is shorter.
     `optical_flow`: from each frame to the one before, in pixels, if the generator `sees_real_flow`.
     """
-    network, given = generator.network, [] if first_frames is None else list(first_frames)
+    network = generator.network
+    given = [] if first_frames is None else list(first_frames)
     state = network.start(frames_to_tensor(np.stack(given))[None].to(device)) if given else State(None)
     faster = device == "cuda" and torch.cuda.is_bf16_supported(including_emulation=False)
-    window, motions = None, repeat(None) if optical_flow is None else optical_flow
+    window = None
+    motions = repeat(None) if optical_flow is None else optical_flow
     for t, (stored, motion) in enumerate(zip(ahead(maps), motions, strict=False)):
-        window = next_window(
-            network, {name: values.to(device) for name, values in maps_as_tensors(stored).items()}, window
-        )
+        tensors = {name: values.to(device) for name, values in maps_as_tensors(stored).items()}
+        window = next_window(network, tensors, window)
         if t < len(given):
             yield given[t]
             continue
+        flow = None if motion is None else torch.from_numpy(motion).to(device)
         with torch.autocast(device, torch.bfloat16, enabled=faster):
-            rgb, state = step(
-                network, generator.kind, window, state, None if motion is None else torch.from_numpy(motion).to(device)
-            )
+            rgb, state = step(network, generator.kind, window, state, flow)
         yield rgb.cpu().contiguous().numpy()
 
 
@@ -143,5 +142,5 @@ def append_predicted_maps(
 
 
 def append_empty_maps(maps: Float[Tensor, "seen c h w"], num_frames: int) -> Float[Tensor, "seen_and_t c h w"]:
-    """For networks that do not see the maps of the frames that they predict."""
+    """Adds maps of zeros, for networks that do not see the maps of the frames that they predict."""
     return torch.cat([maps, maps.new_zeros(num_frames, *maps.shape[1:])])

@@ -30,7 +30,7 @@ CLASSES: dict[str, type[Network]] = {cls.__name__: cls for cls in get_args(Netwo
 
 
 def save_generator(folder: Path, generator: Network, arguments: dict[str, Any], kind: MapKind) -> None:
-    """`arguments` are those that `generator` was built with."""
+    """Writes the weights and the description. `arguments` are those that `generator` was built with."""
     folder.mkdir(parents=True, exist_ok=True)
     name = "image_generator" if isinstance(generator, FrameByFrame) else "generator"
     save_file(
@@ -41,7 +41,7 @@ def save_generator(folder: Path, generator: Network, arguments: dict[str, Any], 
 
 
 def save_mixtures(folder: Path, mixtures: dict[str, Any]) -> None:
-    """Adds them to the description of a saved generator."""
+    """Adds the mixtures of Gaussians of `train.appearance` to the description of a saved generator."""
     description = folder / "generator.json"
     description.write_text(
         json.dumps({**json.loads(description.read_text()), "mixtures": mixtures}, indent=1, sort_keys=True)

@@ -10,7 +10,9 @@ from pipeline.trained.model import Model
 
 
 def load(model: str | Path, device: str = "cpu") -> Model:
-    """`model` is a data set of the project in this folder, the folder of a model, or hf:OWNER/MODEL.
+    """Opens a trained model.
+
+    `model` is a data set of the project in this folder, the folder of a model, or hf:OWNER/MODEL.
 
     `device`: cpu or cuda.
     """
@@ -19,20 +21,20 @@ def load(model: str | Path, device: str = "cpu") -> Model:
     if device == "cuda":
         launch.require_gpus(1)
     folder = ModelFolder.find(model)
-    loaded = _model_of(folder, folder.task(), device)
+    loaded = _create_model(folder, folder.task(), device)
     _ = loaded.generator  # report damaged weights now, and not at the first frame
     return loaded
 
 
 def open_networks(networks: Path, task: Task, device: str) -> Model:
-    """For stages, which have the folder with the weights and know the task.
+    """Opens a model for a stage, which has the folder with the weights and knows the task.
 
     The weights are read when they are first needed.
     """
-    return _model_of(ModelFolder(str(networks), networks, entry=None), task, device)
+    return _create_model(ModelFolder(str(networks), networks, entry=None), task, device)
 
 
-def _model_of(folder: ModelFolder, task: Task, device: str) -> Model:
+def _create_model(folder: ModelFolder, task: Task, device: str) -> Model:
     if own := applications.function(folder.application(task), "model"):
         return own(folder, task, device)
     from pipeline.trained.map_model import MapModel  # imports torch, which takes seconds

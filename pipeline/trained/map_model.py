@@ -149,16 +149,16 @@ class MapModel(Model):
             behind(encode) as show,
         ):
 
-            def saved() -> Iterator[Picture]:
+            def save_each() -> Iterator[Picture]:
                 for rgb in made:
                     save("rgb", rgb)
                     yield rgb
 
-            for rgb in self._shown(clip, frames, saved(), out):
+            for rgb in self._shown(clip, frames, save_each(), out):
                 show(rgb)
 
     def _first_frames(self, clip: StoredClip, first: range, p: params.Synthesize) -> np.ndarray | None:
-        """Returns None if the generator begins by itself."""
+        """Returns the frames with which the video begins, or None if the generator begins by itself."""
         if p.first_frame == "given":
             return arrays.reading(clip.folder / "frames.zip")["rgb"][first.start : first.stop]
         if p.first_frame == "image_generator":

@@ -77,7 +77,7 @@ class Model(ABC):
         return None
 
     def photographs(self) -> list[str]:
-        """For the model card: sentences that say which of its files hold real pictures."""
+        """Returns sentences for the model card that say which of the model's files hold real pictures."""
         return []
 
     def __repr__(self) -> str:
@@ -98,22 +98,21 @@ class Model(ABC):
         `face`: which of several faces to follow, counted from 1 on the left; None = the largest.
         `whole_frame`: put the face of a portrait into the whole picture of its footage.
         """
-        return self._translate(
-            read_video(frames) if isinstance(frames, str | Path) else frames, self.options(seed, face, whole_frame)
-        )
+        video = read_video(frames) if isinstance(frames, str | Path) else frames
+        return self._translate(video, self.options(seed, face, whole_frame))
 
     def translate_for_writing(self, recording: Recording, options: Options) -> Iterator[np.ndarray]:
-        """Like `translate`. But if the footage has more than 8 bits, frames may be floats, in levels of 255."""
+        """Yields frames as `translate` does, but they may be floats in levels of 255 if the footage has over 8 bits."""
         return self._translate(recording, options)
 
     def options(self, seed: int, face: int | None, whole_frame: bool) -> Options:
-        """Raises InputError for those that this model does not have."""
+        """Returns the options of `translate`. Raises InputError for those that this model does not have."""
         if whole_frame:
             require_ability(self.task, "whole_frame", self.name, maps=str(self.kind))
-        if face is not None and not (
-            (preprocessing := self.folder.preprocessing(self.kind)) and preprocessing.face_crop
-        ):
-            raise InputError(f"--face is for models that follow a face, but {self.name} does not")
+        if face is not None:
+            preprocessing = self.folder.preprocessing(self.kind)
+            if not (preprocessing and preprocessing.face_crop):
+                raise InputError(f"--face is for models that follow a face, but {self.name} does not")
         return Options(seed, face, whole_frame)
 
     @abstractmethod
@@ -121,8 +120,9 @@ class Model(ABC):
 
     @abstractmethod
     def generate(self, maps: GivenMaps, *, seed: int = 0, full_size: bool = False) -> Iterator[Picture]:
-        """Yields a frame for the maps of each frame: a dictionary such as {"label": ..., "edge": ...}, or the only map
-        that is needed.
+        """Yields a frame for the maps of each frame.
+
+        These are a dictionary such as {"label": ..., "edge": ...}, or the only map that is needed.
 
         `maps` may also be one dictionary with the maps of all frames. Frames have the size of the maps.
         With `full_size`, they have that of the footage, which needs a model with `clips.full_size`.
@@ -134,8 +134,9 @@ class Model(ABC):
         """Writes the result of the stage `synthesize` for one clip to the folder `out`."""
 
     def backdrop(self, width: int, height: int) -> Callable[[Picture], Picture] | None:
-        """For `vid2vid play`: a function that adds the background to a generated frame, or None if frames have their
-        own.
+        """Returns a function that adds the background to a frame, or None if frames have their own.
+
+        `vid2vid play` uses it.
         """
         return None
 
@@ -144,14 +145,13 @@ class Model(ABC):
         from pipeline.trained.generate import require_large_enough  # imports torch
 
         if isinstance(video, Mapping):
-            keys = list(video)
-            video = (dict(zip(keys, one, strict=True)) for one in zip(*video.values(), strict=True))
-        names, blank = [one.name for one in self.kind], None
+            given_names = list(video)
+            video = (dict(zip(given_names, frame, strict=True)) for frame in zip(*video.values(), strict=True))
+        names = [condition.name for condition in self.kind]
+        blank = None
         for t, given in enumerate(video):
-            maps = {
-                name: np.asarray(one)
-                for name, one in (given if isinstance(given, Mapping) else {names[0]: given}).items()
-            }
+            by_name = given if isinstance(given, Mapping) else {names[0]: given}
+            maps = {name: np.asarray(values) for name, values in by_name.items()}
             if sorted(maps) != sorted(names) or maps[names[0]].ndim < 2:
                 raise InputError(
                     f"{self.name} was trained on {self.kind}: "
@@ -160,11 +160,11 @@ class Model(ABC):
             if blank is None:
                 require_large_enough(maps[names[0]].shape, self.generator, "the maps")
                 blank = self.kind.blank(*maps[names[0]].shape[:2])
-            yield {name: _like(maps[name], blank[name], f"{name} of frame {t}") for name in names}
+            yield {name: _convert_map(maps[name], blank[name], f"{name} of frame {t}") for name in names}
 
 
-def _like(values: np.ndarray, blank: np.ndarray, what: str) -> np.ndarray:
-    """A single channel needs no axis of its own."""
+def _convert_map(values: np.ndarray, blank: np.ndarray, what: str) -> np.ndarray:
+    """Returns the values with the type and shape of `blank`, or raises InputError. A single channel needs no axis."""
     if blank.dtype.kind == "f":
         wanted, has_them = "numbers", values.dtype.kind in "iuf"
     else:

@@ -28,14 +28,14 @@ POSES = PoseCondition(layers=2)
 
 @outputs.cleaning_up()
 def run(folder: Path, out: Path, palette: str) -> None:
-    """`palette`: the classes of a model that was trained on labels."""
+    """Converts the published weights in `folder` to a model in `out`. `palette`: the classes of a model of labels."""
     outputs.require_new_folder("NAME", out)
     published = [read_weights(path) for path in _files(folder)]
     with unreadable(f"{folder}: these are not generators of NVIDIA/vid2vid"):
         arguments, weights = describe(published), video_generator_weights(published)
         kind = _kind(arguments["map_channels"], palette, folder)
         if kind.has(PoseCondition):
-            weights = {name: _blind_to_positions(weight, arguments, kind) for name, weight in weights.items()}
+            weights = {name: _add_position_channels(weight, arguments, kind) for name, weight in weights.items()}
             arguments["map_channels"] = kind.channels
         generator = VideoGenerator(**arguments)
         generator.load_state_dict(weights)
@@ -58,15 +58,15 @@ def describe(published: list[Weights]) -> dict[str, Any]:
     coarsest = published[0]
     first, past = coarsest["model_down_seg.1.weight"], coarsest["model_down_img.1.weight"]
     past_frames = past.shape[1] // 3
+    convolutions = sum(
+        weight.ndim == 4 for name, weight in coarsest.items() if re.match(r"model_down_seg\.\d+\.weight", name)
+    )
     return {
         "map_channels": first.shape[1] // (past_frames + 1),
         "width": first.shape[0],
-        "downsamplings": sum(
-            weight.ndim == 4 for name, weight in coarsest.items() if re.match(r"model_down_seg\.\d+\.weight", name)
-        )
-        - 1,
-        "blocks": _blocks(coarsest, "model_down_seg") + _blocks(coarsest, "model_res_img"),
-        "fine_blocks": _blocks(published[1], "model_up_img") if len(published) > 1 else 0,
+        "downsamplings": convolutions - 1,  # the first one keeps the size
+        "blocks": _count_blocks(coarsest, "model_down_seg") + _count_blocks(coarsest, "model_res_img"),
+        "fine_blocks": _count_blocks(published[1], "model_up_img") if len(published) > 1 else 0,
         "scales": len(published),
         "past_frames": past_frames,
         "foreground": any(name.startswith("indv_") for name in coarsest),
@@ -76,22 +76,25 @@ def describe(published: list[Weights]) -> dict[str, Any]:
     }
 
 
-def _blocks(weights: Weights, part: str) -> int:
-    return len({name.split(".")[1] for name in weights if name.startswith(f"{part}.") and "conv_block" in name})
+def _count_blocks(weights: Weights, module: str) -> int:
+    return len({name.split(".")[1] for name in weights if name.startswith(f"{module}.") and "conv_block" in name})
 
 
 def _files(folder: Path) -> list[Path]:
-    found = sorted(folder.glob("latest_net_G[0-9].pth"))
-    if [path.name for path in found] != [f"latest_net_G{scale}.pth" for scale in range(len(found))] or not found:
-        have = ", ".join(path.name for path in found) or "none of these"
+    files = sorted(folder.glob("latest_net_G[0-9].pth"))
+    if [path.name for path in files] != [f"latest_net_G{scale}.pth" for scale in range(len(files))] or not files:
+        have = ", ".join(path.name for path in files) or "none of these"
         raise InputError(
             f"{folder}: needs latest_net_G0.pth, and the files of finer scales without a gap; it has {have}"
         )
-    return found
+    return files
 
 
 def _kind(channels: int, palette: str, folder: Path) -> MapKind:
-    """The published files do not say what they see, so only the number of channels can tell."""
+    """Returns the kind of maps that a published model sees.
+
+    The published files do not say what they see, so only the number of channels can tell.
+    """
     labels = palettes.load(palette)
     # first: labels can have as many channels as faces or poses
     if channels in (labels.num_labels, labels.num_labels + 1):
@@ -107,7 +110,7 @@ def _kind(channels: int, palette: str, folder: Path) -> MapKind:
     )
 
 
-def _blind_to_positions(weight: Tensor, arguments: dict[str, Any], kind: MapKind) -> Tensor:
+def _add_position_channels(weight: Tensor, arguments: dict[str, Any], kind: MapKind) -> Tensor:
     """Adds zeros for the channels of positions, if this is the weight of a layer that sees poses."""
     frames = arguments["past_frames"] + 1
     if weight.ndim != 4 or weight.shape[1] != frames * arguments["map_channels"]:

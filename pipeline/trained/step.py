@@ -1,6 +1,6 @@
-"""One step from frame to frame.
+"""Generates the next frame of a video from its maps and the state of the generator.
 
-The stage `synthesize`, the commands, `vid2vid play` and exported models all take this one.
+The stage `synthesize`, the commands, `vid2vid play` and exported models all take this step.
 """
 
 from collections.abc import Mapping

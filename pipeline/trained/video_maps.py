@@ -41,20 +41,20 @@ def write_clip(
         frames = rereadable(frames, out) if kind.shows_person or preprocessing.cut_bars else frames
         if kind.shows_person:
             cuts = scene_cuts.shots(checked_frames(track(frames, "finding cuts", None)), scene_cuts.USUAL_THRESHOLD)
-        cropped = _without_bars(frames) if preprocessing.cut_bars else checked_frames(frames)
+        cropped = _cut_bars(frames) if preprocessing.cut_bars else checked_frames(frames)
     remaining = track(cropped, "reading the video", len(frames) if isinstance(frames, Sized) else None)
     first = next(remaining)
     aspect_ratio = (
         preprocessing.width / preprocessing.height if preprocessing.face_crop else first.shape[1] / first.shape[0]
     )
-    sizes = {one.frame_size(aspect_ratio, preprocessing) for one in kind}
+    sizes = {condition.frame_size(aspect_ratio, preprocessing) for condition in kind}
     size = sizes.pop() if len(sizes) == 1 and not full_size else (preprocessing.width, preprocessing.height)
     arrays.write(
         out / "frames.zip", {"cuts": cuts}, rgb=(scaled(rgb, *size, full_size) for rgb in chain([first], remaining))
     )
 
 
-def _without_bars(frames: Iterable[Picture]) -> Iterator[Picture]:
+def _cut_bars(frames: Iterable[Picture]) -> Iterator[Picture]:
     """Reads the frames twice."""
     trim = trimming.find(checked_frames(track(frames, "finding bars", None)))
     if trim.picture != trim.whole:
@@ -66,7 +66,7 @@ def _without_bars(frames: Iterable[Picture]) -> Iterator[Picture]:
 
 
 def rereadable(frames: Iterable[Picture], folder: Path) -> Iterable[Picture]:
-    """Frames that can be read only once are kept in a file in `folder`."""
+    """Returns frames that can be read several times. Those of an iterator are kept in a file in `folder`."""
     if not isinstance(frames, Iterator):
         return frames
     arrays.write(folder / "given.zip", {}, rgb=checked_frames(track(frames, "storing the frames", None)))

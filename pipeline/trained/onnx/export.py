@@ -1,5 +1,4 @@
-"""`vid2vid export MODEL FOLDER --onnx`: the step of a generator as ONNX, its description, an example, and the web page
-that runs it.
+"""`vid2vid export MODEL FOLDER --onnx`: writes the step of a generator as ONNX, with all that is needed to run it.
 
 first.onnx, next.onnx   the step for a video's first frame, and for all others
 model.json              the inputs and their order, classes, and the frame rate
@@ -82,7 +81,7 @@ def describe(
         "height": example.size[1],
         "still": example.still is not None,
         "classes": palette.as_attributes()["classes"] if palette else [],
-        "extra_maps": [one.as_json() for one in generator.kind if isinstance(one, ExtraMapCondition)],
+        "extra_maps": [condition.as_json() for condition in generator.kind if isinstance(condition, ExtraMapCondition)],
         "void": 255,
         "frames_per_second": example.frames_per_second,
         "things": len(example.objects.get("label", ())),
@@ -93,7 +92,7 @@ def describe(
 
 
 def as_input(values: np.ndarray) -> np.ndarray:
-    """ONNX Runtime has few operations for uint16."""
+    """Converts uint16 to int32, because ONNX Runtime has few operations for uint16."""
     return values.astype(np.int32) if values.dtype == np.uint16 else values
 
 
@@ -102,7 +101,8 @@ def _write_array(values: np.ndarray, path: Path) -> None:
 
 
 def step_files(generator: TrainedGenerator) -> list[str]:
-    return ["first.onnx", *(["next.onnx"] if StepModule(generator, first=True).state() else [])]
+    has_state = bool(StepModule(generator, first=True).state())
+    return ["first.onnx", "next.onnx"] if has_state else ["first.onnx"]
 
 
 def write_steps(generator: TrainedGenerator, inputs: dict[str, torch.Tensor], folder: Path, fast: bool) -> None:
@@ -119,9 +119,9 @@ def write_steps(generator: TrainedGenerator, inputs: dict[str, torch.Tensor], fo
         with warnings.catch_warnings(action="ignore"):  # about the exporter's own code
             program = torch.onnx.export(
                 step,
-                tuple(given[one] for one in step.inputs()),
+                tuple(given[tensor_name] for tensor_name in step.inputs()),
                 input_names=step.inputs(),
-                output_names=["frame", *(f"next_{one}" for one in step.state())],
+                output_names=["frame", *(f"next_{tensor_name}" for tensor_name in step.state())],
                 opset_version=OPSET,
                 dynamo=True,
                 verbose=False,

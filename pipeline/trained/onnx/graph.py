@@ -1,4 +1,4 @@
-"""Rewrites parts of a generator, so that ONNX Runtime computes the same frames more exactly or faster."""
+"""Rewrites layers of a generator, so that ONNX Runtime computes the same frames more exactly or faster."""
 
 from collections import defaultdict
 from pathlib import Path
@@ -25,14 +25,14 @@ class ExportedNorm(nn.Module):
         self.affine = (norm.weight, norm.bias) if norm.weight is not None and norm.bias is not None else None
 
     def forward(self, x: Float[Tensor, "1 c h w"]) -> Float[Tensor, "1 c h w"]:
-        normalized = F.instance_norm(x) if self.fast else _normalized(x)
+        normalized = F.instance_norm(x) if self.fast else _normalize(x)
         if self.affine is None:
             return normalized
         scale, bias = self.affine
         return normalized * scale[:, None, None] + bias[:, None, None]
 
 
-def _normalized(x: Float[Tensor, "1 c h w"]) -> Float[Tensor, "1 c h w"]:
+def _normalize(x: Float[Tensor, "1 c h w"]) -> Float[Tensor, "1 c h w"]:
     centred = x - _mean(x)
     return centred * (_mean(centred * centred) + 1e-5).rsqrt()
 
@@ -62,10 +62,10 @@ def join_convolutions(path: Path) -> None:
     import onnx  # slow to import
 
     model = onnx.load(path)
-    stored = {one.name: onnx.numpy_helper.to_array(one) for one in model.graph.initializer}
+    stored = {field.name: onnx.numpy_helper.to_array(field) for field in model.graph.initializer}
     nodes, alike = list(model.graph.node), defaultdict(list)
     for node in nodes:
-        has_groups = any(one.name == "group" and one.i > 1 for one in node.attribute)
+        has_groups = any(field.name == "group" and field.i > 1 for field in node.attribute)
         if (
             node.op_type == "Conv"
             and not has_groups

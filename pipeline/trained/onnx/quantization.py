@@ -48,7 +48,10 @@ def quantize(folder: Path) -> None:
         candidate.steps[-1] = onnxruntime.InferenceSession(quantized, model.steps[-1].get_session_options())
         model.state = {}
         error = np.mean(
-            [np.square(candidate.frame(**one).astype(np.float32) - model.frame(**one)).mean() for one in maps]
+            [
+                np.square(candidate.frame(**frame_maps).astype(np.float32) - model.frame(**frame_maps)).mean()
+                for frame_maps in maps
+            ]
         )
         if error <= 255**2 / 10 ** (MIN_PSNR / 10):
             quantized.replace(step)

@@ -18,7 +18,7 @@ from pipeline.trained.step import next_window, step
 
 
 class StepModule(nn.Module):
-    """`first`: for the first frame of a video, which has no state."""
+    """The step as a module that can be exported. `first`: for the first frame of a video, which has no state."""
 
     def __init__(self, generator: TrainedGenerator, *, first: bool) -> None:
         super().__init__()
@@ -26,13 +26,17 @@ class StepModule(nn.Module):
             raise InputError(f"only vid2vid's own generator can be played, not {type(generator.network).__name__}")
         self.network = generator.network
         self.kind, self.first = generator.kind, first
-        self.maps, self.has_appearances = [one.name for one in generator.kind], self.network.encoder is not None
+        self.maps = [condition.name for condition in generator.kind]
+        self.has_appearances = self.network.encoder is not None
 
     def inputs(self) -> list[str]:
-        return [*self.maps, *(["looks"] if self.has_appearances else []), *([] if self.first else self.state())]
+        names = list(self.maps)
+        if self.has_appearances:
+            names.append("looks")
+        return names if self.first else names + self.state()
 
     def state(self) -> list[str]:
-        """The names of the tensors that one step hands to the next."""
+        """Returns the names of the tensors that one step hands to the next."""
         if self.network.each_alone:
             return []
         return [
@@ -43,14 +47,15 @@ class StepModule(nn.Module):
         given = dict(zip(self.inputs(), inputs, strict=True))
         past = None if self.first else {name: given[f"past_{name}"] for name in self.maps}
         window = next_window(self.network, {name: given[name] for name in self.maps}, past)
-        appearances = (
-            {"appearance": from_table(given["looks"], window["label"], window["instance"])}
-            if self.has_appearances
-            else {}
-        )
+        appearances = {}
+        if self.has_appearances:
+            appearances["appearance"] = from_table(given["looks"], window["label"], window["instance"])
         frames = None if self.first else tuple(given[name] for name in self.state()[len(self.maps) :])
         rgb, state = step(self.network, self.kind, window | appearances, State(frames))
-        return rgb, *([] if self.network.each_alone else [*(maps[1:] for maps in window.values()), *(state.past or ())])
+        next_state = []
+        if not self.network.each_alone:
+            next_state = [*(maps[1:] for maps in window.values()), *(state.past or ())]
+        return rgb, *next_state
 
 
 class StepByStep:
@@ -67,5 +72,5 @@ class StepByStep:
         with torch.inference_mode():
             rgb, *state = module(*(torch.tensor(given[name]) for name in module.inputs()))
         self.state = {name: value.numpy() for name, value in zip(module.state(), state, strict=True)}
-        found: np.ndarray = rgb.numpy()
-        return found
+        frame: np.ndarray = rgb.numpy()
+        return frame

@@ -149,7 +149,7 @@ def test_after_new_labels_the_message_says_to_train_again(street, monkeypatch, c
     labeller = paths.stage("mine", "segmentation_model") / "network.safetensors"
     labeller.parent.mkdir()
     labeller.touch()
-    monkeypatch.setattr("pipeline.trained.folder.palette_in", lambda _: palettes.load("voc"))
+    monkeypatch.setattr("pipeline.trained.folder.read_palette", lambda _: palettes.load("voc"))
     monkeypatch.setattr(sys, "argv", ["pipeline", *command])
     with pytest.raises(
         SystemExit, match="the labels of mine have changed since it was trained: run `vid2vid run mine`"
