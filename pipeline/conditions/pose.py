@@ -139,7 +139,7 @@ def fit_poses(
     fits = None
     if people is not None and trained is not None:
         fits = fit_shots(body_points(people[:, 0]), cuts, trained, width)
-    how = _described(fits) if fits else "not scaled"
+    how = _describe_fits(fits) if fits else "not scaled"
     centred = BodyFit(1.0, (width - poses.attributes["width"]) // 2, 0.0)
     fits = fits or [centred] * len(poses[poses.names()[0]])
     fitted: dict[str, Iterable[np.ndarray]] = {
@@ -156,7 +156,7 @@ def fit_poses(
     return FittedPoses(fitted, {**poses.attributes, "width": size[0], "height": size[1]}, f"the person is {how}")
 
 
-def _described(fits: list[BodyFit]) -> str:
+def _describe_fits(fits: list[BodyFit]) -> str:
     scales = " and ".join(dict.fromkeys(f"{fit.scale:.2f}" for fit in fits))
     is_held = len(set(fits)) > len({fit.scale for fit in fits})
     shortened = "; their way is shortened to fit the picture" if is_held else ""

@@ -66,7 +66,7 @@ def run(
         elif trial:
             segmenter = _rehearse(seen, p, work, device, trial)
         else:
-            segmenter = _trained(seen, p, work, device)
+            segmenter = _train_segmenter(seen, p, work, device)
     segmenter.save(out / "network.safetensors")
 
 
@@ -89,7 +89,7 @@ def _select_frames(
     return seen
 
 
-def _trained(seen: list[LabelledFrame], p: params.SegmentationModel, work: Path, device: str) -> Segmenter:
+def _train_segmenter(seen: list[LabelledFrame], p: params.SegmentationModel, work: Path, device: str) -> Segmenter:
     segmenter = _new_segmenter(seen, p, device)
     train(segmenter, seen, p, paths.training_state(work))
     update_norms(segmenter, seen, p)

@@ -232,7 +232,7 @@ def batches(windows: Windows, numbers: Sequence[int], devices: Devices) -> Itera
     )
     for number, window in zip(numbers, loaded, strict=True):
         step = windows.schedule[number]
-        yield step, _batch(window, step, windows, devices)
+        yield step, _make_batch(window, step, windows, devices)
 
 
 def num_threads(batch_size: int) -> int:
@@ -241,11 +241,11 @@ def num_threads(batch_size: int) -> int:
     return max(1, min(share, MAX_SEQUENCES // batch_size))
 
 
-def _batch(window: Window, step: TrainingStep, windows: Windows, devices: Devices) -> Batch:
+def _make_batch(window: Window, step: TrainingStep, windows: Windows, devices: Devices) -> Batch:
     return Batch.of(window, step, windows.kind, devices.device, windows.p)
 
 
 def start_of_sequence(windows: Windows, number: int, devices: Devices) -> StepInput:
     """Returns the input of the first step of the sequence to which the step `number` belongs."""
     step = windows.schedule[windows.schedule[number].sequence_start]
-    return StepInput(step, _batch(windows[step.number], step, windows, devices), None)
+    return StepInput(step, _make_batch(windows[step.number], step, windows, devices), None)

@@ -74,7 +74,7 @@ class PhaseCache:
         own_step, step = saved_step(work), self.latest_step()
         if step > own_step:
             phase = bisect_left(self._ends, step) + 1
-            states = [state for state in self._usable() if int(state.name) == step]
+            states = [state for state in self._usable_states() if int(state.name) == step]
             state = max(states, key=lambda state: state.parent == self.folder_of(phase))
             shutil.rmtree(work, ignore_errors=True)
             _link_folder(state, work)
@@ -87,14 +87,14 @@ class PhaseCache:
 
     def latest_step(self) -> int:
         """Returns the step of the latest state that these settings lead to, on any machine. 0 if there is none."""
-        return max((int(state.name) for state in self._usable()), default=0)
+        return max((int(state.name) for state in self._usable_states()), default=0)
 
-    def _usable(self) -> list[Path]:
+    def _usable_states(self) -> list[Path]:
         """Returns the states that these settings lead to, on any machine."""
-        same = (folder for folder, settings in self._kept() if settings == self._settings[: len(settings)])
+        same = (folder for folder, settings in self._cached_phases() if settings == self._settings[: len(settings)])
         return [state for folder in same for state in _saved_states(folder)]
 
-    def _kept(self) -> Iterator[tuple[Path, list[Settings]]]:
+    def _cached_phases(self) -> Iterator[tuple[Path, list[Settings]]]:
         """Yields the folder of each phase of all trainings, with its settings, except those of the machine."""
         for file in self._folder.glob(f"*/{SETTINGS}"):
             shared, *phases = json.loads(file.read_text())
@@ -106,10 +106,10 @@ class PhaseCache:
         It compares the settings with those of the most similar training that has got beyond this step.
         """
         differences = []
-        for folder, settings in self._kept():
+        for folder, settings in self._cached_phases():
             if any(int(state.name) > step for state in _saved_states(folder)):
                 pairs = enumerate(zip(self._settings, settings, strict=False))
-                changed = [(phase, self._changes(phase, old)) for phase, (new, old) in pairs if new != old]
+                changed = [(phase, self._describe_changes(phase, old)) for phase, (new, old) in pairs if new != old]
                 if changed:
                     differences.append(changed[0])
         if not differences:
@@ -117,7 +117,7 @@ class PhaseCache:
         phase, changes = max(differences, key=lambda difference: (difference[0], -len(difference[1])))
         return f"phase {max(phase, 1)} is trained anew, because {'; '.join(changes)}"
 
-    def _changes(self, phase: int, old: Settings) -> list[str]:
+    def _describe_changes(self, phase: int, old: Settings) -> list[str]:
         new, changes = self._settings[phase], []
         for name in sorted(name for name in new | old if new.get(name) != old.get(name)):
             now, before = (json.dumps(settings[name]) if name in settings else "the default" for settings in (new, old))

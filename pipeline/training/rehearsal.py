@@ -93,7 +93,7 @@ class Rehearsal:
             measurement.cost, measurement.unit = cost_since(start), "save"
             self.state.devices.wait()
             self.state.resume()
-            self._take([self.state.step + 1])
+            self._time_steps([self.state.step + 1])
             measurement.total_seconds = (
                 self.p.total_steps // self.p.save_every + len(phases)
             ) * measurement.cost.seconds
@@ -107,14 +107,14 @@ class Rehearsal:
         if torch.cuda.is_initialized():  # type: ignore[no-untyped-call]
             torch.cuda.reset_peak_memory_stats()
         chosen = chosen_steps(schedule, first, self.p.group_strides)
-        self._take(chosen)
+        self._time_steps(chosen)
         for count in (min(len(chosen), MEASURE_EVERY - 1), MEASURE_EVERY - 1):
-            cost = self._take(range(first, first + count))
+            cost = self._time_steps(range(first, first + count))
             if devices.any(cost.seconds > SHORTEST_TIMING):
                 break
         return replace(cost, seconds=cost.seconds / count)
 
-    def _take(self, numbers: Iterable[int]) -> Cost:
+    def _time_steps(self, numbers: Iterable[int]) -> Cost:
         """Takes these steps. The time counts from the first batch, because a GPU does not wait for later ones."""
         arrivals = []
 

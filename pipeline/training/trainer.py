@@ -95,8 +95,8 @@ class Trainer:
             new_norms = self._collect_gradients(losses, detached, weights, by_source=diagnostics.is_due(step))
             for source, norm in new_norms.items():
                 norms[source] = torch.hypot(norm, norms.get(source, torch.zeros_like(norm)))
-            add(terms["generator"], losses.generator)
-            add(terms["discriminator"], losses.discriminators)
+            _accumulate(terms["generator"], losses.generator)
+            _accumulate(terms["discriminator"], losses.discriminators)
             del losses  # with all that its gradients needed
 
         # From the gradients of the frames, compute those of the generator.
@@ -107,7 +107,7 @@ class Trainer:
         measured = diagnostics.gradient_shares(norms)
         if diagnostics.is_due(step) and p.generator.warping:
             measured |= diagnostics.measure_blending(detached)
-        return fake, self._reader(values, measured, step, devices)
+        return fake, self._read_later(values, measured, step, devices)
 
     def _update_networks(
         self, terms: dict[str, Terms], weights: dict[str, float], step: TrainingStep, p: params.Train
@@ -163,7 +163,7 @@ class Trainer:
                 norms[source] = diagnostics.norm(frames)
         return norms
 
-    def _reader(
+    def _read_later(
         self, terms: Terms, measured: Terms, step: TrainingStep, devices: Devices
     ) -> Callable[[], dict[str, float]]:
         """Returns a function that waits for the values, and raises InputError if a term is not finite.
@@ -221,7 +221,7 @@ def _autocast(p: params.Train, devices: Devices) -> torch.autocast:
     return torch.autocast(devices.device.type, AUTOCAST[p.precision], enabled=p.precision != "float32")
 
 
-def add(sums: Terms, terms: Terms) -> None:
+def _accumulate(sums: Terms, terms: Terms) -> None:
     """Adds the terms to `sums`, without their gradients."""
     for name, term in terms.items():
         sums[name] = term.detach() + sums.get(name, 0)

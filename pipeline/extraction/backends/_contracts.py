@@ -32,7 +32,7 @@ class Contract:
 
     def edges(self, built: Any) -> Any:
         def draw(rgb: np.ndarray) -> np.ndarray:
-            edges = self._array(built(rgb), "edges", "uint8", (*rgb.shape[:2], 1))
+            edges = self._require_array(built(rgb), "edges", "uint8", (*rgb.shape[:2], 1))
             if edges.max() == 1:
                 notice(
                     f"{self.file} returned edges of only 0 and 1, which the model can hardly see: "
@@ -41,7 +41,7 @@ class Contract:
             return edges
 
         def locate(rgb: Any) -> np.ndarray:
-            return self._array(built.locate(rgb), "landmarks", "float32", (sum(1 for _ in rgb), 68, 2))
+            return self._require_array(built.locate(rgb), "landmarks", "float32", (sum(1 for _ in rgb), 68, 2))
 
         if isinstance(built, LandmarkDetector):
             return replace(built, locate=locate)
@@ -59,7 +59,7 @@ class Contract:
                 self._refuse(f"{maps.dtype} {maps.shape}", f"the shape ({shape}, channels) in {' or '.join(TYPES)}")
             forms.append((maps.dtype.name, maps.shape[-1]))
             dtype, channels = forms[0]
-            return self._array(maps, "a later batch", dtype, (*rgb.shape[:3], channels))
+            return self._require_array(maps, "a later batch", dtype, (*rgb.shape[:3], channels))
 
         self._require_type(built, "the result of `build`", Callable)
         return find
@@ -71,18 +71,20 @@ class Contract:
                 for k in strides:
                     self._require_type(by_stride.get(k), f"stride {k}", Motion)
                     size = np.shape(by_stride[k].confidence)[:2]
-                    self._array(by_stride[k].confidence, "confidence", "uint8", size)
-                    self._array(by_stride[k].optical_flow, "flow", "float32", (*size, 2))
+                    self._require_array(by_stride[k].confidence, "confidence", "uint8", size)
+                    self._require_array(by_stride[k].optical_flow, "flow", "float32", (*size, 2))
                 yield by_stride
 
         if isinstance(built, KnownMotion):
             return KnownMotion(motions)
         self._require_type(built, "the result of `build`", Callable)
-        return lambda source, target: self._array(built(source, target), "flow", "float32", (*source.shape[:3], 2))
+        return lambda source, target: self._require_array(
+            built(source, target), "flow", "float32", (*source.shape[:3], 2)
+        )
 
     def segmentation(self, built: Any) -> Any:
         def find(rgb: np.ndarray) -> np.ndarray:
-            labels = self._array(built.find(rgb), "labels", "uint8", rgb.shape[:3])
+            labels = self._require_array(built.find(rgb), "labels", "uint8", rgb.shape[:3])
             if unknown := set(np.flatnonzero(np.bincount(labels.ravel())).tolist()) - {VOID, *built.palette.names()}:
                 self._refuse(f"the label id {min(unknown)}", f"ids of its palette, or {VOID}")
             return labels
@@ -96,7 +98,7 @@ class Contract:
             by_frame = self._require_per_frame(built(rgb, labels), Objects, len(rgb))
             for objects in by_frame:
                 self._require_type(objects.things, "things", dict)
-                instance = self._array(objects.instance, "instances", "uint16", rgb.shape[1:3])
+                instance = self._require_array(objects.instance, "instances", "uint16", rgb.shape[1:3])
                 for number in filter(None, np.unique(instance).tolist()):
                     self._require_type(objects.things.get(number), f"things[{number}]", DetectedObject)
             # NumPy's numbers cannot be stored as JSON.
@@ -117,15 +119,15 @@ class Contract:
             for person in (person for people in by_frame for person in people):
                 self._require_type(person, "a person", Person)
                 if built.keypoints:
-                    self._array(person.keypoints, "keypoints", "float32", (POINTS, 3))
+                    self._require_array(person.keypoints, "keypoints", "float32", (POINTS, 3))
                 if built.surface:
-                    self._array(person.surface, "the surface", "uint8", rgb.shape[1:])
+                    self._require_array(person.surface, "the surface", "uint8", rgb.shape[1:])
             return by_frame
 
         self._require_type(built, "the result of `build`", Poses)
         return replace(built, find=find)
 
-    def _array(self, value: Any, what: str, dtype: str, shape: tuple[int, ...]) -> np.ndarray:
+    def _require_array(self, value: Any, what: str, dtype: str, shape: tuple[int, ...]) -> np.ndarray:
         if not isinstance(value, np.ndarray) or value.dtype != dtype or value.shape != shape:
             actual = f"{value.dtype} {value.shape}" if isinstance(value, np.ndarray) else type(value).__name__
             self._refuse(f"{actual} as {what}", f"a NumPy array of {dtype} {shape}")
