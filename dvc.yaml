@@ -31,12 +31,16 @@ stages:
       - pipeline/errors.py
       - pipeline/fingerprint.py
       - pipeline/frame_lists.py
+      - pipeline/graphs.py
+      - pipeline/hashing.py
       - pipeline/io
+      - pipeline/older_releases
       - pipeline/params
       - pipeline/paths.py
       - pipeline/prefetch.py
       - pipeline/progress.py
       - pipeline/sample_world
+      - pipeline/source_code.py
       - pipeline/vision
       - pipeline/weights
       params:
@@ -60,7 +64,7 @@ stages:
       - pipeline/costs.py
       - pipeline/errors.py
       - pipeline/extraction
-      - pipeline/fingerprint.py
+      - pipeline/hashing.py
       - pipeline/io
       - pipeline/params
       - pipeline/paths.py
@@ -90,11 +94,14 @@ stages:
       - pipeline/errors.py
       - pipeline/extraction
       - pipeline/fingerprint.py
+      - pipeline/graphs.py
+      - pipeline/hashing.py
       - pipeline/io
       - pipeline/params
       - pipeline/paths.py
       - pipeline/prefetch.py
       - pipeline/progress.py
+      - pipeline/source_code.py
       - pipeline/weights
       params:
       - machine.device
@@ -113,7 +120,7 @@ stages:
       - data/${key}/segmentation/manifest.csv
       - pipeline/errors.py
       - pipeline/extraction
-      - pipeline/fingerprint.py
+      - pipeline/hashing.py
       - pipeline/io
       - pipeline/paths.py
       - pipeline/progress.py
@@ -130,15 +137,17 @@ stages:
       cmd: python -m flows.stage optical_flow --dataset ${key}
       deps:
       - data/${key}/clips/manifest.csv
-      - pipeline/apps
       - pipeline/errors.py
       - pipeline/extraction
       - pipeline/fingerprint.py
+      - pipeline/graphs.py
+      - pipeline/hashing.py
       - pipeline/io
       - pipeline/params
       - pipeline/paths.py
       - pipeline/prefetch.py
       - pipeline/progress.py
+      - pipeline/source_code.py
       - pipeline/vision
       - pipeline/weights
       params:
@@ -157,15 +166,17 @@ stages:
       - data/${key}/clips/manifest.csv
       - data/${key}/optical_flow/manifest.csv
       - data/${key}/segmentation/manifest.csv
-      - pipeline/apps
       - pipeline/errors.py
       - pipeline/extraction
       - pipeline/fingerprint.py
+      - pipeline/graphs.py
+      - pipeline/hashing.py
       - pipeline/io
       - pipeline/params
       - pipeline/paths.py
       - pipeline/prefetch.py
       - pipeline/progress.py
+      - pipeline/source_code.py
       - pipeline/vision
       - pipeline/weights
       params:
@@ -184,17 +195,19 @@ stages:
       - data/${key}/clips/manifest.csv
       - models
       - pipeline/applications.py
-      - pipeline/apps
       - pipeline/clips
       - pipeline/errors.py
       - pipeline/extraction
       - pipeline/fingerprint.py
       - pipeline/frame_lists.py
+      - pipeline/graphs.py
+      - pipeline/hashing.py
       - pipeline/io
       - pipeline/params
       - pipeline/paths.py
       - pipeline/prefetch.py
       - pipeline/progress.py
+      - pipeline/source_code.py
       - pipeline/vision
       - pipeline/weights
       params:
@@ -212,17 +225,19 @@ stages:
       deps:
       - data/${key}/clips/manifest.csv
       - pipeline/applications.py
-      - pipeline/apps
       - pipeline/clips
       - pipeline/errors.py
       - pipeline/extraction
       - pipeline/fingerprint.py
       - pipeline/frame_lists.py
+      - pipeline/graphs.py
+      - pipeline/hashing.py
       - pipeline/io
       - pipeline/params
       - pipeline/paths.py
       - pipeline/prefetch.py
       - pipeline/progress.py
+      - pipeline/source_code.py
       - pipeline/vision
       - pipeline/weights
       params:
@@ -245,12 +260,15 @@ stages:
       - pipeline/errors.py
       - pipeline/extraction
       - pipeline/fingerprint.py
+      - pipeline/graphs.py
+      - pipeline/hashing.py
       - pipeline/io
       - pipeline/params
       - pipeline/paths.py
       - pipeline/prefetch.py
       - pipeline/progress.py
       - pipeline/sample_world
+      - pipeline/source_code.py
       - pipeline/vision
       - pipeline/weights
       params:
@@ -273,7 +291,6 @@ stages:
       - data/${key}/pose/manifest.csv
       - data/${key}/segmentation/manifest.csv
       - pipeline/applications.py
-      - pipeline/apps
       - pipeline/clips
       - pipeline/conditions
       - pipeline/dataset
@@ -281,10 +298,13 @@ stages:
       - pipeline/extraction
       - pipeline/fingerprint.py
       - pipeline/frame_lists.py
+      - pipeline/graphs.py
+      - pipeline/hashing.py
       - pipeline/io
       - pipeline/params
       - pipeline/paths.py
       - pipeline/progress.py
+      - pipeline/source_code.py
       - pipeline/vision
       - pipeline/visualize.py
       - pipeline/weights
@@ -309,7 +329,6 @@ stages:
       - data/${key}/quality/manifest.csv
       - data/${key}/segmentation/manifest.csv
       - pipeline/applications.py
-      - pipeline/apps
       - pipeline/clips
       - pipeline/conditions
       - pipeline/dataset
@@ -317,11 +336,14 @@ stages:
       - pipeline/extraction
       - pipeline/fingerprint.py
       - pipeline/frame_lists.py
+      - pipeline/graphs.py
+      - pipeline/hashing.py
       - pipeline/io
       - pipeline/params
       - pipeline/paths.py
       - pipeline/progress.py
       - pipeline/report
+      - pipeline/source_code.py
       - pipeline/vision
       - pipeline/visualize.py
       - pipeline/weights
@@ -356,10 +378,13 @@ stages:
       - pipeline/extraction
       - pipeline/fingerprint.py
       - pipeline/frame_lists.py
+      - pipeline/graphs.py
+      - pipeline/hashing.py
       - pipeline/io
       - pipeline/params
       - pipeline/paths.py
       - pipeline/progress.py
+      - pipeline/source_code.py
       - pipeline/vision
       - pipeline/visualize.py
       - pipeline/weights
@@ -393,12 +418,16 @@ stages:
       - pipeline/extraction
       - pipeline/fingerprint.py
       - pipeline/frame_lists.py
+      - pipeline/graphs.py
+      - pipeline/hashing.py
       - pipeline/io
-      - pipeline/launch.py
+      - pipeline/older_releases
       - pipeline/params
       - pipeline/paths.py
       - pipeline/prefetch.py
       - pipeline/progress.py
+      - pipeline/runtime
+      - pipeline/source_code.py
       - pipeline/trained
       - pipeline/training
       - pipeline/vision
@@ -446,12 +475,16 @@ stages:
       - pipeline/extraction
       - pipeline/fingerprint.py
       - pipeline/frame_lists.py
+      - pipeline/graphs.py
+      - pipeline/hashing.py
       - pipeline/io
-      - pipeline/launch.py
+      - pipeline/older_releases
       - pipeline/params
       - pipeline/paths.py
       - pipeline/prefetch.py
       - pipeline/progress.py
+      - pipeline/runtime
+      - pipeline/source_code.py
       - pipeline/trained
       - pipeline/training
       - pipeline/vision
@@ -491,12 +524,16 @@ stages:
       - pipeline/extraction
       - pipeline/fingerprint.py
       - pipeline/frame_lists.py
+      - pipeline/graphs.py
+      - pipeline/hashing.py
       - pipeline/io
-      - pipeline/launch.py
+      - pipeline/older_releases
       - pipeline/params
       - pipeline/paths.py
       - pipeline/prefetch.py
       - pipeline/progress.py
+      - pipeline/runtime
+      - pipeline/source_code.py
       - pipeline/synthesis
       - pipeline/trained
       - pipeline/vision
@@ -531,11 +568,14 @@ stages:
       - pipeline/extraction
       - pipeline/fingerprint.py
       - pipeline/frame_lists.py
+      - pipeline/graphs.py
+      - pipeline/hashing.py
       - pipeline/io
       - pipeline/params
       - pipeline/paths.py
       - pipeline/prefetch.py
       - pipeline/progress.py
+      - pipeline/source_code.py
       - pipeline/vision
       - pipeline/visualize.py
       - pipeline/weights
@@ -573,12 +613,15 @@ stages:
       - pipeline/extraction
       - pipeline/fingerprint.py
       - pipeline/frame_lists.py
+      - pipeline/graphs.py
+      - pipeline/hashing.py
       - pipeline/io
       - pipeline/params
       - pipeline/paths.py
       - pipeline/prefetch.py
       - pipeline/progress.py
       - pipeline/report
+      - pipeline/source_code.py
       - pipeline/vision
       - pipeline/visualize.py
       - pipeline/weights

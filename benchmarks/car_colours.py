@@ -18,7 +18,7 @@ from pipeline.io import arrays, manifest
 from pipeline.trained.appearances import Appearances
 from pipeline.trained.generate import generate
 from pipeline.trained.generator import TrainedGenerator
-from pipeline.training.appearance import describe
+from pipeline.training.appearance import encode_instances
 
 MIN_PIXELS = 30
 """Smaller cars are left out."""
@@ -52,7 +52,7 @@ def colour_errors(dataset: str, clip: str, generator: TrainedGenerator) -> pd.Da
     assert generator.kind.palette and generator.network.encoder
     car = next(one.id for one in generator.kind.palette.classes if one.name == "car")
 
-    found = describe(generator.network.encoder, rgb, maps, frames)
+    found = encode_instances(generator.network.encoder, rgb, maps, frames)
     own = np.zeros((found.index.max() + 1, len(found["features"].iloc[0])), np.float32)
     own[found.index] = np.stack(found["features"].tolist())
     cars, other = found.index[found["label"] == car], own.copy()
@@ -61,9 +61,9 @@ def colour_errors(dataset: str, clip: str, generator: TrainedGenerator) -> pd.Da
     stored = maps.read(frames)
     masks = np.where(stored["label"] == car, appearance_ids(stored["label"], stored["instance"]), 0)
     rows = []
-    each = list(maps.one_by_one(range(len(maps))))
+    each = list(maps.read_each_frame(range(len(maps))))
     given = (
-        [one | {"appearance": Appearances(looks).of(one["label"], one["instance"])} for one in each]
+        [one | {"appearance": Appearances(looks).at_pixels(one["label"], one["instance"])} for one in each]
         for looks in (own, other)
     )
     videos = (generate(generator, with_appearances, "cpu") for with_appearances in given)

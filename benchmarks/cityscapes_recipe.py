@@ -125,7 +125,7 @@ def print_scores(camvid: Path) -> None:
         np.stack([cv2.resize(one, (WIDTH, HEIGHT), interpolation=cv2.INTER_NEAREST_EXACT) for one in labels])
     )
     rgb = arrays.reading(clips / held_out / "frames.zip")["rgb"]
-    default = load(paths.PARAMS).shared(params.SegmentationModel).model_copy(update={"label_every": 1})
+    default = load(paths.PARAMS).default_section(params.SegmentationModel).model_copy(update={"label_every": 1})
     predicted = {
         "DeepLabV3": arrays.reading(paths.stage(NAME, "segmentation") / held_out / "segmentation.zip")["label"][:],
         f"{default.architecture} (default of params.yaml)": labels_of(default, clips, rgb),

@@ -25,7 +25,7 @@ import vid2vid
 from benchmarks.measure import median_seconds, print_table
 from flows import environment
 from pipeline import paths, weights
-from pipeline.engine.disk_space import folder_bytes
+from pipeline.engine.checks.disk_space import folder_bytes
 from pipeline.io.video import stored
 from pipeline.project import edit_params
 from pipeline.project.for_diffusion import FRAMES

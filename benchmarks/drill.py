@@ -17,9 +17,9 @@ import psutil  # type: ignore[import-untyped]
 from benchmarks.deployments import prefect_server, run_deployment, vid2vid
 from benchmarks.measure import print_table
 from pipeline import paths
-from pipeline.fingerprint import file_sha256
+from pipeline.hashing import file_sha256
 from pipeline.io import manifest, video
-from pipeline.io.store import files_in
+from pipeline.io.store import walk_files
 from pipeline.project import edit_params
 
 NAME = "drill"
@@ -45,7 +45,7 @@ def main() -> None:
         for thread in accidents:
             thread.start()
         seconds, result = run_deployment(f"preprocess/{NAME}", api_url)
-        found, left_out = hashes(), manifest.left_out(paths.stage(NAME, "clips"))
+        found, left_out = hashes(), manifest.read_left_out(paths.stage(NAME, "clips"))
 
     hit = sum(not thread.is_alive() for thread in accidents)
     equal = f"{len(found.items() & expected.items())} of {len(found.keys() | expected.keys())}"
@@ -91,7 +91,7 @@ def hit_a_worker(stage: str, number: signal.Signals) -> None:
 
 
 def hashes() -> dict[Path, str]:
-    return {file: file_sha256(file) for file in files_in(paths.DATA / NAME) if file.name != ".gitignore"}
+    return {file: file_sha256(file) for file in walk_files(paths.DATA / NAME) if file.name != ".gitignore"}
 
 
 if __name__ == "__main__":

@@ -30,14 +30,15 @@ from ruamel.yaml import YAML
 from benchmarks import poses
 from benchmarks.measure import PARAMS, print_table
 from pipeline import paths
-from pipeline.clips import face_mesh, face_tracking, raw_files
-from pipeline.clips.face_tracking import FaceBox
+from pipeline.clips import raw_files
 from pipeline.engine import runner
 from pipeline.extraction.backends.optical_flow import Measure, opencv_dis, torchvision_raft
-from pipeline.extraction.optical_flow import at_scale
+from pipeline.extraction.optical_flow import scaled_measure
 from pipeline.io.images import read_frames
 from pipeline.project import new_dataset
 from pipeline.sample_world import render
+from pipeline.vision import face_mesh, face_tracking
+from pipeline.vision.face_tracking import FaceBox
 
 STRIDES = (1, 3, 9)
 FRAMES = 12
@@ -124,7 +125,7 @@ def errors(scenes: list[list[Pair]], measure: Measure | None, scale: float) -> l
     """
 
     def error(pair: Pair) -> float:
-        found = at_scale(measure, scale)(pair.source[None], pair.target[None])[0] if measure else 0
+        found = scaled_measure(measure, scale)(pair.source[None], pair.target[None])[0] if measure else 0
         return float(np.linalg.norm(found - pair.truth, axis=-1)[pair.known].mean())
 
     whale, chairs, *streets = (f"{np.mean([error(pair) for pair in pairs]):.3g}" for pairs in scenes)

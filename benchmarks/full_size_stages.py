@@ -15,7 +15,7 @@ from unittest import mock
 import cv2
 import pandas as pd
 
-from pipeline import launch, params, paths
+from pipeline import params, paths
 from pipeline.conditions.maps import Maps
 from pipeline.evaluation import evaluate
 from pipeline.evaluation.perceptual_distance import FrameFeatures
@@ -23,6 +23,7 @@ from pipeline.extraction import backends, instances, optical_flow
 from pipeline.extraction.backends.optical_flow import opencv_dis
 from pipeline.io import arrays, palettes
 from pipeline.params.file import load
+from pipeline.runtime import determinism
 from pipeline.training.windows import Windows
 
 STEP_SECONDS = 0.4
@@ -74,7 +75,7 @@ def write_inputs(clip: arrays.ArrayFile) -> pd.DataFrame:
 
 
 def main() -> None:
-    launch.make_reproducible("cpu", 1)
+    determinism.make_reproducible("cpu", 1)
     cv2.setNumThreads(1)
     entry = load(paths.release("params.yaml")).example("cityscapes")
     index = write_inputs(arrays.reading(Path(sys.argv[1])))
@@ -101,7 +102,7 @@ def main() -> None:
 
     windows = Windows(CLIPS, FLOW, Maps(segmentation=LABELS, instances=INSTANCES), index, entry.train, past_frames=2)
     last_steps = range(windows.schedule.steps - 14, windows.schedule.steps)  # two sequences
-    of_window = watch.seconds(lambda: [len(windows[step]) for step in last_steps]) / len(last_steps)
+    window_features = watch.seconds(lambda: [len(windows[step]) for step in last_steps]) / len(last_steps)
 
     found = {
         "stored flow and confidence (MB)": (FLOW / "clip/optical_flow.zip").stat().st_size / num_frames / 1e6,
@@ -110,7 +111,7 @@ def main() -> None:
         "`optical_flow` without its network (CPU s)": of_flow / num_frames,
         "`instances`, with `components` (CPU s)": of_instances / num_frames,
         "`evaluate` without its network (CPU s)": of_scores / num_frames,
-        f"cores that keep a GPU busy, at {STEP_SECONDS} s a step": of_window / STEP_SECONDS,
+        f"cores that keep a GPU busy, at {STEP_SECONDS} s a step": window_features / STEP_SECONDS,
     }
     print(json.dumps(found))
 

@@ -17,7 +17,7 @@ import torch
 from benchmarks.measure import PARAMS, median_seconds, print_table
 from benchmarks.training_step import training_step
 from models.video_generator import VideoGenerator
-from pipeline import launch, params
+from pipeline import params
 from pipeline.conditions.instances import InstanceCondition
 from pipeline.conditions.labels import LabelCondition
 from pipeline.conditions.maps import MapKind
@@ -26,6 +26,7 @@ from pipeline.errors import InputError, is_out_of_memory
 from pipeline.io import palettes
 from pipeline.params import yaml_file
 from pipeline.params.file import CATALOG, Params
+from pipeline.runtime import gpu_checks
 
 MAPS = MapKind(LabelCondition(palettes.load("cityscapes")), InstanceCondition())
 
@@ -40,7 +41,7 @@ def main() -> None:
     small = parser.parse_args().small
     if not small:
         try:
-            launch.require_gpus(1)
+            gpu_checks.require_gpus(1)
         except InputError as problem:
             sys.exit(f"error: {problem}")
     rows = islice(measured("cpu", 16), 2) if small else measured("cuda", 1)

@@ -22,7 +22,7 @@ from models.video_generator import VideoGenerator
 from pipeline import params, paths, visualize
 from pipeline.conditions.maps import Maps
 from pipeline.conditions.tensors import (
-    foreground_of,
+    foreground_from_maps,
     frames_to_tensor,
     maps_as_tensors,
     network_input,
@@ -157,13 +157,13 @@ def trivial_videos(street: Street, colours: np.ndarray) -> dict[str, np.ndarray]
 def after_each_phase(scales: int, clip: str) -> Iterator[tuple[str, VideoGenerator]]:
     all_params = load(paths.PARAMS)
     p, machine = all_params.entry(NAME).train, all_params.machine
-    generator = setup.vid2vid(p, Maps.of_clip(NAME, clip).kind, Devices("cpu")).generator
+    generator = setup.vid2vid_trainer(p, Maps.of_clip(NAME, clip).kind, Devices("cpu")).generator
     assert isinstance(generator, VideoGenerator)
     newest_first = sorted(Store(paths.store()).phases.iterdir(), key=lambda folder: -folder.stat().st_mtime)
     caches = [PhaseCache(folder, p, {"device": machine.device, "threads": machine.threads}) for folder in newest_first]
     for number, phase in enumerate(p.phases(), start=1):
         if phase.scales == scales:
-            state = next(state for cache in caches for state in cache.folder_of(number).glob("[0-9]*"))
+            state = next(state for cache in caches for state in cache.phase_folder(number).glob("[0-9]*"))
             generator.load_state_dict(read_state(paths.training_state(state))["parts"]["generator"])
             yield f"phase {number}: {phase.steps} steps{', new scale alone' * phase.only_finest}", generator
 
@@ -171,10 +171,10 @@ def after_each_phase(scales: int, clip: str) -> Iterator[tuple[str, VideoGenerat
 @torch.no_grad()
 def generate(generator: VideoGenerator, street: Street, scales: int) -> np.ndarray:
     """Continues the frames that pix2pixHD has made in the stage `synthesize`."""
-    synthesized, kind = street.synthesized(paths.stage(NAME, "synthesize")), Maps.of_clip(NAME, street.name).kind
+    synthesized, kind = street.open_synthesized(paths.stage(NAME, "synthesize")), Maps.of_clip(NAME, street.name).kind
     first = [cv2.resize(synthesized(t), street.size, interpolation=cv2.INTER_AREA) for t in range(street.times.start)]
     maps = network_input(maps_as_tensors(street.maps()), kind)[None]
-    made = generator(maps, foreground_of(maps, kind), frames_to_tensor(np.stack(first))[None], scales=scales)
+    made = generator(maps, foreground_from_maps(maps, kind), frames_to_tensor(np.stack(first))[None], scales=scales)
     return tensor_to_frames(made.image[0])
 
 

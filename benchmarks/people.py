@@ -15,7 +15,7 @@ from pipeline import params, paths
 from pipeline.apps.person.figure import boxes
 from pipeline.apps.person.scores import WholeClip
 from pipeline.clips import raw_files
-from pipeline.clips.fit import scaled
+from pipeline.clips.fit import fit_picture
 from pipeline.evaluation.real_clips import RealClip, real_clips
 from pipeline.evaluation.scoring import score
 from pipeline.io import arrays, video
@@ -52,7 +52,7 @@ def frames_of(name: str) -> tuple[list[np.ndarray], list[np.ndarray], np.ndarray
     """Returns the generated and the real frames of the first test clip, and the boxes around the person."""
     stage = {one: paths.stage(name, one) for one in ("clips", "dataset", "synthesize", "pose")}
     clip = WholeClip.of(real_clips(stage["clips"], None, stage["dataset"], stage["synthesize"])[0])
-    made = list(map(clip.synthesized(stage["synthesize"]), range(len(clip.times))))
+    made = list(map(clip.open_synthesized(stage["synthesize"]), range(len(clip.times))))
     if isinstance(clip, WholeClip):
         return made, list(map(clip.rgb, range(len(made)))), clip.scene.boxes[clip.times]
     source, first = load(paths.PARAMS).entry(name).source, clip.frames.attributes["first_frame"] + clip.times.start
@@ -63,7 +63,7 @@ def frames_of(name: str) -> tuple[list[np.ndarray], list[np.ndarray], np.ndarray
     size = round(made[0].shape[1] * factor), len(filmed[0])
     keypoints = arrays.reading(stage["pose"] / clip.name / "pose.zip")["keypoints"].take(clip.times)[:, 0]
     around = boxes.following(keypoints * np.array([factor, factor, 1], np.float32))
-    return [resized(rgb, size) for rgb in made], [scaled(rgb, *size) for rgb in filmed], around
+    return [resized(rgb, size) for rgb in made], [fit_picture(rgb, *size) for rgb in filmed], around
 
 
 def scores(name: str, made: list[np.ndarray], real: list[np.ndarray]) -> list[str]:

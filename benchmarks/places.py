@@ -18,7 +18,7 @@ import cv2
 import numpy as np
 
 from benchmarks.measure import print_table
-from pipeline import launch, paths
+from pipeline import paths
 from pipeline.apps.place import large_frames
 from pipeline.apps.place import training as place_references
 from pipeline.apps.place.detail.film import film
@@ -31,6 +31,7 @@ from pipeline.evaluation.perceptual_distance import FeatureCloud, Features, Fram
 from pipeline.io import arrays
 from pipeline.io.images.pixels import fitting_size, resized
 from pipeline.io.split_table import read_index
+from pipeline.runtime import determinism
 from pipeline.trained.loading import load
 from pipeline.vision import warping
 
@@ -48,7 +49,7 @@ def main() -> None:
     parser.add_argument("--long", metavar="SECONDS", type=int)
     parser.add_argument("--all-references", action="store_true")
     arguments = parser.parse_args()
-    launch.make_reproducible("cpu", 1)
+    determinism.make_reproducible("cpu", 1)
     cv2.setNumThreads(1)
     if arguments.long:
         return print_table(
@@ -79,7 +80,7 @@ def of_dataset(name: str, all_references: bool = False) -> Case:
 
     test = read_index(index, "test")["clip"].iloc[0]
     filmed = arrays.reading(clips / test / "frames.zip")["rgb"]
-    maps = all_maps.of(test).read(range(len(filmed)))
+    maps = all_maps.for_clip(test).read(range(len(filmed)))
     plain = model.generate(maps | {"edge": np.zeros_like(maps["edge"])})
     inputs = {
         "labels alone": list(map(SmallFrame, plain, maps["label"], maps["instance"])),

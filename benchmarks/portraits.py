@@ -8,10 +8,11 @@ import argparse
 from collections.abc import Callable
 
 from benchmarks.measure import median_seconds, print_table
-from pipeline import launch, paths
+from pipeline import paths
 from pipeline.apps.portrait.model import PortraitModel
 from pipeline.conditions.maps import Maps
 from pipeline.io import manifest
+from pipeline.runtime import determinism
 from pipeline.trained.loading import load
 
 
@@ -20,7 +21,7 @@ def main() -> None:
     parser.add_argument("datasets", nargs="+")
     parser.add_argument("--threads", type=int, default=2)
     arguments = parser.parse_args()
-    launch.make_reproducible("cpu", arguments.threads)
+    determinism.make_reproducible("cpu", arguments.threads)
     clips = {name: manifest.clips(paths.stage(name, "clips"), "test")[0] for name in arguments.datasets}
     seconds = median_seconds({name: generating(name, clip["clip"]) for name, clip in clips.items()}, 3)
     rates = {name: clip["num_frames"] / seconds[name] for name, clip in clips.items()}
@@ -37,7 +38,7 @@ def generating(dataset: str, clip: str) -> Callable[[], object]:
     given = (
         maps.files()["edges"]["landmarks"][:]
         if isinstance(model, PortraitModel)
-        else list(maps.one_by_one(range(len(maps))))
+        else list(maps.read_each_frame(range(len(maps))))
     )
     return lambda: list(model.generate(given))
 

@@ -20,7 +20,7 @@ from benchmarks.measure import print_table
 from pipeline.apps.edit.removal.background import Background, Hole
 from pipeline.apps.vision.shots import Shot
 from pipeline.apps.vision.tracking.mask_track import MaskTrack
-from pipeline.io.images.pixels import as_levels
+from pipeline.io.images.pixels import round_to_uint8
 from pipeline.io.video import Video
 from pipeline.vision.warping import warped
 
@@ -94,7 +94,7 @@ def crossing(background: Path, thing: Path, sun: Sun | None = None, row: float =
         shadow = sun.shadow(matte[..., 0])[..., None] if sun else 0 * matte
         shaded.append(shadow[..., 0] > 0.5)
         filmed.append(
-            as_levels(
+            round_to_uint8(
                 (1 - matte) * right[t] * (1 - shadow * (1 - SHADE))
                 + matte * cv2.warpAffine(rgb, placement, (width, height))
             )

@@ -45,7 +45,7 @@ def measured(path: Path, file: Path, python: str) -> Iterator[list[str]]:
         with stored.writing(file, Fraction(16), portable=bool(reading)) as append:
             for frame in rgb:
                 append(frame)
-        clip, ours = stored.StoredVideo(file.parent, stored.index_of(file)), np.empty_like(rgb)
+        clip, ours = stored.StoredVideo(file.parent, stored.build_index(file)), np.empty_like(rgb)
         for t, frame in enumerate(ours):
             clip.read_into(t, frame)
         other = np.frombuffer(subprocess.check_output([python, "-c", READER, file]), np.uint8)

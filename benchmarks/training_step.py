@@ -20,18 +20,27 @@ from torch.utils._python_dispatch import TorchDispatchMode
 from torch.utils.flop_counter import flop_registry
 
 from benchmarks.measure import PARAMS, median_seconds, print_table
-from models.losses import GAN_LOSSES, discriminator_terms, generator_terms, perceptual_term, shrink, total
+from models.losses import (
+    GAN_LOSSES,
+    discriminator_terms,
+    generator_terms,
+    perceptual_term,
+    shrink_for_perceptual,
+    total,
+)
 from models.video_generator import Generated
-from pipeline import launch, params
+from pipeline import params
 from pipeline.conditions.instances import InstanceCondition
 from pipeline.conditions.labels import LabelCondition
 from pipeline.conditions.maps import MapKind
 from pipeline.io import palettes
 from pipeline.params.file import load
+from pipeline.runtime import determinism
 from pipeline.training import memory_probe, setup
-from pipeline.training.batch import StepInput, frames_of, generated_frames
+from pipeline.training.batch import StepInput, flatten_time, generated_frames
 from pipeline.training.devices import Devices
-from pipeline.training.losses import colours_and_motion, generate, patch_input
+from pipeline.training.discriminator_scores import patch_input
+from pipeline.training.losses import colours_and_motion, generate
 from pipeline.training.trainer import Trainer
 
 CASES: dict[str, dict[str, object]] = {  # changes of the section `train`
@@ -51,11 +60,11 @@ def main() -> None:
         "--bfloat16", action="store_true", help="also measure it; without instructions for it, a step takes a minute"
     )
     arguments = parser.parse_args()
-    launch.make_reproducible("cpu", torch.get_num_threads())  # as in a stage
+    determinism.make_reproducible("cpu", torch.get_num_threads())  # as in a stage
     width, height = map(int, arguments.size.split("x"))
     maps, p = (
         MapKind(LabelCondition(palettes.load("sample_street")), InstanceCondition()),
-        load(PARAMS).shared(params.Train),
+        load(PARAMS).default_section(params.Train),
     )
     steps = {
         name: training_step(p.model_copy(update=changes), maps, (width, height), "cpu")
@@ -134,10 +143,10 @@ def reference_step(
             )
             for losses, terms in ((for_discriminators, own), (for_generator, of_generator)):
                 losses.append(total({f"{kind}_{term}": value for term, value in terms.items()}, weights))
-    real = frames_of(step_input.batch.real)
+    real = flatten_time(step_input.batch.real)
     if trainer.perceptual:
         for image in generated_frames(step_input, fake, p):
-            seen = [trainer.perceptual(shrink(x)) for x in (image, real)]
+            seen = [trainer.perceptual(shrink_for_perceptual(x)) for x in (image, real)]
             for_generator.append(weights["perceptual"] * perceptual_term(trainer.perceptual, seen[:1], seen[1]))
     for optimizer, losses in (("generator", for_generator), ("discriminator", for_discriminators)):
         trainer.optimizers[optimizer].zero_grad()

@@ -23,8 +23,8 @@ import vid2vid
 from benchmarks.measure import median_seconds, print_table
 from pipeline import sample_world
 from pipeline.dataset import export
-from pipeline.dataset.export.clips import clips_of
-from pipeline.dataset.finished import Finished
+from pipeline.dataset.export.clips import clips_to_export
+from pipeline.dataset.finished import FinishedDataset
 from pipeline.io import arrays
 
 FRAMES = 6
@@ -65,7 +65,7 @@ def measured(size: str, windows: int, rounds: int) -> list[str]:
 
 
 def of_dataset(name: str, count: int, rounds: int) -> list[str]:
-    clip = clips_of(Finished.open(name), whole=True)[0]
+    clip = clips_to_export(FinishedDataset.open(name), whole=True)[0]
     parts = {
         array: clip.formats[array].folder
         for array in vid2vid.open_dataset(name).maps

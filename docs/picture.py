@@ -51,9 +51,9 @@ def street() -> None:
 def highway() -> None:
     """The maps of the test clip with a car that pulls away in the next lane, and the film that is made of them."""
     model = load("demo-street")
-    example = examples.of_dataset(model.name, model.kind)
+    example = examples.from_dataset(model.name, model.kind)
     maps, car = example.maps, {name: values[0] for name, values in example.objects.items()}
-    box, num_frames = Box.of(car["instance"]), len(maps["label"])
+    box, num_frames = Box.of_mask(car["instance"]), len(maps["label"])
     for t, nearness in enumerate(np.linspace(1.25, 0.9, num_frames)):
         size = np.round(box.size * nearness).astype(int)
         bottom_middle = np.array(VANISHING_POINT) + nearness * np.array(CAR_POSITION)
@@ -122,7 +122,7 @@ def five_maps() -> None:
     windows = vid2vid.open_dataset("maps", frames=1)
     one = {name: values[0].numpy() for name, values in windows[len(windows) // 2].items()}
     assert windows.palette
-    objects = np.array([(0, 0, 0), *colours.distinct(int(one["instance"].max()))], np.uint8)
+    objects = np.array([(0, 0, 0), *colours.distinct_colours(int(one["instance"].max()))], np.uint8)
     flow = flow_to_image(torch.from_numpy(one["optical_flow_1"]).float().permute(2, 0, 1))
     pictures = {
         "rgb": one["rgb"],

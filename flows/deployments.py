@@ -36,9 +36,11 @@ from pipeline import paths
 from pipeline.engine.dry_run import StageForecast, table
 from pipeline.engine.plan import job_maker
 from pipeline.engine.runner import StageSummary
-from pipeline.engine.stages import STAGES, Target, has_own_model, is_unused, with_upstream
+from pipeline.engine.stages import STAGES
+from pipeline.engine.targets import Target, with_upstream
+from pipeline.engine.unused_stages import has_own_model, is_unused
 from pipeline.errors import InputError, with_unit
-from pipeline.fingerprint import reached
+from pipeline.graphs import reachable
 from pipeline.io.manifest import WHOLE, Row
 from pipeline.io.store import Store
 from pipeline.params.file import load
@@ -190,7 +192,7 @@ class _StageTask:
     waits_for: list["_StageTask"]
 
     def ancestors(self) -> set["_StageTask"]:
-        return reached(self.waits_for, lambda earlier: earlier.waits_for)
+        return reachable(self.waits_for, lambda earlier: earlier.waits_for)
 
 
 def _tasks(prepared: driver.PreparedRun) -> list[_StageTask]:

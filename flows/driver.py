@@ -16,13 +16,18 @@ from uuid import UUID
 from flows import stage as stage_command
 from flows.last_run import LastRun
 from pipeline import paths
-from pipeline.engine import file_hashes, pool, preflight, stage_outputs, store_admin
+from pipeline.engine import file_hashes, raw_scan, stage_outputs
+from pipeline.engine.checks import preflight
 from pipeline.engine.dry_run import DryRun, StageForecast, table
 from pipeline.engine.runner import StageSummary
-from pipeline.engine.stages import SCAN, STAGES, Target, is_in_project, skip_if_unused, with_upstream
+from pipeline.engine.stages import SCAN, STAGES
+from pipeline.engine.targets import Target, with_upstream
+from pipeline.engine.unused_stages import skip_if_unused
+from pipeline.engine.workers import pool
 from pipeline.errors import InputError
 from pipeline.extraction import backends
 from pipeline.io.store import Store
+from pipeline.older_releases.dvc_yaml import project_has_stage
 from pipeline.params.file import Params, load
 from pipeline.project import demos, new_dataset, stage_files
 from pipeline.project.create import create_if_missing
@@ -82,7 +87,7 @@ class PreparedRun:
             with _preflight_in_worker(self.steps, self.all_params):
                 recorder = self._recorder
             try:
-                if is_in_project(SCAN):
+                if project_has_stage(SCAN):
                     for dataset in sorted({step.target.dataset for step in self.steps}):
                         recorder.record(Target(SCAN, dataset))
                 yield
@@ -129,14 +134,14 @@ def prepare(targets: list[Target]) -> PreparedRun:
     needs_tables = any(STAGES[target.stage].dvc_file != paths.DVC_YAML for target in targets)
     if needs_tables and not paths.TABLES_DVC_YAML.exists():
         stage_files.write(paths.TABLES_DVC_YAML)
-    files = {dataset: store_admin.list_raw_files(dataset) for dataset in datasets}
+    files = {dataset: raw_scan.list_raw_files(dataset) for dataset in datasets}
     last_run = LastRun("+".join(map(str, targets)), datasets)
     if last_run.is_current():
         return PreparedRun(targets, all_params, last_run)
 
     for dataset in datasets:
         stage_outputs.adopt_outputs(dataset)
-        if is_in_project(SCAN):
+        if project_has_stage(SCAN):
             file_hashes.write(dataset, all_params.entry(dataset))
     steps = DryRun(all_params, files).steps(stages)
     if any(step.problem for step in steps if step.is_outdated):
@@ -179,5 +184,5 @@ def dry_run(targets: list[Target], *, count_clips: bool = False) -> list[StageFo
     all_params = load(paths.PARAMS)
     stages = with_upstream(targets, all_params)
     datasets = {stage.dataset for stage in stages}
-    files = {dataset: store_admin.list_raw_files(dataset, dry=True) for dataset in datasets}
+    files = {dataset: raw_scan.list_raw_files(dataset, dry=True) for dataset in datasets}
     return DryRun(all_params, files, count_clips=count_clips).steps(stages)

@@ -18,7 +18,8 @@ from dvc.repo import Repo, lock_repo
 from dvc.rwlock import rwlock
 
 from pipeline import paths
-from pipeline.engine.stages import STAGES, Target
+from pipeline.engine.stages import STAGES
+from pipeline.engine.targets import Target
 from pipeline.errors import InputError, one_line
 from pipeline.io.store import InUse
 

@@ -10,7 +10,7 @@ from typing import Any
 from dotenv import dotenv_values
 
 from pipeline import paths
-from pipeline.errors import InputError, unreadable
+from pipeline.errors import InputError, as_input_error
 from pipeline.progress import notice
 
 API_URL = "PREFECT_API_URL"
@@ -80,7 +80,7 @@ def api_urls() -> list[str]:
 
 
 def _toml(path: Path) -> dict[str, Any]:
-    with unreadable(f"{path}: is no valid TOML file"):
+    with as_input_error(f"{path}: is no valid TOML file"):
         return tomllib.loads(path.read_text(encoding="utf-8-sig")) if path.is_file() else {}
 
 

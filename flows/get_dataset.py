@@ -16,7 +16,7 @@ from dvc.config import Config
 from dvc.repo import Repo
 
 from pipeline import paths
-from pipeline.dataset.finished import REQUIRED, SPLITS, STAGES, Finished
+from pipeline.dataset.finished import REQUIRED, SPLITS, STAGES, FinishedDataset
 from pipeline.errors import InputError, is_machine_fault, one_line
 from pipeline.io import outputs
 from pipeline.params.file import check_name
@@ -27,7 +27,7 @@ DOWNLOADS = 8
 """The number of parallel downloads."""
 
 
-@outputs.cleaning_up()
+@outputs.clean_up_on_signals()
 def run(repository: str, dataset: str, rev: str, out: Path | None, remote: str | None, subfolder: str = "") -> None:
     """Fetches the data set to `out`.
 
@@ -54,7 +54,7 @@ def run(repository: str, dataset: str, rev: str, out: Path | None, remote: str |
         advice = "run `dvc push` there, or give the address of its remote with --remote"
         with _as_input_errors(f"{shown}: the files of {dataset} cannot be fetched: {advice}"):
             _download(DVCFileSystem(repo=project), dataset, new)
-        counts = [f"{len(Finished(new).clips(split))} {split}" for split in SPLITS]
+        counts = [f"{len(FinishedDataset(new).clips(split))} {split}" for split in SPLITS]
         origin = {"repository": shown, "subfolder": having[0], "dataset": dataset, "rev": rev, "commit": commit}
         (new / ORIGIN).write_text(json.dumps(origin, indent=1) + "\n")
         (new / ".gitignore").write_text("".join(f"/{stage}/\n" for stage in STAGES))

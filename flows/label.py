@@ -4,7 +4,7 @@ from pathlib import Path
 
 from flows.run import run as run_stages
 from pipeline import params, paths
-from pipeline.engine import store_admin
+from pipeline.engine import raw_scan
 from pipeline.errors import InputError
 from pipeline.io import manifest
 from pipeline.params import yaml_file
@@ -26,11 +26,11 @@ def run(dataset: str, port: int | None, browser: bool) -> int:
 
     def save(corrected: pictures.Pictures) -> str:
         pictures.save(corrected, own)
-        store_admin.scan(dataset)  # so that DVC sees them
+        raw_scan.scan(dataset)  # so that DVC sees them
         return f"Saved in {own}. Next: vid2vid run {dataset}"
 
     listener = local_page.listen(port)
-    shown = pictures.saved(own) if own.is_dir() else pictures.found(clips, model)
+    shown = pictures.load(own) if own.is_dir() else pictures.choose_and_label(clips, model)
     entry, frames = all_params.entry(dataset), None
     if isinstance(entry.source, params.Videos | params.Frames) and Path(entry.source.path).expanduser().exists():
         frames = footage.FootageFrames(entry.source, entry.clips)

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from pathlib import Path
 
-from pipeline import fingerprint, params, paths
+from pipeline import fingerprint, hashing, params, paths, source_code
 from pipeline.engine.file_hashes import named_files
 from pipeline.io import outputs
 from pipeline.params import yaml_file
@@ -26,8 +26,8 @@ class LastRun:
         self._datasets = datasets
         files = [paths.PARAMS, *STAGE_FILES, *map(paths.files_table, datasets), fingerprint.RELEASED]
         self._settings = [
-            *(fingerprint.file_sha256(file) for file in files if file.is_file()),
-            fingerprint.edited(fingerprint.all_modules()),
+            *(hashing.file_sha256(file) for file in files if file.is_file()),
+            fingerprint.edited_modules(source_code.all_modules()),
             _hash_of_states(
                 str(file) for dataset in datasets for file in _named_files(load(paths.PARAMS).entry(dataset))
             ),
@@ -57,7 +57,7 @@ def _named_files(entry: params.Entry) -> Iterator[Path]:
 
 
 def _hash_of_states(watched: Iterable[str]) -> str:
-    return fingerprint.key_of({path: sorted(_file_states(Path(path))) for path in watched if Path(path).exists()})
+    return hashing.key_of({path: sorted(_file_states(Path(path))) for path in watched if Path(path).exists()})
 
 
 def _file_states(entry: Path | os.DirEntry[str]) -> Iterator[tuple[str, int, int, int]]:

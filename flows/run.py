@@ -5,10 +5,12 @@ from pathlib import Path
 
 from flows import driver, environment
 from pipeline import paths, progress
-from pipeline.dataset.page_address import about_page
+from pipeline.dataset.page_address import quality_page_hint
 from pipeline.engine.dry_run import table
 from pipeline.engine.runner import StageSummary
-from pipeline.engine.stages import STAGES, Target, is_unused, require_stage
+from pipeline.engine.stages import STAGES, require_stage
+from pipeline.engine.targets import Target
+from pipeline.engine.unused_stages import is_unused
 from pipeline.io import outputs
 from pipeline.older_releases.projects import warn_of_older_blur
 from pipeline.params.file import load
@@ -40,7 +42,7 @@ def run(dataset: str, stage: str = "report", path: Path | None = None, dry: bool
     if status == 0 and (target.folder / "index.html").is_file():
         _show_result(target)
     if status == 0 and stage == "dataset" and not is_unused("quality_page", dataset, prepared.all_params):
-        print(about_page(dataset))
+        print(quality_page_hint(dataset))
     return status
 
 
@@ -68,7 +70,7 @@ def _run_stages(prepared: driver.PreparedRun) -> list[StageSummary]:
         print(line)
     server, summaries = _usable_server(), []
     try:
-        with outputs.cleaning_up(), prepared.running():
+        with outputs.clean_up_on_signals(), prepared.running():
             for step in prepared.steps:
                 if summary := prepared.run_stage(step, server):
                     summaries.append(summary)

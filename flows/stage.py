@@ -14,10 +14,13 @@ from uuid import UUID
 import psutil  # type: ignore[import-untyped]
 
 from flows import environment
-from pipeline import launch, params, paths
-from pipeline.engine.stages import SCAN, STAGES, Target, require_stage, skip_if_unused, with_upstream
+from pipeline import params, paths
+from pipeline.engine.stages import SCAN, STAGES, require_stage
+from pipeline.engine.targets import Target, with_upstream
+from pipeline.engine.unused_stages import skip_if_unused
 from pipeline.errors import InputError, one_line
 from pipeline.params.file import load
+from pipeline.runtime import allocator, subprocesses, torchrun
 
 if TYPE_CHECKING:
     from pipeline.engine.runner import StageSummary
@@ -31,7 +34,7 @@ def run_command(stage: str, dataset: str) -> int:
         if stage == SCAN:
             return _scan(dataset)
         require_stage(stage)
-        if launch.this_process().rank > 0:  # started by torchrun; only process 0 writes results
+        if torchrun.this_process().rank > 0:  # started by torchrun; only process 0 writes results
             from pipeline.engine import runner
 
             runner.take_part(stage, dataset)  # computes this process's part of each training batch
@@ -69,20 +72,20 @@ def run_and_report(
 
     With `abandoned`, this process belongs to the stage, and ends when that is true or the stage is cancelled.
     """
-    with launch.fast_imports():
+    with allocator.fast_imports():
         from pipeline.engine import runner
     if server:
         environment.disable_telemetry()
-        with launch.fast_imports():
+        with allocator.fast_imports():
             from flows import stage_flow
 
         with stage_flow.open_display(target, server, flow_run) as display:
             if abandoned:
-                launch.terminate_when(lambda: abandoned() or display.is_cancelled())
+                subprocesses.terminate_when(lambda: abandoned() or display.is_cancelled())
             summary = display.summary = runner.run(*target, display, is_checked=is_checked)
     else:
         if abandoned:
-            launch.terminate_when(abandoned)
+            subprocesses.terminate_when(abandoned)
         summary = runner.run(*target, is_checked=is_checked)
     print(summary, flush=True)
     if not summary.failed and (page := target.folder / "index.html").is_file():
@@ -96,8 +99,8 @@ def run_and_report(
 
 def _scan(dataset: str) -> int:
     """Lists what DVC cannot see by itself. Without the footage, the list of raw files stays as it is."""
-    with launch.fast_imports():
-        from pipeline.engine import file_hashes, stage_outputs, store_admin
+    with allocator.fast_imports():
+        from pipeline.engine import file_hashes, raw_scan, stage_outputs
 
     all_params = load(paths.PARAMS)
     all_params.require(dataset)
@@ -107,7 +110,7 @@ def _scan(dataset: str) -> int:
     if lacks_footage and paths.files_table(dataset).is_file():
         print(f"{path} has no footage, so {paths.files_table(dataset)} stays as it is", file=sys.stderr)
     else:
-        store_admin.list_raw_files(dataset)
+        raw_scan.list_raw_files(dataset)
     file_hashes.write(dataset, all_params.entry(dataset))
     return 0
 

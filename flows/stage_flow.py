@@ -27,12 +27,13 @@ from prefect.states import Cancelled, Completed, Crashed, Failed, Pending, Retry
 from flows import connection, environment
 from flows.artifacts import PAGES, Artifacts
 from pipeline import progress
-from pipeline.engine import runner, worker
-from pipeline.engine.dispatch import Observer
+from pipeline.engine import runner
 from pipeline.engine.plan import Job
 from pipeline.engine.runner import StageSummary
-from pipeline.engine.stages import Target
-from pipeline.engine.worker import Outcome
+from pipeline.engine.targets import Target
+from pipeline.engine.workers import worker
+from pipeline.engine.workers.dispatch import Observer
+from pipeline.engine.workers.worker import Outcome
 from pipeline.errors import InputError, one_line
 from pipeline.io.manifest import WHOLE
 

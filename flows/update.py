@@ -5,7 +5,9 @@ from pipeline import paths
 from pipeline.clips import raw_files
 from pipeline.engine import file_hashes
 from pipeline.engine.dry_run import DryRun, StageForecast, table
-from pipeline.engine.stages import SCAN, STAGES, Target, skip_if_unused, with_upstream
+from pipeline.engine.stages import SCAN, STAGES
+from pipeline.engine.targets import Target, with_upstream
+from pipeline.engine.unused_stages import skip_if_unused
 from pipeline.extraction import backends
 from pipeline.params.file import Params, load
 from pipeline.project import create, edit_params, stage_files

@@ -5,7 +5,7 @@ from jaxtyping import Float, Integer
 from torch import Tensor, nn
 
 from models.blocks import Norm, decoder, encoder, head, initialize
-from models.maps import padded
+from models.maps import pad_to_multiple
 
 FEATURES = 3
 """Numbers for each instance, as in the paper."""
@@ -27,7 +27,9 @@ class FeatureEncoder(nn.Module):
     ) -> Float[Tensor, "b t features h w"]:
         """Returns the mean features of each instance, at all of its pixels in all frames of a video."""
         height, width = frames.shape[-2:]
-        features = self.layers(padded(frames, 2**self.downsamplings).flatten(0, 1))[..., :height, :width].float()
+        features = self.layers(pad_to_multiple(frames, 2**self.downsamplings).flatten(0, 1))[
+            ..., :height, :width
+        ].float()
         return instance_means(features.unflatten(0, frames.shape[:2]), instance)
 
 

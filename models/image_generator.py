@@ -10,7 +10,7 @@ from jaxtyping import Float
 from torch import Tensor, nn
 
 from models.blocks import Norm, checkpointed, decoder, encoder, head, initialize
-from models.maps import halved, padded
+from models.maps import halve_size, pad_to_multiple
 from models.video_generator import Generated, State
 
 
@@ -58,7 +58,7 @@ class LocalImageGenerator(nn.Module):
         """Generates an image. `only_finest`: do not train the global generator."""
         fine = self.stem(maps)
         with torch.set_grad_enabled(torch.is_grad_enabled() and not only_finest):
-            coarse = self.trunk(halved(maps))
+            coarse = self.trunk(halve_size(maps))
         image: Tensor = self.layers(fine + coarse).float()
         return image
 
@@ -132,7 +132,7 @@ class FrameByFrame(nn.Module):
             multiple //= 2
         elif only_finest:
             network = partial(self.network, only_finest=True)
-        batch = padded(maps, multiple).flatten(0, 1)  # b*t c h w
+        batch = pad_to_multiple(maps, multiple).flatten(0, 1)  # b*t c h w
         image = (checkpointed(network, batch) if self.checkpointing else network(batch)).float()
         frames = rearrange(image[..., :height, :width], "(b t) c h w -> b t c h w", t=maps.shape[1])
         return Generated.without_warping(frames)

@@ -70,7 +70,7 @@ def perceptual_term(network: PerceptualNetwork, fakes: Sequence[list[Tensor]], r
     return torch.stack([network.distance(fake, real) for fake in fakes]).sum()
 
 
-def shrink(image: Image) -> Float[Tensor, "b 3 _ _"]:
+def shrink_for_perceptual(image: Image) -> Float[Tensor, "b 3 _ _"]:
     """Halves images until they are narrow enough for the perceptual network."""
     while image.shape[-1] > PERCEPTUAL_MAX_WIDTH:
         image = F.avg_pool2d(image, 2)

@@ -41,11 +41,11 @@ def pyramid(x: Float[Tensor, "*batch c h w"], num_scales: int) -> list[Float[Ten
     """Returns `x` at `num_scales` sizes. Each is half of the one before."""
     levels = [x]
     for _ in range(num_scales - 1):
-        levels.append(halved(levels[-1]))
+        levels.append(halve_size(levels[-1]))
     return levels
 
 
-def halved(x: Float[Tensor, "*batch c h w"]) -> Float[Tensor, "*batch c _ _"]:
+def halve_size(x: Float[Tensor, "*batch c h w"]) -> Float[Tensor, "*batch c _ _"]:
     """Halves height and width. Odd sizes are rounded up."""
     images = x.flatten(0, -4)
     if torch.__version__ < "2.14" and x.is_cuda and x.requires_grad:
@@ -55,7 +55,7 @@ def halved(x: Float[Tensor, "*batch c h w"]) -> Float[Tensor, "*batch c _ _"]:
     return half.reshape(*x.shape[:-2], *half.shape[-2:])
 
 
-def padded(x: Float[Tensor, "b t c h w"], multiple: int) -> Float[Tensor, "b t c _ _"]:
+def pad_to_multiple(x: Float[Tensor, "b t c h w"], multiple: int) -> Float[Tensor, "b t c _ _"]:
     """Pads the bottom and the right by reflection, so that height and width are multiples of `multiple`."""
     height, width = x.shape[-2:]
     if min(height, width) <= multiple:  # the network's own reflection padding needs two pixels or more

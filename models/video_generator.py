@@ -13,7 +13,7 @@ from torch import Tensor, nn
 from models.blocks import Architecture, Norm, checkpointed
 from models.feature_encoder import FEATURES, FeatureEncoder
 from models.generator import Blend, GeneratedFrame, GeneratorScale, MaskKind
-from models.maps import padded, pyramid
+from models.maps import pad_to_multiple, pyramid
 
 
 @dataclass(frozen=True)
@@ -244,7 +244,9 @@ class VideoGenerator(nn.Module):
 
     def _levels(self, x: Float[Tensor, "b t c h w"] | None, scales: int) -> list[Tensor]:
         """Returns `x`, padded, and its smaller versions for the coarser scales. Level 0 is the finest."""
-        return [] if x is None else pyramid(padded(x, self.multiple // 2 ** (len(self.scales) - scales)), scales)
+        return (
+            [] if x is None else pyramid(pad_to_multiple(x, self.multiple // 2 ** (len(self.scales) - scales)), scales)
+        )
 
 
 def _crop_padding(frame: GeneratedFrame, size: Sequence[int]) -> GeneratedFrame:

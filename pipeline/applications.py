@@ -22,7 +22,7 @@ from dataclasses import dataclass, field
 from importlib import import_module
 from typing import Any
 
-TABLE: dict[str | None, dict[str, str]] = {
+HOOKS: dict[str | None, dict[str, str]] = {
     "edit": {
         "new": "new:run",
         "demo": "demos:add",
@@ -80,20 +80,20 @@ class Needs:
     So the device and the threads only count in the keys of data sets that use it."""
 
 
-def name_of(application: str | None, hook: str) -> str | None:
+def hook_name(application: str | None, hook: str) -> str | None:
     """Returns `module:function`, or None if the application does this as the pipeline does."""
-    name = TABLE.get(application, {}).get(hook)
+    name = HOOKS.get(application, {}).get(hook)
     return f"pipeline.apps.{application}.{name}".replace(".:", ":") if name else None
 
 
-def module_of(application: str | None, hook: str) -> str | None:
-    name = name_of(application, hook)
+def hook_module(application: str | None, hook: str) -> str | None:
+    name = hook_name(application, hook)
     return name.partition(":")[0] if name else None
 
 
-def function(application: str | None, hook: str) -> Callable[..., Any] | None:
+def load_hook(application: str | None, hook: str) -> Callable[..., Any] | None:
     """Imports and returns the function of a hook, or None if the application has no such hook."""
-    module, _, name = (name_of(application, hook) or "").partition(":")
+    module, _, name = (hook_name(application, hook) or "").partition(":")
     return getattr(import_module(module), name) if module else None
 
 
@@ -102,5 +102,5 @@ def needs(application: str | None, source: object) -> Needs:
 
     `source`: the settings of the data set's source.
     """
-    own = function(application, "needs")
+    own = load_hook(application, "needs")
     return own(source) if own else Needs()

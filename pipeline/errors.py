@@ -24,7 +24,7 @@ class BadFootage(InputError):
 
 
 @contextmanager
-def unreadable(problem: str, if_damaged: type[InputError] = InputError) -> Iterator[None]:
+def as_input_error(problem: str, if_damaged: type[InputError] = InputError) -> Iterator[None]:
     """Converts any exception in the block to an InputError that begins with `problem`.
 
     Errors of the machine, such as a full disk or too little memory, are not converted.
@@ -48,7 +48,7 @@ def is_system_error(error: BaseException) -> bool:
     return is_out_of_memory(error) or (isinstance(error, OSError) and error.errno is not None)
 
 
-def shown(value: object) -> str:
+def short_repr(value: object) -> str:
     """Returns the shortened repr of a value."""
     return _short.repr(value)
 
@@ -59,7 +59,7 @@ def one_line(problem: object) -> str:
     return line if len(line) <= 200 else f"{line[:197]}..."
 
 
-def named(name: str, problem: str) -> str:
+def prefix_name(name: str, problem: str) -> str:
     """Returns `NAME: problem`, unless the problem begins with the name already."""
     return problem if problem.startswith(f"{name}: ") else f"{name}: {problem}"
 
@@ -114,6 +114,6 @@ def with_unit(number: int, unit: str) -> str:
     return f"{number} {unit}" if number == 1 else f"{number} {unit}s"
 
 
-def some_names(names: Sequence[str], most: int = 5) -> str:
+def format_names(names: Sequence[str], most: int = 5) -> str:
     """Lists the first names for a message: `a, b and 7 more`."""
     return ", ".join(names[:most]) + (f" and {len(names) - most} more" if len(names) > most else "")

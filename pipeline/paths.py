@@ -13,7 +13,7 @@ data/<dataset>/<stage>/<clip>/        files of a clip, hard links to the store
 reports/<dataset>/index.html          report; also <dataset>.quality, <dataset>.backends and <dataset>.tables
 runs/<id>/                            tracebacks, and TensorBoard curves of trainings
 .store/                               finished results (pipeline/io/store.py)
-~/.cache/vid2vid/weights/             downloaded weights (pipeline/weights/__init__.py)
+~/.cache/vid2vid/weights/             downloaded weights (pipeline/weights/)
 """
 
 import os
@@ -116,7 +116,7 @@ def caption(video: Path) -> Path | None:
     return next(filter(Path.is_file, map(video.with_suffix, (".txt", ".TXT"))), None)
 
 
-def keys(dataset: str) -> Path:
+def keyframes(dataset: str) -> Path:
     """Returns the folder of the keyframes, which somebody edits."""
     return DATA / f"{dataset}.keys"
 
@@ -194,7 +194,7 @@ def checkpoints(train_folder: Path) -> Path:
     return networks(train_folder) / "checkpoints"
 
 
-def best(work_folder: Path) -> Path:
+def best_generator(work_folder: Path) -> Path:
     """Returns the folder of the generator with the best validation so far."""
     return work_folder / "best"
 

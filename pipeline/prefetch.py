@@ -14,7 +14,7 @@ MAX_WAITING = 2
 """How many values of each thread may wait in memory until they are used or written."""
 
 
-def map_ahead(function: Callable[[Item], T], items: Iterable[Item], threads: int) -> Iterator[T]:
+def map_in_threads(function: Callable[[Item], T], items: Iterable[Item], threads: int) -> Iterator[T]:
     """Yields `function(item)` for each item, in order. Threads compute the next ones while the caller works."""
     waiting: deque[Future[T]] = deque()
     pool = ThreadPoolExecutor(threads)
@@ -29,15 +29,17 @@ def map_ahead(function: Callable[[Item], T], items: Iterable[Item], threads: int
         pool.shutdown(cancel_futures=True)
 
 
-def ahead(values: Iterable[T]) -> Iterator[T]:
+def read_ahead(values: Iterable[T]) -> Iterator[T]:
     """Yields `values`. A thread reads the next ones while the caller works."""
     end: Any = object()  # what `next` returns after the last value
     source = iter(values)
-    return takewhile(lambda value: value is not end, map_ahead(lambda _: next(source, end), repeat(None), threads=1))
+    return takewhile(
+        lambda value: value is not end, map_in_threads(lambda _: next(source, end), repeat(None), threads=1)
+    )
 
 
 @contextmanager
-def behind(function: Callable[..., None]) -> Iterator[Callable[..., None]]:
+def background_writer(function: Callable[..., None]) -> Iterator[Callable[..., None]]:
     """Yields a function that calls `function` in a thread and returns at once. The end of the block waits for all.
 
     An exception in `function` is raised by a later call or at the end of the block.

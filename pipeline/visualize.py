@@ -27,7 +27,7 @@ def side_by_side(frames: Sequence[UInt8[np.ndarray, "h w 3"]], gap: int = 4) -> 
     return row[:, : row.shape[1] - gap]
 
 
-def objects_over(rgb: UInt8[np.ndarray, "h w 3"], instance: UInt16[np.ndarray, "h w"]) -> UInt8[np.ndarray, "h w 3"]:
+def draw_objects(rgb: UInt8[np.ndarray, "h w 3"], instance: UInt16[np.ndarray, "h w"]) -> UInt8[np.ndarray, "h w 3"]:
     """Draws the objects in different colours over a grey frame. An id has the same colour in all frames."""
     grey = np.repeat(rgb.mean(axis=2, keepdims=True) * 0.6, 3, axis=2)
     hue = instance * 0.618034 % 1.0  # golden ratio: neighbouring ids get very different colours

@@ -33,12 +33,16 @@ stages:
       - pipeline/extraction
       - pipeline/fingerprint.py
       - pipeline/frame_lists.py
+      - pipeline/graphs.py
+      - pipeline/hashing.py
       - pipeline/io
-      - pipeline/launch.py
+      - pipeline/older_releases
       - pipeline/params
       - pipeline/paths.py
       - pipeline/prefetch.py
       - pipeline/progress.py
+      - pipeline/runtime
+      - pipeline/source_code.py
       - pipeline/synthesis
       - pipeline/tables
       - pipeline/trained
@@ -79,7 +83,6 @@ stages:
       - data/${key}/segmentation/manifest.csv
       - models
       - pipeline/applications.py
-      - pipeline/apps
       - pipeline/clips
       - pipeline/conditions
       - pipeline/costs.py
@@ -88,13 +91,17 @@ stages:
       - pipeline/extraction
       - pipeline/fingerprint.py
       - pipeline/frame_lists.py
+      - pipeline/graphs.py
+      - pipeline/hashing.py
       - pipeline/io
-      - pipeline/launch.py
+      - pipeline/older_releases
       - pipeline/params
       - pipeline/paths.py
       - pipeline/prefetch.py
       - pipeline/progress.py
       - pipeline/report
+      - pipeline/runtime
+      - pipeline/source_code.py
       - pipeline/synthesis
       - pipeline/tables
       - pipeline/trained

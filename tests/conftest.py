@@ -98,9 +98,11 @@ def pytest_sessionfinish() -> None:
 @pytest.fixture(scope="session", autouse=True)
 def fast_memory_and_disk() -> Iterator[None]:
     """Keeps freed memory, as the stages do, and does not wait until files are on the disk."""
-    from pipeline import launch  # after the type checks are installed
+    from pipeline.runtime import (
+        allocator,  # after the type checks are installed
+    )
 
-    launch.keep_memory()
+    allocator.keep_memory()
     with pytest.MonkeyPatch.context() as monkeypatch:
         monkeypatch.setattr(os, "fsync", lambda descriptor: None)
         yield

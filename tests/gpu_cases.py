@@ -18,7 +18,7 @@ from models.i3d import i3d
 from pipeline import paths, sample_world, visualize, weights
 from pipeline.apps.edit import recipes
 from pipeline.apps.portrait.new import PORTRAIT_TRAINING
-from pipeline.engine import runner, store_admin
+from pipeline.engine import raw_scan, runner
 from pipeline.engine.stages import STAGES
 from pipeline.evaluation import video_scores
 from pipeline.io import video
@@ -368,6 +368,6 @@ def in_order(stages: Iterable[str]) -> list[str]:
 def run(dataset: str, *stages: str) -> None:
     for stage in stages:
         if stage == "clips":
-            store_admin.scan(dataset)
+            raw_scan.scan(dataset)
         failed = runner.run(stage, dataset).failed
         assert not failed, f"{stage}@{dataset}: {failed[0].trace or failed[0].problem}"

@@ -54,7 +54,7 @@ def parts(entry: params.Entry, phases: list[int]) -> Iterator[tuple[str, Callabl
     for phase in phases or demanding_phases(entry.train):
         yield f"train {phase}", partial(train, entry, entry.train, phase)
     if (image := entry.train_image_generator).enabled:
-        p = image.of(entry.train)
+        p = image.apply_to(entry.train)
         for phase in demanding_phases(p):
             yield f"train_image_generator {phase}", partial(train, entry, p, phase, image=image.generator)
     yield "synthesize", partial(_synthesize, entry)
@@ -111,7 +111,7 @@ def _train_segmenter(entry: params.Entry) -> None:
     for _ in range(2):  # the second step has the momentum and the gradients of the first
         with torch.autocast("cuda", torch.bfloat16, enabled=p.precision == "bfloat16"):
             logits = segmenter.logits(rgb)
-        loss = F.cross_entropy(logits, segmenter.channels_of(rgb[..., 0]).to("cuda"))
+        loss = F.cross_entropy(logits, segmenter.labels_to_channels(rgb[..., 0]).to("cuda"))
         optimizer.zero_grad()
         torch.autograd.backward(loss)
         optimizer.step()
@@ -133,7 +133,9 @@ def _measure_flow(entry: params.Entry) -> None:
 
 def _find_people(entry: params.Entry) -> None:
     """Runs the detector of `detr_mediapipe`, whatever the back-end of the entry is."""
-    with mock.patch.object(outlines, "_trained", lambda network, config, _, device: network(config).to(device).eval()):
+    with mock.patch.object(
+        outlines, "_load_pretrained", lambda network, config, _, device: network(config).to(device).eval()
+    ):
         detr = outlines.load_detr("cuda")
     with mock.patch.object(detr_mediapipe, "_detr", lambda device: detr):
         detr_mediapipe.person_boxes(_frames(entry, 1)[0], "cuda")
@@ -145,9 +147,9 @@ def _synthesize(entry: params.Entry) -> None:
     maps, past = kind.blank(entry.clips.height, entry.clips.width), entry.train.generator.past_frames
     first_frames = None
     with mock.patch.multiple(setup, path_of=mock.DEFAULT, load_weights=mock.DEFAULT):
-        video = SimpleNamespace(network=setup.vid2vid(entry.train, kind, devices).generator, kind=kind)
+        video = SimpleNamespace(network=setup.vid2vid_trainer(entry.train, kind, devices).generator, kind=kind)
         if entry.synthesize.first_frame == "image_generator":
-            network = setup.pix2pix_hd(image.of(entry.train), image.generator, kind, devices).generator
+            network = setup.pix2pix_hd_trainer(image.apply_to(entry.train), image.generator, kind, devices).generator
             first_frames = generate_single_frames(SimpleNamespace(network=network, kind=kind), [maps] * past, "cuda")
     list(generate(video, [maps] * (past + 2), "cuda", first_frames))
 
@@ -155,7 +157,7 @@ def _synthesize(entry: params.Entry) -> None:
 def _score(entry: params.Entry) -> None:
     """Computes the features of ResNet-50, and those of the video FID."""
     with mock.patch.object(perceptual_distance, "resnet50", lambda device: resnet50.ResNet50().to(device).eval()):
-        perceptual_distance.FrameFeatures("cuda").of_window(_frames(entry, 2))
+        perceptual_distance.FrameFeatures("cuda").window_features(_frames(entry, 2))
     if p := entry.evaluate.video_network:
         with mock.patch.multiple(video_fid, **WITHOUT_FILE):
-            video_fid.KineticsNetwork(p, "cuda").of_window(_frames(entry, p.window_frames))
+            video_fid.KineticsNetwork(p, "cuda").window_features(_frames(entry, p.window_frames))

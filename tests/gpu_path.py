@@ -29,12 +29,14 @@ import torch
 import torch.nn.functional as F
 from torch.torch_version import TorchVersion
 
+from pipeline.runtime import gpu_checks
+
 from tests.fake_gpu import CpuAsGpu, FakeGpu  # isort: skip  (it must be imported before anything uses a GPU)
 
 
 from benchmarks.measure import PARAMS
-from models.maps import halved
-from pipeline import launch, paths
+from models.maps import halve_size
+from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.params import yaml_file
 from pipeline.params.file import load
@@ -49,7 +51,7 @@ def stages(*datasets: str) -> Iterator[dict[str, Any]]:
     """Counts the operations on the GPU of each stage and command that a case names."""
     os.environ["V2V_STORE"] = "store"
     with TemporaryDirectory() as project, chdir(project), CpuAsGpu().installed() as gpu:
-        launch.require_gpus_for_others = launch.require_gpus
+        gpu_checks.require_gpus_for_others = gpu_checks.require_gpus
         gpu_cases.write_params()
         for dataset in datasets or gpu_cases.CASES:
             case = gpu_cases.CASES[dataset]
@@ -115,7 +117,7 @@ def limits() -> Iterator[dict[str, Any]]:
         "positions": lambda: F.grid_sample(*empty(2, 1, 2, 2, 2, dtype=torch.bfloat16), align_corners=True),
         "images": lambda: F.grid_sample(*empty(2, 65536, 2, 2, 2), align_corners=True),
         "padding": lambda: pool(torch.nn.AvgPool2d(3, stride=2, padding=1)),
-        "no mistake": lambda: pool(halved),
+        "no mistake": lambda: pool(halve_size),
     }.items():
         with AS_OLDEST_TORCH:
             yield {"what": name, **on_fake_gpu(mistake)}

@@ -13,7 +13,7 @@ from PIL import Image
 
 from flows import environment, stage
 from pipeline import paths
-from pipeline.engine import store_admin
+from pipeline.engine import raw_scan
 from pipeline.project import new_dataset
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, REPOSITORY, change_params
 
@@ -82,20 +82,20 @@ def test_a_reader_may_stop_reading():
 
 def test_other_sequences_are_processed_and_only_the_bad_one_is_computed_again(frames, capsys):
     Path("raw/frames/bad/003.png").write_bytes(b"")
-    store_admin.scan("mine")
+    raw_scan.scan("mine")
     assert stage.run_command("clips", "mine") == 1
     printed = capsys.readouterr()
     assert "1 computed, 0 reused, 1 failed" in printed.out
     assert re.search(r"^bad: .*frames/bad/003\.png: ", printed.err, re.MULTILINE) and "Traceback" not in printed.err
     write_frames("bad")
-    store_admin.scan("mine")
+    raw_scan.scan("mine")
     assert stage.run_command("clips", "mine") == 0
     assert "1 computed, 1 reused, 0 failed" in capsys.readouterr().out
 
 
 @pytest.mark.skipif(torch.cuda.is_available(), reason="there is a GPU")
 def test_a_missing_gpu_is_found_before_any_work(frames, capsys):
-    store_admin.scan("mine")
+    raw_scan.scan("mine")
     assert stage.run_command("clips", "mine") == 0
     capsys.readouterr()
     change_params(paths.PARAMS, {"machine": {"device": "cuda"}})

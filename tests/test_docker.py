@@ -13,7 +13,7 @@ import pytest
 from packaging.utils import canonicalize_name
 from ruamel.yaml import YAML
 
-from pipeline.fingerprint import file_sha256
+from pipeline.hashing import file_sha256
 from tests.conftest import REPOSITORY
 
 

@@ -8,7 +8,7 @@ import pytest
 from ruamel.yaml import YAML
 
 from pipeline import params, paths
-from pipeline.engine import preflight
+from pipeline.engine.checks import preflight
 from pipeline.engine.stages import STAGES
 from pipeline.project import create, stage_files
 from tests.conftest import REPOSITORY
@@ -54,7 +54,9 @@ def test_the_table_has_each_stage_after_those_that_it_reads():
 
 def test_a_plain_dvc_repro_does_not_train_other_methods():
     assert set(MAIN | TABLES) == {"scan", *STAGES}
-    assert set(TABLES) == preflight.upstream(STAGES["tables"]) - preflight.upstream(STAGES["report"]) | {"tables"}
+    assert set(TABLES) == preflight.upstream_stages(STAGES["tables"]) - preflight.upstream_stages(STAGES["report"]) | {
+        "tables"
+    }
     for name, stage in (MAIN | TABLES).items():
         assert stage["foreach"] == "${datasets}"
         assert stage["do"]["cmd"] == f"python -m flows.stage {name} --dataset {KEY}"

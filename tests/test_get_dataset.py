@@ -12,7 +12,7 @@ import pytest
 
 import vid2vid
 from pipeline.__main__ import main
-from pipeline.io.store import files_in
+from pipeline.io.store import walk_files
 from tests.conftest import IN_PROCESS, change_params
 from tests.pipeline.project.streets import frame, write
 from tests.test_teams import sh
@@ -44,7 +44,7 @@ def test_the_files_are_copies(lab, project, monkeypatch, address, other_drive):
         monkeypatch.setattr(os, "link", Mock(side_effect=OSError(errno.EXDEV, "another drive")))
     main(["get-dataset", address.format(lab), "m"])
     assert FRAMES.read_bytes() == (lab / "repo/sub" / FRAMES).read_bytes()
-    assert {(file.is_symlink(), file.stat().st_nlink) for file in files_in(Path("data"))} == {(False, 1)}
+    assert {(file.is_symlink(), file.stat().st_nlink) for file in walk_files(Path("data"))} == {(False, 1)}
     fetched, pushed = (vid2vid.open_dataset(folder)[0] for folder in ("m", lab / "repo/sub/data/m"))
     assert fetched["rgb"].equal(pushed["rgb"]) and fetched["depth"].equal(pushed["depth"])
 

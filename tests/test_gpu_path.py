@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from pipeline import fingerprint
+from pipeline import fingerprint, source_code
 from pipeline.engine.stages import STAGES
 from pipeline.extraction import backends
 from pipeline.params.file import load
@@ -50,7 +50,7 @@ def test_gpu_check_asks_for_the_packages_that_the_stages_import():
     recipe = subprocess.check_output(["make", "--dry-run", "gpu-check", "PYTHON=python3"], cwd=REPOSITORY, text=True)
     imported = set()
     for module in fingerprint.reached_modules(*(stage.module for stage in STAGES.values())):
-        for node in fingerprint.syntax_tree(module).body:
+        for node in source_code.syntax_tree(module).body:
             if isinstance(node, ast.Import | ast.ImportFrom):
                 imported.add(getattr(node, "module", node.names[0].name).partition(".")[0])
     assert imported - {*sys.stdlib_module_names, "pipeline", "models"} <= set(re.findall(r"import (\w+)", recipe))

@@ -10,7 +10,9 @@ import zarr
 
 from flows import environment
 from pipeline import paths
-from pipeline.engine import disk_space, parts, runner, stage_outputs, store_admin
+from pipeline.engine import runner, stage_outputs, store_admin
+from pipeline.engine.checks import disk_space
+from pipeline.engine.workers import subjobs
 from pipeline.errors import InputError
 from pipeline.io import arrays, stored_flow
 from pipeline.io.store import Store
@@ -76,7 +78,7 @@ def test_one_more_test_clip_scores_one_clip_and_workers_give_the_same_scores(mon
     def evaluated():
         run("smoke", *in_order(["evaluate"]))
         scores = json.loads((paths.stage("smoke", "evaluate") / "metrics.json").read_text())
-        return scores, {file: file.stat().st_mtime_ns for file in paths.store().glob(f"??/*/{parts.FILE}")}
+        return scores, {file: file.stat().st_mtime_ns for file in paths.store().glob(f"??/*/{subjobs.FILE}")}
 
     _, first = evaluated()
     store_admin.prune()
@@ -86,7 +88,7 @@ def test_one_more_test_clip_scores_one_clip_and_workers_give_the_same_scores(mon
 
     for key in [*stage_outputs.keys_in(paths.stage("smoke", "evaluate")), *(file.parent.name for file in second)]:
         Store(paths.store()).remove(key)
-    monkeypatch.setattr(parts, "FEW_PIXELS", 0)
+    monkeypatch.setattr(subjobs, "FEW_PIXELS", 0)
     change_params(paths.PARAMS, {"machine": {"workers": 2}})
     assert evaluated()[0] == scores
 

@@ -12,7 +12,7 @@ from PIL import Image
 
 from pipeline import paths
 from pipeline.clips.sources.cityscapes import ANNOTATED, SNIPPET, TRAIN, VAL
-from pipeline.engine import runner, store_admin
+from pipeline.engine import raw_scan, runner
 from pipeline.engine.stages import STAGES
 from pipeline.io import arrays, manifest, palettes, video
 from pipeline.project import new_dataset
@@ -39,7 +39,7 @@ def settings(project: Path) -> None:
 def run(dataset: str, *stages: str) -> None:
     """Runs all stages if none are named."""
     change_params(paths.PARAMS, {"machine": IN_PROCESS})
-    store_admin.scan(dataset)
+    raw_scan.scan(dataset)
     for stage in stages or TopologicalSorter({name: stage.reads() for name, stage in STAGES.items()}).static_order():
         assert runner.run(stage, dataset).failed == [], stage
 

@@ -5,7 +5,7 @@ from importlib.metadata import PackageNotFoundError, requires
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
-from pipeline.fingerprint import reached
+from pipeline.graphs import reachable
 
 
 def needed_by(package: str) -> list[str]:
@@ -18,5 +18,5 @@ def needed_by(package: str) -> list[str]:
 
 
 def test_there_is_only_the_opencv_that_needs_no_screen():
-    packages = reached(["vid2vid-pipeline"], needed_by)
+    packages = reachable(["vid2vid-pipeline"], needed_by)
     assert {name for name in packages if name.startswith("opencv")} == {"opencv-python-headless"}

@@ -21,12 +21,13 @@ from safetensors.numpy import load_file
 import vid2vid
 from pipeline import paths
 from pipeline.conditions import extra
-from pipeline.engine import stage_outputs, store_admin, worker
+from pipeline.engine import raw_scan, stage_outputs
 from pipeline.engine.job_kinds import job_kind
 from pipeline.engine.plan import Job, plan
 from pipeline.engine.stages import STAGES
+from pipeline.engine.workers import worker
 from pipeline.io import arrays, captions, manifest
-from pipeline.io.images.pixels import decoded
+from pipeline.io.images.pixels import decode_jpeg
 from pipeline.io.store import Store
 from pipeline.params.file import Params, load
 from pipeline.params.tasks import Application
@@ -111,7 +112,7 @@ def as_released(monkeypatch: pytest.MonkeyPatch) -> None:
     """`make release-hashes` runs these tests before it writes the hashes of edited code, which are part of the keys
     until then.
     """
-    monkeypatch.setattr("pipeline.fingerprint.edited", lambda modules: {})
+    monkeypatch.setattr("pipeline.fingerprint.edited_modules", lambda modules: {})
 
 
 def open_copy(stored: Stored) -> Params:
@@ -195,7 +196,7 @@ def test_only_the_film_of_a_place_is_made_again_and_only_after_an_update(project
     assert {"clips", "train"} <= set(PLACE.unchanged_stages())
     (stored,) = stage_outputs.keys_in(folder)
     assert [job.key for job in jobs("synthesize", PLACE, all_params)] != [stored]
-    store_admin.scan(PLACE.name)
+    raw_scan.scan(PLACE.name)
     assert [job.key for job in jobs("synthesize", PLACE, all_params)] == [stored]
 
 
@@ -218,7 +219,9 @@ def read_arrays(path: Path) -> dict[str, Any]:
 
 def read_references(path: Path) -> dict[str, np.ndarray]:
     """Pictures are decoded, because one different pixel changes all later bytes."""
-    return {name: decoded(one) if name.startswith(("jpeg_", "png_")) else one for name, one in np.load(path).items()}
+    return {
+        name: decode_jpeg(one) if name.startswith(("jpeg_", "png_")) else one for name, one in np.load(path).items()
+    }
 
 
 def read_weights(path: Path) -> dict[str, np.ndarray]:

@@ -3,7 +3,7 @@ import pytest
 from beartype import beartype
 from beartype.roar import BeartypeCallHintViolation
 
-from pipeline import fingerprint
+from pipeline import hashing
 from pipeline.apps.edit.grade import LUT
 from pipeline.evaluation.frame_metrics import squared_error
 from tests import type_checks
@@ -12,7 +12,7 @@ from tests import type_checks
 def test_wrong_types_and_shapes_are_refused():
     frame = np.zeros((4, 4, 3), np.uint8)
     with pytest.raises(BeartypeCallHintViolation):
-        fingerprint.key_of([])
+        hashing.key_of([])
     with pytest.raises(BeartypeCallHintViolation):
         squared_error(frame, frame[:1])
     with pytest.raises(BeartypeCallHintViolation, match="entries"):
@@ -21,7 +21,7 @@ def test_wrong_types_and_shapes_are_refused():
 
 def test_generators_are_checked_when_they_are_called():
     with pytest.raises(BeartypeCallHintViolation):
-        fingerprint.keys_with([], "number", [1])
+        hashing.keys_with([], "number", [1])
 
 
 def test_local_functions_share_a_check_but_not_their_variables():

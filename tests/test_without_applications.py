@@ -22,7 +22,7 @@ for step in dry_run([stages.Target("report", "smoke")]):
 
 
 def test_each_row_of_the_table_names_a_function():
-    assert all(callable(applications.function(name, row)) for name, rows in applications.TABLE.items() for row in rows)
+    assert all(callable(applications.load_hook(name, row)) for name, rows in applications.HOOKS.items() for row in rows)
 
 
 @pytest.mark.slow
@@ -30,7 +30,7 @@ def test_a_new_project_gets_its_report_with_its_own_back_end(project, tmp_path_f
     code = tmp_path_factory.mktemp("code")
     for name in ("pipeline", "flows", "models", "params.yaml"):
         (shutil.copy if "." in name else shutil.copytree)(REPOSITORY / name, code / name)
-    for name in applications.TABLE:
+    for name in applications.HOOKS:
         shutil.rmtree(code / "pipeline/apps" / name)
 
     def python(*arguments):

@@ -13,7 +13,7 @@ from torch import Tensor, nn
 
 from models.blocks import Architecture, Norm, generator_decoder, generator_encoder, head, initialize
 from models.generator import GeneratedFrame
-from models.maps import padded
+from models.maps import pad_to_multiple
 from models.video_generator import Generated, State
 from models.warp import warp
 
@@ -74,10 +74,10 @@ class Covst(nn.Module):
     ) -> tuple[GeneratedFrame, State]:
         """Generates the next frame. `optical_flow` leads to the previous one, in pixels."""
         height, width = maps.shape[-2:]
-        deep, skips = self.encoder(padded(maps, self.multiple)[:, 0])
+        deep, skips = self.encoder(pad_to_multiple(maps, self.multiple)[:, 0])
         features = [deep, *skips]
         if state.past:
-            features = self._blend(features, state.past, padded(optical_flow[:, None], self.multiple)[:, 0])
+            features = self._blend(features, state.past, pad_to_multiple(optical_flow[:, None], self.multiple)[:, 0])
         image = self.head(self.decoder(features[0], features[1:])).float()[..., :height, :width]
         frame = GeneratedFrame(image, image, torch.zeros_like(image[:, :2]), torch.ones_like(image[:, :1]))
         return frame, State(tuple(features))

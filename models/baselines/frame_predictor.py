@@ -7,7 +7,7 @@ import torch
 from jaxtyping import Float
 from torch import Tensor, nn
 
-from models.maps import padded
+from models.maps import pad_to_multiple
 from models.video_generator import Generated
 
 
@@ -38,7 +38,7 @@ class FramePredictor(ABC, nn.Module):
     ) -> Generated:
         """Predicts the frames after `past`. `maps` only tells how many."""
         height, width = past.shape[-2:]
-        predicted = self.predict(padded(past, self.multiple), maps.shape[1] - self.past_frames)
+        predicted = self.predict(pad_to_multiple(past, self.multiple), maps.shape[1] - self.past_frames)
         frames = predicted[..., :height, :width].float()
         return Generated.without_warping(frames)
 

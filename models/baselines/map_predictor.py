@@ -12,7 +12,7 @@ from torch import Tensor, nn
 
 from models.blocks import generator_decoder, generator_encoder, head, initialize
 from models.generator import FLOW_PIXELS, MotionBranch
-from models.maps import padded
+from models.maps import pad_to_multiple
 from models.video_generator import Generated, State
 from models.warp import warp
 
@@ -48,8 +48,8 @@ class MapPredictor(nn.Module):
         The frames in the result are the last one of `past`, warped by the same optical flow.
         """
         height, width = maps.shape[-2:]
-        known = list(padded(maps[:, : self.past_frames], self.multiple).unbind(1))
-        frames, flows, masks = [padded(past, self.multiple)[:, -1]], [], []
+        known = list(pad_to_multiple(maps[:, : self.past_frames], self.multiple).unbind(1))
+        frames, flows, masks = [pad_to_multiple(past, self.multiple)[:, -1]], [], []
         for _ in range(maps.shape[1] - self.past_frames):
             features, optical_flow, mask = self.motion(*self.encoder(torch.cat(known[-self.past_frames :], dim=1)))
             known.append(mask * self.new_maps(features).float() + (1 - mask) * warp(known[-1], optical_flow))

@@ -4,7 +4,7 @@ import argparse
 from importlib import import_module
 from typing import Any, TypeAlias
 
-from pipeline import launch
+from pipeline.runtime import allocator
 
 Commands: TypeAlias = Any
 """What `ArgumentParser.add_subparsers` returns. Its class is private."""
@@ -23,7 +23,7 @@ def add_command(commands: Commands, name: str, function: str, help: str) -> argp
 
     def run(**arguments: Any) -> int | None:
         module, called = function.split(":")
-        with launch.fast_imports():
+        with allocator.fast_imports():
             imported = import_module(module)
         status: int | None = getattr(imported, called)(**arguments)
         return status

@@ -79,21 +79,21 @@ def store(action: str, unfinished: bool) -> None:
 
 def fetch_weights(names: list[str], dataset: str | None, packaged: bool) -> None:
     from pipeline import weights
-    from pipeline.engine import preflight
+    from pipeline.engine import needed_weights
     from pipeline.params.file import load
 
     if packaged:
         names = [entry.name for entry in weights.table().values() if entry.comes_when_needed]
     if dataset:
-        names = preflight.names_of_weights(dataset, load(paths.PARAMS))
+        names = needed_weights.names_of_weights(dataset, load(paths.PARAMS))
         print(f"{dataset} uses {', '.join(names) or 'no weights that have a name'}")
     weights.fetch(names)
 
 
 def scan(datasets: list[str]) -> None:
-    from pipeline.engine import store_admin
+    from pipeline.engine import raw_scan
     from pipeline.params.file import load
 
     for dataset in datasets or load(paths.PARAMS).datasets():
-        files = store_admin.scan(dataset)
+        files = raw_scan.scan(dataset)
         print(f"{dataset}: {len(files)} files, {sum(file['bytes'] for file in files) / 1e6:.1f} MB")

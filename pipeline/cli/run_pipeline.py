@@ -61,7 +61,7 @@ def _add_check(commands: Commands) -> None:
     check = add_command(
         commands,
         "check",
-        "pipeline.engine.check_data:run",
+        "pipeline.project.check_data:run",
         "look for files and settings that the first stages would refuse",
     )
     check.add_argument("dataset")
@@ -104,7 +104,7 @@ def describe(dataset: str) -> None:
     from pipeline.params.file import load
 
     load(paths.PARAMS).require(dataset)
-    print(clip_table.described(dataset))
+    print(clip_table.describe(dataset))
 
 
 def catalog() -> None:

@@ -102,7 +102,10 @@ def _add_predict(commands: Commands) -> None:
 
 def _add_export(commands: Commands) -> None:
     export = add_command(
-        commands, "export", "pipeline.web.play.play:export", "copy a trained model, to share it or to run it elsewhere"
+        commands,
+        "export",
+        "pipeline.web.export_model:export",
+        "copy a trained model, to share it or to run it elsewhere",
     )
     export.add_argument("model", help="data/NAME/train, or NAME")
     export.add_argument("folder", type=Path)

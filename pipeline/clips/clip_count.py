@@ -6,7 +6,7 @@ from pathlib import Path
 
 from pipeline import params
 from pipeline.clips import trimming
-from pipeline.clips.clips import plan_cuts
+from pipeline.clips.clips import plan_clips
 from pipeline.clips.fit import centre_crop
 from pipeline.clips.sources import VIDEOS, Footage, SourceSequence, open_sequence
 from pipeline.errors import InputError
@@ -14,7 +14,7 @@ from pipeline.io import video
 from pipeline.io.images import read_size
 from pipeline.progress import track
 
-MANY_ITEMS = 50
+MANY_SEQUENCES = 50
 """With more to open, a bar shows the progress."""
 
 
@@ -27,7 +27,7 @@ class PlannedSequence:
     clips: list[tuple[str, range]]
     """The split and the frames of each."""
 
-    def clips_of(self, split: str | None) -> list[range]:
+    def clips_in_split(self, split: str | None) -> list[range]:
         """Returns the frames of each clip of a split. None = both splits."""
         return [frames for own, frames in self.clips if split in (None, own)]
 
@@ -37,7 +37,7 @@ def plan_sequences(
 ) -> tuple[list[PlannedSequence], dict[str, InputError]]:
     """Returns the usable sequences, and why `clips` would refuse the others, by name. Opens one file of each."""
     usable, errors = [], {}
-    for sequence in track(sequences, "counting frames" if len(sequences) > MANY_ITEMS else "", len(sequences)):
+    for sequence in track(sequences, "counting frames" if len(sequences) > MANY_SEQUENCES else "", len(sequences)):
         try:
             usable.append(_plan_sequence(sequence, root, entry))
         except InputError as error:
@@ -61,9 +61,9 @@ def _plan_sequence(sequence: SourceSequence, root: Path, entry: params.Entry) ->
     if sequence.files:
         centre_crop(width, height, entry.clips.crop, sequence.name)
     footage = Footage(iter(()), num_frames, "", shots=tuple(sequence.parameters.get("shots", ())))
-    footage = trimming.within(footage, sequence.parameters.get("frame_range"))
+    footage = trimming.keep_frame_range(footage, sequence.parameters.get("frame_range"))
     return PlannedSequence(
-        sequence, num_frames, plan_cuts(footage, sequence.parameters["test_frames"], entry.clips, sequence.name)
+        sequence, num_frames, plan_clips(footage, sequence.parameters["test_frames"], entry.clips, sequence.name)
     )
 
 
@@ -77,10 +77,10 @@ def most_clips(sequence: SourceSequence, root: Path, p: params.Clips, *, look: b
         return {"train": int(test_frames != "all"), "test": int(test_frames != 0)}
     frames = _num_frames(sequence, root)
     test = frames if test_frames == "all" else min(test_frames, frames)
-    return limits(frames - test, test, p, may_have_cuts=bool(sequence.files))
+    return max_clips_per_split(frames - test, test, p, may_have_cuts=bool(sequence.files))
 
 
-def limits(train: int, test: int, p: params.Clips, *, may_have_cuts: bool) -> dict[str, int]:
+def max_clips_per_split(train: int, test: int, p: params.Clips, *, may_have_cuts: bool) -> dict[str, int]:
     """Returns the most clips that each split can have. `train` and `test` are their numbers of frames."""
     ends = train // (p.frames + 1) if p.keep_rest else 0  # each shot that is longer than a clip can have one more
     shots = max(1, min(test, p.max_test_frames or test) // p.frames) if may_have_cuts else 1

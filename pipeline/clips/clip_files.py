@@ -93,7 +93,7 @@ def _writing_frames(
         if as_video:
             with stored.writing(folder / VIDEO, Fraction(footage.frames_per_second), portable=portable) as append:
                 yield append
-            attributes["video"] = stored.index_of(folder / VIDEO)
+            attributes["video"] = stored.build_index(folder / VIDEO)
         else:
             yield partial(writer.append, "rgb")
 

@@ -33,7 +33,7 @@ def write(dataset: str) -> None:
     manifest.write_table(paths.clip_list(dataset), rows, COLUMNS)
 
 
-def per_split(rows: list[dict[str, Any]]) -> "pd.DataFrame":
+def totals_per_split(rows: list[dict[str, Any]]) -> "pd.DataFrame":
     """Returns a table with the number of clips, frames, seconds and labelled frames in each split."""
     import pandas as pd
 
@@ -48,7 +48,7 @@ def per_split(rows: list[dict[str, Any]]) -> "pd.DataFrame":
     )
 
 
-def described(dataset: str) -> str:
+def describe(dataset: str) -> str:
     """Returns the text that `vid2vid describe` prints."""
     import pandas as pd
 
@@ -56,7 +56,7 @@ def described(dataset: str) -> str:
         raise InputError(f"{paths.clip_list(dataset)} is missing: `dvc repro clips@{dataset}` makes it")
     lines = [
         f"{dataset}, from {paths.clip_list(dataset)}:",
-        per_split(manifest.table(paths.clip_list(dataset))).to_string(),
+        totals_per_split(manifest.read_table(paths.clip_list(dataset))).to_string(),
     ]
     class_tables = {split: paths.stage(dataset, "dataset") / f"{split}_classes.csv" for split in ("train", "test")}
     if class_tables["train"].is_file():

@@ -14,7 +14,7 @@ from pipeline.clips.fit import centre_crop, fit
 from pipeline.clips.sources import Footage, SourceFrame, SourceSequence, open_sequence
 from pipeline.clips.sources.sequence_parameters import TestFrames
 from pipeline.errors import BadFootage, InputError
-from pipeline.fingerprint import file_sha256, key_of
+from pipeline.hashing import file_sha256, key_of
 from pipeline.io import arrays, manifest
 from pipeline.io.manifest import Row
 from pipeline.params.preprocessing import is_turned
@@ -42,7 +42,7 @@ def run_sequence(sequence: SourceSequence, root: Path, out: Path, p: params.Clip
         return
     if footage.covering and not (footage.crop or p.crop):
         footage = replace(footage, frames=footage.covering(p.width, p.height))
-    write_clips(sequence, footage, plan_cuts(footage, test_frames, p, sequence.name), out=out, p=p, made_by=made_by)
+    write_clips(sequence, footage, plan_clips(footage, test_frames, p, sequence.name), out=out, p=p, made_by=made_by)
 
 
 def _why_other_orientation(footage: Footage, p: params.Clips) -> str:
@@ -167,7 +167,7 @@ def fit_to_clip(frame: SourceFrame, p: params.Clips, name: str, box: Box | None 
     return fit(frame, box, p.width, p.height, p.full_size)
 
 
-def plan_cuts(footage: Footage, test_frames: TestFrames, p: params.Clips, name: str) -> list[tuple[str, range]]:
+def plan_clips(footage: Footage, test_frames: TestFrames, p: params.Clips, name: str) -> list[tuple[str, range]]:
     """Returns the split and frames of each clip. A shot is the part between two cuts, and clips never cross a cut.
 
     Training clips have `clips.frames` frames. Each test clip is a whole shot.

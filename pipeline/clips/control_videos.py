@@ -16,7 +16,7 @@ ALSO_CLASSES = {"normal", "mask", "control"}
 """These folder names are ambiguous: `normal` holds maps beside `videos`, but is a class beside `abnormal`."""
 
 
-def among(
+def find_controls(
     videos: Sequence[str], listed: Collection[str], captioned: Collection[str] = ()
 ) -> tuple[list[str], list[str]]:
     """Returns the control videos, and the videos that only have such a name. `listed`: the controls of tables.

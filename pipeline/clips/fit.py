@@ -95,7 +95,7 @@ def covering_size(box: Box, width: int, height: int) -> tuple[int, int]:
     return max(width, round(box.width * scale)), max(height, round(box.height * scale))
 
 
-def scaled(
+def fit_picture(
     rgb: UInt8[np.ndarray, "h w 3"], width: int, height: int, full_size: Sequence[int] | None = None
 ) -> UInt8[np.ndarray, "height width 3"]:
     """Scales a whole picture to this size, as `fit` does."""

@@ -15,9 +15,9 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from pipeline import fingerprint, paths
-from pipeline.errors import InputError, unreadable
-from pipeline.fingerprint import file_sha256, key_of
+from pipeline import fingerprint, paths, source_code
+from pipeline.errors import InputError, as_input_error
+from pipeline.hashing import file_sha256, key_of
 from pipeline.io import folders, manifest, outputs, tables
 from pipeline.progress import track
 
@@ -65,7 +65,7 @@ def run(
         except UnicodeEncodeError:
             raise InputError(f"{file!r}: the file name is not UTF-8 text: rename it") from None
         except OSError as error:
-            folders.refuse(error)
+            folders.raise_unreadable(error)
         version = [state.st_size, [state.st_mtime_ns, state.st_ctime_ns]]
         old = known.get(name, [])
         if name in skipped:
@@ -93,7 +93,7 @@ def _missing_footage_error(dataset: str, path: Path | None) -> InputError:
     return InputError(f"datasets.{dataset}.source.path: {path} is not a folder or file with footage{advice}")
 
 
-def remembered(read: Callable[[], dict[str, Any]], files: Sequence[Path], settings: object = None) -> dict[str, Any]:
+def read_cached(read: Callable[[], dict[str, Any]], files: Sequence[Path], settings: object = None) -> dict[str, Any]:
     """Returns what `read` finds in these files. It is kept until they, the settings or the readers change.
 
     So a run can plan thousands of known sequences without opening them.
@@ -116,7 +116,11 @@ def remembered(read: Callable[[], dict[str, Any]], files: Sequence[Path], settin
 @cache
 def _hash_of_readers() -> str:
     """Returns a hash of the code that reads files."""
-    modules = (module for module in fingerprint.all_modules() if module.startswith("pipeline.io."))
+    modules = (
+        module
+        for module in source_code.all_modules()
+        if module.startswith(("pipeline.io.", "pipeline.older_releases.conversions"))
+    )
     return key_of({module: fingerprint.module_hash(module) for module in modules})
 
 
@@ -137,13 +141,13 @@ def names(path: Path) -> list[str]:
     results = [file.parent.resolve() for file in manifests]
     top = path.resolve()
     result_prefixes = tuple(f"{folder.relative_to(top)}/" for folder in results if folder.is_relative_to(top))
-    return [name for name in folders.files(path) if not name.startswith(result_prefixes)]
+    return [name for name in folders.list_files(path) if not name.startswith(result_prefixes)]
 
 
 def _own_label_rows(dataset: str) -> list[dict[str, Any]]:
     """Returns rows for the files in data/NAME.labels. Their paths begin with OWN_LABELS, unlike those of raw files."""
     folder = paths.own_labels(dataset)
-    files = [(name, folder / name) for name in folders.files(folder)] if folder.is_dir() else []
+    files = [(name, folder / name) for name in folders.list_files(folder)] if folder.is_dir() else []
     return [
         {"path": OWN_LABELS + name, "bytes": file.stat().st_size, "sha256": file_sha256(file)} for name, file in files
     ]
@@ -151,12 +155,12 @@ def _own_label_rows(dataset: str) -> list[dict[str, Any]]:
 
 def read(path: Path) -> dict[str, str]:
     """Returns the sha256 of each raw file in the table."""
-    return divided(_read(path))[0]
+    return raw_and_label_hashes(_read(path))[0]
 
 
 def read_own_labels(dataset: str) -> dict[str, str]:
     """Returns the sha256 of each file in data/NAME.labels, as the table has it."""
-    return divided(last_scan(dataset))[1]
+    return raw_and_label_hashes(last_scan(dataset))[1]
 
 
 def last_scan(dataset: str) -> list[dict[str, Any]]:
@@ -165,7 +169,7 @@ def last_scan(dataset: str) -> list[dict[str, Any]]:
     return _read(table) if table.is_file() else []
 
 
-def divided(rows: list[dict[str, Any]]) -> tuple[dict[str, str], dict[str, str]]:
+def raw_and_label_hashes(rows: list[dict[str, Any]]) -> tuple[dict[str, str], dict[str, str]]:
     """Takes the rows of the table. Returns the hashes of the raw files, and those of the files in data/NAME.labels."""
     hashes = {row["path"]: row["sha256"] for row in rows}
     own_labels = {name: sha256 for name, sha256 in hashes.items() if name.startswith(OWN_LABELS)}
@@ -176,5 +180,5 @@ def _read(path: Path) -> list[dict[str, Any]]:
     command = f"run `vid2vid scan {path.name.removesuffix('.files.csv')}`"
     if not path.is_file():
         raise InputError(f"{path} is missing: {command}")
-    with unreadable(f"{path}: is damaged, {command}"), path.open(newline="", encoding="utf-8") as file:
-        return [{"path": tables.plain(row["path"]), "sha256": row["sha256"]} for row in csv.DictReader(file)]
+    with as_input_error(f"{path}: is damaged, {command}"), path.open(newline="", encoding="utf-8") as file:
+        return [{"path": tables.unescape_formula(row["path"]), "sha256": row["sha256"]} for row in csv.DictReader(file)]

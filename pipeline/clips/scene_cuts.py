@@ -26,7 +26,7 @@ NEIGHBOURS = 2
 """Each frame is compared with this many before and after it."""
 
 
-def shots(
+def find_cuts(
     frames: Iterable[UInt8[np.ndarray, "h w 3"]], threshold: float, *, ignore_flashes: bool = True
 ) -> tuple[int, ...]:
     """Returns the first frame of each shot, except the first shot.
@@ -54,18 +54,18 @@ def with_cuts(footage: Footage, sequence: SourceSequence, previews: Iterator[np.
         return footage
     title = "finding cuts" if footage.num_frames > LONG else ""
     pictures = track(previews or footage.pictures(), title, footage.num_frames)
-    cuts = shots(pictures, threshold, ignore_flashes=sequence.parameters.get("ignore_flashes", False))
+    cuts = find_cuts(pictures, threshold, ignore_flashes=sequence.parameters.get("ignore_flashes", False))
     return replace(footage, shots=tuple(sorted({*footage.shots, *cuts})))
 
 
-def between(cuts: Iterable[int], num_frames: int) -> list[range]:
-    """Returns the frames of each shot. `cuts` are in ascending order, as `shots` returns them."""
+def shot_ranges(cuts: Iterable[int], num_frames: int) -> list[range]:
+    """Returns the frames of each shot. `cuts` are in ascending order, as `find_cuts` returns them."""
     return [range(start, stop) for start, stop in pairwise([0, *cuts, num_frames])]
 
 
-def of_clip(frames: arrays.ArrayFile) -> list[range]:
+def shots_of_clip(frames: arrays.ArrayFile) -> list[range]:
     """Returns the shots in a frames.zip. Only that of a video which drives a model can have several."""
-    return between(frames.attributes.get("cuts", []), len(frames["rgb"]))
+    return shot_ranges(frames.attributes.get("cuts", []), len(frames["rgb"]))
 
 
 def _pad_ends(frames: Iterable[UInt8[np.ndarray, "h w 3"]]) -> Iterator[UInt8[np.ndarray, "h w 3"]]:

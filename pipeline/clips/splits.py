@@ -4,7 +4,7 @@ from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 
 from pipeline import params, paths
-from pipeline.clips.published_splits import HELD_OUT, of_sequences
+from pipeline.clips.published_splits import HELD_OUT, splits_of_sequences
 from pipeline.clips.sources.sequence_parameters import TestFrames
 from pipeline.errors import InputError
 from pipeline.io import folders, tables
@@ -56,7 +56,7 @@ def _from_sequence_table(
         published_as = {row.get("published") for row in rows if row["split"].lower() == "test"}
         tested = (published_as & set(HELD_OUT)) or set(HELD_OUT)
         own_files = files_by_sequence or {name: [name] for name in default}
-        for name, published in of_sequences(folders.root(paths.raw(source.path)), files, own_files).items():
+        for name, published in splits_of_sequences(folders.root(paths.raw(source.path)), files, own_files).items():
             if published in HELD_OUT:
                 split_of.setdefault(name, "test" if published in tested else "none")
     # A sequence that `source.test_videos` or `source.test_sequences` names is used even if its split is none.
@@ -78,12 +78,12 @@ def _read_split_table(path: Path, sequences: Collection[str], setting: str = "sp
         raise InputError(
             f"source.{setting}: there is no {path}; it must be a table with the columns sequence and split"
         )
-    known = {tables.comparable(sequence): sequence for sequence in sequences}
+    known = {tables.normalize_name(sequence): sequence for sequence in sequences}
     known |= {sequence: sequence for sequence in sequences}
     split_of: dict[str, str] = {}
     for row in tables.read(path, ("sequence", "split")):
         name, split = row["sequence"], row["split"].lower()
-        sequence = known.get(name, known.get(tables.comparable(name), name))
+        sequence = known.get(name, known.get(tables.normalize_name(name), name))
         if split not in SPLITS:
             raise InputError(f"{path}: the split of {name} is {row['split']!r}, it must be one of {', '.join(SPLITS)}")
         if sequence in split_of:

@@ -251,7 +251,7 @@ def parameters(source: params.VideoFiles | params.Frames) -> SequenceParameters:
     return copy_settings(source, names, omit_defaults=True)
 
 
-def trimmed(footage: Footage, sequence: SourceSequence, trim: Trim | None = None) -> Footage:
+def apply_trim(footage: Footage, sequence: SourceSequence, trim: Trim | None = None) -> Footage:
     """Crops the frames and leaves some out, as the parameters of the sequence say."""
     cut_bars, skip_fades = sequence.parameters.get("cut_bars"), sequence.parameters.get("skip_fades")
     if not (cut_bars or skip_fades):
@@ -272,18 +272,18 @@ def trimmed(footage: Footage, sequence: SourceSequence, trim: Trim | None = None
             f"{sequence.name}: frames {frames} are empty, fade or show a title, and are left out; source.skip_fades: "
             "false keeps them"
         )
-    whole = selected(footage, kept)
+    whole = keep_frames(footage, kept)
     return replace(
         whole,
         frames=(fit(frame, box, box.width, box.height) for frame in whole.frames),
-        pictures=lambda: cropped(whole.pictures(), box),
-        pictures_at=lambda numbers: cropped(whole.pictures_at(numbers), box),
+        pictures=lambda: crop_frames(whole.pictures(), box),
+        pictures_at=lambda numbers: crop_frames(whole.pictures_at(numbers), box),
         picture=box,
         bars=trim.bars if box != trim.whole and sequence.parameters.get("restore_bars") else (),
     )
 
 
-def without_gaps(footage: Footage, sequence: SourceSequence, in_gaps: Sequence[int]) -> Footage:
+def drop_gap_frames(footage: Footage, sequence: SourceSequence, in_gaps: Sequence[int]) -> Footage:
     """Leaves out the frames that only fill a gap in the timestamps, if the parameters of the sequence say so."""
     if not in_gaps:
         return footage
@@ -292,10 +292,10 @@ def without_gaps(footage: Footage, sequence: SourceSequence, in_gaps: Sequence[i
         notice(f"warning: {where}, so they repeat others; source.cut_at_gaps: true ends the shot there")
         return footage
     notice(f"{where}, so the shot ends there; source.cut_at_gaps: false fills the gap")
-    return selected(footage, ~np.isin(footage.numbers or range(footage.num_frames), in_gaps))
+    return keep_frames(footage, ~np.isin(footage.numbers or range(footage.num_frames), in_gaps))
 
 
-def within(footage: Footage, frame_range: Sequence[int] | None) -> Footage:
+def keep_frame_range(footage: Footage, frame_range: Sequence[int] | None) -> Footage:
     """Keeps the frames of `source.frame_range`."""
     if not frame_range:
         return footage
@@ -307,10 +307,10 @@ def within(footage: Footage, frame_range: Sequence[int] | None) -> Footage:
             f"source.frame_range is [{first}, {last}], but the frames are {numbers[0]} to {numbers[-1]}: "
             "choose some of these"
         )
-    return selected(footage, kept)
+    return keep_frames(footage, kept)
 
 
-def selected(footage: Footage, kept: Bool[np.ndarray, " t"]) -> Footage:
+def keep_frames(footage: Footage, kept: Bool[np.ndarray, " t"]) -> Footage:
     """Keeps only the frames that are `kept`. A cut takes the place of each gap."""
     chosen, cuts = np.flatnonzero(kept).tolist(), set(footage.shots)
     return replace(
@@ -324,5 +324,7 @@ def selected(footage: Footage, kept: Bool[np.ndarray, " t"]) -> Footage:
     )
 
 
-def cropped(frames: Iterable[UInt8[np.ndarray, "h w 3"]], box: Box) -> Iterator[UInt8[np.ndarray, "height width 3"]]:
+def crop_frames(
+    frames: Iterable[UInt8[np.ndarray, "h w 3"]], box: Box
+) -> Iterator[UInt8[np.ndarray, "height width 3"]]:
     return (np.ascontiguousarray(rgb[box.slices]) for rgb in frames)

@@ -15,7 +15,7 @@ def appearance_ids(
     return np.where(instance > 0, instance.astype(np.int32) + 256, label)
 
 
-def classes(frames: Iterable[tuple[UInt8[np.ndarray, "h w"], UInt16[np.ndarray, "h w"]]]) -> pd.DataFrame:
+def appearance_classes(frames: Iterable[tuple[UInt8[np.ndarray, "h w"], UInt16[np.ndarray, "h w"]]]) -> pd.DataFrame:
     """Returns the most frequent `label` and the number of `pixels` of each appearance id.
 
     `frames` are the labels and instances of a video.

@@ -90,7 +90,7 @@ class Condition:
         """Returns the map of a frame that shows nothing."""
         return np.zeros((height, width, self.channels), np.uint8)
 
-    def augmented(self, maps: np.ndarray, transform: Transform) -> np.ndarray:
+    def augment(self, maps: np.ndarray, transform: Transform) -> np.ndarray:
         """Crops, scales and flips the maps of a training sequence."""
         return transform.maps(maps)
 

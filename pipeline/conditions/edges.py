@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from pipeline.clips.fit import scaled
+from pipeline.clips.fit import fit_picture
 from pipeline.conditions.condition import Condition, TrainingStatistics
 from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.extraction import backends
@@ -25,4 +25,4 @@ class EdgeCondition(Condition):
         self, preprocessing: Preprocessing, statistics: TrainingStatistics
     ) -> Callable[[Picture], np.ndarray]:
         draw = backends.load(preprocessing.section(self.stage), device="cpu")
-        return lambda rgb: draw(scaled(rgb, preprocessing.width, preprocessing.height))
+        return lambda rgb: draw(fit_picture(rgb, preprocessing.width, preprocessing.height))

@@ -12,7 +12,7 @@ import numpy as np
 
 from pipeline import params
 from pipeline.conditions.condition import Condition, FileFormat
-from pipeline.errors import InputError, unreadable
+from pipeline.errors import InputError, as_input_error
 from pipeline.extraction.pose_map import NOTHING, DroppedBodyParts
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
@@ -100,7 +100,7 @@ class ExtraMapCondition(Condition):
 
     @classmethod
     def load(cls, folder: Path) -> "ExtraMapCondition":
-        with unreadable(f"{folder / FILE} is damaged or missing: run the stage extra_maps again"):
+        with as_input_error(f"{folder / FILE} is damaged or missing: run the stage extra_maps again"):
             return cls(**json.loads((folder / FILE).read_bytes()))
 
     @classmethod

@@ -54,7 +54,7 @@ class FaceCondition(Condition):
     def from_file(cls, file: arrays.ArrayFile) -> Condition | None:
         return cls() if "landmarks" in file and "edge" in file else None
 
-    def augmented(self, maps: np.ndarray, transform: Transform) -> np.ndarray:
+    def augment(self, maps: np.ndarray, transform: Transform) -> np.ndarray:
         """Crops, scales and flips the sketches.
 
         Enlarging the image also enlarges the distances. Flipping it swaps the channels of left and right lines.
@@ -108,9 +108,14 @@ class FaceCondition(Condition):
     def picture_finder(
         self, preprocessing: Preprocessing, statistics: TrainingStatistics
     ) -> Callable[[Picture], np.ndarray]:
-        from pipeline.clips import face_mesh, face_tracking  # slow to import
+        from pipeline.vision import (
+            face_mesh,
+            face_tracking,  # slow to import
+        )
 
-        follow = face_tracking.follower(preprocessing.face_crop.enlarge if preprocessing.face_crop else ENLARGE)
+        follow = face_tracking.make_face_follower(
+            preprocessing.face_crop.enlarge if preprocessing.face_crop else ENLARGE
+        )
 
         def find(rgb: Picture) -> np.ndarray:
             corners, box = follow(rgb)

@@ -64,9 +64,12 @@ class Landmarks(Condition):
         return {"frames_per_second": np.array(float(Fraction(rows[0]["frames_per_second"])))} if rows else {}
 
     @staticmethod
-    def of_largest_face(rgb: Picture) -> Float32[np.ndarray, "68 2"]:
+    def find_in_largest_face(rgb: Picture) -> Float32[np.ndarray, "68 2"]:
         """Returns x and y of the landmarks of the largest face in a camera's picture, in pixels."""
-        from pipeline.clips import face_mesh, face_tracking  # slow to import
+        from pipeline.vision import (
+            face_mesh,
+            face_tracking,  # slow to import
+        )
 
         faces = face_tracking.detect_faces([rgb], every=1)[0]
         points = face_mesh.landmarks(rgb, max(faces, key=lambda face: face.right - face.left)) if faces else None

@@ -130,7 +130,7 @@ class Maps:
         folders |= {folder.name: folder / clip for folder in extra if ExtraMapCondition.load(folder).input}
         return cls(**{stage: folder for stage, folder in folders.items() if (folder / f"{stage}.zip").is_file()})
 
-    def of(self, clip: str) -> "Maps":
+    def for_clip(self, clip: str) -> "Maps":
         """Returns the maps of one clip of the data set."""
         return Maps(**{stage: folder / clip for stage, folder in self.folders.items()})
 
@@ -156,7 +156,7 @@ class Maps:
         files = self.files()
         return {condition.name: condition.read(files[condition.stage], frames, dropped) for condition in self.kind}
 
-    def one_by_one(self, frames: range) -> Iterator[dict[str, np.ndarray]]:
+    def read_each_frame(self, frames: range) -> Iterator[dict[str, np.ndarray]]:
         """Yields the maps of each frame.
 
         A missing face or person is taken from the last frame that has it, or else from the first.

@@ -21,7 +21,7 @@ class InputVideo(condition.Condition):
     def channels(self) -> int:
         return 3
 
-    def augmented(self, maps: np.ndarray, transform: Transform) -> np.ndarray:
+    def augment(self, maps: np.ndarray, transform: Transform) -> np.ndarray:
         return transform.rgb(maps)
 
     def draw(self, frame_map: np.ndarray) -> list[Picture]:

@@ -13,7 +13,7 @@ import cv2
 import numpy as np
 
 from pipeline import params, paths, visualize
-from pipeline.clips.fit import scaled
+from pipeline.clips.fit import fit_picture
 from pipeline.conditions.body_fit import BodyFit, add_missing_legs, body_points, find_fit, fit_shots
 from pipeline.conditions.condition import Condition, FileFormat, TrainingStatistics
 from pipeline.conditions.preprocessing import Preprocessing
@@ -105,7 +105,7 @@ class PoseCondition(Condition):
         seen = deque[np.ndarray](maxlen=REMEMBERED)
 
         def find(rgb: Picture) -> np.ndarray:
-            (people,) = poses.find(scaled(rgb, preprocessing.width, preprocessing.height)[None])
+            (people,) = poses.find(fit_picture(rgb, preprocessing.width, preprocessing.height)[None])
             if not people:
                 raise InputError("There is no person in the picture.")
             keypoints = max(people, key=lambda person: person.score).keypoints

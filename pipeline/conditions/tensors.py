@@ -93,7 +93,7 @@ def maps_to_tensor(maps: Maps, frames: Sequence[int], kind: MapKind | None = Non
     return network_input(maps_as_tensors(maps.read(frames)), kind or maps.kind)
 
 
-def foreground_of(maps: Float[Tensor, "*t c h w"], kind: MapKind) -> Float[Tensor, "*t 1 h w"] | None:
+def foreground_from_maps(maps: Float[Tensor, "*t c h w"], kind: MapKind) -> Float[Tensor, "*t 1 h w"] | None:
     """Returns 1 on the palette's foreground classes, or near the people of poses, and 0 elsewhere.
 
     None if there are neither.

@@ -37,14 +37,14 @@ def run_split(split: str, clips: Path, maps: Maps, optical_flow: Path | None, ou
         raise InputError(
             f"dataset: all {split} clips are left out; the first is {left_out[0]['clip']}: {left_out[0]['reason']}"
         )
-    kind = maps.of(rows[0]["clip"]).kind
+    kind = maps.for_clip(rows[0]["clip"]).kind
     pixels = np.zeros(256, np.int64)  # number of pixels of each label id
     for row in rows:
         clip, used = row["clip"], range(row["start"], row["start"] + row["num_frames"])
         motion = {"optical_flow": arrays.reading(optical_flow / clip / "optical_flow.zip")} if optical_flow else {}
-        files = {**motion, **maps.of(clip).files()}
+        files = {**motion, **maps.for_clip(clip).files()}
         _check_shapes(clip, arrays.reading(clips / clip / "frames.zip")["rgb"].shape[:3], files)
-        if (own_kind := maps.of(clip).kind) != kind:
+        if (own_kind := maps.for_clip(clip).kind) != kind:
             raise InputError(f"{clip}: the maps are {own_kind}, but those of {rows[0]['clip']} are {kind}")
         if kind.palette:
             pixels += _count_labels(files["segmentation"]["label"], used, kind.palette, clip)
@@ -79,7 +79,7 @@ def _select_frames(
     """
     rows, left_out = [], []
     for clip in clips:
-        num_frames, usable = clip["num_frames"], maps.of(clip["clip"]).usable_frames(clip["num_frames"])
+        num_frames, usable = clip["num_frames"], maps.for_clip(clip["clip"]).usable_frames(clip["num_frames"])
         if len(usable) >= min(min_frames, num_frames):
             rows.append({**clip, "start": usable.start, "num_frames": len(usable)})
         else:

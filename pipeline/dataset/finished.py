@@ -11,7 +11,7 @@ import pandas as pd
 
 from pipeline import params, paths
 from pipeline.errors import InputError
-from pipeline.fingerprint import file_sha256
+from pipeline.hashing import file_sha256
 from pipeline.io import arrays, captions, dvc_lock, folders, manifest
 from pipeline.io.palettes import Palette
 from pipeline.io.split_table import read_index
@@ -24,14 +24,14 @@ STAGES = (*REQUIRED, "extra_maps")
 
 
 @dataclass(frozen=True)
-class Finished:
+class FinishedDataset:
     """A data set whose stages up to `dataset` have run. It reads their tables and files."""
 
     folder: Path
     """data/NAME in a project."""
 
     @classmethod
-    def open(cls, name: str | Path) -> "Finished":
+    def open(cls, name: str | Path) -> "FinishedDataset":
         """Takes the name of a data set in the current folder, or its folder."""
         places = [paths.DATA / name, Path(name).expanduser()]
         for folder in places if isinstance(name, str) else places[::-1]:
@@ -53,7 +53,7 @@ class Finished:
         if self.folder != project / paths.DATA / name or (self.folder / paths.ORIGIN).is_file():
             return
         try:
-            locked = dvc_lock.entry(project / "dvc.lock", "dataset", name)
+            locked = dvc_lock.read_entry(project / "dvc.lock", "dataset", name)
         except InputError as error:
             notice(f"warning: {error}")
             return
@@ -81,7 +81,7 @@ class Finished:
             is_same = all(stored.get(column) == row[column] for column in ("split", "width", "height"))
             if not is_same or row["start"] + row["num_frames"] > stored["num_frames"]:
                 raise self._outdated_error(row["clip"])
-        return table.assign(caption=[captions.of_clip(texts, row) for row in rows])
+        return table.assign(caption=[captions.clip_caption(texts, row) for row in rows])
 
     def has(self, stage: str) -> bool:
         """Returns whether the data set uses a stage."""
@@ -150,7 +150,7 @@ class DatasetVersion:
 def _hash(file: Path) -> str | None:
     """Returns None if the file is missing. It is only read again after a change."""
     with suppress(FileNotFoundError):
-        return _hash_of_version(file, folders.version_of(file))
+        return _hash_of_version(file, folders.file_version(file))
     return None
 
 

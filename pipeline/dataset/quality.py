@@ -11,7 +11,7 @@ from typing import Any
 from pipeline.conditions.maps import Maps
 from pipeline.dataset import clip_preview
 from pipeline.dataset.quality_metrics import broken_objects, changed_labels
-from pipeline.frame_lists import format_frames, runs
+from pipeline.frame_lists import consecutive_ranges, format_frames
 from pipeline.io import arrays
 from pipeline.io.arrays import CONFIDENT
 
@@ -74,6 +74,6 @@ def _count_lost(attributes: dict[str, Any], num_frames: int) -> Finding:
     """Counts the frames without a face or person (`missing`), and those that took it from others (`carried`)."""
     lost = {name: sorted(attributes[name]) for name in ("missing", "empty", "carried") if attributes.get(name)}
     frames = sorted({t for of_kind in lost.values() for t in of_kind})
-    gap = max(runs(frames), key=len, default=range(0))
+    gap = max(consecutive_ranges(frames), key=len, default=range(0))
     what = "; ".join(f"{name} {format_frames(of_kind)}" for name, of_kind in lost.items())
     return Finding(round(len(frames) / num_frames, 6), float(len(gap)), gap.start, what)

@@ -12,7 +12,7 @@ import pandas as pd
 import torch
 from torch.utils.data import Dataset
 
-from pipeline.dataset.finished import DatasetVersion, Finished
+from pipeline.dataset.finished import DatasetVersion, FinishedDataset
 from pipeline.errors import InputError
 from pipeline.io.palettes import Palette
 from pipeline.progress import notice
@@ -33,7 +33,7 @@ def open_dataset(
         if not isinstance(value, int | np.integer) or value < 1:
             raise InputError(f"{name} is {value!r}, but it must be a whole number of 1 or more")
     return WindowDataset(
-        Finished.open(dataset), split, frames=frames, maps=[maps] if isinstance(maps, str) else maps, step=step
+        FinishedDataset.open(dataset), split, frames=frames, maps=[maps] if isinstance(maps, str) else maps, step=step
     )
 
 
@@ -49,7 +49,9 @@ class WindowDataset(Dataset[dict[str, Any]]):
     palette: Palette | None
     maps: list[str]
 
-    def __init__(self, finished: Finished, split: str, *, frames: int, maps: Sequence[str] | None, step: int) -> None:
+    def __init__(
+        self, finished: FinishedDataset, split: str, *, frames: int, maps: Sequence[str] | None, step: int
+    ) -> None:
         self._finished, self._frames, self._step = finished, frames, step
         self._version = DatasetVersion(finished.folder)
         self.clips = finished.clips(split)

@@ -1,1 +1,13 @@
-"""Runs stages: plans jobs, computes them in worker processes and stores the results."""
+"""Runs stages: plans their jobs, computes those that are not in the store, and links the results to the output.
+
+stages.py          the table of stages; targets.py and unused_stages.py apply it to a data set
+runner.py          runs one stage: begin here
+plan.py            its jobs; job_kinds.py has what differs between stages
+keys.py            the key of each job, which decides whether it is computed again
+workers/           computes the jobs
+publish.py         makes the output folder; stage_outputs.py reads such folders
+records.py         saves what an output was made from
+dry_run/           `vid2vid run --dry`: what would be computed, and why
+trial/             `vid2vid run --trial`: a rehearsal on a few clips
+checks/            checks before and during a run
+"""

@@ -6,27 +6,29 @@ from pathlib import Path
 from pipeline import params
 from pipeline.clips import raw_files
 from pipeline.clips.given_maps import GivenMap
-from pipeline.clips.given_maps.files import files_of
+from pipeline.clips.given_maps.files import find_map_files
 from pipeline.clips.sources import find_sequences
 from pipeline.errors import InputError
 
-Given = dict[tuple[str, str], GivenMap]
+GivenMaps = dict[tuple[str, str], GivenMap]
 """By the names of the map and of the sequence."""
 
 
-def given(entry: params.Entry, files: Sequence[str]) -> Given:
-    """Finds the maps with the back-end `given` among the raw files."""
+def find_given_maps(entry: params.Entry, files: Sequence[str]) -> GivenMaps:
+    """Finds the maps with the back-end `find_given_maps` among the raw files."""
     words = {name: p.options.get("named") or name for name, p in entry.extra_maps.items() if p.backend == "given"}
     sequences = {sequence.name: sequence for sequence in find_sequences(entry.source, sorted(files))} if words else {}
     root = raw_files.root(params.raw_path(entry.source) or Path()).resolve()
     return {
         (name, sequence_name): GivenMap(name, sequences[sequence_name], root, map_files, entry.clips)
         for name, word in words.items()
-        for sequence_name, map_files in files_of(str(word), entry.source, [*sequences.values()], root, files).items()
+        for sequence_name, map_files in find_map_files(
+            str(word), entry.source, [*sequences.values()], root, files
+        ).items()
     }
 
 
-def require_given(given_maps: Given, name: str, sequence: str) -> GivenMap:
+def require_given(given_maps: GivenMaps, name: str, sequence: str) -> GivenMap:
     if (name, sequence) not in given_maps:
         raise InputError(
             f"extra_maps.{name}.backend is given, but {sequence} is footage and has no such map of its own: "

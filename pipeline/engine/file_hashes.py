@@ -9,9 +9,9 @@ from pathlib import Path
 
 from ruamel.yaml import YAML
 
-from pipeline import fingerprint, params, paths, weights
+from pipeline import fingerprint, hashing, params, paths, source_code, weights
 from pipeline.clips import raw_files
-from pipeline.engine.preflight import weights_in
+from pipeline.engine.needed_weights import weight_settings
 from pipeline.engine.stages import STAGES
 from pipeline.io import outputs
 from pipeline.params import yaml_file
@@ -37,7 +37,7 @@ def write(dataset: str, entry: params.Entry) -> None:
             name: sha256 for name, sha256 in current.items() if sha256 and name not in weights.table()
         }
     if Path.cwd() != paths.CHECKOUT:
-        hashes[CODE] = fingerprint.edited(fingerprint.all_modules())
+        hashes[CODE] = fingerprint.edited_modules(source_code.all_modules())
     if hashes != before:
         yaml, text = YAML(typ="safe"), StringIO()
         yaml.default_flow_style = False
@@ -50,7 +50,7 @@ def named_files(entry: params.Entry, section: str) -> Iterator[tuple[str, Path]]
     """Yields the weights, own back-ends and palette that a section names: as they are written, and where they are."""
     sections = entry.extra_maps.values() if section == "extra_maps" else [getattr(entry, section)]
     for settings in sections:
-        for _, name in weights_in(section, settings.model_dump()):
+        for _, name in weight_settings(section, settings.model_dump()):
             known = weights.table().get(name)
             yield name, known.file if known else paths.here_or_included(name).expanduser()
         if isinstance(settings, params.Backend) and settings.own_file:
@@ -62,5 +62,5 @@ def named_files(entry: params.Entry, section: str) -> Iterator[tuple[str, Path]]
 def _sha256(path: Path) -> str:
     """Returns the hash of a file or folder. It is read again only after a change."""
     files = sorted(filter(Path.is_file, path.rglob("*"))) if path.is_dir() else [path]
-    hashes = raw_files.remembered(lambda: {"files": [*map(fingerprint.file_sha256, files)]}, files, "sha256")
-    return fingerprint.key_of(hashes) if path.is_dir() else hashes["files"][0]
+    hashes = raw_files.read_cached(lambda: {"files": [*map(hashing.file_sha256, files)]}, files, "sha256")
+    return hashing.key_of(hashes) if path.is_dir() else hashes["files"][0]

@@ -15,12 +15,14 @@ from pipeline import params, paths
 from pipeline.clips import raw_files
 from pipeline.clips.given_maps import GivenMap
 from pipeline.clips.sources import SourceSequence, find_sequences
+from pipeline.clips.sources.sequence_parameters import SequenceParameters
 from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.conditions.maps import Maps
-from pipeline.engine import duplicates, extra_maps, file_roles, page_notes, preflight, split_leaks
+from pipeline.engine import extra_maps, page_notes
+from pipeline.engine.checks import duplicates, file_roles, sequence_checks, split_leaks
 from pipeline.engine.stages import STAGES, Stage
 from pipeline.errors import InputError
-from pipeline.fingerprint import key_of
+from pipeline.hashing import key_of
 from pipeline.io import captions, manifest
 from pipeline.io.manifest import WHOLE, Row
 from pipeline.io.store import Store
@@ -140,8 +142,10 @@ class SequenceJobs(JobKind):
 
     @cached_property
     def sequences(self) -> dict[str, SourceSequence]:
-        preflight.check_sequences(self._duplicates.used, self.dataset, self.all_params)
-        video = {"portable_video": True} if self.entry.has_portable_video else {}  # other clips keep their keys
+        sequence_checks.check_sequences(self._duplicates.used, self.dataset, self.all_params)
+        video: SequenceParameters = (
+            {"portable_video": True} if self.entry.has_portable_video else {}
+        )  # other clips keep their keys
         return {
             sequence.name: replace(sequence, parameters=sequence.parameters | video)
             for sequence in self._duplicates.used
@@ -183,7 +187,7 @@ class SequenceJobs(JobKind):
         """
         rows = []
         for item_key in (result["key"] for result in results):
-            for row in manifest.table(paths.clips_table(store.path(item_key))):
+            for row in manifest.read_table(paths.clips_table(store.path(item_key))):
                 key = row.pop("key", "") or key_of({"item": item_key, "clip": row["clip"]})
                 rows.append({"clip": row["clip"], "key": key, "item_key": item_key, **row})
         return rows
@@ -198,7 +202,7 @@ class SequenceJobs(JobKind):
     def warnings(self) -> list[str]:
         sequences = list(self.sequences.values())
         leaks = split_leaks.copies(sequences, self.upstream.raw) if self.entry.has_maps else ()
-        no_training = preflight.missing_split(sequences, self.dataset, ["training"])
+        no_training = sequence_checks.missing_split(sequences, self.dataset, ["training"])
         unforeseen = file_roles.warnings(self.entry.source, sequences, self.upstream.raw)
         return list(filter(None, [*self._duplicates.notices(self.dataset), no_training, *leaks, *unforeseen]))
 
@@ -244,7 +248,7 @@ class MapJobs(JobKind):
     @cached_property
     def _given(self) -> dict[str, GivenMap]:
         """The maps among the raw files, by the name of the job."""
-        given_maps = extra_maps.given(self.entry, list(self.upstream.raw))
+        given_maps = extra_maps.find_given_maps(self.entry, list(self.upstream.raw))
         names = [name for name, p in sorted(self.entry.extra_maps.items()) if p.backend == "given"]
         clips = [row for row in self.upstream.clips if "sequence" in row]  # the placeholders of a dry run have none
         return {

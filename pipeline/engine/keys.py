@@ -13,13 +13,13 @@ from itertools import chain, product
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from pipeline import applications, fingerprint, params, paths, weights
+from pipeline import applications, fingerprint, params, paths, source_code, weights
 from pipeline.clips import sources
-from pipeline.engine import preflight, stage_outputs
+from pipeline.engine import needed_weights, stage_outputs
 from pipeline.engine.job_kinds import Inputs
 from pipeline.engine.stages import Stage
 from pipeline.extraction import backends
-from pipeline.fingerprint import key_of, keys_with
+from pipeline.hashing import key_of, keys_with
 from pipeline.io.store import Store
 from pipeline.older_releases.keys import version_in_key
 from pipeline.params.file import Params
@@ -45,7 +45,7 @@ class StageKeys:
         names = entry.extra_maps if stage.per == "map" and not extra_map else ()
         self.map_keys = {name: StageKeys(stage, dataset, all_params, store, name) for name in names}
         """Each extra map has its own back-end, and so its own keys."""
-        self.sections = {"p": entry.section(extra_map)} if extra_map else sections_of(stage, entry)
+        self.sections = {"p": entry.section(extra_map)} if extra_map else stage_sections(stage, entry)
         chosen = _chosen_modules(stage, entry, self.sections)
         self.backend = next(iter(chosen), "")
         """The name of the back-end, or of the source."""
@@ -54,7 +54,7 @@ class StageKeys:
         `kept_versions`: those whose results the project accepts until `vid2vid update`."""
 
         network = applications.needs(entry.application, entry.source).networks.get(stage.name)
-        roots = [*code_of(stage, entry.application), *chosen.values()]
+        roots = [*root_modules(stage, entry.application), *chosen.values()]
         if network:
             roots.append(network)
         modules = fingerprint.reached_modules(*roots)
@@ -71,11 +71,11 @@ class StageKeys:
         uses_torch = bool(network) or "torch" in self._version_fields(self.versions[-1]).get(
             "libraries", self.libraries
         )
-        edited = fingerprint.edited(modules)
+        edited = fingerprint.edited_modules(modules)
         self.shared: dict[str, Any] = {
             "format": paths.VERSION,
             "stage": stage.name,
-            "parameters": {name: section.counted() for name, section in self.sections.items()},
+            "parameters": {name: section.key_fields() for name, section in self.sections.items()},
             "weights": {setting: weights.sha256_of(value) for setting, value in self.weights().items()},
         }
         """The fields that the keys of all jobs have in common, except the version."""
@@ -94,8 +94,8 @@ class StageKeys:
 
     def weights(self) -> dict[str, str]:
         """Returns the settings that name weights, with their values."""
-        named = {params.section_name(type(section)): section.counted() for section in self.sections.values()}
-        return dict(pair for name, values in named.items() for pair in preflight.weights_in(name, values))
+        named = {params.section_name(type(section)): section.key_fields() for section in self.sections.values()}
+        return dict(pair for name, values in named.items() for pair in needed_weights.weight_settings(name, values))
 
     def key_fields(self, inputs: Inputs, version: CodeVersion | None = None) -> dict[str, Any]:
         """Returns what a key on this machine is a hash of. By default, it has the installed version."""
@@ -165,7 +165,7 @@ def _versions(
 ) -> tuple[list[CodeVersion], list[CodeVersion]]:
     """Returns the versions from the first to the installed one, and those from the project's to the installed one."""
     name = next(iter(chosen), "")
-    backend_version = fingerprint.constant(chosen[name], "VERSION", 1) if name else 1
+    backend_version = source_code.read_constant(chosen[name], "VERSION", 1) if name else 1
 
     def since(first: int, first_of_backend: int) -> list[CodeVersion]:
         stage_versions = {stage.version_for(application, number) for number in range(first, stage.version + 1)}
@@ -177,21 +177,21 @@ def _versions(
     return since(1, 1), since(in_project, all_params.version(f"{stage.name}_{name}", backend_version, unlisted=1))
 
 
-def sections_of(stage: Stage, entry: params.Entry) -> dict[str, params.Section]:
+def stage_sections(stage: Stage, entry: params.Entry) -> dict[str, params.Section]:
     """Returns the sections of params.yaml that the function of the stage takes, by the name of its parameter."""
     sections = {name: getattr(entry, params.section_name(cls)) for name, cls in stage.sections().items()}
     if stage.name == "train_image_generator":  # it uses only a part of the section `train`
-        sections["p"] = entry.train_image_generator.of(entry.train)
+        sections["p"] = entry.train_image_generator.apply_to(entry.train)
     return sections
 
 
-def code_of(stage: Stage, application: str | None) -> list[str]:
+def root_modules(stage: Stage, application: str | None) -> list[str]:
     """Returns the modules with which the code of a stage begins.
 
     A stage that takes `task` opens the trained model, so the application's model counts, too.
     """
     hooks = [stage.name, "model"] if stage.takes("task") else [stage.name]
-    hook_modules = filter(None, (applications.module_of(application, hook) for hook in hooks))
+    hook_modules = filter(None, (applications.hook_module(application, hook) for hook in hooks))
     scores = METRICS if params.Evaluate in stage.sections().values() else ()
     return [stage.module, *hook_modules, *(module for metric in scores for module in metric.modules)]
 

@@ -17,14 +17,14 @@ FILE = "notes.js"
 
 def write(page: Path, clips: Path, dataset: str, all_params: Params) -> None:
     """Writes the notes beside the page. `page` and `clips` are the outputs of `quality_page` and `clips`."""
-    entry, shared = all_params.entry(dataset), all_params.shared(params.Dataset)
+    entry, shared = all_params.entry(dataset), all_params.default_section(params.Dataset)
     own = {name: value for name, value in entry.dataset if name != "exclude" and value != getattr(shared, name)}
     texts, files = captions.read(clips), {}
     with suppress(InputError, OSError):  # a clone may have the clips without their footage
         sequences = find_sequences(entry.source, sorted(row["path"] for row in raw_files.last_scan(dataset)))
         files = {sequence.name: _source(sequence) for sequence in sequences if sequence.files}
     notes = {
-        "captions": {row["clip"]: captions.of_clip(texts, row) for row in manifest.clips(clips) if texts},
+        "captions": {row["clip"]: captions.clip_caption(texts, row) for row in manifest.clips(clips) if texts},
         "files": files,
         "excluded": entry.dataset.exclude,
         "other_settings": "".join(f"{name}: {json.dumps(value)}, " for name, value in own.items()),

@@ -6,17 +6,20 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from pipeline import launch, params, paths
+from pipeline import params, paths
 from pipeline.clips import raw_files
-from pipeline.engine import preflight, store_admin
+from pipeline.engine import raw_scan
+from pipeline.engine.checks import parallel_training, sequence_checks
 from pipeline.engine.job_kinds import Inputs, Upstream, job_kind
 from pipeline.engine.keys import StageKeys
-from pipeline.engine.stages import STAGES, Stage, input_folders
+from pipeline.engine.stages import STAGES, Stage
+from pipeline.engine.targets import input_folders
 from pipeline.errors import InputError
 from pipeline.io import manifest
 from pipeline.io.store import Store
 from pipeline.params.file import Params
 from pipeline.params.tasks import require_ability
+from pipeline.runtime import torchrun
 
 GPU_LIBRARIES = {"torch", "pyopenpose"}
 
@@ -92,7 +95,7 @@ def plan(stage: Stage, dataset: str, all_params: Params, store: Store) -> StageP
                 f"the tables take the model of {name}@{dataset}, which is not up to date: "
                 f"`vid2vid run {dataset} --stage tables` runs both"
             )
-    if stage.name in preflight.NEED_TESTS:  # before an error asks for a training, which would not help
+    if stage.name in sequence_checks.NEED_TESTS:  # before an error asks for a training, which would not help
         _check_test_clips(stage, dataset, manifest.clips(paths.stage(dataset, "clips")))
     upstream = Upstream.read(stage, dataset, input_folders(stage, dataset, all_params))
     if job_kind(stage).reads_raw_files and params.raw_path(all_params.entry(dataset).source):
@@ -102,13 +105,13 @@ def plan(stage: Stage, dataset: str, all_params: Params, store: Store) -> StageP
 
 def _check_test_clips(stage: Stage, dataset: str, clips: list[manifest.Row]) -> None:
     if not any(row["split"] == "test" for row in clips):
-        preflight.check_without_tests(stage, dataset)
+        sequence_checks.check_without_tests(stage, dataset)
 
 
 def _raw_hashes(dataset: str) -> dict[str, str]:
     hashes = raw_files.read(paths.files_table(dataset))
     if hashes and not any(hashes.values()):  # `new --for diffusion` has only listed the files
-        hashes, _ = raw_files.divided(store_admin.list_raw_files(dataset))
+        hashes, _ = raw_files.raw_and_label_hashes(raw_scan.list_raw_files(dataset))
     return hashes
 
 
@@ -133,8 +136,10 @@ def _job_maker(keys: StageKeys) -> Callable[[str, str, Inputs, dict[str, Any]], 
     root = raw_files.root(params.raw_path(entry.source) or Path()).resolve()
     made_by = {**keys.shared, "version": stage.version_for(entry.application), "libraries": keys.libraries}
 
-    is_alone = launch.this_process().world_size == 1
-    processes = preflight.training_processes(stage.name, dataset, all_params) if stage.distributed and is_alone else 1
+    is_alone = torchrun.this_process().world_size == 1
+    processes = (
+        parallel_training.training_processes(stage.name, dataset, all_params) if stage.distributed and is_alone else 1
+    )
 
     def make_job(name: str, key: str, inputs: Inputs, arguments: dict[str, Any]) -> Job:
         offered = {

@@ -9,7 +9,7 @@ from pathlib import Path
 from pipeline import paths
 from pipeline.engine.job_kinds import SequenceJobs
 from pipeline.engine.plan import StagePlan
-from pipeline.engine.worker import Outcome
+from pipeline.engine.workers.worker import Outcome
 from pipeline.errors import InputError
 from pipeline.io import manifest
 from pipeline.io.manifest import Row
@@ -65,7 +65,7 @@ def _clips_left_out(plan: StagePlan, key: str) -> list[Row]:
     `item_key` keeps `store prune` from removing the result of a sequence without other clips.
     """
     table = paths.clips_left_out(plan.keys.store.path(key))
-    rows = manifest.table(table) if table.is_file() else []
+    rows = manifest.read_table(table) if table.is_file() else []
     return [{"item_key": key, **row} for row in rows] if isinstance(plan.kind, SequenceJobs) else rows
 
 

@@ -9,7 +9,7 @@ import csv
 import os
 import sys
 
-from pipeline import fingerprint
+from pipeline import fingerprint, source_code
 from pipeline.extraction import backends
 
 CHECKED = {
@@ -28,10 +28,10 @@ CHECKED = {
 
 def table() -> str:
     """Returns what released.csv should contain. A module that is not in it counts as edited."""
-    versions = {module: fingerprint.constant(module, "VERSION", 1) for module in backends.built_in().values()}
+    versions = {module: source_code.read_constant(module, "VERSION", 1) for module in backends.built_in().values()}
     rows = (
         f"{module},{fingerprint.module_hash(module)},{versions.get(module, '')}\n"
-        for module in fingerprint.all_modules()
+        for module in source_code.all_modules()
     )
     return "module,hash,version\n" + "".join(rows)
 
@@ -42,9 +42,9 @@ def in_doubt() -> dict[str, list[str]]:
         released = {row["module"]: int(row.get("version") or 1) for row in csv.DictReader(file)}
     doubts = {}
     for name, module in backends.built_in().items():
-        if name not in CHECKED and fingerprint.constant(module, "VERSION", 1) <= released.get(module, 0):
+        if name not in CHECKED and source_code.read_constant(module, "VERSION", 1) <= released.get(module, 0):
             stage_modules = fingerprint.reached_modules(f"pipeline.extraction.{module.split('.')[-2]}")
-            if changed := fingerprint.edited(set(fingerprint.reached_modules(module)) - set(stage_modules)):
+            if changed := fingerprint.edited_modules(set(fingerprint.reached_modules(module)) - set(stage_modules)):
                 doubts[name] = sorted(changed)
     return doubts
 

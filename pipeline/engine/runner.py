@@ -10,19 +10,23 @@ from itertools import groupby
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from pipeline import fingerprint, paths
+from pipeline import paths, source_code
 from pipeline.clips import clip_table
-from pipeline.engine import dispatch, preflight, raw_changes, resuming
-from pipeline.engine.dispatch import Observer
+from pipeline.engine import resuming
+from pipeline.engine.checks import preflight, raw_changes, sequence_checks
 from pipeline.engine.dry_run import causes
-from pipeline.engine.parts import with_subjobs
 from pipeline.engine.plan import Job, StagePlan, plan
 from pipeline.engine.publish import AllLeftOut, publish
 from pipeline.engine.records import RunRecord
 from pipeline.engine.stage_outputs import require_complete
-from pipeline.engine.stages import STAGES, Target, is_unused, skip_if_unused
-from pipeline.engine.worker import Outcome, call
-from pipeline.errors import InputError, one_line, some_names, storage_problem, with_unit
+from pipeline.engine.stages import STAGES
+from pipeline.engine.targets import Target
+from pipeline.engine.unused_stages import is_unused, skip_if_unused
+from pipeline.engine.workers import dispatch
+from pipeline.engine.workers.dispatch import Observer
+from pipeline.engine.workers.subjobs import with_subjobs
+from pipeline.engine.workers.worker import Outcome, call
+from pipeline.errors import InputError, format_names, one_line, storage_problem, with_unit
 from pipeline.io import manifest
 from pipeline.io.store import ALL_RESULTS, InUse, Store
 from pipeline.params.file import load
@@ -85,7 +89,7 @@ def run(stage_name: str, dataset: str, observer: Observer | None = None, *, is_c
         bad = tuple(outcome for outcome in failed if outcome.is_bad_footage)
         may_go_on = len(bad) == len(failed) and planned.keys.entry.clips.may_leave_out(len(bad), num_jobs)
         if failed and not may_go_on:
-            advice = preflight.advice_to_leave_out(len(bad), num_jobs, dataset, planned.keys.all_params)
+            advice = sequence_checks.advice_to_leave_out(len(bad), num_jobs, dataset, planned.keys.all_params)
             return StageSummary(*target, computed, reused, failed, time.monotonic() - start, advice=advice)
         _require_same_code(planned)
         left_out = _publish(_plan_again(planned) if missing else planned, target, bad)
@@ -134,8 +138,8 @@ def _require_same_code(planned: StagePlan) -> None:
     """Raises InputError if DVC would record other code than the keys were made from."""
     keys = planned.keys
     modules = {module for own in (keys, *keys.map_keys.values()) for module in own.code}
-    if edited := fingerprint.edited_since_read(sorted(modules)):
-        raise _not_recorded_error(planned, f"the code of {some_names(edited)} was edited")
+    if edited := source_code.edited_since_read(sorted(modules)):
+        raise _not_recorded_error(planned, f"the code of {format_names(edited)} was edited")
 
 
 def _not_recorded_error(planned: StagePlan, change: str) -> InputError:
@@ -160,7 +164,7 @@ def _plan_again(begun: StagePlan) -> StagePlan:
         if now.results == begun.results:
             return now
         reasons = causes.list_changes(now.keys, RunRecord.from_plan(begun), RunRecord.from_plan(now), {})
-        change = some_names(reasons) or "its inputs or its version are different"
+        change = format_names(reasons) or "its inputs or its version are different"
     except InputError as error:
         change = one_line(error)
     raise _not_recorded_error(begun, change)

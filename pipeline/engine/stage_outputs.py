@@ -14,7 +14,7 @@ from pipeline.io import dvc_lock, manifest
 from pipeline.io.folders import is_hidden
 from pipeline.io.manifest import Row
 from pipeline.io.outputs import link_or_copy
-from pipeline.io.store import ALL_RESULTS, Store, entries_in, files_in, is_complete, size_of
+from pipeline.io.store import ALL_RESULTS, Store, file_size, is_complete, walk_entries, walk_files
 from pipeline.older_releases.projects import replace_links
 from pipeline.progress import track
 
@@ -22,7 +22,7 @@ from pipeline.progress import track
 def read_rows(folder: Path) -> list[Row] | None:
     """Returns the manifest of an output folder. None if it is missing, or if a table there is damaged."""
     with suppress(InputError):
-        manifest.left_out(folder)
+        manifest.read_left_out(folder)
         return manifest.read(folder)
     return None
 
@@ -32,7 +32,7 @@ def keys_in(folder: Path) -> list[str]:
 
     Clips are stored together, under the key of their sequence. Some clips that were left out have no key.
     """
-    keys = [row.get("item_key") or row.get("key") for row in [*manifest.read(folder), *manifest.left_out(folder)]]
+    keys = [row.get("item_key") or row.get("key") for row in [*manifest.read(folder), *manifest.read_left_out(folder)]]
     return [key for key in keys if key]
 
 
@@ -48,7 +48,7 @@ def keys_in_use(stage: str, dataset: str, store: Store) -> set[str]:
 def unusable_sequences(folder: Path) -> set[str]:
     """Returns the keys of the sequences that were left out as bad footage. They have no result in the store."""
     with suppress(InputError):
-        return {row["item_key"] for row in manifest.left_out(folder) if "item_key" in row and not row["split"]}
+        return {row["item_key"] for row in manifest.read_left_out(folder) if "item_key" in row and not row["split"]}
     return set()
 
 
@@ -88,7 +88,7 @@ def _row_folder(stage: Stage, folder: Path, row: Row) -> Path:
 
 def lock_entry(stage: Stage, dataset: str) -> dict[str, Any]:
     """Returns what dvc.lock says about the last run of the stage. Raises InputError if that is no YAML file."""
-    return dvc_lock.entry(stage.dvc_file.with_suffix(".lock"), stage.name, dataset)
+    return dvc_lock.read_entry(stage.dvc_file.with_suffix(".lock"), stage.name, dataset)
 
 
 def _has_locked_sizes(stage: Stage, dataset: str) -> bool:
@@ -100,7 +100,9 @@ def _has_locked_sizes(stage: Stage, dataset: str) -> bool:
 def _size(path: Path) -> int:
     if path.is_file():
         return path.stat().st_size
-    return sum(size_of(entry.path) or 0 for entry in entries_in(path) if entry.is_file() and not is_hidden(entry.name))
+    return sum(
+        file_size(entry.path) or 0 for entry in walk_entries(path) if entry.is_file() and not is_hidden(entry.name)
+    )
 
 
 def pulled_results(stage: Stage, dataset: str, store: Store) -> dict[str, list[Row]]:
@@ -114,7 +116,7 @@ def pulled_results(stage: Stage, dataset: str, store: Store) -> dict[str, list[R
     }
     if not new or not _has_locked_sizes(stage, dataset):
         return {}
-    if stage.per == "dataset" and all(file == paths.manifest(folder) for file in files_in(folder)):
+    if stage.per == "dataset" and all(file == paths.manifest(folder) for file in walk_files(folder)):
         return {}
     return {key: rows for key, rows in new.items() if _has_files(stage, folder, rows)}
 
@@ -126,7 +128,7 @@ def adopt_outputs(dataset: str) -> None:
         replace_links(store)
         for stage in STAGES.values():
             folder, new = paths.stage(dataset, stage.name), pulled_results(stage, dataset, store)
-            left_out = manifest.left_out(folder) if new else []
+            left_out = manifest.read_left_out(folder) if new else []
             title = f"storing {stage.name}@{dataset}" if len(new) > 1 else ""
             for key, rows in track(new.items(), title, len(new)):
                 with store.writing(key, stage.files) as entry:
@@ -138,7 +140,7 @@ def adopt_outputs(dataset: str) -> None:
 def _link_back(stage: Stage, folder: Path, rows: list[Row], entry: Path) -> None:
     for row in rows:
         root = job_kind(stage).folder(folder, row["clip"])
-        for file in files_in(_row_folder(stage, folder, row)):
+        for file in walk_files(_row_folder(stage, folder, row)):
             if file != paths.manifest(folder):
                 link_or_copy(file, entry / file.relative_to(root))
 

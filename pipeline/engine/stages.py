@@ -28,20 +28,16 @@ The parameters of a function say what the stage needs:
 
 import ast
 import importlib
-import shutil
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 from functools import cache
 from pathlib import Path
-from typing import Literal, NamedTuple
+from typing import Literal
 
 from pipeline import applications, params, paths
 from pipeline.errors import InputError, did_you_mean
-from pipeline.extraction.backends import uses_segmentation_model
-from pipeline.fingerprint import reached, syntax_tree
-from pipeline.io import manifest
-from pipeline.params.file import Params, load
 from pipeline.params.tasks import Application
+from pipeline.source_code import syntax_tree
 
 SCAN = "scan"
 """The first stage in dvc.yaml. It only lists files for DVC, so it has no results and is not in STAGES."""
@@ -89,7 +85,7 @@ class Stage:
 
     def for_application(self, application: Application | None) -> "Stage":
         """Returns the stage with the function that the application has in place of the pipeline's, if it has one."""
-        return replace(self, function=applications.name_of(application, self.name) or self.function)
+        return replace(self, function=applications.hook_name(application, self.name) or self.function)
 
     @property
     def clip_by_clip(self) -> bool:
@@ -194,87 +190,7 @@ STAGES = {
 """All stages by their names, in topological order: a stage comes after those whose results it reads."""
 
 
-class Target(NamedTuple):
-    """A stage of a data set."""
-
-    stage: str
-    dataset: str
-
-    @property
-    def folder(self) -> Path:
-        return paths.stage(self.dataset, self.stage)
-
-    def reads(self, all_params: Params) -> list["Target"]:
-        """Returns the targets whose outputs it reads. The segmentation model may be that of another data set."""
-        stage, entry = STAGES[self.stage], all_params.entry(self.dataset)
-        owners = {"segmentation_model": entry.segmentation.weights_from}
-        names = [name for name in (*stage.reads(), *stage.models(entry)) if entry.extra_maps or is_in_project(name)]
-        return [Target(name, owners.get(name, self.dataset)) for name in names]
-
-    def __str__(self) -> str:
-        return f"{self.stage}@{self.dataset}"
-
-
-def is_in_project(stage: str) -> bool:
-    """Returns whether dvc.yaml has the stage. An older project lacks newer ones until `vid2vid update`."""
-    if stage not in ("extra_maps", "scan") or not paths.DVC_YAML.is_file():
-        return True
-    return f" {stage}:".encode() in paths.DVC_YAML.read_bytes()
-
-
-def with_upstream(targets: Iterable[Target], all_params: Params) -> list[Target]:
-    """Returns the targets and all stages that they depend on, in an order in which they can run."""
-    needed = reached(targets, lambda target: target.reads(all_params))
-    return sorted(needed, key=lambda target: ([*STAGES].index(target.stage), target.dataset))
-
-
-def input_folders(stage: Stage, dataset: str, all_params: Params) -> dict[str, Path]:
-    """Returns the output folder of each stage that this one reads, except for maps that the data set lacks."""
-    sections = (section for _, section in all_params.entry(dataset) if isinstance(section, params.OptionalBackend))
-    lacking = {params.section_name(type(section)) for section in sections if section.backend is None}
-    if not all_params.entry(dataset).extra_maps:
-        lacking.add("extra_maps")
-    read = Target(stage.name, dataset).reads(all_params)
-    return {target.stage: target.folder for target in read if target.stage not in lacking}
-
-
 def require_stage(name: str) -> None:
     """Raises InputError if there is no such stage."""
     if name not in STAGES:
         raise InputError(f"there is no stage {name}: choose from {', '.join(STAGES)}{did_you_mean(name, STAGES)}")
-
-
-def skip_if_unused(stage: str, dataset: str) -> bool:
-    """Creates an empty output folder if the data set does not use the stage. Returns whether it did."""
-    all_params = load(paths.PARAMS)
-    if not is_unused(stage, dataset, all_params):
-        return False
-    folder = paths.stage(dataset, stage)
-    shutil.rmtree(folder, ignore_errors=True)
-    manifest.write(folder, [])
-    if STAGES[stage].has_metrics:
-        (folder / "metrics.json").write_text("{}\n")  # DVC needs it
-    return True
-
-
-def is_unused(stage: str, dataset: str, all_params: Params) -> bool:
-    all_params.require(dataset)
-    if stage == "segmentation_model":
-        return not has_own_model(dataset, all_params)
-    if stage == "segmentation_scores":  # only predicted labels have scores
-        return all_params.entry(dataset).segmentation.backend in (None, "given")
-    if stage in ("quality", "quality_page"):  # an edit has nothing to measure, and a page of its own
-        return not (all_params.entry(dataset).has_maps or all_params.entry(dataset).optical_flow.backend)
-    section = getattr(all_params.entry(dataset), stage, None)
-    if stage == "extra_maps":
-        return not section
-    if isinstance(section, params.OptionalBackend):
-        return section.backend is None
-    return isinstance(section, params.TrainImageGenerator) and not section.enabled
-
-
-def has_own_model(dataset: str, all_params: Params) -> bool:
-    """Returns whether the data set has its own segmentation model, instead of that of another data set or none."""
-    entry = all_params.entry(dataset)
-    uses_it = uses_segmentation_model(entry.segmentation) and entry.segmentation.weights_from == dataset
-    return uses_it and bool(entry.segmentation_model.architecture or entry.segmentation_model.pretrained_weights)

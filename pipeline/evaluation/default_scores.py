@@ -11,7 +11,7 @@ from pipeline.evaluation.frame_metrics import (
     gradient_energy,
     own_flicker,
     psnr,
-    shrunk,
+    shrink_frame,
     squared_error,
     warping_errors,
 )
@@ -63,7 +63,7 @@ class _ScoredFrame:
     energy: float
 
 
-def of_frames(c: Comparison) -> Scores:
+def frame_scores(c: Comparison) -> Scores:
     """Computes PSNR, sharpness and flicker of all videos in one pass.
 
     The warping error compares frames that are `evaluate.stride` apart.
@@ -76,7 +76,7 @@ def of_frames(c: Comparison) -> Scores:
         for method, frames in recent.items():
             rgb = videos[method](t)
             is_still = t > 0 and rgb is frames[-1].rgb
-            frames.append(frames[-1] if is_still else _ScoredFrame(rgb, shrunk(rgb), gradient_energy(rgb)))
+            frames.append(frames[-1] if is_still else _ScoredFrame(rgb, shrink_frame(rgb), gradient_energy(rgb)))
         real = recent[REAL][-1].rgb
         for method, frames in recent.items():
             values[method, "squared_error"].append(squared_error(real, frames[-1].rgb))

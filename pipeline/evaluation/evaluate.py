@@ -14,7 +14,7 @@ import numpy as np
 from jaxtyping import Int64, UInt8
 
 from pipeline import params
-from pipeline.evaluation.map_scores import labels_of, true_labels
+from pipeline.evaluation.map_scores import open_labels, true_labels
 from pipeline.evaluation.real_clips import ReadFrame, RealClip, real_clips
 from pipeline.evaluation.scoring import ForClips, one_by_one, score
 from pipeline.io import arrays
@@ -58,12 +58,12 @@ def _videos(
     first = clip.rgb(0)
     size = first.shape[1], first.shape[0]
     videos: dict[str, ReadFrame] = {
-        "vid2vid": clip.synthesized(synthesize),
+        "vid2vid": clip.open_synthesized(synthesize),
         "copy_first_frame": lambda t: first,
         REAL: clip.rgb,
     }
     if segmentation and colours is not None:
-        label = labels_of(segmentation, clip.name)
+        label = open_labels(segmentation, clip.name)
 
         def paint_labels(t: int) -> np.ndarray:
             return resized(cv2.applyColorMap(label[clip.times[t]], colours[:, None]), size)
@@ -86,7 +86,7 @@ def _training_colours(clips: Path, segmentation: Path, dataset: Path, for_clips:
 
 
 def _sums_of_clip(clip: Path, segmentation: Path, frames: range) -> list[list[int]]:
-    rgb, label = arrays.reading(clip / "frames.zip")["rgb"], labels_of(segmentation, clip.name)
+    rgb, label = arrays.reading(clip / "frames.zip")["rgb"], open_labels(segmentation, clip.name)
     return _colour_sums((rgb[t], label[t]) for t in frames).tolist()
 
 

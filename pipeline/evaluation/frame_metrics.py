@@ -90,7 +90,7 @@ def _warp_function(flow: warping.Flow) -> Callable[[np.ndarray], np.ndarray]:
     return lambda image: cv2.merge(list(warp(as_batch(image), as_batch(flow))[0].numpy()))
 
 
-def shrunk(frame: Picture) -> Picture:
+def shrink_frame(frame: Picture) -> Picture:
     return resized(frame, fitting_size(frame.shape[1::-1], warping.SIDE))
 
 
@@ -99,7 +99,7 @@ def own_flicker(frame: UInt8[np.ndarray, "h w 3"], earlier: UInt8[np.ndarray, "h
 
     Large frames are shrunk.
     """
-    frame, earlier = shrunk(frame), shrunk(earlier)
+    frame, earlier = shrink_frame(frame), shrink_frame(earlier)
     if frame is earlier:  # a still picture
         return 0.0
     flow = warping.optical_flow(warping.small_grey(frame), warping.small_grey(earlier))
@@ -107,6 +107,6 @@ def own_flicker(frame: UInt8[np.ndarray, "h w 3"], earlier: UInt8[np.ndarray, "h
     return float(np.square((frame - moved) / 255).mean())
 
 
-def rounded(values: Mapping[str, float | None]) -> dict[str, float | None]:
+def round_scores(values: Mapping[str, float | None]) -> dict[str, float | None]:
     """Rounds to six significant digits, so that rounding errors do not show. NaN becomes None."""
     return {name: None if value is None or np.isnan(value) else float(f"{value:.6g}") for name, value in values.items()}

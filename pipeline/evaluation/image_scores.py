@@ -8,7 +8,7 @@ import torch
 from skimage.metrics import structural_similarity
 
 from pipeline.conditions.tensors import frames_to_tensor
-from pipeline.errors import unreadable
+from pipeline.errors import as_input_error
 from pipeline.evaluation.real_clips import Comparison, Scores
 from pipeline.io.images.pixels import Picture
 from pipeline.io.torch_files import read_weights
@@ -46,7 +46,7 @@ def _load_lpips(file: Path, backbone: Any, device: str) -> torch.nn.Module:
     from torchmetrics.functional.image.lpips import _LPIPS  # takes seconds
 
     network, saved = _LPIPS(net=backbone, pnet_rand=True), read_weights(file)
-    with unreadable(f"{file} does not have torchvision's weights for {backbone}"):
+    with as_input_error(f"{file} does not have torchvision's weights for {backbone}"):
         names = network.net.state_dict()  # slice1.0.weight is features.0.weight
         network.net.load_state_dict({name: saved[f"features.{name.partition('.')[2]}"] for name in names})
     return network.to(device)

@@ -92,7 +92,7 @@ def correct_keypoints(real: Bodies, fake: Bodies) -> list[list[int]]:
     return np.column_stack([paired, seen.sum(axis=1)]).tolist()
 
 
-def share(samples: np.ndarray, real: np.ndarray) -> float | None:
+def correct_share(samples: np.ndarray, real: np.ndarray) -> float | None:
     return float(samples[:, 0].sum() / samples[:, 1].sum()) if len(samples) else None
 
 
@@ -104,7 +104,7 @@ def true_labels(segmentation: Path | None, segmentation_model: Path, clip: str) 
     return None
 
 
-def labels_of(segmentation: Path, clip: str) -> arrays.ArrayView:
+def open_labels(segmentation: Path, clip: str) -> arrays.ArrayView:
     return arrays.reading(segmentation / clip / "segmentation.zip")["label"]
 
 
@@ -131,7 +131,7 @@ def confusions(c: Comparison) -> Samples:
             "see segmentation.weights_from"
         )
     counts: dict[str, Any] = {}
-    label = labels_of(segmentation, clip.name)
+    label = open_labels(segmentation, clip.name)
     chosen = np.linspace(0, len(clip.times) - 1, min(2 * c.p.pairs, len(clip.times))).round().astype(int).tolist()
     for method, video in c.videos.items():
         for t in chosen:

@@ -39,7 +39,7 @@ class FrameFeatures:
         features: Features = self._network((image - self._mean) / self._deviation)
         return features
 
-    def of_window(self, window: UInt8[np.ndarray, "t h w 3"]) -> Float64[np.ndarray, " d"]:
+    def window_features(self, window: UInt8[np.ndarray, "t h w 3"]) -> Float64[np.ndarray, " d"]:
         """Returns the mean of each feature in the last layer, for the video FID."""
         features: np.ndarray = self(window)[-1].double().mean(dim=(0, 2, 3)).cpu().numpy()
         return features

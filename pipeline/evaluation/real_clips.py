@@ -61,7 +61,7 @@ class RealClip:
         """Returns a real frame. 0 is the first scored frame."""
         return self.frames["rgb"][self.times[t]]
 
-    def synthesized(self, stage: Path) -> ReadFrame:
+    def open_synthesized(self, stage: Path) -> ReadFrame:
         """Opens the video that a synthesis stage made of this clip."""
         rgb = arrays.reading(stage / self.name / "frames.zip")["rgb"]
         return lambda t: rgb[self.given + t]

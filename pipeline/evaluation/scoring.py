@@ -11,8 +11,8 @@ from typing import Any
 import numpy as np
 
 from pipeline import params, paths, progress, weights
-from pipeline.errors import InputError, some_names
-from pipeline.evaluation.frame_metrics import rounded
+from pipeline.errors import InputError, format_names
+from pipeline.evaluation.frame_metrics import round_scores
 from pipeline.evaluation.real_clips import Comparison, RealClip, TrueLabels, Videos
 from pipeline.params.metrics import BY_KEY, METRICS, PACKAGE, REAL, Metric
 
@@ -21,7 +21,7 @@ ForClips = Callable[[str, Mapping[str, Callable[[], Any]], int], list[Any]]
 Returns the results, which must suit JSON.
 A function that needs a GPU is a `partial` with the keyword `device`.
 
-The engine has one that uses all workers, and stores each result: see pipeline/engine/parts.py.
+The engine has one that uses all workers, and stores each result: see pipeline/engine/workers/subjobs.py.
 """
 
 
@@ -29,7 +29,7 @@ def one_by_one(title: str, calls: Mapping[str, Callable[[], Any]], pixels: int) 
     return [call() for call in progress.track(calls.values(), title, len(calls))]
 
 
-def pixels_of(clips: list[RealClip]) -> int:
+def count_pixels(clips: list[RealClip]) -> int:
     return prod(clips[0].size) * sum(len(clip.times) for clip in clips)
 
 
@@ -62,7 +62,7 @@ def score(
 
     def of_each_clip(title: str, function: Callable[[Comparison], Any]) -> list[Any]:
         calls = {name: partial(_call, function, c, device=device) for name, c in comparisons.items()}
-        return for_clips(title, calls, pixels_of(clips))
+        return for_clips(title, calls, count_pixels(clips))
 
     functions = list(dict.fromkeys(metric.function for metric in chosen if not metric.pool))
     rows = [row for result in of_each_clip("scores", partial(_score_clip, functions)) for row in result["rows"]]
@@ -81,7 +81,9 @@ def score(
                 method: np.array([sample for result in results for sample in result[method]]) for method in methods
             }
             for method in methods:
-                scores[method] |= rounded({metric.key: _import_function(metric.pool)(samples[method], samples[REAL])})
+                scores[method] |= round_scores(
+                    {metric.key: _import_function(metric.pool)(samples[method], samples[REAL])}
+                )
             count = len(samples[REAL])
         test |= {f"{metric.key}_{name}": value for name, value in _score_details(metric, count, clips, p).items()}
     return {**scores, "test": test, "clips": rows}
@@ -99,7 +101,7 @@ def score_sets(
     for metric in chosen:
         samples = {method: _own_samples(metric, clips, p, device) for method, clips in sets.items()}
         for method in sets:
-            scores[method] |= rounded({metric.key: _import_function(metric.pool)(samples[method], samples[REAL])})
+            scores[method] |= round_scores({metric.key: _import_function(metric.pool)(samples[method], samples[REAL])})
         record = _score_details(metric, min(map(len, samples.values())), list(chain.from_iterable(sets.values())), p)
         record |= {f"{method}_samples": len(of_method) for method, of_method in samples.items()}
         test |= {f"{metric.key}_{name}": value for name, value in record.items()}
@@ -117,15 +119,15 @@ def _own_samples(metric: Metric, clips: list[RealClip], p: params.Evaluate, devi
 
 def require_weights(p: params.Evaluate) -> None:
     """Raises InputError with the names of all missing weights, except those that are downloaded on first use."""
-    names = [*(metric.weights for metric in p.asked()), p.video_network.weights if p.video_network else ""]
+    names = [*(metric.weights for metric in p.asked_metrics()), p.video_network.weights if p.video_network else ""]
     if missing := weights.to_fetch(names):
         raise InputError(f"weights are missing in {paths.weights()}: run `vid2vid weights fetch {' '.join(missing)}`")
 
 
-def without_unsuitable(p: params.Evaluate, clips: list[RealClip]) -> params.Evaluate:
+def drop_unsuitable_metrics(p: params.Evaluate, clips: list[RealClip]) -> params.Evaluate:
     """Drops those of `evaluate.metrics` that these clips cannot have, and says why."""
     kept = []
-    for metric in p.asked():
+    for metric in p.asked_metrics():
         try:
             _require_suitable(metric, clips, p)
             kept.append(metric.key)
@@ -159,7 +161,7 @@ def _score_clip(functions: list[str], c: Comparison) -> dict[str, Any]:
     for function in functions:
         for method, values in _import_function(function)(c).items():
             assert values.keys() <= BY_KEY.keys(), f"{function} returns a score that is not in METRICS"
-            rows[method] |= rounded({key: value for key, value in values.items() if c.needs(key)})
+            rows[method] |= round_scores({key: value for key, value in values.items() if c.needs(key)})
     return {"rows": list(rows.values())}
 
 
@@ -170,7 +172,7 @@ def _score_details(metric: Metric, samples: int, clips: list[RealClip], p: param
     if metric.when != "if asked":
         return {}
     sizes = sorted({"{}x{}".format(*clip.size) for clip in clips})
-    record = {**metric.recorded, "size": some_names(sizes), "samples": samples}
+    record = {**metric.recorded, "size": format_names(sizes), "samples": samples}
     if metric.key == "pck" and p.pck_backend == "detr_mediapipe":
         record["network"] = f"DETR and {record['network']}"
     if samples < metric.enough:
@@ -188,4 +190,4 @@ def _mean_scores(rows: list[dict[str, Any]]) -> dict[str, float | None]:
         known = [row for row in rows if row[key] is not None]
         values, frames = [row[key] for row in known], [row["frames"] for row in known]
         means[key] = float(np.average(values, weights=frames)) if known else None
-    return rounded(means)
+    return round_scores(means)

@@ -29,11 +29,11 @@ class StreamedClip(RealClip):
         return self.frame_size
 
     def rgb(self, t: int) -> Picture:
-        return reader(self.decode)(t)
+        return frame_reader(self.decode)(t)
 
 
 @lru_cache(maxsize=2)
-def reader(decode: Decode) -> ReadFrame:
+def frame_reader(decode: Decode) -> ReadFrame:
     """Returns a function that reads frames by their number. Only the real and the fake video of one clip stay open."""
     frames, count = decode(), 0
     recent = deque[Picture](maxlen=KEPT_FRAMES)

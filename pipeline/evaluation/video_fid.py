@@ -31,7 +31,7 @@ class KineticsNetwork:
         self._device, self._name = device, p.name
 
     @torch.inference_mode()
-    def of_window(self, window: UInt8[np.ndarray, "t h w 3"]) -> Float64[np.ndarray, " d"]:
+    def window_features(self, window: UInt8[np.ndarray, "t h w 3"]) -> Float64[np.ndarray, " d"]:
         video = preprocess(self._name, torch.from_numpy(window).movedim(-1, 1).contiguous())
         features: np.ndarray = self._network(video[None].to(self._device))[0].double().cpu().numpy()
         return features

@@ -61,7 +61,7 @@ def check_fvd(clips: list[RealClip], p: params.Evaluate) -> None:
 def video_fid(c: Comparison) -> Samples:
     p = c.p.video_network
     network = KineticsNetwork(p, c.device) if p else FrameFeatures(c.device)
-    return _samples(c, "video FID", _fid_windows(c.clip, p), network.of_window)
+    return _samples(c, "video FID", _fid_windows(c.clip, p), network.window_features)
 
 
 def check_video_fid(clips: list[RealClip], p: params.Evaluate) -> None:

@@ -13,12 +13,12 @@ import numpy as np
 
 from pipeline import params
 from pipeline.clips import scene_cuts
-from pipeline.clips.frame_gaps import fill_gaps, present, refuse_gaps, smoothed
 from pipeline.extraction import backends, face_sketch
 from pipeline.extraction.backends.edges import Draw, LandmarkDetector
 from pipeline.io import arrays
-from pipeline.prefetch import ahead, behind
+from pipeline.prefetch import background_writer, read_ahead
 from pipeline.progress import RereadableProgress, track
+from pipeline.vision.frame_gaps import fill_gaps, has_all_points, refuse_gaps, smooth_over_time
 
 
 @dataclass(frozen=True)
@@ -38,8 +38,8 @@ def run_clip(clips: Path, out: Path, p: params.Edges, made_by: dict[str, Any], d
     frames = arrays.reading(clips / "frames.zip")
     if isinstance(backend, LandmarkDetector):
         return _write_faces(backend, frames, out / "edges.zip", name=clips.name, p=p, made_by=made_by, bar=bar)
-    with arrays.writing(out / "edges.zip", made_by) as writer, behind(writer.append) as append:
-        for rgb in track(ahead(frames["rgb"]), bar, len(frames["rgb"])):
+    with arrays.writing(out / "edges.zip", made_by) as writer, background_writer(writer.append) as append:
+        for rgb in track(read_ahead(frames["rgb"]), bar, len(frames["rgb"])):
             append("edge", backend(rgb))
 
 
@@ -55,17 +55,17 @@ def _write_faces(
 ) -> None:
     shots = [
         backend.locate(RereadableProgress(_RereadableFrames(frames["rgb"], shot), bar, len(shot)))
-        for shot in scene_cuts.of_clip(frames)
+        for shot in scene_cuts.shots_of_clip(frames)
     ]
-    landmarks = np.concatenate([smoothed(fill_gaps(shot, p.carry), p.smooth) for shot in shots])
-    missing = np.flatnonzero(~present(landmarks)).tolist()
+    landmarks = np.concatenate([smooth_over_time(fill_gaps(shot, p.carry), p.smooth) for shot in shots])
+    missing = np.flatnonzero(~has_all_points(landmarks)).tolist()
     refuse_gaps(missing, name, p)
-    interpolated = np.flatnonzero(present(landmarks) & ~present(np.concatenate(shots))).tolist()
+    interpolated = np.flatnonzero(has_all_points(landmarks) & ~has_all_points(np.concatenate(shots))).tolist()
     attributes = {**made_by, "missing": missing, "carried": interpolated}
     if not backend.sketches:
         height, width = frames["rgb"].shape[1:3]
         return arrays.write(file, {**attributes, "width": width, "height": height}, landmarks=landmarks)
-    with arrays.writing(file, attributes) as writer, behind(writer.append) as append:
-        for rgb, points in zip(track(ahead(frames["rgb"]), bar, len(landmarks)), landmarks, strict=True):
+    with arrays.writing(file, attributes) as writer, background_writer(writer.append) as append:
+        for rgb, points in zip(track(read_ahead(frames["rgb"]), bar, len(landmarks)), landmarks, strict=True):
             append("edge", face_sketch.draw(rgb, points))
             append("landmarks", points)

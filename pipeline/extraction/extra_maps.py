@@ -15,7 +15,7 @@ from pipeline import params
 from pipeline.clips.given_maps import GivenMap
 from pipeline.extraction import backends
 from pipeline.io import arrays
-from pipeline.prefetch import ahead
+from pipeline.prefetch import read_ahead
 from pipeline.progress import track
 
 NEAREST_SHARE = 0.01
@@ -36,7 +36,7 @@ def run_clip(
     maps = backends.load(p, clips=clips, device=device, given=given, bar=bar)
     if callable(maps):
         frames = arrays.reading(clips / "frames.zip")
-        batches = map(maps, ahead(frames.batches("rgb", p.batch_size)))
+        batches = map(maps, read_ahead(frames.batches("rgb", p.batch_size)))
         maps = track(chain.from_iterable(batches), bar, len(frames["rgb"]))
     write(out, name, maps, made_by | {"is_distance": bool(given and given.holds_distances())})
 

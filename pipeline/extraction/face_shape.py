@@ -57,7 +57,7 @@ def upright(points: Points) -> tuple[Points, Float[np.ndarray, "*faces 4"]]:
     return np.stack([shape.real, shape.imag], axis=-1), placement
 
 
-def placed(shape: Points, placement: Float[np.ndarray, "*faces 4"]) -> Points:
+def apply_placement(shape: Points, placement: Float[np.ndarray, "*faces 4"]) -> Points:
     """Moves, scales and turns a face to its placement: the opposite of `upright`."""
     x, y, size, roll = np.split(placement, 4, axis=-1)
     z = (shape[..., 0] + 1j * shape[..., 1]) * np.exp(size + 1j * roll) + x + 1j * y
@@ -78,7 +78,7 @@ def flows(
     terms = _spline_terms(centres, centres)
     system = np.concatenate([terms + 2e-3 * np.eye(*terms.shape), np.pad(terms[:, -3:].T, ((0, 0), (0, 3)))])
     factors = np.linalg.solve(system, np.concatenate(list(moves), axis=1)).astype(np.float32)
-    on_grid = _spline_terms(places(GRID).reshape(-1, 2), centres.astype(np.float32)) @ factors
+    on_grid = _spline_terms(pixel_coordinates(GRID).reshape(-1, 2), centres.astype(np.float32)) @ factors
     return np.ascontiguousarray(on_grid.reshape(GRID, GRID, -1, 2).transpose(2, 0, 1, 3))
 
 
@@ -104,7 +104,7 @@ def _border() -> Float[np.ndarray, "n 2"]:
 
 
 @lru_cache(maxsize=8)
-def places(side: int) -> Float32[np.ndarray, "side side 2"]:
+def pixel_coordinates(side: int) -> Float32[np.ndarray, "side side 2"]:
     """Returns the coordinates of each pixel."""
     axis = (np.arange(side, dtype=np.float32) + 0.5) / side * 2 - 1
     return np.stack(np.meshgrid(axis, axis), axis=-1)

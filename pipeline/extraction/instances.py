@@ -18,7 +18,7 @@ from pipeline.errors import InputError
 from pipeline.extraction import backends
 from pipeline.extraction.backends.instances import DetectedObject, Find, Objects
 from pipeline.io import arrays, palettes, stored_flow
-from pipeline.prefetch import ahead, behind
+from pipeline.prefetch import background_writer, read_ahead
 from pipeline.progress import track
 from pipeline.vision.warping import warped_ids
 
@@ -58,9 +58,9 @@ def run_clip(
         flow.batches("optical_flow_1", p.batch_size),
     )
     attributes = {**made_by, "objects": {}}  # they are saved at the end of the block, when all objects are known
-    with arrays.writing(out / "instances.zip", attributes) as writer, behind(writer.append) as append:
+    with arrays.writing(out / "instances.zip", attributes) as writer, background_writer(writer.append) as append:
         for rgb, label, flow_to_previous in track(
-            ahead(zip(*batches, strict=True)), bar, len(frames["rgb"]), p.batch_size
+            read_ahead(zip(*batches, strict=True)), bar, len(frames["rgb"]), p.batch_size
         ):
             for objects, motion in zip(find(rgb, label), flow_to_previous, strict=True):
                 append("instance", tracker.update(objects, stored_flow.as_float32(motion)))

@@ -18,7 +18,7 @@ from pipeline.errors import InputError
 from pipeline.extraction import backends
 from pipeline.extraction.backends.optical_flow import KnownMotion, Measure, Motion
 from pipeline.io import arrays, stored_flow
-from pipeline.prefetch import ahead, behind
+from pipeline.prefetch import background_writer, read_ahead
 from pipeline.progress import track
 from pipeline.vision.warping import bands, pixel_grid, sampled
 
@@ -39,22 +39,24 @@ def run_clip(
     backend: Measure | KnownMotion = backends.load(p, clips=clips, device=device)
     strides = sorted(set(p.strides))
     rgb = arrays.reading(clips / "frames.zip")["rgb"]
-    frames = track(ahead(rgb), bar, len(rgb))
+    frames = track(read_ahead(rgb), bar, len(rgb))
     if isinstance(backend, KnownMotion):
         motions = backend.motions(strides)
     else:
-        motions = measured(at_scale(backend, p.scale), frames, strides, p.coarse_strides, round_trip=p.round_trip)
+        motions = measure_motions(
+            scaled_measure(backend, p.scale), frames, strides, p.coarse_strides, round_trip=p.round_trip
+        )
     attributes = {**made_by, "strides": strides}
     is_compact = p.binary_confidence or bool(p.coarse_strides)  # other files must keep their bytes
     with (
         arrays.writing(out / "optical_flow.zip", attributes, fast=is_compact) as writer,
-        behind(writer.append) as append,
+        background_writer(writer.append) as append,
     ):
         for by_stride in motions:
             for k, motion in by_stride.items():
                 flow = stored_flow.as_float32(motion.optical_flow)
                 if k in p.coarse_strides:
-                    append(f"{stored_flow.COARSE}{k}", _round_flow(stored_flow.coarse(flow)))
+                    append(f"{stored_flow.COARSE}{k}", _round_flow(stored_flow.shrink(flow)))
                 else:
                     append(f"optical_flow_{k}", _round_flow(flow))
                     append(f"confidence_{k}", _binary(motion.confidence) if p.binary_confidence else motion.confidence)
@@ -68,7 +70,7 @@ def _binary(confidence: UInt8[np.ndarray, "h w"]) -> UInt8[np.ndarray, "h w"]:
     return (confidence >= arrays.CONFIDENT) * np.uint8(255)
 
 
-def at_scale(measure: Measure, scale: float) -> Measure:
+def scaled_measure(measure: Measure, scale: float) -> Measure:
     """Returns a `Measure` that resizes frames by `scale` for the back-end, and resizes the flow back."""
     if scale == 1:
         return measure
@@ -88,7 +90,7 @@ def at_scale(measure: Measure, scale: float) -> Measure:
     return measure_scaled
 
 
-def measured(
+def measure_motions(
     measure: Measure,
     frames: Iterator[UInt8[np.ndarray, "h w 3"]],
     strides: list[int],

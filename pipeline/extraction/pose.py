@@ -18,14 +18,14 @@ from jaxtyping import Float, Float32, UInt8
 
 from pipeline import params, progress
 from pipeline.clips import scene_cuts
-from pipeline.clips.frame_gaps import refuse_gaps
-from pipeline.clips.tracking import track
 from pipeline.extraction import backends
 from pipeline.extraction.backends.pose import Person, Poses
-from pipeline.frame_lists import runs
+from pipeline.frame_lists import consecutive_ranges
 from pipeline.io import arrays
 from pipeline.io.keypoints import BODY, POINTS
-from pipeline.prefetch import ahead, behind
+from pipeline.prefetch import background_writer, read_ahead
+from pipeline.vision.frame_gaps import refuse_gaps
+from pipeline.vision.tracking import track
 
 MAX_PEOPLE = 255
 """The array `person` has a byte for the slot."""
@@ -58,10 +58,10 @@ def run_clip(clips: Path, out: Path, p: params.Pose, made_by: dict[str, Any], de
     frames = arrays.reading(clips / "frames.zip")
     height, width = frames["rgb"].shape[1:3]
     detections: list[list[DetectedPerson]] = []
-    for rgb in progress.track(ahead(frames.batches("rgb", p.batch_size)), bar, len(frames["rgb"]), p.batch_size):
+    for rgb in progress.track(read_ahead(frames.batches("rgb", p.batch_size)), bar, len(frames["rgb"]), p.batch_size):
         for people in poses.find(rgb):
             detections.append([detected for person in people if (detected := detection(person, width, height))])
-    tracks = _track_people(detections, scene_cuts.of_clip(frames), p)
+    tracks = _track_people(detections, scene_cuts.shots_of_clip(frames), p)
     slots = [fill_gaps([person.get(t) for t in range(len(detections))], p.carry) for person in tracks]
     missing = [t for t, person in enumerate(slots[0]) if person is None]
     refuse_gaps(missing, clips.name, p)
@@ -70,7 +70,7 @@ def run_clip(clips: Path, out: Path, p: params.Pose, made_by: dict[str, Any], de
     if p.missing == "keep":
         empty = [t for t in missing if p.people != "all" or not any(slot[t] for slot in slots)]
         attributes |= {"missing": [], "empty": empty}
-    with arrays.writing(out / "pose.zip", attributes) as writer, behind(writer.append) as append:
+    with arrays.writing(out / "pose.zip", attributes) as writer, background_writer(writer.append) as append:
         for kept in zip(*slots, strict=True):  # the people in one frame, by slot
             if poses.keypoints:
                 append("keypoints", np.stack([person.keypoints if person else NOBODY for person in kept]))
@@ -101,7 +101,7 @@ def _track_people(
 def _drop_short_tracks(tracks: list[dict[int, DetectedPerson]], num_frames: int) -> list[dict[int, DetectedPerson]]:
     """Drops the tracks that are probably false detections. The main person stays."""
     least = min(MIN_FRAMES, num_frames)
-    return tracks[:1] + [other for other in tracks[1:] if max(map(len, runs(other))) >= least]
+    return tracks[:1] + [other for other in tracks[1:] if max(map(len, consecutive_ranges(other))) >= least]
 
 
 def detection(person: Person, width: int, height: int) -> DetectedPerson | None:
@@ -128,7 +128,7 @@ def fill_gaps(slot: Slot, longest: int) -> Slot:
     At the start of a clip, uses the one after it.
     """
     filled = list(slot)
-    for gap in runs(t for t, person in enumerate(slot) if person is None):
+    for gap in consecutive_ranges(t for t, person in enumerate(slot) if person is None):
         if len(gap) <= longest:
             neighbours = slot[gap.start - 1 : gap.start] if gap.start else slot[gap.stop : gap.stop + 1]
             # there is no neighbour if the person is in no frame

@@ -9,7 +9,7 @@ from pipeline.extraction import backends
 from pipeline.extraction.backends.segmentation import Labels
 from pipeline.io import arrays
 from pipeline.io.palettes import Palette
-from pipeline.prefetch import ahead, behind
+from pipeline.prefetch import background_writer, read_ahead
 from pipeline.progress import track
 
 
@@ -32,8 +32,8 @@ def run_clip(
     given = clips / "segmentation.zip"
     keeps_given = p.keep_given and given.is_file()
     predicted_file = out / ("predicted.zip" if keeps_given else "segmentation.zip")
-    with arrays.writing(predicted_file, attributes) as writer, behind(writer.append) as append:
-        for rgb in track(ahead(frames.batches("rgb", p.batch_size)), bar, len(frames["rgb"]), p.batch_size):
+    with arrays.writing(predicted_file, attributes) as writer, background_writer(writer.append) as append:
+        for rgb in track(read_ahead(frames.batches("rgb", p.batch_size)), bar, len(frames["rgb"]), p.batch_size):
             for label in labels.find(rgb):
                 append("label", label)
     if keeps_given:

@@ -25,7 +25,7 @@ from pipeline.extraction.segmenter.labelled_frames import LabelledFrame, labelle
 from pipeline.extraction.segmenter.network import Segmenter
 from pipeline.io.palettes import VOID
 from pipeline.io.torch_files import read_state, save_state
-from pipeline.prefetch import ahead
+from pipeline.prefetch import read_ahead
 from pipeline.weights import path_of
 
 POWER = 0.9
@@ -131,14 +131,14 @@ def train(segmenter: Segmenter, seen: list[LabelledFrame], p: params.Segmentatio
         optimizer.load_state_dict(saved["optimizer"])
 
     steps = range(done + 1, p.steps + 1)
-    batches = ahead(batch(seen, p, step) for step in steps)
+    batches = read_ahead(batch(seen, p, step) for step in steps)
     with progress.Bar("segmentation_model", p.steps, done) as shown:
         for step, (rgb, label) in zip(steps, batches, strict=True):
             torch.manual_seed(p.seed * 2**32 + step)  # for dropout
             optimizer.param_groups[0]["lr"] = p.learning_rate * (1 - (step - 1) / p.steps) ** POWER
             with torch.autocast(segmenter.device.type, torch.bfloat16, enabled=p.precision == "bfloat16"):
                 logits = segmenter.logits(rgb)
-            loss = cross_entropy(logits, segmenter.channels_of(label).to(segmenter.device), p.balance)
+            loss = cross_entropy(logits, segmenter.labels_to_channels(label).to(segmenter.device), p.balance)
             if not loss.isfinite():
                 raise InputError(f"the training diverged at step {step}: try a lower segmentation_model.learning_rate")
             optimizer.zero_grad()

@@ -20,7 +20,7 @@ import numcodecs.blosc
 import numpy as np
 from numcodecs.blosc import Blosc
 
-from pipeline.errors import InputError, unreadable
+from pipeline.errors import InputError, as_input_error
 from pipeline.progress import heartbeat
 
 CONFIDENT = 128
@@ -43,7 +43,7 @@ class Writer:
         """Adds a frame to the array `name`. All frames of an array must have the same shape and dtype."""
         t, shape, dtype = self._arrays.get(name, (0, frame.shape, frame.dtype))
         assert (frame.shape, frame.dtype) == (shape, dtype), (name, frame.shape, frame.dtype)
-        self._write(_chunk_name(name, t, frame.ndim), compressed(frame, self._level))
+        self._write(_chunk_name(name, t, frame.ndim), compress(frame, self._level))
         self._arrays[name] = t + 1, shape, dtype
         heartbeat()
 
@@ -60,7 +60,7 @@ class Writer:
         self._zip.writestr(entry, content)
 
 
-def compressed(frame: np.ndarray, level: int = SMALL) -> bytes:
+def compress(frame: np.ndarray, level: int = SMALL) -> bytes:
     shuffle, typesize = _shuffle(frame.dtype, level)
     codec = Blosc(cname="zstd", clevel=level, shuffle=getattr(Blosc, shuffle.upper()), typesize=typesize)
     return codec.encode(np.ascontiguousarray(frame))
@@ -152,7 +152,7 @@ def close_files() -> None:
 @lru_cache(maxsize=128)  # macOS allows a process 256 open files
 def _open_cached(path: Path, inode: int, mtime_ns: int, process: int) -> "ArrayFile":
     """Opens the file again after a fork, because processes would share the position in the file."""
-    with unreadable(f"{path}: is not a readable array file"):
+    with as_input_error(f"{path}: is not a readable array file"):
         return ArrayFile(path)
 
 
@@ -194,7 +194,7 @@ class ArrayFile:
 
 
 def _read_chunk(archive: ZipFile, name: str, t: int, frame: np.ndarray) -> None:
-    with unreadable(f"{archive.filename}: frame {t} is damaged"):
+    with as_input_error(f"{archive.filename}: frame {t} is damaged"):
         chunk = archive.read(_chunk_name(name, t, frame.ndim))
         # from Blosc's header: a smaller chunk would fill only part of the frame
         size = int.from_bytes(chunk[4:8], "little")

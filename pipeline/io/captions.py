@@ -13,7 +13,7 @@ from pathlib import Path
 import numpy as np
 
 from pipeline import paths
-from pipeline.errors import InputError, some_names, unreadable
+from pipeline.errors import InputError, as_input_error, format_names
 from pipeline.io import manifest, outputs, tables, video, video_tables
 from pipeline.io.manifest import Row
 from pipeline.io.video.frame_rate import TIME_TOLERANCE
@@ -51,9 +51,11 @@ def write(
             caption = _scene_captions(scenes[file], clips[sequence], root / file, frames_per_second)
         if caption:
             captions[sequence] = caption
-    if outside := [clip["clip"] for name in captions for clip in clips.get(name, ()) if not of_clip(captions, clip)]:
+    if outside := [
+        clip["clip"] for name in captions for clip in clips.get(name, ()) if not clip_caption(captions, clip)
+    ]:
         notice(
-            f"warning: no caption for {some_names(outside)}, whose middle is in no scene of the table: "
+            f"warning: no caption for {format_names(outside)}, whose middle is in no scene of the table: "
             "add a row for these frames"
         )
     if captions:
@@ -64,14 +66,14 @@ def write(
 def read(clips_folder: Path) -> dict[str, Caption]:
     """Returns the captions by the name of the sequence."""
     path = clips_folder / FILE
-    with unreadable(f"{path}: is damaged; run the stage clips again"):
+    with as_input_error(f"{path}: is damaged; run the stage clips again"):
         stored = json.loads(path.read_bytes()) if path.is_file() else {}
         return {
             name: caption if isinstance(caption, str) else [*map(tuple, caption)] for name, caption in stored.items()
         }
 
 
-def of_clip(captions: Mapping[str, Caption], clip: Row) -> str:
+def clip_caption(captions: Mapping[str, Caption], clip: Row) -> str:
     """Returns the caption of the middle frame, or an empty string. Takes a row of a manifest, or of `read_index`."""
     caption = captions.get(clip["sequence"], "")
     if isinstance(caption, str):

@@ -9,22 +9,22 @@ from pipeline import paths
 from pipeline.params import yaml_file
 
 
-def entry(lock: Path, stage: str, dataset: str) -> dict[str, Any]:
+def read_entry(lock: Path, stage: str, dataset: str) -> dict[str, Any]:
     """Returns the `deps`, `params` and `outs` of the last run, or nothing. Raises InputError if the file is no YAML."""
     with suppress(KeyError, TypeError):
         return yaml_file.read(lock)["stages"][f"{stage}@{dataset}"] if lock.is_file() else {}
     return {}
 
 
-def inputs(locked: dict[str, Any]) -> dict[Path, str]:
-    """Returns the md5 of each manifest and table of raw files that the stage has read. `locked`: see `entry`."""
+def input_hashes(locked: dict[str, Any]) -> dict[Path, str]:
+    """Returns the md5 of each manifest and table of raw files that the stage has read. `locked`: see `read_entry`."""
     hashes = {Path(dependency["path"]): dependency.get("md5", "") for dependency in locked.get("deps", [])}
     return {path: md5 for path, md5 in hashes.items() if path.is_relative_to(paths.DATA)}
 
 
 def has_other_inputs(locked: dict[str, Any], project: Path = Path()) -> bool:
-    """Returns whether an input of the stage is there with another content. `locked`: see `entry`."""
-    return any((project / path).is_file() and _md5(project / path) != md5 for path, md5 in inputs(locked).items())
+    """Returns whether an input of the stage is there with another content. `locked`: see `read_entry`."""
+    return any((project / path).is_file() and _md5(project / path) != md5 for path, md5 in input_hashes(locked).items())
 
 
 def _md5(file: Path) -> str:

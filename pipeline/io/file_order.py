@@ -31,25 +31,25 @@ GAP = 1.5
 Time stamps vary by less."""
 
 
-def in_order(files: Iterable[str]) -> list[str]:
+def sort_by_number(files: Iterable[str]) -> list[str]:
     """Sorts by the value of the numbers: frame2 comes before frame10, and 12.53 before 12.6."""
     by_name = sorted(files)
     keys = list(map(_sort_key, _tokenize(by_name)))
     return [by_name[n] for n in sorted(range(len(keys)), key=keys.__getitem__)]
 
 
-def two_for_one_number(files: list[str]) -> tuple[str, str] | None:
+def find_interleaved_pair(files: list[str]) -> tuple[str, str] | None:
     """Returns two images that differ only in the text after their numbers, if there are many such.
 
     An example is 0001_left and 0001_right.
     """
-    by_name = in_order(files)
+    by_name = sort_by_number(files)
     keys = list(map(_sort_key, _tokenize(by_name)))
     pairs = [t for t, (a, b) in enumerate(pairwise(keys)) if len(a) > 1 and a[:-1] == b[:-1] and a[-1] != b[-1]]
     return (by_name[pairs[0]], by_name[pairs[0] + 1]) if 3 * len(pairs) > len(files) else None
 
 
-def recordings(files: list[str]) -> list[int]:
+def recording_starts(files: list[str]) -> list[int]:
     """Returns the first frame of each recording in a folder, except the first recording. `files` are in order.
 
     What stands before the number of the frame names the recording: drive1_0001, drive1_0002, drive2_0001.
@@ -66,14 +66,14 @@ def recordings(files: list[str]) -> list[int]:
     return [t for t in starts if changes[t - 1] not in times]
 
 
-def gaps(files: list[str]) -> list[int]:
+def frames_after_gaps(files: list[str]) -> list[int]:
     """Returns the frames that follow missing ones: 1, 2, 3, 7 has a gap, and 2, 4, 6, 8 has none.
 
     `files` are in order.
     """
     names = _tokenize(files)
     after_gaps: list[int] = []
-    for start, stop in pairwise([0, *recordings(files), len(files)]):
+    for start, stop in pairwise([0, *recording_starts(files), len(files)]):
         steps = {t: step for t in range(start + 1, stop) if (step := _step(names[t - 1], names[t]))}
         usual = median_low(steps.values()) if steps else 0
         after_gaps += [t for t, step in steps.items() if step > GAP * usual]
@@ -87,7 +87,7 @@ def _step(before: Tokens, now: Tokens) -> float:
     return float(now[changed[0]]) - float(before[changed[0]]) if is_one_number else 0.0
 
 
-def same_numbers(frames: list[str], others: list[str]) -> dict[str, str]:
+def pair_by_number(frames: list[str], others: list[str]) -> dict[str, str]:
     """Returns frame -> the other file with its number, such as rgb_0100 -> seg_0100.
 
     Numbers that all frames share do not count.

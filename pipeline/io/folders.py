@@ -6,7 +6,7 @@ from typing import NoReturn
 
 from pipeline.errors import InputError
 
-ADDED = {
+SYSTEM_FILES = {
     "__macosx",
     "thumbs.db",
     "desktop.ini",
@@ -24,10 +24,10 @@ MOST_FILES = 2_000_000
 
 def is_hidden(name: str) -> bool:
     """Returns whether a file or folder is never input. Macs write a file `._a.png` beside `a.png`."""
-    return name.startswith(".") or name.lower() in ADDED
+    return name.startswith(".") or name.lower() in SYSTEM_FILES
 
 
-def files(folder: Path) -> list[str]:
+def list_files(folder: Path) -> list[str]:
     """Returns the sorted names of all files in the folder and its subfolders, relative to it.
 
     A link to a folder is followed.
@@ -39,7 +39,7 @@ def files(folder: Path) -> list[str]:
     for start in todo:  # links to folders are appended on the way
         real_start = os.path.realpath(start)
         is_new = real_start not in listed
-        for parent, subfolders, names in os.walk(start, onerror=refuse):
+        for parent, subfolders, names in os.walk(start, onerror=raise_unreadable):
             real = real_start + parent[len(start) :]
             listed.add(real)
             subfolders[:] = [name for name in subfolders if not is_hidden(name)]
@@ -72,11 +72,11 @@ def root(path: Path) -> Path:
     return path.parent if path.is_file() else path
 
 
-def refuse(error: OSError) -> NoReturn:
+def raise_unreadable(error: OSError) -> NoReturn:
     raise InputError(f"{error.filename}: cannot be read ({error.strerror}); remove it if it is a broken link") from None
 
 
-def version_of(file: Path) -> tuple[int, int]:
+def file_version(file: Path) -> tuple[int, int]:
     """Returns the size of a file and the time of its last change, which programs cannot set back."""
     state = file.stat()
     return state.st_size, state.st_ctime_ns

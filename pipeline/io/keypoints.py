@@ -22,7 +22,7 @@ COCO_BODY = (0, 16, 15, 18, 17, 5, 2, 6, 3, 7, 4, 12, 9, 13, 10, 14, 11)
 """For each of COCO's 17 keypoints, its number among ours."""
 
 
-def person(points: Float[np.ndarray, "n 3"], places: tuple[int, ...]) -> Float32[np.ndarray, "137 3"]:
+def expand_keypoints(points: Float[np.ndarray, "n 3"], places: tuple[int, ...]) -> Float32[np.ndarray, "137 3"]:
     """Returns all keypoints of a person, with `points` (x, y, score) at the numbers `places`. Others are 0.
 
     If `places` has no neck or middle of the hips, it is the mean of both shoulders or hips.

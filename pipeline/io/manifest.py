@@ -11,10 +11,10 @@ from pathlib import Path
 from typing import Any
 
 from pipeline import paths
-from pipeline.errors import InputError, unreadable
+from pipeline.errors import InputError, as_input_error
 from pipeline.io import outputs, tables
 
-NUMBERS = frozenset({"first_frame", "num_frames", "labelled", "height", "width"})
+INTEGER_COLUMNS = frozenset({"first_frame", "num_frames", "labelled", "height", "width"})
 """Columns with whole numbers."""
 
 Row = dict[str, Any]
@@ -32,7 +32,7 @@ def write_table(path: Path, rows: Sequence[Mapping[str, Any]], columns: Sequence
     with outputs.replacing(path) as new, new.open("w", newline="", encoding="utf-8") as file:
         writer = csv.DictWriter(file, columns, extrasaction="ignore", lineterminator="\n")
         writer.writeheader()
-        writer.writerows({name: tables.safe(value) for name, value in row.items()} for row in rows)
+        writer.writerows({name: tables.escape_formula(value) for name, value in row.items()} for row in rows)
 
 
 def read(folder: Path) -> list[Row]:
@@ -40,28 +40,30 @@ def read(folder: Path) -> list[Row]:
     path = paths.manifest(folder)
     if not path.is_file():
         raise InputError(f"{path} is missing: the stage {folder.name} has not run; `dvc repro` runs stages in order")
-    return table(path)
+    return read_table(path)
 
 
-def table(path: Path) -> list[Row]:
+def read_table(path: Path) -> list[Row]:
     """Reads a table with the column `clip`. The columns in NUMBERS are converted to int."""
-    with unreadable(f"{path}: is damaged; run the stage again"), path.open(newline="", encoding="utf-8") as file:
+    with as_input_error(f"{path}: is damaged; run the stage again"), path.open(newline="", encoding="utf-8") as file:
         return [_parse_row(row) for row in csv.DictReader(file, strict=True)]
 
 
 def _parse_row(row: dict[str, str]) -> Row:
     clip = row["clip"]  # a table without this column is damaged
-    values = {name: int(value) if name in NUMBERS else tables.plain(value) for name, value in row.items()}
+    values = {
+        name: int(value) if name in INTEGER_COLUMNS else tables.unescape_formula(value) for name, value in row.items()
+    }
     return {"clip": clip, **values}
 
 
-def left_out(clips_folder: Path) -> list[Row]:
+def read_left_out(clips_folder: Path) -> list[Row]:
     """Returns the clips that could not be used.
 
     The columns are item_key (the key of the sequence), clip, split, num_frames and reason.
     """
     path = paths.left_out(clips_folder)
-    return table(path) if path.is_file() else []
+    return read_table(path) if path.is_file() else []
 
 
 def keys(folder: Path) -> dict[str, str]:

@@ -88,7 +88,7 @@ def _flush(path: Path) -> None:
 
 
 @contextmanager
-def cleaning_up() -> Iterator[None]:
+def clean_up_on_signals() -> Iterator[None]:
     """Lets SIGTERM and a closed terminal raise an exception, as Ctrl-C does, so that unfinished files are removed."""
 
     def stop(number: int, _frame: FrameType | None) -> None:

@@ -11,7 +11,7 @@ from os.path import commonprefix
 from posixpath import splitext
 
 from pipeline.io.patterns import FRAME, NAME
-from pipeline.io.tables import comparable
+from pipeline.io.tables import normalize_name
 from pipeline.io.video.files import VIDEOS
 
 SEPARATOR = "[-_. ]"
@@ -29,19 +29,19 @@ MOST_KINDS = 6
 """More groups with the same names are classes or recordings whose files are numbered alike."""
 
 
-def forms(files: Iterable[str], names: Iterable[str]) -> dict[str, list[str]]:
+def group_by_pattern(files: Iterable[str], names: Iterable[str]) -> dict[str, list[str]]:
     """Groups files by the pattern that their paths follow. `names` are those of the sequences."""
-    components = {component for name in names for component in comparable(name).lower().split("/")}
+    components = {component for name in names for component in normalize_name(name).lower().split("/")}
     with_name = cache(partial(_replace_name, components))
     groups: dict[str, list[str]] = {}
     for path, group in _collapse_series(files, components):
-        stem, ending = splitext(comparable(path))  # pathlib is too slow for a million files
+        stem, ending = splitext(normalize_name(path))  # pathlib is too slow for a million files
         pattern = "/".join(map(with_name, stem.split("/")))
         groups.setdefault(re.sub(r"(\{name\}/)+(?=\{name\})", "", pattern) + ending.lower(), []).extend(group)
     return groups
 
 
-def at_most(groups: dict[str, list[str]], count: int) -> dict[str, list[str]]:
+def limit_groups(groups: dict[str, list[str]], count: int) -> dict[str, list[str]]:
     """Joins the smallest groups with `*` until there are only `count`: first those with one ending, then all others."""
     if len(groups) <= count:
         return groups
@@ -56,7 +56,7 @@ def at_most(groups: dict[str, list[str]], count: int) -> dict[str, list[str]]:
     }
 
 
-def twins(paths: Collection[str]) -> dict[str, dict[str, str]]:
+def find_parallel_groups(paths: Collection[str]) -> dict[str, dict[str, str]]:
     """Finds groups with the same names, such as walk_src and ride_src beside walk_vis and ride_vis.
 
     Takes paths without endings. Returns the pattern of each group, and the name of each of its paths.

@@ -12,7 +12,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from functools import cache
 from itertools import chain, groupby
 
-from pipeline.io.tables import comparable
+from pipeline.io.tables import normalize_name
 
 NAME, FRAME = "{name}", "{frame}"
 WILDCARD = re.compile(r"(\{name\}|\{frame\}|\*)")
@@ -20,7 +20,7 @@ EXPRESSIONS = {NAME: r"(.+)(?!(?<=\d)\d)", FRAME: "[^/]+", "*": ".*"}
 """A name does not end in the middle of a number."""
 
 
-def footage_among(
+def match_footage(
     files: Iterable[str], footage: Sequence[str], maps: Mapping[str, Sequence[str]] | None = None
 ) -> dict[str, str]:
     """Returns the name of each file that is footage. A pattern that begins with ! leaves files out.
@@ -34,13 +34,13 @@ def footage_among(
     return _match_names(files, wanted, rivals=list(chain.from_iterable((maps or {}).values())))
 
 
-def maps_among(files: Iterable[str], patterns: Sequence[str], footage: Sequence[str] = ()) -> dict[str, str]:
+def match_maps(files: Iterable[str], patterns: Sequence[str], footage: Sequence[str] = ()) -> dict[str, str]:
     """Returns the name of each file that follows the patterns of one map, and is not footage."""
     rivals = [pattern for pattern in footage if not pattern.startswith("!")]
     return _match_names(files, patterns, rivals=rivals, wins_ties=True)
 
 
-def by_name(names: Mapping[str, str]) -> dict[str, list[str]]:
+def group_by_name(names: Mapping[str, str]) -> dict[str, list[str]]:
     """Takes the name of each file, and returns the files of each name."""
     files: dict[str, list[str]] = {}
     for file, name in names.items():
@@ -59,7 +59,7 @@ def _match_names(
     for file in files:
         if file.startswith("/"):  # it lies outside of the source's path
             continue
-        path = file if file.isascii() else comparable(file)
+        path = file if file.isascii() else normalize_name(file)
         for expression, is_wanted in expressions:
             if match := expression.fullmatch(path):
                 if is_wanted:
@@ -75,5 +75,5 @@ def _join_name(groups: tuple[str, ...]) -> str:
 
 @cache
 def _compile(pattern: str) -> re.Pattern[str]:
-    pieces = WILDCARD.split(comparable(pattern).removeprefix("./"))
+    pieces = WILDCARD.split(normalize_name(pattern).removeprefix("./"))
     return re.compile("".join(EXPRESSIONS.get(piece) or re.escape(piece) for piece in pieces), re.IGNORECASE)

@@ -7,22 +7,22 @@ from pathlib import Path, PurePosixPath
 
 from pipeline.errors import InputError
 from pipeline.io import folders, images
-from pipeline.io.file_order import in_order
-from pipeline.io.images.files import by_folder
+from pipeline.io.file_order import sort_by_number
+from pipeline.io.images.files import group_by_folder
 from pipeline.io.images.pixels import Picture
 from pipeline.io.images.stored import StoredImage
 from pipeline.io.video import Video
 from pipeline.io.video.files import VIDEOS
 from pipeline.io.video.planes import Format
 
-USUAL_RATE = 25
+DEFAULT_RATE = 25
 """The frames per second of a folder, unless a setting or option says otherwise."""
 
 
 class FrameFolder:
     """Images with the interface of a `Video`."""
 
-    frames_per_second = Fraction(USUAL_RATE)
+    frames_per_second = Fraction(DEFAULT_RATE)
 
     def __init__(self, path: Path, files: Sequence[str], *, accurate: bool = True) -> None:
         """Reads the header of the first image.
@@ -33,7 +33,7 @@ class FrameFolder:
         self._images = images.ImageSequence([path / file for file in files], accurate=accurate)
         self.size = self.width, self.height = images.read_size(path / files[0])
         self.bits = 16 if images.is_deep(path / files[0]) else 8
-        named = [numbers[-1] for file in files if (numbers := numbers_in(file))]
+        named = [numbers[-1] for file in files if (numbers := numbers_in_name(file))]
         self.numbers: Sequence[int] = named if len(set(named)) == len(files) else range(len(files))
         """The number by which users name each frame: that in the name of its file, if they all differ."""
 
@@ -73,13 +73,13 @@ def read_video(path: str | Path) -> Recording:
     Iterate over the result to get RGB frames: uint8, height x width x 3.
     """
     path = Path(path).expanduser()
-    return open_recording(path, files_of(folders.files(path))) if path.is_dir() else Video(path)
+    return open_recording(path, recording_files(folders.list_files(path))) if path.is_dir() else Video(path)
 
 
 def open_recording(root: Path, files: Sequence[str], *, accurate: bool = True) -> Recording:
     """Opens a video or a folder of frames.
 
-    `files` are those of `files_of`, relative to `root`. `accurate`: the setting `source.accurate_colours`.
+    `files` are those of `recording_files`, relative to `root`. `accurate`: the setting `source.accurate_colours`.
     """
     if not files:
         raise InputError(f"{root}: must have one video, or the frames of one as images")
@@ -88,24 +88,24 @@ def open_recording(root: Path, files: Sequence[str], *, accurate: bool = True) -
     return FrameFolder(root, files, accurate=accurate)
 
 
-def files_of(names: list[str]) -> list[str]:
+def recording_files(names: list[str]) -> list[str]:
     """Returns the images among these files in their order, or else the only video.
 
     Subfolders count if there are no other images.
     """
-    groups = by_folder(names, ".")
+    groups = group_by_folder(names, ".")
     used_folders = ["."] if "." in groups else sorted(groups)
-    pictures = [file for folder in used_folders for file in in_order(groups[folder])]
+    pictures = [file for folder in used_folders for file in sort_by_number(groups[folder])]
     videos = [name for name in names if PurePosixPath(name).suffix.lower() in VIDEOS]
     if pictures:
         return pictures
     return videos if len(videos) == 1 else []
 
 
-def frame_at(recording: Recording, t: int) -> Picture:
+def read_frame(recording: Recording, t: int) -> Picture:
     return next(recording.read(range(t, t + 1)))
 
 
-def numbers_in(name: str) -> list[int]:
+def numbers_in_name(name: str) -> list[int]:
     """Returns the numbers in the name of a file."""
     return [int(digits) for digits in re.findall(r"\d+", PurePosixPath(name).stem)]

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pandas as pd
 
-from pipeline.errors import unreadable
+from pipeline.errors import as_input_error
 
 
 def read_index(dataset: Path, split: str) -> pd.DataFrame:
@@ -14,5 +14,5 @@ def read_index(dataset: Path, split: str) -> pd.DataFrame:
     Frame 0 of the clip is frame `first_frame` of its sequence.
     """
     path = dataset / f"{split}.parquet"
-    with unreadable(f"{path}: is damaged"):
+    with as_input_error(f"{path}: is damaged"):
         return pd.read_parquet(path)

@@ -25,7 +25,7 @@ from pathlib import Path
 
 from pipeline import paths
 from pipeline.errors import InputError
-from pipeline.fingerprint import key_of
+from pipeline.hashing import key_of
 from pipeline.io.outputs import link_or_copy, move_finished
 
 ALL_RESULTS = "the store"
@@ -68,7 +68,7 @@ class Store:
             return is_complete(entry, needed)
         except ValueError:
             return False
-        return all(size_of(f"{entry}/{name}") == size for name, size in sizes.items())
+        return all(file_size(f"{entry}/{name}") == size for name, size in sizes.items())
 
     def wait_for(self, key: str) -> None:
         """Returns when a result that another machine has stored is visible here.
@@ -114,9 +114,9 @@ class Store:
         unfinished.mkdir(parents=True)
         try:
             yield unfinished
-            sizes = {file.relative_to(unfinished).as_posix(): file.stat().st_size for file in files_in(unfinished)}
+            sizes = {file.relative_to(unfinished).as_posix(): file.stat().st_size for file in walk_files(unfinished)}
             (unfinished / SIZES).write_text(json.dumps(sizes))
-            for file in files_in(unfinished):
+            for file in walk_files(unfinished):
                 # a link to a shared cache is read-only already, and may belong to another user
                 if file.stat().st_mode & 0o222:
                     file.chmod(0o444)
@@ -140,7 +140,7 @@ class Store:
         if not self.has(key):
             raise InputError(f"{entry} was removed from the store during the run: run again")
         destination.mkdir(parents=True, exist_ok=True)
-        for file in files_in(entry):
+        for file in walk_files(entry):
             if file.name != SIZES:
                 link_or_copy(file, destination / file.relative_to(entry))
 
@@ -181,11 +181,11 @@ class Store:
             yield
 
 
-def files_in(folder: Path) -> list[Path]:
+def walk_files(folder: Path) -> list[Path]:
     return sorted(file for file in folder.rglob("*") if file.is_file())
 
 
-def size_of(file: str) -> int | None:
+def file_size(file: str) -> int | None:
     """Returns the size in bytes, or None if the file is missing.
 
     Takes text, because with thousands of results that is seconds faster than Path.
@@ -196,17 +196,17 @@ def size_of(file: str) -> int | None:
         return None
 
 
-def entries_in(folder: Path | os.DirEntry[str]) -> Iterator[os.DirEntry[str]]:
+def walk_entries(folder: Path | os.DirEntry[str]) -> Iterator[os.DirEntry[str]]:
     """Yields all files, links and folders at any depth. Nothing if the folder is missing."""
     with suppress(FileNotFoundError, NotADirectoryError):
         for entry in list(os.scandir(folder)):
             yield entry
             if entry.is_dir(follow_symlinks=False):
-                yield from entries_in(entry)
+                yield from walk_entries(entry)
 
 
 def is_complete(folder: Path, needed: Sequence[str]) -> bool:
     """Returns whether a folder is not empty, and has the `needed` files and no broken link."""
-    entries = list(entries_in(folder))
+    entries = list(walk_entries(folder))
     has_broken_link = any(not (entry.is_file() or entry.is_dir()) for entry in entries)
     return bool(entries) and not has_broken_link and all((folder / name).is_file() for name in needed)

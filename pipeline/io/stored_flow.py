@@ -26,7 +26,7 @@ def read(file: arrays.ArrayFile, stride: int, frames: Sequence[int]) -> Float16[
     return np.stack([as_float16(cv2.resize(as_float32(flow), (width, height))) for flow in coarse_flows])
 
 
-def coarse(flow: Float32[np.ndarray, "h w 2"]) -> Float32[np.ndarray, "_ _ 2"]:
+def shrink(flow: Float32[np.ndarray, "h w 2"]) -> Float32[np.ndarray, "_ _ 2"]:
     height, width = flow.shape[:2]
     return cv2.resize(flow, (ceil(width / SHRINKING), ceil(height / SHRINKING)), interpolation=cv2.INTER_AREA)
 

@@ -12,7 +12,7 @@ from collections.abc import Collection
 from pathlib import Path
 from typing import Any
 
-from pipeline.errors import InputError, shown, unreadable
+from pipeline.errors import InputError, as_input_error, short_repr
 
 DELIMITERS = ",;\t"
 """Excel separates values by semicolons where numbers have a decimal comma."""
@@ -27,7 +27,7 @@ FORMULA = re.compile(r"'*[=+\-@\t\r]")
 
 def read_text(path: Path) -> str:
     """Decodes UTF-8, UTF-16 and code page 1252. All line ends become a newline."""
-    with unreadable(f"{path}: cannot be read as text; save it as UTF-8"):
+    with as_input_error(f"{path}: cannot be read as text; save it as UTF-8"):
         raw = path.read_bytes()
         text = raw.decode(_guess_encoding(raw))
         if "\0" in text:
@@ -48,7 +48,7 @@ def read(path: Path, *layouts: Collection[str]) -> list[dict[str, str]]:
     they are.
     """
     text = read_text(path)
-    with unreadable(f"{path}: is damaged, perhaps by a missing quote"):
+    with as_input_error(f"{path}: is damaged, perhaps by a missing quote"):
         for delimiter in DELIMITERS:
             for number, cells in enumerate(split_cells(text, delimiter, strict=False)):
                 names = {cell.casefold() for cell in cells}
@@ -69,7 +69,7 @@ def read_json(path: Path) -> Any:
 def split_cells(text: str, delimiter: str, *, strict: bool) -> list[list[str]]:
     """Returns the lines that are not empty. `strict`: raise csv.Error for wrong quotes."""
     lines = csv.reader(io.StringIO(text), delimiter=delimiter, skipinitialspace=True, strict=strict)
-    return [cells for line in lines if any(cells := [plain(cell.strip()) for cell in line])]
+    return [cells for line in lines if any(cells := [unescape_formula(cell.strip()) for cell in line])]
 
 
 def _as_rows(path: Path, lines: list[list[str]], layout: Collection[str]) -> list[dict[str, str]]:
@@ -78,20 +78,21 @@ def _as_rows(path: Path, lines: list[list[str]], layout: Collection[str]) -> lis
     for line in lines[1:]:
         if any(line[len(header) :]):
             raise InputError(
-                f"{path}: the row {shown(line)} has more values than there are columns: put quotes around each value"
+                f"{path}: the row {short_repr(line)} has more values than there are columns: "
+                "put quotes around each value"
             )
     return [dict(zip(header, line + [""] * (len(header) - len(line)), strict=False)) for line in lines[1:]]
 
 
-def safe(value: object) -> object:
-    """Puts an apostrophe before text that a spreadsheet would run as a formula. `plain` removes it."""
+def escape_formula(value: object) -> object:
+    """Puts an apostrophe before text that a spreadsheet would run as a formula. `unescape_formula` removes it."""
     return f"'{value}" if isinstance(value, str) and FORMULA.match(value) else value
 
 
-def plain(cell: str) -> str:
+def unescape_formula(cell: str) -> str:
     return cell[1:] if cell.startswith("'") and FORMULA.match(cell) else cell
 
 
-def comparable(name: str) -> str:
+def normalize_name(name: str) -> str:
     """Returns the same text for names of a file that look alike. Macs store accents as characters of their own."""
     return unicodedata.normalize("NFC", name.strip()).replace("\\", "/")

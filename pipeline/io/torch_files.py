@@ -8,13 +8,13 @@ import torch
 from safetensors.torch import load_file
 from torch import nn
 
-from pipeline.errors import unreadable
+from pipeline.errors import as_input_error
 from pipeline.io import outputs
 
 
 def read_weights(path: Path) -> dict[str, Any]:
     """Reads a state dict, from a file of torch or of safetensors."""
-    with unreadable(f"{path} is not a file with weights"):
+    with as_input_error(f"{path} is not a file with weights"):
         if path.suffix == ".safetensors":
             return load_file(path)
         return torch.load(path, map_location="cpu", weights_only=True)
@@ -26,14 +26,14 @@ def load_weights(network: nn.Module, path: Path, rename: Callable[[str], str] = 
     `rename` converts a name in the file to the name in the network. By default, names stay the same.
     """
     saved = read_weights(path)
-    with unreadable(f"{path} does not fit {type(network).__name__}"):
+    with as_input_error(f"{path} does not fit {type(network).__name__}"):
         weights = saved.get("state_dict", saved)
         network.load_state_dict({rename(name.removeprefix("module.")): tensor for name, tensor in weights.items()})
 
 
 def read_state(path: Path, *, lazily: bool = False) -> dict[str, Any]:
     """Reads a file written by `save_state`. `lazily`: tensors are read only if they are used."""
-    with unreadable(f"{path}: this checkpoint is damaged; remove it to start again"):
+    with as_input_error(f"{path}: this checkpoint is damaged; remove it to start again"):
         return torch.load(path, map_location="cpu", weights_only=True, mmap=lazily)
 
 

@@ -15,7 +15,7 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Any, Literal
 
-from pipeline.errors import InputError, some_names, unreadable
+from pipeline.errors import InputError, as_input_error, format_names
 from pipeline.io import folders, tables
 from pipeline.io.video.files import VIDEOS
 
@@ -62,7 +62,7 @@ WHOLE_VIDEO = VideoSegment(0, math.inf, "seconds")
 
 
 @dataclass
-class Listed:
+class VideoListing:
     """What all tables of a folder say. Paths are relative to it."""
 
     captions: dict[str, str] = field(default_factory=dict)
@@ -79,14 +79,14 @@ class Listed:
     problems: list[str] = field(default_factory=list)
 
 
-def read(root: Path, files: Sequence[str]) -> Listed:
+def read(root: Path, files: Sequence[str]) -> VideoListing:
     """Reads the tables among `files`, which are relative to `root`."""
-    videos = {tables.comparable(file): file for file in files if file.lower().endswith(VIDEOS)}
-    listed = Listed()
+    videos = {tables.normalize_name(file): file for file in files if file.lower().endswith(VIDEOS)}
+    listed = VideoListing()
     for names in _find_tables(files):
         try:
-            with unreadable(f"{root / names[0]}: is not a table of videos, with a row such as {EXAMPLE}"):
-                rows = _read_rows(*((root.absolute() / name, folders.version_of(root / name)) for name in names))
+            with as_input_error(f"{root / names[0]}: is not a table of videos, with a row such as {EXAMPLE}"):
+                rows = _read_rows(*((root.absolute() / name, folders.file_version(root / name)) for name in names))
             _add_table(listed, rows, names, videos)
         except InputError as problem:
             listed.problems.append(str(problem))
@@ -103,7 +103,7 @@ def _find_tables(files: Sequence[str]) -> Iterator[tuple[str, ...]]:
             yield file, prompt
 
 
-def _add_table(listed: Listed, rows: list[Row], names: tuple[str, ...], videos: dict[str, str]) -> None:
+def _add_table(listed: VideoListing, rows: list[Row], names: tuple[str, ...], videos: dict[str, str]) -> None:
     """Adds the rows of one table to `listed`. `names`: the files of the table."""
     entries = [_first_value(row, VIDEO_COLUMNS) for row in rows]
     folder = _base_folder(names[0], entries, videos)
@@ -153,15 +153,15 @@ def _describe_problems(
 ) -> Iterator[str]:
     """Yields a sentence each about missing videos, second captions, and scenes whose times are not understood."""
     if missing:
-        yield f"{names[0]} lists files that are not there: {some_names(missing)}"
+        yield f"{names[0]} lists files that are not there: {format_names(missing)}"
     if repeated:
         yield (
-            f"{names[-1]} has a second caption for {some_names([*dict.fromkeys(repeated)])}, and the first is used: "
+            f"{names[-1]} has a second caption for {format_names([*dict.fromkeys(repeated)])}, and the first is used: "
             "give each scene its own start_time and end_time, or start_frame and end_frame"
         )
     if unclear:
         yield (
-            f"{names[0]}: the caption of {some_names(unclear, most=3)} is left out: "
+            f"{names[0]}: the caption of {format_names(unclear, most=3)} is left out: "
             "give a start and a later end, as whole frames, or as times such as 62.5 or 0:01:02.5"
         )
 
@@ -203,10 +203,10 @@ def _find_video(entry: str, folder: str, videos: dict[str, str]) -> str:
 
     An absolute path may be from another machine, so its first folders are dropped until it fits.
     """
-    components = tables.comparable(entry).split("/")
+    components = tables.normalize_name(entry).split("/")
     is_absolute = not components[0] or components[0].endswith(":")
     for start in range(len(components) if is_absolute else 1):
-        if video := videos.get(posixpath.normpath(posixpath.join(tables.comparable(folder), *components[start:]))):
+        if video := videos.get(posixpath.normpath(posixpath.join(tables.normalize_name(folder), *components[start:]))):
             return video
     return ""
 

@@ -4,7 +4,7 @@ import uuid
 
 from pipeline import params, paths
 from pipeline.io.outputs import link_or_copy, move_finished
-from pipeline.io.store import SIZES, Store, files_in
+from pipeline.io.store import SIZES, Store, walk_files
 from pipeline.params.file import load
 
 HIDING_REPORT = 3
@@ -17,7 +17,7 @@ def replace_links(store: Store) -> None:
     Releases before 0.4 stored links into DVC's cache, which `dvc gc` breaks.
     """
     older = (store.path(key) for key in store.keys() if not (store.path(key) / SIZES).exists())
-    for link in (file for entry in older for file in files_in(entry) if file.is_symlink()):
+    for link in (file for entry in older for file in walk_files(entry) if file.is_symlink()):
         real = store.root / "tmp" / uuid.uuid4().hex
         link_or_copy(link, real)
         move_finished(real, link)

@@ -1,6 +1,6 @@
 """Types and meaning of everything in params.yaml. The values are in that file alone.
 
-Only a setting that is newer than the first release has a default here, for older files: see `Section.counted`.
+Only a setting that is newer than the first release has a default here, for older files: see `Section.key_fields`.
 Begin with entry.py, which lists the sections of a data set. file.py reads params.yaml.
 
 Import each name from the file that defines it, without an alias: pipeline/fingerprint.py finds its file by the name.

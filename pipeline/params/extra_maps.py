@@ -64,7 +64,7 @@ class ExtraMap(Backend):
         names = {"input", "range", "inverse"}
         return self.model_dump_json(include=names | {"meaning"} if self.meaning else names)
 
-    def counted(self) -> dict[str, Any]:
+    def key_fields(self) -> dict[str, Any]:
         """Returns the settings that change the stored values. The others only say how these are used."""
         return self.model_dump(include={"backend", "options", "batch_size"}, exclude_defaults=True)
 

@@ -9,7 +9,7 @@ from typing import Any, TypeVar
 from pydantic import ValidationError
 
 from pipeline import params, paths
-from pipeline.errors import InputError, did_you_mean, shown
+from pipeline.errors import InputError, did_you_mean, short_repr
 from pipeline.params import yaml_file
 
 T = TypeVar("T", bound=params.Section)
@@ -27,7 +27,7 @@ class Params:
 
     def __init__(self, values: Any, path: Path) -> None:
         if not isinstance(values, dict):
-            raise InputError(f"{path} must contain sections, found {shown(values)}")
+            raise InputError(f"{path} must contain sections, found {short_repr(values)}")
         self._values, self._path = values, path
         self._entries: dict[str, params.Entry] = {}
         known = ["machine", *params.SECTIONS, "unchanged", "versions", *GROUPS]  # `unchanged` is a YAML anchor
@@ -51,7 +51,7 @@ class Params:
         version = versions.get(stage, unlisted or installed) if isinstance(versions, dict) else None
         if type(version) is not int or version < 1:
             raise InputError(
-                f"{self._path}: versions.{stage} is {shown(version)}, but must be a whole number: "
+                f"{self._path}: versions.{stage} is {short_repr(version)}, but must be a whole number: "
                 "`vid2vid update` sets it"
             )
         if version > installed:
@@ -101,7 +101,7 @@ class Params:
             )
         return self._checked_entry("catalog", name)
 
-    def shared(self, cls: type[T]) -> T:
+    def default_section(self, cls: type[T]) -> T:
         """Returns a section with the default settings at the top of the file."""
         name = params.section_name(cls)
         return _validate(cls, self._values.get(name), f"{self._path}: {name}")
@@ -123,13 +123,13 @@ class Params:
             return {**_released_entries("datasets"), **_released_entries("catalog")}
         group = self._values.get(name) or {}
         if not isinstance(group, dict):
-            raise InputError(f"{self._path}: {name} must contain data sets by name, found {shown(group)}")
+            raise InputError(f"{self._path}: {name} must contain data sets by name, found {short_repr(group)}")
         return group
 
     def _checked_entry(self, group: str, name: str) -> params.Entry:
         own, where = self._group(group)[name], f"{self._path}: {group}.{name}"
         if not isinstance(own, dict):
-            raise InputError(f"{where} must contain source and sections, found {shown(own)}")
+            raise InputError(f"{where} must contain source and sections, found {short_repr(own)}")
         if missing := [section for section in params.SECTIONS if section not in own]:
             raise InputError(f"{where}.{missing[0]} is missing: add `{missing[0]}: {{}}`")
         shared = {section: self._values.get(section) for section in params.SECTIONS}
@@ -220,7 +220,7 @@ def format_error(where: str, problem: Any, known: list[str] | None = None) -> st
         return f"{name} is missing"
     if isinstance(problem["input"], dict):  # a check of several settings: the message names them
         return f"{name}: {why}"
-    return f"{name} is {shown(problem['input'])}: {why[0].lower()}{why[1:]}"
+    return f"{name} is {short_repr(problem['input'])}: {why[0].lower()}{why[1:]}"
 
 
 def _all_fields() -> list[str]:

@@ -81,7 +81,7 @@ METRICS = (  # the most important first
         "warping error",
         "lower",
         "Flicker along the real movement. Blurred video also has little.",
-        "default_scores:of_frames",
+        "default_scores:frame_scores",
         "always",
     ),
     Metric(
@@ -89,7 +89,7 @@ METRICS = (  # the most important first
         "own flicker",
         "lower",
         "How much colours change, if the video may move in its own way.",
-        "default_scores:of_frames",
+        "default_scores:frame_scores",
         "always",
     ),
     Metric(
@@ -111,7 +111,7 @@ METRICS = (  # the most important first
         "sharpness",
         "near 1",
         "Amount of fine detail. 1: as much as in the real frames.",
-        "default_scores:of_frames",
+        "default_scores:frame_scores",
         "always",
     ),
     Metric(
@@ -119,7 +119,7 @@ METRICS = (  # the most important first
         "PSNR",
         "higher",
         "How close each pixel is to the real one, in decibels.",
-        "default_scores:of_frames",
+        "default_scores:frame_scores",
         "always",
     ),
     Metric(
@@ -200,7 +200,7 @@ METRICS = (  # the most important first
         "higher",
         "The share of the body's keypoints that are near their real place, in {pck_samples} poses.",
         "map_scores:pck",
-        pool="map_scores:share",
+        pool="map_scores:correct_share",
         weights="mediapipe-*",
         enough=30,
         recorded={"network": "MediaPipe, 17 keypoints", "threshold": 0.05},

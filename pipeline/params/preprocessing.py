@@ -67,7 +67,7 @@ class Clips(Section):
     """Largest share of the videos or sequences that may be left out because they are damaged, empty or too short.
     It is rounded up to whole sequences. `left_out.csv` lists them. 0 = any of them stops the stage."""
 
-    uncounted = frozenset({"max_left_out"})
+    not_in_key = frozenset({"max_left_out"})
 
     def may_leave_out(self, bad: int, total: int) -> bool:
         return bad < total and (bad - 1) / total < self.max_left_out
@@ -101,7 +101,7 @@ class Clips(Section):
 class SegmentationModel(Section):
     """The network that labels the frames of a data set, and its training."""
 
-    uncounted: ClassVar[frozenset[str]] = frozenset({"save_every"})
+    not_in_key: ClassVar[frozenset[str]] = frozenset({"save_every"})
 
     architecture: (
         Literal[

@@ -54,7 +54,7 @@ class Evaluate(Section):
     pck_backend: Literal["mediapipe", "detr_mediapipe"] = "mediapipe"
     """The pose back-end with which `pck` finds people. `mediapipe` also finds them in animals and things."""
 
-    def asked(self) -> list[Metric]:
+    def asked_metrics(self) -> list[Metric]:
         return [BY_KEY[key] for key in self.metrics]
 
 

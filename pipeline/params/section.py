@@ -33,17 +33,17 @@ class Section(BaseModel):
 
     model_config = ConfigDict(frozen=True, extra="forbid", strict=True, allow_inf_nan=False)
 
-    uncounted: ClassVar[frozenset[str]] = frozenset()
+    not_in_key: ClassVar[frozenset[str]] = frozenset()
     """Fields that do not change the result. They are not part of its key in the store."""
 
-    def counted(self) -> dict[str, Any]:
+    def key_fields(self) -> dict[str, Any]:
         """Returns the values that are part of a result's key, also those of nested sections.
 
         A setting that a release adds has a default in its class: the value with which results stay as they were.
         It is left out.
         """
-        names = set(type(self).model_fields) - self.uncounted
-        nested = {name: section.counted() for name in names if isinstance(section := getattr(self, name), Section)}
+        names = set(type(self).model_fields) - self.not_in_key
+        nested = {name: section.key_fields() for name in names if isinstance(section := getattr(self, name), Section)}
         return {
             name: nested.get(name, value)
             for name, value in self.model_dump(include=names, exclude_defaults=True).items()

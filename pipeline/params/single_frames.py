@@ -59,7 +59,7 @@ class TrainImageGenerator(Section):
             raise ValueError("earlier_phases need generator.local_blocks of 1 or more, and scales of 2 or more")
         return self
 
-    def of(self, train: Train) -> Train:
+    def apply_to(self, train: Train) -> Train:
         """Returns `train` with the settings of this section. Unused ones get fixed values, as in `per_frame`."""
         unused: dict[str, Any] = dict.fromkeys(("width", "downsamplings", "blocks", "fine_blocks", "past_frames"), 1)
         unused |= {**NO_WARPING, "architecture": "paper", "foreground": False, "each_alone": False}

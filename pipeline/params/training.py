@@ -168,7 +168,7 @@ class Checkpoints(Section):
 class Train(PhaseSettings):
     """Settings of the last phase, and those that all phases share."""
 
-    uncounted: ClassVar[frozenset[str]] = frozenset({"save_every", "checkpointing"})
+    not_in_key: ClassVar[frozenset[str]] = frozenset({"save_every", "checkpointing"})
 
     generator: Generator
     appearance: Appearance | None

@@ -25,7 +25,7 @@ def read(path: Path) -> Any:
 
 
 def text(path: Path) -> str:
-    return decoded(path)[0]
+    return text_and_encoding(path)[0]
 
 
 def values(text: str, path: Path) -> Any:
@@ -65,7 +65,7 @@ def _describe_error(error: Exception, text: str) -> str:
     return f"line {number + 1}: {one_line(problem)}"
 
 
-def decoded(path: Path) -> tuple[str, str]:
+def text_and_encoding(path: Path) -> tuple[str, str]:
     """Returns the text of a file, with its line ends, and its encoding. UTF-8 and UTF-16 can have a byte-order mark."""
     try:
         if path.stat().st_size > MAX_BYTES:

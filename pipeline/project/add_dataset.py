@@ -7,7 +7,8 @@ from typing import Any
 from pipeline import paths
 from pipeline.clips import raw_files
 from pipeline.clips.sources import find_sequences
-from pipeline.engine import duplicates, file_roles, preflight, split_leaks, store_admin
+from pipeline.engine import raw_scan
+from pipeline.engine.checks import duplicates, file_roles, preflight, split_leaks
 from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError
 from pipeline.params.file import load
@@ -44,7 +45,7 @@ def from_footage(name: str, path: Path, task: Any, choices: Choices, *, quick: b
     elif choices.keeps_all:
         new_from_footage.run(name, path, task=task, quick=quick, **given)
     else:
-        new_from_footage.of_task(task)(name, path, quick=quick, **given)
+        new_from_footage.function_for_task(task)(name, path, quick=quick, **given)
         if task == "face":
             print("For the video of one person, --task portrait is faster, and has the size of the footage.")
 
@@ -52,7 +53,7 @@ def from_footage(name: str, path: Path, task: Any, choices: Choices, *, quick: b
 def _print_training_length(name: str) -> None:
     entry = load(paths.PARAMS).entry(name)
     train, image = entry.train, entry.train_image_generator
-    image_steps = f", and its model for the first frames {image.of(train).total_steps:,}" if image.enabled else ""
+    image_steps = f", and its model for the first frames {image.apply_to(train).total_steps:,}" if image.enabled else ""
     print(f"vid2vid takes {train.total_steps:,} steps{image_steps}.")
     print(f"For a hundredth of them, set datasets.{name}.train.step_share to {train.step_share / 100:g}.")
     labeller = entry.segmentation_model
@@ -69,7 +70,7 @@ def print_next_steps(name: str, choices: Choices) -> None:
     entry = all_params.entry(name)
     # the segmentation model may be that of another data set
     for dataset in {name, entry.segmentation.weights_from}:
-        store_admin.scan(dataset, hashes_later=hashes_later and dataset == name)
+        raw_scan.scan(dataset, hashes_later=hashes_later and dataset == name)
     hashes = raw_files.read(paths.files_table(name))
     if entry.has_maps:
         with suppress(InputError):  # the check below reports it

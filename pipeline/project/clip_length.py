@@ -8,9 +8,9 @@ from statistics import median_high
 
 from pipeline import params
 from pipeline.clips import scene_cuts
-from pipeline.clips.clips import plan_cuts
+from pipeline.clips.clips import plan_clips
 from pipeline.clips.sources import Footage
-from pipeline.errors import BadFootage, InputError, some_names
+from pipeline.errors import BadFootage, InputError, format_names
 from pipeline.project.recipes import Recipe
 
 CLIP_FRAMES = (range(40, 19, -1), range(19, 9, -1))
@@ -22,7 +22,9 @@ SHORT = 5 * CLIP_FRAMES[0][-1]
 """Of footage with fewer frames, a fifth is for testing, even if test clips are then shorter than training clips."""
 
 
-def fitting_clips(footage: Mapping[str, Footage], recipe: Recipe, shared: params.Clips) -> tuple[params.Clips, int]:
+def choose_clips_and_test_frames(
+    footage: Mapping[str, Footage], recipe: Recipe, shared: params.Clips
+) -> tuple[params.Clips, int]:
     """Returns the length of clips and the number of test frames that leave most frames for training.
 
     Every sequence of a usual length has room for both, between its cuts.
@@ -73,29 +75,35 @@ def _best_length_and_test_frames(
             missing = max(0, *(_frames_to_last_whole_clip(footage[name], frames) - test_frames for name in usual))
             test_frames += missing if is_short else ceil(missing / frames) * frames
             if test_frames <= num_frames // 2:
-                counts = [training_frames({name: footage[name]}, test_frames, clips) for name in usual]
+                counts = [count_training_frames({name: footage[name]}, test_frames, clips) for name in usual]
                 if all(counts):
                     options.append((sum(counts), clips, test_frames))
         if options:
             _, clips, test_frames = max(options, key=lambda option: option[0])
-            return _with_stride_for_recipe(clips, training_frames(footage, test_frames, clips), recipe), test_frames
+            return _with_stride_for_recipe(
+                clips, count_training_frames(footage, test_frames, clips), recipe
+            ), test_frames
     return None
 
 
-def training_clips(footage: Mapping[str, Footage], recipe: Recipe, shared: params.Clips) -> params.Clips:
+def choose_training_clips(footage: Mapping[str, Footage], recipe: Recipe, shared: params.Clips) -> params.Clips:
     """Returns the settings of the clips for sequences that are all for training.
 
     Their length leaves out fewest sequences, and then fewest frames.
     """
-    longest = [max(map(len, scene_cuts.between(sequence.shots, sequence.num_frames))) for sequence in footage.values()]
+    longest = [
+        max(map(len, scene_cuts.shot_ranges(sequence.shots, sequence.num_frames))) for sequence in footage.values()
+    ]
     if max(longest) < FEWEST:
         raise InputError(
-            f"{some_names([*footage])}: no {FEWEST} frames follow each other without a cut, as a training clip needs"
+            f"{format_names([*footage])}: no {FEWEST} frames follow each other without a cut, as a training clip needs"
         )
     lengths = CLIP_FRAMES[0] if median_high(longest) >= CLIP_FRAMES[0][-1] else CLIP_FRAMES[1]
     options = [shared.model_copy(update={"frames": frames, "stride": None}) for frames in lengths]
-    clips = max(options, key=lambda p: (sum(shot >= p.frames for shot in longest), training_frames(footage, 0, p)))
-    return _with_stride_for_recipe(clips, training_frames(footage, 0, clips), recipe)
+    clips = max(
+        options, key=lambda p: (sum(shot >= p.frames for shot in longest), count_training_frames(footage, 0, p))
+    )
+    return _with_stride_for_recipe(clips, count_training_frames(footage, 0, clips), recipe)
 
 
 def _with_stride_for_recipe(clips: params.Clips, num_frames: int, recipe: Recipe) -> params.Clips:
@@ -104,13 +112,13 @@ def _with_stride_for_recipe(clips: params.Clips, num_frames: int, recipe: Recipe
     return clips.model_copy(update={"stride": stride})
 
 
-def training_frames(footage: Mapping[str, Footage], test_frames: int, clips: params.Clips) -> int:
+def count_training_frames(footage: Mapping[str, Footage], test_frames: int, clips: params.Clips) -> int:
     """Returns the number of frames in all training clips. Sequences without room for their clips have none."""
     total = 0
     for name, sequence in footage.items():
         with suppress(BadFootage):
             total += sum(
-                len(frames) for split, frames in plan_cuts(sequence, test_frames, clips, name) if split == "train"
+                len(frames) for split, frames in plan_clips(sequence, test_frames, clips, name) if split == "train"
             )
     return total
 
@@ -122,6 +130,6 @@ def _frames_to_last_whole_clip(footage: Footage, frames: int) -> int:
     """
     if not footage.shots:
         return 0
-    shots = scene_cuts.between(footage.shots, footage.num_frames)
+    shots = scene_cuts.shot_ranges(footage.shots, footage.num_frames)
     stop = max((shot.stop for shot in shots if len(shot) >= frames), default=0)
     return footage.num_frames - stop + frames

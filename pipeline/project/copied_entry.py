@@ -6,25 +6,25 @@ from typing import Any
 from pipeline import params
 from pipeline.clips import published_splits, raw_files
 from pipeline.clips.sources import paired
-from pipeline.clips.sources.frames import by_sequence
+from pipeline.clips.sources.frames import group_by_sequence
 from pipeline.clips.sources.videos import footage_files
 from pipeline.errors import InputError
 from pipeline.io import palettes, patterns
-from pipeline.io.annotations.instance_files import background_of
+from pipeline.io.annotations.instance_files import find_background_id
 from pipeline.io.annotations.street_palettes import better_palette
-from pipeline.io.images.files import by_folder
-from pipeline.io.video.files import videos_among
+from pipeline.io.images.files import group_by_folder
+from pipeline.io.video.files import filter_videos
 from pipeline.params import yaml_file
 from pipeline.progress import notice
 from pipeline.project.choices import Choices
 from pipeline.project.raw_data import file_patterns, sequence_table
-from pipeline.project.raw_data.sequence_table import Row
+from pipeline.project.raw_data.sequence_table import SequenceRow
 
 Changes = dict[str, dict[str, Any]]
 """Section -> its new settings."""
 
 
-def changes(source: params.Frames | params.Paired, palette: str) -> Changes:
+def label_settings(source: params.Frames | params.Paired, palette: str) -> Changes:
     """Returns the settings for the labels and instances in the new folder: their palette and coding.
 
     `source`: that of the entry, with the new path. `palette`: the choice of the user, or empty.
@@ -35,7 +35,9 @@ def changes(source: params.Frames | params.Paired, palette: str) -> Changes:
     files = raw_files.names(root)
 
     def images(*folders: str) -> list[Path]:
-        return [root / file for folder in folders for group in by_folder(files, folder).values() for file in group]
+        return [
+            root / file for folder in folders for group in group_by_folder(files, folder).values() for file in group
+        ]
 
     if isinstance(source, params.Paired):
         labels = images("train_A", "test_A")
@@ -51,29 +53,29 @@ def changes(source: params.Frames | params.Paired, palette: str) -> Changes:
     if isinstance(source, params.Paired) and labels and source.palette:
         if not (instances := images("train_inst", "test_inst")):
             new_settings["instances"] = {"backend": "components"}
-        elif (background := background_of(instances, source.no_instance)) != source.no_instance:
+        elif (background := find_background_id(instances, source.no_instance)) != source.no_instance:
             new_settings["source"]["no_instance"] = background
     return new_settings
 
 
-def patterns_for(source: params.Frames | params.VideoFiles, path: Path) -> dict[str, Any]:
+def footage_patterns(source: params.Frames | params.VideoFiles, path: Path) -> dict[str, Any]:
     """Returns the settings of the source that say which files in `path` are footage.
 
     The patterns of the entry stay if they have maps, and fit these files.
     """
     files = raw_files.names(path)
-    fitting = [patterns.maps_among(files, own, source.footage) for own in source.maps.values()]
-    if fitting and all(fitting) and patterns.footage_among(files, source.footage, source.maps):
+    fitting = [patterns.match_maps(files, own, source.footage) for own in source.maps.values()]
+    if fitting and all(fitting) and patterns.match_footage(files, source.footage, source.maps):
         return {}
     settings: dict[str, Any] = {"footage": [], "maps": {}} if source.footage else {}
     if isinstance(source, params.Videos) and path.is_dir():
-        return settings | file_patterns.of_videos(path, files, videos_among(path, files), Choices())
+        return settings | file_patterns.settings_for_videos(path, files, filter_videos(path, files), Choices())
     if isinstance(source, params.FaceForensics) and path.is_dir():
         settings["skip_controls"] = True
     return settings
 
 
-def split(name: str, source: params.Frames | params.VideoFiles, clip_frames: int) -> dict[str, Any]:
+def split_settings(name: str, source: params.Frames | params.VideoFiles, clip_frames: int) -> dict[str, Any]:
     """Returns the settings of the source for the split that its files were published with.
 
     The table of the entry is for other files.
@@ -81,13 +83,16 @@ def split(name: str, source: params.Frames | params.VideoFiles, clip_frames: int
     path = Path(source.path)
     root, files = raw_files.root(path), raw_files.names(path)
     if isinstance(source, params.Frames):
-        frames, labels = by_sequence(source, files)
+        frames, labels = group_by_sequence(source, files)
         own = {sequence: [*group, *labels.get(sequence, [])] for sequence, group in frames.items()}
         unlabelled = frames.keys() - labels.keys() if labels and source.labels_cover == "all" else set()
     else:
         own = {file: [file] for file in footage_files(source, files)}
         unlabelled = set()
-    rows = [Row(sequence, published) for sequence, published in published_splits.of_sequences(root, files, own).items()]
+    rows = [
+        SequenceRow(sequence, published)
+        for sequence, published in published_splits.splits_of_sequences(root, files, own).items()
+    ]
     for row in (row for row in rows if row.sequence in unlabelled):
         row.leave_out("without labels")
     if isinstance(source, params.FaceForensics) and any(row.sequence.startswith("val/original/") for row in rows):
@@ -95,7 +100,7 @@ def split(name: str, source: params.Frames | params.VideoFiles, clip_frames: int
             row.leave_out("because the paper tests on val")
     table = None if source.splits else sequence_table.choose(name, rows, path, is_chosen=True, few=False)
     if table:
-        print("Sequences:", *sequence_table.described(table), sep="\n  ")
+        print("Sequences:", *sequence_table.describe(table), sep="\n  ")
     if table and any(row.split == "test" for row in rows):
         no_test_share = {"test_share": 0.0} if isinstance(source, params.FaceForensics) else {}
         return {"sequences": table, "test_frames": 0} | no_test_share

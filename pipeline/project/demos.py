@@ -44,10 +44,10 @@ def add_missing(name: str) -> None:
         _write_footage(demo, path)
     if name in load(paths.PARAMS).datasets():
         return
-    if add := applications.function(applications.OF_TASK.get(demo.task), "demo"):
+    if add := applications.load_hook(applications.OF_TASK.get(demo.task), "demo"):
         return add(name, path)
     options = {"weights_from": name} if demo.task == "street" else {}  # not the model of another street in this project
-    new_from_footage.of_task(demo.task)(name, path, quick=True, **options)
+    new_from_footage.function_for_task(demo.task)(name, path, quick=True, **options)
 
 
 def _write_footage(demo: Demo, path: Path) -> None:

@@ -36,7 +36,7 @@ def edit(change: Callable[[str], str]) -> None:
     """
     try:
         with Store(paths.store()).locked(str(paths.PARAMS.resolve())):
-            text, encoding = yaml_file.decoded(paths.PARAMS)
+            text, encoding = yaml_file.text_and_encoding(paths.PARAMS)
             with outputs.replacing(paths.PARAMS) as new:
                 new.write_bytes(change(text).encode(encoding))
     except OSError as error:
@@ -104,7 +104,7 @@ def _end_index(node: Any) -> int:
     return int(node.end_mark.index)
 
 
-def copy_of(text: str, sections: list[str], name: str) -> CommentedMap:
+def copy_entry(text: str, sections: list[str], name: str) -> CommentedMap:
     """Returns the settings called `name` with their comments, from the first section that has them.
 
     Aliases become their values.

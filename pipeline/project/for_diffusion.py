@@ -5,12 +5,12 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from pipeline.errors import InputError, some_names
+from pipeline.errors import InputError, format_names
 from pipeline.params.preprocessing import is_turned
 from pipeline.project import new_from_footage
 from pipeline.project.choices import Choices
 from pipeline.project.new_from_footage import Draft
-from pipeline.project.raw_data.footage_source import Task
+from pipeline.project.raw_data.footage_source import FootageTask
 
 SIZE = 832, 480
 FRAMES = 81
@@ -20,7 +20,9 @@ FACE_SIZE = 480, 480
 """The crop around a face is square."""
 
 
-def run(name: str, path: Path, task: Task, *, choices: Choices, quick: bool, weights_from: str | None = None) -> None:
+def run(
+    name: str, path: Path, task: FootageTask, *, choices: Choices, quick: bool, weights_from: str | None = None
+) -> None:
     if choices.size and any(side % 2 for side in choices.size):
         raise InputError("--size: frames that are stored as video need an even width and height, such as 832x480")
     with_defaults = replace(
@@ -28,7 +30,7 @@ def run(name: str, path: Path, task: Task, *, choices: Choices, quick: bool, wei
         clip_frames=choices.clip_frames or FRAMES,
         frames_per_second=choices.frames_per_second or FRAMES_PER_SECOND,
     )
-    draft = new_from_footage.draft_of(name, path, task, quick=quick, weights_from=weights_from, choices=with_defaults)
+    draft = new_from_footage.make_draft(name, path, task, quick=quick, weights_from=weights_from, choices=with_defaults)
     width, height = choices.size or (FACE_SIZE if task == "face" else _choose_size(draft))
     turned = [sequence for sequence, size in draft.sizes.items() if is_turned(size, (width, height))]
     # If no video has the orientation of a given size, a crop is what was asked for.
@@ -48,7 +50,7 @@ def run(name: str, path: Path, task: Task, *, choices: Choices, quick: bool, wei
     if turned and by_orientation:
         other = "upright" if width > height else "wide"
         options = {"--task": task, "--name": f"{name}-{other}", "--for": "diffusion", "--weights-from": weights_from}
-        print(f"The {other} videos are left out: {some_names(turned)}.")
+        print(f"The {other} videos are left out: {format_names(turned)}.")
         if not name.endswith(("-upright", "-wide")):  # otherwise, this is the second data set
             command = _format_command(path, [*options.items(), *replace(choices, size=(height, width)).as_options()])
             print(f"For a data set of them:\n  {command}")
@@ -58,7 +60,7 @@ def _choose_size(draft: Draft) -> tuple[int, int]:
     """Returns SIZE, turned if most of the usable frames are upright."""
     shortest = draft.choices.clip_frames or FRAMES
     frames = {
-        name: footage.num_frames for name, footage in draft.for_training.items() if footage.num_frames >= shortest
+        name: footage.num_frames for name, footage in draft.training_footage.items() if footage.num_frames >= shortest
     }
     upright = sum(count for name, count in frames.items() if is_turned(draft.sizes[name], SIZE))
     return SIZE[::-1] if upright > sum(frames.values()) / 2 else SIZE

@@ -6,8 +6,8 @@ from pathlib import Path
 
 from pipeline import params, paths
 from pipeline.clips import raw_files
-from pipeline.clips.clips import plan_cuts
-from pipeline.clips.fit import scaled
+from pipeline.clips.clips import plan_clips
+from pipeline.clips.fit import fit_picture
 from pipeline.clips.sources import Footage, SourceSequence
 from pipeline.errors import InputError
 from pipeline.io import arrays, images, video
@@ -52,5 +52,5 @@ def _stored_bytes(sequence: SourceSequence, root: Path, entry: params.Entry) -> 
         num_frames = len(sequence.files)
         rgb = next(images.read_frames([root / sequence.files[num_frames // 2]]))
     p = entry.clips
-    clips = plan_cuts(Footage(iter(()), num_frames, ""), sequence.parameters["test_frames"], p, sequence.name)
-    return sum(len(frames) for _, frames in clips) * len(arrays.compressed(scaled(rgb, p.width, p.height)))
+    clips = plan_clips(Footage(iter(()), num_frames, ""), sequence.parameters["test_frames"], p, sequence.name)
+    return sum(len(frames) for _, frames in clips) * len(arrays.compress(fit_picture(rgb, p.width, p.height)))

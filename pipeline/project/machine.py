@@ -12,11 +12,12 @@ from typing import Any
 
 import psutil  # type: ignore[import-untyped]
 
-from pipeline import launch, params, paths
+from pipeline import params, paths
 from pipeline.errors import InputError
 from pipeline.params.file import parse
 from pipeline.progress import notice
 from pipeline.project import edit_params
+from pipeline.runtime import gpu_checks
 
 MOST_THREADS = 8
 """More threads of torch mostly wait for each other."""
@@ -99,7 +100,7 @@ def count_gpus() -> int:
     import torch  # takes seconds
 
     try:
-        launch.require_gpus(1)
+        gpu_checks.require_gpus(1)
     except InputError as problem:
         if torch.cuda.is_available():
             notice(f"The GPU is not chosen, because {problem}")

@@ -7,15 +7,16 @@ from typing import Any
 from ruamel.yaml import YAML
 from ruamel.yaml.comments import CommentedMap
 
-from pipeline import launch, params, paths
+from pipeline import params, paths
 from pipeline.clips import raw_files, repeats
 from pipeline.clips.sources import find_sequences
-from pipeline.errors import InputError, shown
+from pipeline.errors import InputError, short_repr
 from pipeline.params import yaml_file
 from pipeline.params.file import Params, check_name, load, parse
 from pipeline.params.sources import raw_path
 from pipeline.params.tasks import has_ability
 from pipeline.project import copied_entry, edit_params, machine
+from pipeline.runtime import gpu_checks
 from pipeline.weights import hub
 
 MAX_LEFT_OUT = 0.05
@@ -38,7 +39,7 @@ def run(
     source = _source_to_copy(name, path, like, palette, all_params)
     in_catalog = like not in all_params.datasets()
     file = all_params.file_of_example(like) if in_catalog else paths.PARAMS
-    entry = edit_params.copy_of(yaml_file.decoded(file)[0], ["datasets", "catalog"], like)
+    entry = edit_params.copy_entry(yaml_file.text_and_encoding(file)[0], ["datasets", "catalog"], like)
     if path:
         is_new_footage = in_catalog or paths.as_setting(path) != raw_path(source)
         _set_footage(name, entry, source, path, copied=all_params.entry(like), palette=palette, is_new=is_new_footage)
@@ -51,7 +52,7 @@ def run(
     if gpus > 1 and in_catalog:
         machine.fit_training(entry, all_params.example(like), gpus)
     if gpus and in_catalog and all_params.example(like).train.precision == "bfloat16":
-        entry["train"]["precision"] = launch.half_precision()
+        entry["train"]["precision"] = gpu_checks.half_precision()
     _insert(name, entry)
 
 
@@ -99,19 +100,19 @@ def _set_footage(
         entry["clips"] = entry.get("clips") or {}
         entry["clips"].setdefault("max_left_out", MAX_LEFT_OUT)
     if is_new and isinstance(source, params.Frames | params.VideoFiles):
-        patterns = copied_entry.patterns_for(source, paths.as_setting(path))
+        patterns = copied_entry.footage_patterns(source, paths.as_setting(path))
         entry["source"].update(patterns)
         source = source.model_copy(update=patterns)
     if is_new and isinstance(source, params.VideoFiles):
         source = _set_video_defaults(entry, source, is_application=bool(copied.application))
     if isinstance(source, params.Frames | params.Paired):
         moved = source.model_copy(update={"path": new_path})
-        for section, changes in copied_entry.changes(moved, palette).items():
+        for section, changes in copied_entry.label_settings(moved, palette).items():
             entry[section] = entry.get(section) or {}
             entry[section].update(changes)
     if is_new and isinstance(source, params.Frames | params.VideoFiles):
         source = source.model_copy(update={"path": entry["source"]["path"]})
-        entry["source"].update(copied_entry.split(name, source, copied.clips.frames))
+        entry["source"].update(copied_entry.split_settings(name, source, copied.clips.frames))
 
 
 def _set_video_defaults(entry: CommentedMap, source: VideoSource, *, is_application: bool) -> VideoSource:
@@ -134,7 +135,7 @@ def pretrained_weights(weights_from: str | None, all_params: Params) -> str | No
         return None
     folder = Path(weights_from).expanduser().resolve()
     if ("/" in weights_from and folder.is_dir()) or (folder / hub.SETTINGS[0]).is_file():
-        hub.architecture_of(folder)
+        hub.read_architecture(folder)
         return str(folder)
     if "/" not in weights_from:
         return None
@@ -178,7 +179,7 @@ def add_missing(dataset: str, path: Path | None) -> None:
 
 
 def require_new(name: str, all_params: Params) -> None:
-    check_name(name, f"--name {shown(name)}")
+    check_name(name, f"--name {short_repr(name)}")
     if name in all_params.datasets():
         raise InputError(f"{paths.PARAMS} already has a data set {name}: edit it there, or choose another name")
 

@@ -10,21 +10,21 @@ from typing import Any, cast
 
 from pipeline import applications, params, paths
 from pipeline.clips import raw_files, repeats
-from pipeline.clips.clips import plan_cuts
-from pipeline.clips.given_maps.files import maps_in
+from pipeline.clips.clips import plan_clips
+from pipeline.clips.given_maps.files import find_all_maps
 from pipeline.clips.sources import Footage, SourceSequence, find_sequences, open_sequence
-from pipeline.engine import duplicates
-from pipeline.errors import BadFootage, InputError, some_names
+from pipeline.engine.checks import duplicates
+from pipeline.errors import BadFootage, InputError, format_names
 from pipeline.io import video
-from pipeline.io.file_order import gaps
+from pipeline.io.file_order import frames_after_gaps
 from pipeline.params.file import load
 from pipeline.params.preprocessing import has_similar_shape
 from pipeline.progress import track
 from pipeline.project import machine, new_dataset, summary, task_maps
 from pipeline.project.choices import Choices
-from pipeline.project.clip_length import fitting_clips, training_clips
+from pipeline.project.clip_length import choose_clips_and_test_frames, choose_training_clips
 from pipeline.project.raw_data import footage_source, maps_beside
-from pipeline.project.raw_data.footage_source import Task
+from pipeline.project.raw_data.footage_source import FootageTask
 from pipeline.project.recipes import GOOD, ON_GPU, QUICK, Recipe
 
 
@@ -51,36 +51,44 @@ class Draft:
     """What the summary says about the results of an application."""
 
     @property
-    def for_training(self) -> dict[str, Footage]:
+    def training_footage(self) -> dict[str, Footage]:
         return {name: footage for name, footage in self.footage.items() if name not in self.tested}
 
     def clips(self) -> tuple[params.Clips, int]:
         """Returns the settings of the clips, and `source.test_frames`."""
-        defaults = load(paths.PARAMS).shared(params.Clips)
+        defaults = load(paths.PARAMS).default_section(params.Clips)
         if self.choices.keeps_all:
-            frames = self.choices.clip_frames or training_clips(self.for_training, self.recipe, defaults).frames
+            frames = (
+                self.choices.clip_frames or choose_training_clips(self.training_footage, self.recipe, defaults).frames
+            )
             return defaults.model_copy(update={"frames": frames, "stride": None, "keep_rest": True}), 0
         if not self.tested:
-            return fitting_clips(self.footage, self.recipe, defaults)
-        clips = training_clips(self.for_training, self.recipe, defaults)
+            return choose_clips_and_test_frames(self.footage, self.recipe, defaults)
+        clips = choose_training_clips(self.training_footage, self.recipe, defaults)
         is_long = self.recipe is QUICK and any(
             self.footage[name].num_frames > QUICK.test_frames for name in self.tested
         )
         return clips.model_copy(update={"max_test_frames": QUICK.test_frames if is_long else None}), 0
 
 
-def of_task(task: str) -> Callable[..., None]:
+def function_for_task(task: str) -> Callable[..., None]:
     """Returns the function for `vid2vid new --task`. It takes the name of the data set, the path, and options."""
-    return applications.function(applications.OF_TASK.get(task), "new") or partial(run, task=cast("Task", task))
+    return applications.load_hook(applications.OF_TASK.get(task), "new") or partial(run, task=cast("FootageTask", task))
 
 
-def run(name: str, path: Path, task: Task, **options: Any) -> None:
+def run(name: str, path: Path, task: FootageTask, **options: Any) -> None:
     """Adds the data set to params.yaml and prints what was chosen."""
-    add(draft_of(name, path, task, **options))
+    add(make_draft(name, path, task, **options))
 
 
-def draft_of(
-    name: str, path: Path, task: Task, *, quick: bool, weights_from: str | None = None, choices: Choices | None = None
+def make_draft(
+    name: str,
+    path: Path,
+    task: FootageTask,
+    *,
+    quick: bool,
+    weights_from: str | None = None,
+    choices: Choices | None = None,
 ) -> Draft:
     """Looks at the footage, and chooses its source, its maps and the size of its frames.
 
@@ -108,19 +116,21 @@ def draft_of(
         raise InputError("\n".join(left_out.values()))
     if isinstance(source, params.Frames) and not any(opened.shots for opened in footage.values()):
         source = source.model_copy(update={"scene_threshold": None})  # later runs need not look for cuts again
-    after_gaps = sum(len(gaps([*sequence.files])) for sequence in usable)  # the same scene goes on after a gap
+    after_gaps = sum(
+        len(frames_after_gaps([*sequence.files])) for sequence in usable
+    )  # the same scene goes on after a gap
     num_cuts = sum(len(opened.shots) for opened in footage.values()) - after_gaps
     maps = task_maps.settings(task, name, source, name if pretrained else weights_from, num_cuts, all_params)
     if pretrained:
         maps["segmentation_model"] = {"pretrained_weights": pretrained}
         del maps["segmentation"]["options"]  # only the classes of this model
-    if given_maps := maps_beside.settings(maps_in(source, usable, root, files), usable, root, task, choices):
+    if given_maps := maps_beside.settings(find_all_maps(source, usable, root, files), usable, root, task, choices):
         maps["extra_maps"] = maps.get("extra_maps", {}) | given_maps
     width, height = _usual_size([*sizes.values()])
     clip_size = frame_size(1.0 if task == "face" else width / height, min(recipe.pixels, width * height))
     if choices.keeps_all:
         clip_size = choices.size or (clip_size if task == "face" else (width, height))
-        maps = task_maps.for_other_trainers(maps, choices.clip_frames)
+        maps = task_maps.adapt_to_other_trainers(maps, choices.clip_frames)
     sections = {"clips": {"width": clip_size[0], "height": clip_size[1]}, **maps}
     chosen = footage_source.with_face(source, all_params) if task == "face" else source
     return Draft(
@@ -148,7 +158,7 @@ def _open_sequences(
     for sequence in track(sequences, title, len(sequences)):
         try:
             if sequence.parameters.get("single_pass"):
-                header = video.from_header(root / sequence.files[0], sequence.parameters["frames_per_second"])
+                header = video.estimate_properties(root / sequence.files[0], sequence.parameters["frames_per_second"])
                 footage[sequence.name] = Footage(iter(()), header.num_frames, header.frames_per_second)
                 sizes[sequence.name] = header.width, header.height
                 continue
@@ -177,12 +187,12 @@ def add(draft: Draft) -> None:
     left_out, planned = dict(draft.left_out), {}
     for name, footage in draft.footage.items():
         try:
-            planned[name] = plan_cuts(footage, "all" if name in draft.tested else test_frames, clips, name)
+            planned[name] = plan_clips(footage, "all" if name in draft.tested else test_frames, clips, name)
         except BadFootage:
             left_out[name] = _why_no_room(name, footage, clips.frames, test_frames)
     used = {name: footage for name, footage in draft.footage.items() if name not in left_out}
     if not used.keys() - draft.tested:
-        raise InputError(f"{some_names([*left_out.values()], most=3)}: choose fewer with --clip-frames")
+        raise InputError(f"{format_names([*left_out.values()], most=3)}: choose fewer with --clip-frames")
     if Path(draft.source.path).is_dir():
         share = len(left_out) / (len(left_out) + len(used))
         clips = clips.model_copy(update={"max_left_out": min(1.0, round(share + new_dataset.MAX_LEFT_OUT, 2))})

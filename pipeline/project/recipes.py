@@ -103,7 +103,7 @@ def expected_minutes(entry: params.Entry, num_frames: int, threads: int, speed: 
     return minutes * CORE_SPEED / speed
 
 
-def on_two_cores(seconds: float) -> str:
+def describe_time_on_two_cores(seconds: float) -> str:
     """Converts a time that was measured at CORE_SPEED for this machine."""
     return f"about {max(2, round(seconds / 60 * CORE_SPEED / core_speed()))} minutes on 2 CPU cores"
 

@@ -11,12 +11,13 @@ from typing import Any
 
 from ruamel.yaml import YAML
 
-from pipeline import applications, fingerprint, params, paths
+from pipeline import applications, fingerprint, params, paths, source_code
 from pipeline.clips import sources
 from pipeline.engine import file_hashes
-from pipeline.engine.keys import code_of
-from pipeline.engine.stages import SCAN, STAGES, Stage, is_in_project
+from pipeline.engine.keys import root_modules
+from pipeline.engine.stages import SCAN, STAGES, Stage
 from pipeline.extraction import backends
+from pipeline.older_releases.dvc_yaml import project_has_stage
 
 DATASET = "${key}"
 MODEL_OWNER = "${item.segmentation.weights_from}"
@@ -84,7 +85,7 @@ def _inputs(stage: Stage) -> list[str]:
 
     A manifest has the keys of all results, which change with their content. So DVC need not look at the results.
     """
-    read = [name for name in stage.reads() if stage.dvc_file == paths.DVC_YAML or is_in_project(name)]
+    read = [name for name in stage.reads() if stage.dvc_file == paths.DVC_YAML or project_has_stage(name)]
     folders = [paths.stage(MODEL_OWNER if name == "segmentation_model" else DATASET, name) for name in read]
     reads_raw_files = stage.per in ("sequence", "map") or stage.takes("own_labels") or stage.has_notes
     raw = [paths.files_table(DATASET)] if reads_raw_files else []
@@ -94,19 +95,19 @@ def _inputs(stage: Stage) -> list[str]:
 def _code_paths(stage: Stage) -> list[str]:
     """Returns `models`, and the folders and files at the top of `pipeline`, as far as the stage imports them."""
     modules = _modules(stage)
-    files = [file for module in modules for file in (fingerprint.module_file(module), *fingerprint.data_files(module))]
-    relative = (file.relative_to(fingerprint.ROOT).parts for file in files if file)
+    files = [file for module in modules for file in (source_code.module_file(module), *fingerprint.data_files(module))]
+    relative = (file.relative_to(source_code.ROOT).parts for file in files if file)
     return sorted({"/".join(path[:2]) if path[0] == "pipeline" else path[0] for path in relative})
 
 
 @cache
 def _modules(stage: Stage) -> list[str]:
     """Returns the modules that the stage imports, with all applications, sources and back-ends."""
-    roots = [module for application in applications.TABLE for module in code_of(stage, application)]
+    roots = [module for application in applications.HOOKS for module in root_modules(stage, application)]
     if stage.per == "sequence":
         roots += map(sources.module_name, params.SOURCE_KINDS)
     roots += [module for module in backends.built_in().values() if module.split(".")[-2] == stage.name]
-    return fingerprint.reached_modules(*filter(fingerprint.module_file, roots))  # applications may have been removed
+    return fingerprint.reached_modules(*filter(source_code.module_file, roots))  # applications may have been removed
 
 
 def _settings(stage: Stage) -> list[str]:
@@ -134,7 +135,7 @@ def _versions(stage: Stage) -> list[str]:
 
 
 def _hashes(stage: Stage, with_code: bool) -> list[dict[str, list[str]]]:
-    if stage.dvc_file != paths.DVC_YAML and not is_in_project(SCAN):
+    if stage.dvc_file != paths.DVC_YAML and not project_has_stage(SCAN):
         return []
     return [{paths.file_hashes(DATASET).as_posix(): [stage.name] if with_code else [stage.name, file_hashes.CODE]}]
 

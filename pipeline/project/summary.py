@@ -6,7 +6,7 @@ from pathlib import Path
 from pipeline import params, paths
 from pipeline.clips.clips import MOST_ENLARGED
 from pipeline.clips.sources import Footage
-from pipeline.errors import some_names
+from pipeline.errors import format_names
 from pipeline.io import palettes
 from pipeline.params.file import load
 from pipeline.params.preprocessing import has_similar_shape
@@ -83,7 +83,7 @@ def _footage_lines(entry: params.Entry, footage: Mapping[str, Footage]) -> Lines
     else:
         yield "footage", f"{frames} frames, {sum(len(sequence.shots) for sequence in footage.values())} cuts{rate}"
     if isinstance(source, params.Frames | params.VideoFiles) and source.sequences:
-        for n, line in enumerate(sequence_table.described(source.sequences)):
+        for n, line in enumerate(sequence_table.describe(source.sequences)):
             yield "sequences" if n == 0 else "", line
 
 
@@ -124,7 +124,7 @@ def _describe_classes(palette: str) -> str:
     if Path(palette).parent != paths.DATA:
         return f"ids of the palette {palette}"
     names = [class_.name + (" (a thing)" if class_.thing else "") for class_ in palettes.load(palette).classes]
-    return f"{some_names(names, most=8)}; you can change them in {palette}"
+    return f"{format_names(names, most=8)}; you can change them in {palette}"
 
 
 def _describe_packing(packing: params.Packing) -> str:
@@ -161,7 +161,7 @@ def _coverage_lines(footage: Mapping[str, Footage], planned: Mapping[str, list[t
     if lost := {
         name: sequence.num_frames - used[name] for name, sequence in footage.items() if sequence.num_frames > used[name]
     }:
-        yield "too short", f"{sum(lost.values())} frames are in shots that fill no clip: {some_names([*lost])}"
+        yield "too short", f"{sum(lost.values())} frames are in shots that fill no clip: {format_names([*lost])}"
 
 
 def _size_lines(entry: params.Entry, sizes: Mapping[str, tuple[int, int]]) -> Lines:
@@ -170,14 +170,14 @@ def _size_lines(entry: params.Entry, sizes: Mapping[str, tuple[int, int]]) -> Li
     width, height = entry.clips.full_size or (entry.clips.width, entry.clips.height)
     named = {f"{name} ({size[0]}x{size[1]})": size for name, size in sizes.items()}
     if cropped := [name for name, size in named.items() if not has_similar_shape(size, (width, height))]:
-        yield "cropped", f"to the shape of {width}x{height}: {some_names(cropped, most=10)}"
+        yield "cropped", f"to the shape of {width}x{height}: {format_names(cropped, most=10)}"
     lost = {name: _lost_by_crop(size, (width, height)) for name, size in sizes.items()}
     if most := sorted((name for name in lost if lost[name] > MUCH_LOST), key=lambda name: -lost[name]):
-        yield "warning", f"the crop loses {some_names([f'{lost[name]:.0%} of {name}' for name in most], most=10)}"
+        yield "warning", f"the crop loses {format_names([f'{lost[name]:.0%} of {name}' for name in most], most=10)}"
         if _lost_by_crop(sizes[most[0]], (height, width)) < MUCH_LOST:
             yield "", f"a data set of their own with --size {height}x{width} would keep more"
     if enlarged := [name for name, size in named.items() if max(width / size[0], height / size[1]) > MOST_ENLARGED]:
-        yield "enlarged", some_names(enlarged, most=10)
+        yield "enlarged", format_names(enlarged, most=10)
 
 
 def _lost_by_crop(size: tuple[int, int], shape: tuple[int, int]) -> float:

@@ -3,14 +3,14 @@
 from typing import Any
 
 from pipeline import params
-from pipeline.engine.stages import has_own_model
+from pipeline.engine.unused_stages import has_own_model
 from pipeline.errors import InputError
 from pipeline.io import palettes
 from pipeline.params.file import Params
 from pipeline.progress import notice
 from pipeline.project import new_dataset
 from pipeline.project.clip_length import FEWEST
-from pipeline.project.raw_data.footage_source import Task
+from pipeline.project.raw_data.footage_source import FootageTask
 
 MOST_CUTS = 5
 """In footage with more cuts, no labels are looked for: each shot would get its own."""
@@ -20,7 +20,7 @@ LIGHT_LINES = {"light_lines": True}
 
 
 def settings(
-    task: Task,
+    task: FootageTask,
     name: str,
     source: params.Videos | params.Frames,
     weights_from: str | None,
@@ -81,7 +81,7 @@ def _street_settings(
     return {"segmentation_model": {**DINOV2, "join_kinds": True}, "segmentation": segmentation, **street}
 
 
-def for_other_trainers(maps: dict[str, dict[str, Any]], clip_frames: int | None) -> dict[str, dict[str, Any]]:
+def adapt_to_other_trainers(maps: dict[str, dict[str, Any]], clip_frames: int | None) -> dict[str, dict[str, Any]]:
     """Changes the settings so that clips keep their length, and nothing is computed only for our training."""
     changes: dict[str, dict[str, Any]] = {
         "optical_flow": {"strides": [1]},
@@ -98,7 +98,9 @@ def for_other_trainers(maps: dict[str, dict[str, Any]], clip_frames: int | None)
     return {name: maps.get(name, {}) | changes.get(name, {}) for name in maps | changes}
 
 
-def check_labeller(name: str, task: Task, source: params.Videos | params.Frames, all_params: Params) -> str | None:
+def check_labeller(
+    name: str, task: FootageTask, source: params.Videos | params.Frames, all_params: Params
+) -> str | None:
     """Raises InputError if the segmentation model `name` would not be used, or has other classes than the label images.
 
     Returns the setting `segmentation_model.pretrained_weights`, or None if `name` is a data set.

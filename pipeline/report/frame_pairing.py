@@ -9,10 +9,10 @@ import numpy as np
 from jaxtyping import Integer
 from PIL import Image
 
-from pipeline.clips.fit import scaled
+from pipeline.clips.fit import fit_picture
 from pipeline.errors import InputError
 from pipeline.io.images.pixels import Picture
-from pipeline.report.scored_files import ScoredVideo, partners
+from pipeline.report.scored_files import ScoredVideo, match_names
 
 Fit = Literal["crop", "squeeze", "middle", "corner"]
 FITS: dict[Fit, str] = {
@@ -55,7 +55,7 @@ class Pair:
     real: ScoredVideo
     fake: ScoredVideo
 
-    def in_real_order(self) -> "Pair":
+    def sorted_like_real(self) -> "Pair":
         """Returns the pair with the fake images in the order of their real namesakes, which a suffix may change."""
         order = sorted(self._real_numbers_by_name, key=self._real_numbers_by_name.__getitem__)
         if order == sorted(order):
@@ -126,17 +126,17 @@ class Pair:
             return round(width * min(wider, 1)), round(height / max(wider, 1))
         return self.real.size if fit == "squeeze" else self.fake.size
 
-    def real_part(self, rgb: Picture, fit: Fit) -> Picture:
+    def real_region(self, rgb: Picture, fit: Fit) -> Picture:
         width, height = self.real_size(fit)
         if (width, height) == self.real.size:
             return rgb
         if fit == "crop":
-            return scaled(rgb, width, height)  # only cuts off, as the stage clips does
+            return fit_picture(rgb, width, height)  # only cuts off, as the stage clips does
         top, left = ((len(rgb) - height) // 2, (rgb.shape[1] - width) // 2) if fit == "middle" else (0, 0)
         return np.ascontiguousarray(rgb[top : top + height, left : left + width])
 
     def real_frames(self, pairing: Pairing) -> Iterator[Picture]:
-        return (self.real_part(rgb, pairing.fit) for rgb in frames_at(self.real, self.numbers(pairing)[0]))
+        return (self.real_region(rgb, pairing.fit) for rgb in frames_at(self.real, self.numbers(pairing)[0]))
 
     def fake_frames(self, pairing: Pairing) -> Iterator[Picture]:
         """Yields the partners of `real_frames`, scaled to their size."""
@@ -148,7 +148,7 @@ class Pair:
     def _real_numbers_by_name(self) -> dict[int, int]:
         """The number of the real image that has the name of each fake one."""
         reals, fakes = ({name: t for t, name in enumerate(side.frame_names)} for side in (self.real, self.fake))
-        return {fakes[fake]: reals[real] for real, fake in partners(reals, fakes).items()} if reals and fakes else {}
+        return {fakes[fake]: reals[real] for real, fake in match_names(reals, fakes).items()} if reals and fakes else {}
 
 
 def frames_at(video: ScoredVideo, numbers: Numbers) -> Iterator[Picture]:

@@ -16,7 +16,7 @@ CRF = 18
 """H.264 quality of an mp4."""
 
 
-@outputs.cleaning_up()
+@outputs.clean_up_on_signals()
 def run(*, videos: list[Path], columns: int, out: Path) -> None:
     """Fills the grid row by row. It ends with the shortest video.
 

@@ -22,7 +22,7 @@ SEARCHED, NEIGHBOURS = 4, 16
 """The nearest frames are searched in so many frequencies along each axis, and so many are then compared in full."""
 
 
-def originals(clips: Sequence[Row], thumbnails: Sequence[UInt8[np.ndarray, "n side side"]]) -> dict[str, Row]:
+def find_originals(clips: Sequence[Row], thumbnails: Sequence[UInt8[np.ndarray, "n side side"]]) -> dict[str, Row]:
     """Returns the clip that each copy repeats. Takes rows of the manifest, and the thumbnails of each.
 
     Of two such clips, the copy is the one for training, or else the later one. So leaving out all copies keeps one.

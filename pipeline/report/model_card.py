@@ -38,7 +38,7 @@ def write(dataset: str, folder: Path, licence: str | None) -> None:
         return
     model = load(folder.absolute())
     kind = model.kind
-    example = examples.of_dataset(dataset, kind)
+    example = examples.from_dataset(dataset, kind)
     if not kind.has(Landmarks):  # these are among the references
         example.save(folder)
     if (generated := paths.stage(dataset, "synthesize")).is_dir():

@@ -36,7 +36,7 @@ Errors = Float32[np.ndarray, "sample real_frame"]
 
 
 @dataclass(frozen=True)
-class Chosen:
+class PairingOptions:
     """The options of the user. What they have chosen is not questioned."""
 
     by: str | None = None
@@ -57,7 +57,7 @@ class PairingCandidate(NamedTuple):
     """Its mean error, less that of the nearest real frames."""
 
 
-def checked_pairing(pair: Pair, chosen: Chosen) -> Pairing:
+def checked_pairing(pair: Pair, chosen: PairingOptions) -> Pairing:
     """Returns the usual pairing, with what the user has chosen. Raises InputError if another is clearly better."""
     pairing = Pairing(chosen.by or pair.usual_rule, chosen.offset or 0.0, chosen.fit or "crop")
     if min(np.subtract(pair.real.size, pair.real_size(pairing.fit))) < 0:
@@ -75,7 +75,7 @@ def checked_pairing(pair: Pair, chosen: Chosen) -> Pairing:
         differing = [option for option, value in best.options().items() if value != pairing.options()[option]]
         better = " ".join(f"{name} {best.options()[name]}" for name in differing)
         usual = " ".join(f"{name} {pairing.options()[name]}" for name in differing)
-        frames = described(pair, best)
+        frames = describe_pairing(pair, best)
         raise InputError(
             f"{pair.name}: the fake frames fit the real ones clearly better with {better} ({frames}). "
             f"Add that if the video was made so, or else {usual}"
@@ -90,7 +90,7 @@ def checked_pairing(pair: Pair, chosen: Chosen) -> Pairing:
     return pairing
 
 
-def described(pair: Pair, pairing: Pairing) -> str:
+def describe_pairing(pair: Pair, pairing: Pairing) -> str:
     """Says which frames are compared, such as `fake frames 0 to 32 of 33 with real frames 3 to 35 of 36`."""
     real, fake = pair.numbers(pairing)
     text = (
@@ -115,7 +115,7 @@ def _frame_errors(pair: Pair, samples: Numbers, fits: list[Fit]) -> dict[Fit, Er
     columns: dict[Fit, list[np.ndarray]] = {fit: [] for fit in fits}
     for rgb in pair.real.frames():
         for fit, of_fit in columns.items():
-            of_fit.append(np.square(fakes - _thumbnail(pair.real_part(rgb, fit))).mean(axis=1))
+            of_fit.append(np.square(fakes - _thumbnail(pair.real_region(rgb, fit))).mean(axis=1))
     return {fit: np.stack(of_fit, axis=1).clip(NOISE) for fit, of_fit in columns.items()}
 
 
@@ -127,7 +127,7 @@ def _thumbnail(rgb: Picture) -> Float32[np.ndarray, " pixels"]:
 
 
 def _candidates(
-    pair: Pair, chosen: Chosen, samples: Numbers, errors: dict[Fit, Errors], usual: Pairing
+    pair: Pair, chosen: PairingOptions, samples: Numbers, errors: dict[Fit, Errors], usual: Pairing
 ) -> Iterator[PairingCandidate]:
     """Yields the best offset for each rule, with the fit of `usual`. The usual rule comes first."""
     nearest = np.min([of_fit.min(axis=1) for of_fit in errors.values()], axis=0)

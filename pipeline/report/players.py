@@ -46,7 +46,7 @@ def write_videos(
     return {"name": clip, "height": height, "width": width, "videos": videos}
 
 
-def name_of_real(frames: arrays.ArrayFile) -> str:
+def real_video_caption(frames: arrays.ArrayFile) -> str:
     """Returns the caption for the original video.
 
     The included sample data set is rendered, so its video is not called real.

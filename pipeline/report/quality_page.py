@@ -79,7 +79,7 @@ def _draw_changed_labels(files: Files, t: int) -> Pictures:
 
 def _draw_objects(files: Files, t: int) -> Pictures:
     rgb, instance = files["frames"]["rgb"], files["instances"]["instance"]
-    before, now = (visualize.objects_over(rgb[i], instance[i]) for i in (t - 1, t))
+    before, now = (visualize.draw_objects(rgb[i], instance[i]) for i in (t - 1, t))
     return {"the frame": rgb[t], "the previous objects": before, "the objects": now}
 
 
@@ -134,7 +134,7 @@ def run(
     """Writes `index.html` with its pictures, and `quality.csv`: the clips with their flaws, the worst first."""
     limits = p.limits.model_dump()
     rows = {row["clip"]: row for row in manifest.clips(clips)}
-    ranked = rank(list(rows.values()), quality, limits)
+    ranked = rank_clips(list(rows.values()), quality, limits)
     ranked.drop(columns=["panels", "score_of_maps"]).to_csv(out / "quality.csv", index=False, lineterminator="\n")
     folders = {"frames": clips, **({"optical_flow": optical_flow} if optical_flow else {}), **maps.folders}
     flaws = [flaw for flaw in FLAWS if flaw.key in ranked]
@@ -143,7 +143,9 @@ def run(
     for card in cards:
         if card["has_preview"]:
             outputs.link_or_copy(quality / card["name"] / clip_preview.FILE, out / "media" / f"{card['name']}.mp4")
-    suggested = to_exclude(ranked.assign(score=ranked["score_of_maps"]))  # a fixed camera may only look like a copy
+    suggested = clips_to_exclude(
+        ranked.assign(score=ranked["score_of_maps"])
+    )  # a fixed camera may only look like a copy
     values = {
         "name": dataset_name,
         "clips": cards,
@@ -160,7 +162,7 @@ def run(
     page.write(out, "quality_page.html.j2", values)
 
 
-def rank(clips: list[Row], quality: Path, limits: dict[str, float | None]) -> pd.DataFrame:
+def rank_clips(clips: list[Row], quality: Path, limits: dict[str, float | None]) -> pd.DataFrame:
     """Returns one row for each clip, the worst first.
 
     Each flaw has the columns <key>, <key>_worst, <key>_frame and <key>_what: the fields of `Finding` in
@@ -174,7 +176,7 @@ def rank(clips: list[Row], quality: Path, limits: dict[str, float | None]) -> pd
         if "thumbnails" in file:  # a project keeps the results of an older release until it is updated
             with_thumbnails.append(clip)
             thumbnails.append(file["thumbnails"][0])
-    originals = lookalikes.originals(with_thumbnails, thumbnails)
+    originals = lookalikes.find_originals(with_thumbnails, thumbnails)
     rows = [_row(clip, results[clip["clip"]], originals.get(clip["clip"], {}), limits) for clip in clips]
     table = pd.json_normalize(rows, sep="_").rename(columns=lambda name: name.removesuffix("_value"))
     frames = [f"{flaw.key}_frame" for flaw in FLAWS if flaw.key in table]
@@ -183,7 +185,7 @@ def rank(clips: list[Row], quality: Path, limits: dict[str, float | None]) -> pd
 
 
 def _row(clip: Row, result: dict[str, Any], original: Row, limits: dict[str, float | None]) -> Row:
-    """Returns a row of `rank`.
+    """Returns a row of `rank_clips`.
 
     `result`: the attributes of quality.zip. `original`: empty if the clip is no copy.
     """
@@ -207,7 +209,7 @@ def _row(clip: Row, result: dict[str, Any], original: Row, limits: dict[str, flo
 
 
 def _card(row: Row, flaws: list[Flaw], limits: dict[str, float | None]) -> dict[str, Any]:
-    """Returns what quality_page.js shows of a clip. `row` has the columns of both the manifest and `rank`."""
+    """Returns what quality_page.js shows of a clip. `row` has the columns of both the manifest and `rank_clips`."""
     above = [flaw for flaw in flaws if (limit := limits[flaw.key]) and row[flaw.key] > limit]
     problems = {flaw.name: flaw.number(row[flaw.key]) for flaw in above}
     if row["flat_maps"]:
@@ -227,7 +229,7 @@ def _card(row: Row, flaws: list[Flaw], limits: dict[str, float | None]) -> dict[
     }
 
 
-def to_exclude(ranked: pd.DataFrame) -> list[str]:
+def clips_to_exclude(ranked: pd.DataFrame) -> list[str]:
     """Returns the clips with a score above 1, but none of a split if these are more than half of its clips."""
     above = ranked["score"] > 1
     return sorted(ranked[above & (above.groupby(ranked["split"]).transform("mean") <= 0.5)]["clip"])

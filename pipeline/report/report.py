@@ -20,7 +20,7 @@ from pipeline.io.palettes import Class, Palette
 from pipeline.io.split_table import read_index
 from pipeline.params.metrics import METHOD_LABELS, METRICS, REAL
 from pipeline.report import page
-from pipeline.report.players import PlayerVideo, name_of_real, write_videos
+from pipeline.report.players import PlayerVideo, real_video_caption, write_videos
 
 STILLS = 5
 """Number of frames in the picture that shows a clip from the first frame to the last."""
@@ -51,7 +51,7 @@ def run(
     test_clips = read_index(dataset, "test")
     longest_first = test_clips.sort_values("num_frames", ascending=False, kind="stable").to_dict("records")
     clip = longest_first[0]["clip"]
-    kind = maps.of(clip).kind
+    kind = maps.for_clip(clip).kind
     values = {
         "name": dataset_name,
         "key": made_by["key"],
@@ -64,27 +64,27 @@ def run(
         "live": "what you draw" if kind.palette else "what a camera sees",
         "takes_video": not kind.palette,
         "classes": _classes_by_frequency(dataset, kind.palette) if kind.palette else [],
-        **about_scores(evaluate, name_of_real(arrays.reading(clips / clip / "frames.zip"))),
-        **about_training(train, training, synthesize / clip, out / "media"),
+        **score_values(evaluate, real_video_caption(arrays.reading(clips / clip / "frames.zip"))),
+        **training_values(train, training, synthesize / clip, out / "media"),
     }
     page.write(out, template, values)
 
 
-def about_scores(evaluate: Path, real: str) -> dict[str, Any]:
+def score_values(evaluate: Path, real: str) -> dict[str, Any]:
     """Returns the values for the table of scores. `real` is the name of the real video there."""
     scores = json.loads((evaluate / "metrics.json").read_text())
     methods = {key: name for key, name in {**METHOD_LABELS, REAL: real}.items() if key in scores}
     return {"metrics": METRICS, "methods": methods, "scores": scores}
 
 
-def about_training(train: Path, p: params.Train, made: Path, media: Path) -> dict[str, Any]:
+def training_values(train: Path, p: params.Train, made: Path, media: Path) -> dict[str, Any]:
     """Returns the values for training.html.j2. `made` is the folder of any generated clip."""
     remarks = train / "remarks.txt"
     return {
         "remarks": remarks.read_text().splitlines() if remarks.is_file() else [],
         "curves": loss_curves(pd.read_csv(paths.losses(train))),
         "previews": _copy_previews(train, media),
-        "settings": pd.json_normalize(p.counted()).to_dict("records")[0],
+        "settings": pd.json_normalize(p.key_fields()).to_dict("records")[0],
         "libraries": arrays.reading(made / "frames.zip").attributes["libraries"],
     }
 
@@ -99,13 +99,13 @@ def _write_videos(
     name, first, num_frames = row["clip"], row["start"], row["num_frames"]
     real = arrays.reading(clips / name / "frames.zip")
     made = arrays.reading(synthesize / name / "frames.zip")["rgb"]  # begins with frame `first` of the clip
-    clip_maps = maps.of(name)
+    clip_maps = maps.for_clip(name)
     stored = (
         PlayerVideo("made", "made by vid2vid", lambda t: made[t]),
         PlayerVideo(
             "maps", f"from these {' and '.join(clip_maps.kind.names())}", lambda t: clip_maps.picture(first + t)
         ),
-        PlayerVideo("real", name_of_real(real), lambda t: real["rgb"][first + t]),
+        PlayerVideo("real", real_video_caption(real), lambda t: real["rgb"][first + t]),
     )
     videos = shown_as(stored, clips / name, synthesize / name, first)
     num_frames = videos[0].num_frames or num_frames

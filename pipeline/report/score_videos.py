@@ -14,10 +14,10 @@ from typing import Any
 
 from pipeline import params
 from pipeline.clips.sources import short_name
-from pipeline.errors import InputError, did_you_mean, some_names
+from pipeline.errors import InputError, did_you_mean, format_names
 from pipeline.evaluation.real_clips import RealClip
 from pipeline.evaluation.scoring import require_weights, score, score_sets
-from pipeline.evaluation.streamed_clips import StreamedClip, reader
+from pipeline.evaluation.streamed_clips import StreamedClip, frame_reader
 from pipeline.extraction import optical_flow
 from pipeline.io import arrays, outputs
 from pipeline.params.file import load_or_released
@@ -25,7 +25,7 @@ from pipeline.params.metrics import BY_KEY, FAKE, METHOD_LABELS, METRICS, OPTION
 from pipeline.progress import notice, track
 from pipeline.report import page, scored_files
 from pipeline.report.frame_pairing import Fit, Pair, Pairing
-from pipeline.report.pairing_check import Chosen, checked_pairing, described
+from pipeline.report.pairing_check import PairingOptions, checked_pairing, describe_pairing
 from pipeline.report.players import PlayerVideo, write_videos
 from pipeline.report.scored_files import ScoredVideo
 from pipeline.synthesis.standalone import prepare_torch
@@ -46,7 +46,7 @@ Files = dict[str, list[Path]]
 Paired = list[tuple[Pair, Pairing]]
 
 
-@outputs.cleaning_up()
+@outputs.clean_up_on_signals()
 def run(
     *,
     real: Path,
@@ -62,15 +62,15 @@ def run(
 ) -> None:
     """Prints the scores. Also writes them into the new folder `out`, with a page unless `only` names scores."""
     all_params = load_or_released()
-    chosen = Chosen(pair_by, offset, fit)
-    named, p = _named_scores(all_params.shared(params.Evaluate), metrics, only, fid=fid)
+    chosen = PairingOptions(pair_by, offset, fit)
+    named, p = _named_scores(all_params.default_section(params.Evaluate), metrics, only, fid=fid)
     require_weights(p)
     if out:
         outputs.require_new_folder("--out", out)
-    reals, fakes = scored_files.find(real), scored_files.find(fake)
+    reals, fakes = scored_files.find_scored_videos(real), scored_files.find_scored_videos(fake)
     if only and all(BY_KEY[key].of_sets for key in named):  # numbered samples may have some partners by chance
         most = max(len(reals), len(fakes))
-        unpaired |= most > 1 and len(scored_files.partners(reals, fakes)) < most
+        unpaired |= most > 1 and len(scored_files.match_names(reals, fakes)) < most
     partners = {} if unpaired else _find_partners(real, fake, reals, fakes)
     device = prepare_torch(all_params.machine, None)
     with TemporaryDirectory() as temporary:
@@ -84,7 +84,7 @@ def run(
             if only and "warping_error" not in named:  # it needs stored optical flow
                 scores = _score_streamed(paired, named, p, device)
             else:
-                motion = all_params.shared(params.OpticalFlow)
+                motion = all_params.default_section(params.OpticalFlow)
                 motion = motion.model_copy(update={"strides": [p.stride], "coarse_strides": []})
                 for pair, pairing in track(paired, "optical flow", len(paired)):
                     clips.append(_store_pair(pair, pairing, folder, motion, device))
@@ -96,7 +96,9 @@ def run(
                 new.mkdir()
                 (new / "metrics.json").write_text(json.dumps(scores, indent=1) + "\n")
                 if clips and not only:
-                    _write_page(new, clips, folder / FAKE, scores, all_params.shared(params.Report), real, fake)
+                    _write_page(
+                        new, clips, folder / FAKE, scores, all_params.default_section(params.Report), real, fake
+                    )
     if not sys.stdout.isatty():  # for programs
         print(json.dumps({key: values for key, values in scores.items() if key != "clips"}, indent=1))
     print(_format_table(scores), file=sys.stdout if sys.stdout.isatty() else sys.stderr)
@@ -124,12 +126,12 @@ def _find_partners(real: Path, fake: Path, reals: Files, fakes: Files) -> dict[s
         return dict(zip(reals, fakes, strict=True))
     if real.is_dir() != fake.is_dir():
         raise InputError(f"{real} and {fake} must be two videos or two folders")
-    partners = scored_files.partners(reals, fakes)
+    partners = scored_files.match_names(reals, fakes)
     if renamed := [f"{name} with {other}" for name, other in partners.items() if name != other]:
-        notice(f"the names differ by a prefix or suffix, so these are compared: {some_names(renamed, most=3)}")
+        notice(f"the names differ by a prefix or suffix, so these are compared: {format_names(renamed, most=3)}")
     alone = sorted((reals.keys() - partners) | (fakes.keys() - set(partners.values())))
     if partners and alone:
-        notice(f"only one folder has {some_names(alone)}: {len(alone)} videos are not compared; see also --unpaired")
+        notice(f"only one folder has {format_names(alone)}: {len(alone)} videos are not compared; see also --unpaired")
     return partners
 
 
@@ -153,11 +155,11 @@ def _open_set(files: Files) -> list[RealClip]:
     return clips
 
 
-def _pair_videos(files: dict[str, tuple[list[Path], list[Path]]], chosen: Chosen) -> Paired:
+def _pair_videos(files: dict[str, tuple[list[Path], list[Path]]], chosen: PairingOptions) -> Paired:
     """Opens the real and the fake video of each name, and prints how their frames are paired."""
     paired = []
     for name in track(files, "pairing the frames", len(files)):
-        pair = Pair(name, *map(ScoredVideo.open, files[name])).in_real_order()
+        pair = Pair(name, *map(ScoredVideo.open, files[name])).sorted_like_real()
         paired.append((pair, checked_pairing(pair, chosen)))
     for record in _summarize_pairings(paired):
         others = f" and {record['videos'] - 1} more" if record["videos"] > 1 else ""
@@ -172,7 +174,7 @@ def _summarize_pairings(paired: Paired) -> list[dict[str, Any]]:
     first = {pairing: pair for pair, pairing in reversed(paired)}
     return [
         asdict(pairing)
-        | {"videos": count, "example": first[pairing].name, "frames": described(first[pairing], pairing)}
+        | {"videos": count, "example": first[pairing].name, "frames": describe_pairing(first[pairing], pairing)}
         for pairing, count in counts.items()
     ]
 
@@ -185,11 +187,11 @@ def _score_streamed(paired: Paired, only: list[str], p: params.Evaluate, device:
         size = pair.real_size(pairing.fit)
         clips.append(StreamedClip(pair.name, times, decode=partial(pair.real_frames, pairing), frame_size=size))
         fakes[pair.name] = partial(pair.fake_frames, pairing)
-    return score(lambda clip: {FAKE: reader(fakes[clip.name]), REAL: clip.rgb}, clips, p, device, only=only)
+    return score(lambda clip: {FAKE: frame_reader(fakes[clip.name]), REAL: clip.rgb}, clips, p, device, only=only)
 
 
 def _stored_videos(fakes: Path, clip: RealClip) -> dict[str, Callable[[int], Any]]:
-    return {FAKE: clip.synthesized(fakes), REAL: clip.rgb}
+    return {FAKE: clip.open_synthesized(fakes), REAL: clip.rgb}
 
 
 def _format_table(scores: dict[str, Any]) -> str:
@@ -231,7 +233,7 @@ def _write_page(
 
     def players(clip: RealClip) -> dict[str, Any]:
         videos = (
-            PlayerVideo(FAKE, METHOD_LABELS[FAKE], clip.synthesized(fakes)),
+            PlayerVideo(FAKE, METHOD_LABELS[FAKE], clip.open_synthesized(fakes)),
             PlayerVideo(REAL, METHOD_LABELS[REAL], clip.rgb),
         )
         return write_videos(

@@ -10,10 +10,10 @@ from pathlib import Path
 import numpy as np
 
 from pipeline.clips.sources.image_files import read_images
-from pipeline.errors import InputError, some_names
+from pipeline.errors import InputError, format_names
 from pipeline.io import folders, images, video
-from pipeline.io.file_order import in_order
-from pipeline.io.images.files import IMAGES, by_folder
+from pipeline.io.file_order import sort_by_number
+from pipeline.io.images.files import IMAGES, group_by_folder
 from pipeline.io.images.pixels import Picture
 from pipeline.io.video.files import VIDEOS
 from pipeline.progress import notice
@@ -69,7 +69,7 @@ class ScoredVideo:
         return read_images(Path(), list(map(str, files)), self.pages)
 
 
-def find(path: Path) -> dict[str, list[Path]]:
+def find_scored_videos(path: Path) -> dict[str, list[Path]]:
     """Returns the files of each video by its name.
 
     A folder has one kind of them: video files, or else animations or images, whichever are more.
@@ -77,7 +77,7 @@ def find(path: Path) -> dict[str, list[Path]]:
     """
     if not path.is_dir():
         return {path.stem: [path]}
-    files = folders.files(path)
+    files = folders.list_files(path)
     endings = [".gif", *(ending for ending in ANIMATIONS if _are_animated(path, files, ending))]
     animations = {file.rpartition(".")[0]: [path / file] for file in files if file.lower().endswith(tuple(endings))}
     others = [file for file in files if not file.lower().endswith(tuple(endings))]
@@ -88,19 +88,19 @@ def find(path: Path) -> dict[str, list[Path]]:
     if not scored:
         raise InputError(f"{path}: has no videos, GIF or WebP animations, or images")
     if left_out := sorted((animations.keys() | of_images.keys()) - scored.keys()):
-        notice(f"{path}: these are not scored, because the folder has videos of another kind: {some_names(left_out)}")
+        notice(f"{path}: these are not scored, because the folder has videos of another kind: {format_names(left_out)}")
     return scored
 
 
 def _folders_of_images(path: Path, files: list[str]) -> tuple[dict[str, list[Path]], int]:
     """Returns each subfolder of images, or else the images in `path` itself, and the number of either."""
-    groups = by_folder(files, ".")
+    groups = group_by_folder(files, ".")
     at_top = groups.pop(".", [])
     if (
         at_top and sum(len(group) > len(at_top) for group in groups.values()) < 2
     ):  # otherwise they are plots, or the like
-        return {path.resolve().name: [path / file for file in in_order(at_top)]}, len(at_top)
-    return {name: [path / file for file in in_order(group)] for name, group in groups.items()}, len(groups)
+        return {path.resolve().name: [path / file for file in sort_by_number(at_top)]}, len(at_top)
+    return {name: [path / file for file in sort_by_number(group)] for name, group in groups.items()}, len(groups)
 
 
 def _evenly_timed_pages(file: Path) -> tuple[tuple[int, ...], Fraction | None]:
@@ -116,7 +116,7 @@ def _evenly_timed_pages(file: Path) -> tuple[tuple[int, ...], Fraction | None]:
     return tuple(np.repeat(pages, copies).tolist()), Fraction(rate).limit_denominator(1001)
 
 
-def partners(real: Collection[str], fake: Collection[str]) -> dict[str, str]:
+def match_names(real: Collection[str], fake: Collection[str]) -> dict[str, str]:
     """Returns the fake name of each real one that has a partner.
 
     They are equal, or differ only by a prefix or suffix that all names of a side have: walk_gt and gen_walk.

@@ -25,7 +25,7 @@ MTURK_COLUMNS = {"WorkerId": "person", "Input.pair": "pair", "Answer.answer": "a
 """Column in the results of Mechanical Turk -> column in the answers of the page."""
 
 
-@outputs.cleaning_up()
+@outputs.clean_up_on_signals()
 def make(folders: Sequence[Path], out: Path, seed: int, mturk: str | None) -> None:
     """Writes a study of two methods. `folders`: their videos. `mturk`: where <out>/page will be."""
     outputs.require_new_folder("--out", out)
@@ -42,7 +42,7 @@ def make(folders: Sequence[Path], out: Path, seed: int, mturk: str | None) -> No
         for pair in pairs.to_dict("records"):
             for side in ("a", "b"):
                 shutil.copyfile(videos[pair[side]][pair["clip"]], media / f"{pair['pair']}.{side}.mp4")
-        pairs.map(tables.safe).to_csv(new / "pairs.csv", index=False)
+        pairs.map(tables.escape_formula).to_csv(new / "pairs.csv", index=False)
         page.write(
             new / "page",
             "study.html.j2",

@@ -79,7 +79,7 @@ class Findings:
         about = "more than" if self.failures else "about"
         verdict = ", which is too little" if disk > self.free_bytes else ""
         return (
-            f"For {self.subject}, plan {about} {duration(seconds)} and {as_bytes(disk)}. "
+            f"For {self.subject}, plan {about} {format_duration(seconds)} and {as_bytes(disk)}. "
             f"The drive of the store has {as_bytes(self.free_bytes)} free{verdict}."
         )
 
@@ -107,7 +107,7 @@ def _cells(estimate: CostEstimate) -> list[str]:
     decimals = 2 if cost.seconds >= 0.1 else 4
     return [
         f"{cost.seconds:.{decimals}f} s a {estimate.unit}" if estimate.unit else "",
-        duration(estimate.total_seconds),
+        format_duration(estimate.total_seconds),
         disk,
         str(estimate.processes),
         f"{cost.memory / 1e9:.1f} GB",
@@ -115,7 +115,7 @@ def _cells(estimate: CostEstimate) -> list[str]:
     ]
 
 
-def duration(seconds: float) -> str:
+def format_duration(seconds: float) -> str:
     for unit, length in (("days", 86400), ("hours", 3600), ("minutes", 60)):
         if seconds >= 2 * length:
             decimals = 0 if seconds >= 10 * length else 1
@@ -178,7 +178,7 @@ def _picture(stage: str, folder: Path, t: int, rgb: Picture) -> Picture:
         flow = file["optical_flow_1"][t]
         return visualize.optical_flow_colours(flow, visualize.full_length(flow, file["confidence_1"][t]))
     if stage == "instances":
-        return visualize.objects_over(rgb, file["instance"][t])
+        return visualize.draw_objects(rgb, file["instance"][t])
     if stage == "edges" and "edge" not in file:  # a portrait has only landmarks
         return face_sketch.draw(rgb, file["landmarks"][t]).repeat(3, axis=-1)
     drawn = Maps(**{stage: folder}).picture(t)

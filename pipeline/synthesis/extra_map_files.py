@@ -16,7 +16,7 @@ from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError
 from pipeline.extraction import extra_maps
 from pipeline.io import folders
-from pipeline.io.file_order import in_order
+from pipeline.io.file_order import sort_by_number
 from pipeline.io.images.files import IMAGES
 from pipeline.progress import notice
 from pipeline.vision.boxes import Box
@@ -42,11 +42,11 @@ def add(
 def _find(given: Path, name: str, *, is_alone: bool) -> list[Path]:
     if given.is_file() and is_alone:
         return [given]
-    files = folders.files(given) if given.is_dir() else []
-    names = finding.files_of(name, {"": "video.mp4"}, files).get("")
+    files = folders.list_files(given) if given.is_dir() else []
+    names = finding.find_by_name(name, {"": "video.mp4"}, files).get("")
     if is_alone and not names:
         endings = (*IMAGES, *array_files.ARRAYS, *array_files.FLOAT_IMAGES)
-        names = in_order([file for file in files if "/" not in file and file.lower().endswith(endings)])
+        names = sort_by_number([file for file in files if "/" not in file and file.lower().endswith(endings)])
     if not names:
         raise InputError(f"{given}: has no {name} maps: put them into {name}/, {name}.npy or {name}.mp4")
     return [given / file for file in names]

@@ -20,8 +20,9 @@ import numpy as np
 
 from pipeline import params
 from pipeline.clips import clip_files
-from pipeline.clips.fit import fit, scaled
+from pipeline.clips.fit import fit, fit_picture
 from pipeline.clips.sources import Footage, SourceSequence, image_files, pairing
+from pipeline.clips.sources.sequence_parameters import SequenceParameters
 from pipeline.conditions.edges import EdgeCondition
 from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.conditions.instances import InstanceCondition
@@ -30,9 +31,9 @@ from pipeline.errors import InputError
 from pipeline.extraction import edges, instance_masks
 from pipeline.extraction.instances import InstanceTracker
 from pipeline.io import arrays, palettes
-from pipeline.io.annotations.instance_files import NO_OBJECT, InstanceImages, background_of
+from pipeline.io.annotations.instance_files import NO_OBJECT, InstanceImages, find_background_id
 from pipeline.io.annotations.street_palettes import better_palette
-from pipeline.io.file_order import in_order
+from pipeline.io.file_order import sort_by_number
 from pipeline.io.folders import is_hidden
 from pipeline.io.images import read_layer, read_size
 from pipeline.io.images.files import IMAGES
@@ -135,7 +136,7 @@ def _write_drawn_edges(files: list[str], out: Path, size: tuple[int, int], shown
     """Scales drawings to `size`, and writes their lines to edges.zip in the folder `out`."""
     with arrays.writing(out / "edges.zip", {}) as writer:
         for file, rgb in zip(files, image_files.read_images(Path(), files), strict=True):
-            lines = scaled(_light_on_black(Path(file), rgb), *size, shown_as)[..., :1] > LEAST_EDGE
+            lines = fit_picture(_light_on_black(Path(file), rgb), *size, shown_as)[..., :1] > LEAST_EDGE
             writer.append("edge", np.where(lines, 255, 0).astype(np.uint8))
 
 
@@ -161,7 +162,7 @@ def _files(given: Path, trained_on: MapKind, out: Path) -> dict[str, list[str]]:
     else:
         files = _list_subfolders(given, [name for name in ENDINGS if not unused.get(name)])
     if trained_on.palette and "labels" in files:
-        saved = saved_maps.unpacked(files["labels"], trained_on.palette, out)
+        saved = saved_maps.unpack(files["labels"], trained_on.palette, out)
         needed = {
             "labels": True,
             "instances": trained_on.has(InstanceCondition),
@@ -193,7 +194,7 @@ def sorted_files(folder: Path, endings: tuple[str, ...]) -> list[Path]:
     files = [path.name for path in folder.glob("*") if path.suffix.lower() in endings and not is_hidden(path.name)]
     if not files:
         raise InputError(f"{folder}: found no files that end in {', '.join(endings)}")
-    return [folder / name for name in in_order(files)]
+    return [folder / name for name in sort_by_number(files)]
 
 
 def _list_subfolders(folder: Path, names: list[str]) -> dict[str, list[str]]:
@@ -256,9 +257,12 @@ def _convert_labels(footage: Footage, old: Palette, new: Palette) -> Footage:
 def _open_as_footage(frames: list[str], files: dict[str, list[str]], palette: Palette | None) -> Footage:
     """Reads the files as if they were raw data."""
     truth = {field: dict(enumerate(files[name])) for name, field in FIELDS.items() if name in files}
-    parameters = {"palette": palette.as_attributes() if palette else None, "frames_per_second": "1/1"}
+    parameters: SequenceParameters = {
+        "palette": palette.as_attributes() if palette else None,
+        "frames_per_second": "1/1",
+    }
     instance_files = [Path(file) for file in files.get("instances", [])]
-    instances = InstanceImages(instance_files, zero_is_object=background_of(instance_files, 0) == NO_OBJECT)
-    return image_files.footage(
+    instances = InstanceImages(instance_files, zero_is_object=find_background_id(instance_files, 0) == NO_OBJECT)
+    return image_files.open_images(
         SourceSequence("maps", "maps", tuple(frames), parameters, truth), Path(), {"instance": instances.read}
     )

@@ -24,7 +24,7 @@ from pipeline.trained.generate import append_predicted_maps, predict_frames, req
 from pipeline.trained.generator import TrainedGenerator
 
 
-@outputs.cleaning_up()
+@outputs.clean_up_on_signals()
 def run(*, model: str, seen: Path, num_frames: int, out: Path) -> None:
     """Predicts how a video goes on, and writes these frames to `out`.
 

@@ -34,7 +34,7 @@ def synthesize(
     return np.stack(list(load(model, device).generate(maps, seed=seed)))
 
 
-@outputs.cleaning_up()
+@outputs.clean_up_on_signals()
 def export(train: str | Path, folder: Path) -> None:
     """Copies the generator from `train`, the output folder of a training, with all that finds its maps.
     Stores the weights as float16.

@@ -11,7 +11,7 @@ from pathlib import Path
 import numpy as np
 from PIL import Image
 
-from pipeline.errors import unreadable
+from pipeline.errors import as_input_error
 from pipeline.io.images import read_layer, read_size
 from pipeline.io.palettes import VOID, Palette
 
@@ -27,11 +27,11 @@ def is_saved(file: Path) -> bool:
 
 
 def _trailing_bytes(file: Path) -> bytes:
-    with unreadable(f"{file}: cannot be read"):
+    with as_input_error(f"{file}: cannot be read"):
         return file.read_bytes().partition(PNG_END)[2]
 
 
-def unpacked(files: list[str], palette: Palette, out: Path) -> dict[str, list[str]]:
+def unpack(files: list[str], palette: Palette, out: Path) -> dict[str, list[str]]:
     """Writes labels, instances and edges as images to the folder `out`, and returns these files by their kind.
 
     Returns nothing unless the page has saved all files. Other programs drop the end of a file.

@@ -11,32 +11,33 @@ from tempfile import TemporaryDirectory
 import numpy as np
 from jaxtyping import UInt8
 
-from pipeline import launch, params, paths
+from pipeline import params, paths
 from pipeline.clips import raw_files
 from pipeline.clips.sources import image_files
 from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError
 from pipeline.io import arrays, manifest, outputs
-from pipeline.io.annotations.label_files import COMPARED
+from pipeline.io.annotations.label_files import SAMPLE_SIZE
 from pipeline.io.annotations.street_palettes import STREETS, looks_like_street
 from pipeline.io.images.files import IMAGES
-from pipeline.io.recording import USUAL_RATE, FrameFolder, read_video
+from pipeline.io.recording import DEFAULT_RATE, FrameFolder, read_video
 from pipeline.io.video import Video, sound
 from pipeline.io.video.writing import FORMATS, saving_images, writing_video
 from pipeline.params.file import load_or_released
 from pipeline.params.tasks import has_ability, require_ability
 from pipeline.progress import notice
+from pipeline.runtime import determinism, gpu_checks
 from pipeline.synthesis import map_files
 from pipeline.trained import examples
 from pipeline.trained.examples import ExampleMaps
-from pipeline.trained.folder import networks_in
+from pipeline.trained.folder import find_networks
 from pipeline.trained.generate import generate_first_frames
 from pipeline.trained.generator import TrainedImageGenerator
 from pipeline.trained.loading import load
 from pipeline.trained.map_model import MapModel
 
 
-@outputs.cleaning_up()
+@outputs.clean_up_on_signals()
 def run(
     *,
     model: str,
@@ -81,7 +82,7 @@ def run(
     if looks and not trained.generator.mixtures:
         raise InputError(f"--looks: {model} knows only one look; train a model with train.appearance")
     options = trained.options(seed, face, whole_frame)
-    crf = (entry.synthesize if entry else all_params.shared(params.Synthesize)).crf
+    crf = (entry.synthesize if entry else all_params.default_section(params.Synthesize)).crf
 
     original = read_video(seen) if seen else None
     if isinstance(original, FrameFolder) and not frames_per_second:
@@ -112,7 +113,7 @@ def run(
         elif maps:
             size = (entry.clips.width, entry.clips.height) if entry and model == trained.name else None
             size = trained.map_size or size
-            instances = entry.instances if entry else all_params.shared(params.Instances)
+            instances = entry.instances if entry else all_params.default_section(params.Instances)
             palette = palette or _mislabelled_palette(trained)
             stored = map_files.store(
                 maps, Path(temporary), trained.kind, size, instances.min_pixels, palette, trained.full_size
@@ -129,10 +130,10 @@ def run(
         if first_frames:
             given = _read_first_frames(first_frames, len(first), stored.picture(0).shape)
         elif image_generator:
-            single_frames = TrainedImageGenerator(networks_in(image_generator), trained.device)
+            single_frames = TrainedImageGenerator(find_networks(image_generator), trained.device)
             given = generate_first_frames(single_frames, stored, first, trained.device)
         for look, result in enumerate(results, start=seed):
-            write(trained.frames_of(stored, name, seed=look, first_frames=given), *result)
+            write(trained.generate_from_stored(stored, name, seed=look, first_frames=given), *result)
 
 
 def _mislabelled_palette(model: MapModel) -> str:
@@ -144,7 +145,7 @@ def _mislabelled_palette(model: MapModel) -> str:
     if not palette or palette.name not in STREETS:
         return ""
     if model.folder.entry and paths.manifest(clips := paths.stage(model.name, "clips")).is_file():
-        labels = [model.maps_of_clip(row["clip"]).read([0])["label"][0] for row in manifest.clips(clips)[:COMPARED]]
+        labels = [model.maps_of_clip(row["clip"]).read([0])["label"][0] for row in manifest.clips(clips)[:SAMPLE_SIZE]]
     else:
         labels = [*ExampleMaps.load(networks).maps["label"]] if (networks / examples.FILE).is_file() else []
     return palette.name if labels and not looks_like_street(labels, palette) else ""
@@ -154,18 +155,18 @@ def _rate_of_folder(folder: FrameFolder, entry: params.Entry | None) -> float:
     """Returns the rate of the model's data set, if that has one."""
     rate = getattr(entry.source, "frames_per_second", None) if entry else None
     notice(
-        f"{folder.path} is a folder, so the result gets {rate or USUAL_RATE:g} frames/s: "
+        f"{folder.path} is a folder, so the result gets {rate or DEFAULT_RATE:g} frames/s: "
         "--frames-per-second sets another rate"
     )
-    return rate or USUAL_RATE
+    return rate or DEFAULT_RATE
 
 
 def prepare_torch(machine: params.Machine, device: str | None) -> str:
     """Sets up torch as the stages do, so that the frames are the same. Returns the device."""
     device = device or machine.device
     if device == "cuda":
-        launch.require_gpus(1)
-    launch.make_reproducible(device, machine.threads)
+        gpu_checks.require_gpus(1)
+    determinism.make_reproducible(device, machine.threads)
     return device
 
 

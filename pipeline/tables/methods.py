@@ -10,7 +10,7 @@ from models.baselines.map_predictor import MapPredictor
 from models.baselines.mcnet import MCNet
 from models.baselines.prednet import PredNet
 from models.video_generator import VideoGenerator
-from pipeline import launch, params, paths
+from pipeline import params, paths
 from pipeline.conditions.maps import Maps
 from pipeline.costs import logging_part
 from pipeline.errors import InputError
@@ -18,6 +18,7 @@ from pipeline.io import outputs
 from pipeline.io.split_table import read_index
 from pipeline.params.tasks import Task
 from pipeline.progress import notice
+from pipeline.runtime import torchrun
 from pipeline.synthesis import synthesize
 from pipeline.trained.generator import Network
 from pipeline.training import train
@@ -147,7 +148,7 @@ def run(
         )
     p = p.for_comparison().model_copy(update={"seed": seed})
     taken = models or {}
-    is_main = launch.this_process().rank == 0
+    is_main = torchrun.this_process().rank == 0
     if "train" not in taken:
         if models is not None and (method, seed) == ("vid2vid", full.seed) and is_main:
             notice(TRAINED_AGAIN)
@@ -177,7 +178,7 @@ def run(
             (out / clip).mkdir()
             synthesize.run_clip(
                 clips / clip,
-                maps.of(clip),
+                maps.for_clip(clip),
                 train=out,
                 train_image_generator=taken.get("train_image_generator", out),
                 out=out / clip,

@@ -51,7 +51,7 @@ def score(
     continuations = _continuations(clips, seen)
     for clip, times in progress.track(continuations, "predictions", len(continuations)):
         rgb = clip.frames["rgb"].take(times)
-        real_maps = maps_to_tensor(maps.of(clip.name), times)
+        real_maps = maps_to_tensor(maps.for_clip(clip.name), times)
         scored = [n for n in FRAMES if seen + n <= len(times)]
         real_features = {n: network(rgb[seen + n - 1][None]) for n in scored}
         pictures.setdefault("real", _picture(rgb[seen:], scored))

@@ -12,11 +12,11 @@ from pipeline import params
 from pipeline.conditions.maps import Maps
 from pipeline.evaluation.map_scores import true_labels
 from pipeline.evaluation.real_clips import RealClip, real_clips
-from pipeline.evaluation.scoring import ForClips, one_by_one, score, without_unsuitable
+from pipeline.evaluation.scoring import ForClips, drop_unsuitable_metrics, one_by_one, score
 from pipeline.io import manifest
 from pipeline.params.metrics import METRICS, REAL
 from pipeline.report import page
-from pipeline.report.players import PlayerVideo, name_of_real, write_videos
+from pipeline.report.players import PlayerVideo, real_video_caption, write_videos
 from pipeline.tables import prediction_scores
 from pipeline.tables.methods import METHODS, Method
 
@@ -49,7 +49,7 @@ def run(
     videos = partial(_videos, trained)
     labels = true_labels(maps.folders.get("segmentation"), segmentation_model, test[0].name)
     scores_by_length = {
-        length: score(videos, group, without_unsuitable(p, group), device, labels=labels, for_clips=for_clips)
+        length: score(videos, group, drop_unsuitable_metrics(p, group), device, labels=labels, for_clips=for_clips)
         for length, group in lengths.items()
         if group
     }
@@ -72,7 +72,8 @@ def run(
         "name": dataset_name,
         "key": made_by["key"],
         "clips": [
-            _write_videos(clip, first_seed, maps.of(clip.name), out / "media", shown.crf) for clip in longest_first
+            _write_videos(clip, first_seed, maps.for_clip(clip.name), out / "media", shown.crf)
+            for clip in longest_first
         ],
         "tables": dict(list(table.groupby("sequences", sort=False))),
         "lengths": {length: [len(clip.times) for clip in group] for length, group in lengths.items()},
@@ -92,7 +93,7 @@ def _records(scores: dict[str, Any], p: params.Evaluate) -> dict[str, Any]:
 
 
 def _videos(folders: dict[str, Path], clip: RealClip) -> dict[str, Any]:
-    return {**{name: clip.synthesized(folder) for name, folder in folders.items()}, REAL: clip.rgb}
+    return {**{name: clip.open_synthesized(folder) for name, folder in folders.items()}, REAL: clip.rgb}
 
 
 def as_table(scores: dict[str, Any], names: Sequence[str]) -> pd.DataFrame:
@@ -114,8 +115,8 @@ def _method(name: str) -> Method:
 def _write_videos(clip: RealClip, methods: dict[str, Path], maps: Maps, media: Path, crf: int) -> dict[str, Any]:
     """Writes the videos of a clip, and returns what the page needs to show them. `methods`: the folder of each."""
     videos = (
-        *(PlayerVideo(name, _method(name).label, clip.synthesized(folder)) for name, folder in methods.items()),
+        *(PlayerVideo(name, _method(name).label, clip.open_synthesized(folder)) for name, folder in methods.items()),
         PlayerVideo("maps", " and ".join(maps.kind.names()), lambda t: maps.picture(clip.times[t])),
-        PlayerVideo("real", name_of_real(clip.frames), clip.rgb),
+        PlayerVideo("real", real_video_caption(clip.frames), clip.rgb),
     )
     return write_videos(media, clip.name, videos, len(clip.times), clip.frames.attributes["frames_per_second"], crf)

@@ -12,7 +12,7 @@ from jaxtyping import Float, Float32, Integer, UInt8, UInt16
 from torch import Tensor
 
 from models.feature_encoder import FEATURES
-from pipeline.conditions.appearance_ids import appearance_ids, classes
+from pipeline.conditions.appearance_ids import appearance_classes, appearance_ids
 
 VARIANTS = 8
 """In a table of `appearance_tables`, the objects of a class have this many different appearances, by the last digits of
@@ -39,7 +39,7 @@ class Appearances:
 
         The samples depend only on the seed, the class and the id.
         """
-        labels = classes(frames)["label"]
+        labels = appearance_classes(frames)["label"]
         ids = labels.index.tolist()
         features = np.zeros((max(ids) + 1, FEATURES), np.float32)  # 0 for classes that the training did not have
         for id_, label in zip(ids, labels.tolist(), strict=True):
@@ -47,7 +47,7 @@ class Appearances:
                 features[id_] = _sample(**mixtures[str(label)], seed=[seed, id_])
         return cls(features)
 
-    def of(
+    def at_pixels(
         self, label: UInt8[np.ndarray, "*t h w"], instance: UInt16[np.ndarray, "*t h w"]
     ) -> Float32[np.ndarray, "*t features h w"]:
         """Returns the features of the instance at each pixel."""

@@ -13,7 +13,7 @@ from pipeline import paths, sample_world
 from pipeline.conditions import objects
 from pipeline.conditions.instances import InstanceCondition
 from pipeline.conditions.maps import MapKind, Maps
-from pipeline.errors import unreadable
+from pipeline.errors import as_input_error
 from pipeline.io import arrays, manifest
 from pipeline.params.file import load
 
@@ -54,7 +54,7 @@ class ExampleMaps:
 
     @classmethod
     def load(cls, folder: Path) -> "ExampleMaps":
-        with unreadable(f"{folder / FILE} is damaged"), np.load(folder / FILE) as file:
+        with as_input_error(f"{folder / FILE} is damaged"), np.load(folder / FILE) as file:
             arrays = dict(file)
         objects = {name.removeprefix(OBJECTS): arrays.pop(name) for name in list(arrays) if name.startswith(OBJECTS)}
         return cls(
@@ -65,7 +65,7 @@ class ExampleMaps:
         )
 
 
-def of_dataset(dataset: str, kind: MapKind) -> ExampleMaps:
+def from_dataset(dataset: str, kind: MapKind) -> ExampleMaps:
     """Returns the maps of the first test clip, with a frame of the first training clip."""
     clips = paths.stage(dataset, "clips")
     test, train = ((manifest.clips(clips, split) or manifest.clips(clips))[0]["clip"] for split in ("test", "train"))

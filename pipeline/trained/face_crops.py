@@ -7,21 +7,22 @@ from collections.abc import Iterable, Iterator, Sized
 
 import numpy as np
 
-from pipeline.clips import face_tracking, scene_cuts, tracking
-from pipeline.clips.face_tracking import Track
+from pipeline.clips import scene_cuts
 from pipeline.clips.sources.faceforensics import crop_boxes
 from pipeline.conditions.preprocessing import FaceCrop
 from pipeline.errors import InputError
 from pipeline.io.images.pixels import Picture
 from pipeline.io.video.writing import checked_frames
 from pipeline.progress import notice, track
+from pipeline.vision import face_tracking, tracking
 from pipeline.vision.boxes import Box
+from pipeline.vision.face_tracking import Track
 
 TOGETHER = 0.3
 """Another face counts if it is seen in this share of the frames of the largest one."""
 
 
-def cropped_to_face(
+def crop_to_face(
     frames: Iterable[Picture], crop: FaceCrop, face: int | None
 ) -> tuple[Iterator[Picture], tuple[int, ...]]:
     """Returns squares around the face, and the first frame after each cut.
@@ -38,8 +39,8 @@ def cropped_to_face(
                 faces[t] = face_tracking.detect_faces([rgb], every=1)[0]
             yield rgb
 
-    cuts = scene_cuts.shots(detect_while_reading(), scene_cuts.USUAL_THRESHOLD)
-    shots = scene_cuts.between(cuts, len(shapes))
+    cuts = scene_cuts.find_cuts(detect_while_reading(), scene_cuts.USUAL_THRESHOLD)
+    shots = scene_cuts.shot_ranges(cuts, len(shapes))
     people = {shot: _face_tracks({t: faces[t] for t in shot if t in faces}) for shot in shots}
     if not (most := max(map(len, people.values()))):
         raise InputError("no face was found in the video, but this model needs one")

@@ -25,7 +25,7 @@ from pipeline import applications, params, paths, weights
 from pipeline.conditions.condition import TrainingStatistics
 from pipeline.conditions.maps import MapKind, Maps
 from pipeline.conditions.preprocessing import CHANGED, FaceCrop, Preprocessing
-from pipeline.errors import InputError, did_you_mean, unreadable
+from pipeline.errors import InputError, as_input_error, did_you_mean
 from pipeline.extraction import backends
 from pipeline.extraction.segmenter import lines
 from pipeline.extraction.segmenter.metadata import read_palette
@@ -59,11 +59,11 @@ class ModelFolder:
         dataset = path.parent.name if path.resolve() == paths.stage(path.parent.name, "train").resolve() else str(model)
         datasets = _datasets(required=not (path.is_dir() or str(model).startswith(hub.SHARED)))
         if dataset in datasets:
-            networks = networks_in(paths.stage(dataset, "train"))
+            networks = find_networks(paths.stage(dataset, "train"))
             if not (networks / "generator.json").is_file():
                 raise InputError(f"{dataset} has no trained model yet: `vid2vid run {dataset}` trains one")
             return cls(dataset, networks, _stored_settings(dataset, load(paths.PARAMS).entry(dataset)))
-        networks = networks_in(model)
+        networks = find_networks(model)
         if not networks.is_dir():
             raise InputError(f"{model} is neither a data set nor the folder of a model{did_you_mean(model, datasets)}")
         return cls(path.name, networks, None)
@@ -76,7 +76,7 @@ class ModelFolder:
         file = self.networks / "generator.json"
         if not file.is_file():
             return self.entry.task if self.entry else "maps"  # loading the generator reports the missing file
-        with unreadable(f"{self.networks}: the trained generator is damaged, train it again"):
+        with as_input_error(f"{self.networks}: the trained generator is damaged, train it again"):
             description = json.loads(file.read_text())
             network, kind = description["class"], MapKind.from_attributes(description["maps"])
         if kind.body_channels and self._has_scene(kind):
@@ -101,7 +101,7 @@ class ModelFolder:
         """Returns how the model's maps are found in a video, or None for a folder that does not say it."""
         if not self.entry:
             file = self.networks / PREPROCESSING_FILE
-            with unreadable(f"{file} is damaged: export the model again"):
+            with as_input_error(f"{file} is damaged: export the model again"):
                 return Preprocessing.model_validate_json(file.read_bytes()).without_code() if file.is_file() else None
         source, crop = self.entry.source, None
         if isinstance(source, params.FaceForensics):
@@ -125,7 +125,7 @@ class ModelFolder:
         if self.entry:
             finders = (
                 kind.only.training_statistics if kind.only else None,
-                applications.function(self.application(self.task()), "statistics"),
+                applications.load_hook(self.application(self.task()), "statistics"),
             )
             return {
                 name: value for find in finders if find for name, value in find(self.name, self.entry.source).items()
@@ -133,7 +133,7 @@ class ModelFolder:
         file = self.networks / STATISTICS_FILE
         if not file.is_file():
             return {}
-        with unreadable(f"{file} is damaged: export the model again"), np.load(file) as stored:
+        with as_input_error(f"{file} is damaged: export the model again"), np.load(file) as stored:
             return dict(stored)
 
     @property
@@ -205,7 +205,7 @@ class ModelFolder:
                     notice(f"{stage}.options.{option} is not copied: {needed}")
 
 
-def networks_in(model: str | Path) -> Path:
+def find_networks(model: str | Path) -> Path:
     """Returns the folder with the weights.
 
     `model`: the output of a training, a copy of its folder `networks`, pretrained/street, or hf:OWNER/MODEL on the

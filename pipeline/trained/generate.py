@@ -11,14 +11,14 @@ from torch import Tensor
 from models.video_generator import Generated, State
 from pipeline.conditions.maps import Maps
 from pipeline.conditions.tensors import (
-    foreground_of,
+    foreground_from_maps,
     frames_to_tensor,
     maps_as_tensors,
     network_input,
     tensor_to_frames,
 )
 from pipeline.errors import InputError
-from pipeline.prefetch import ahead
+from pipeline.prefetch import read_ahead
 from pipeline.trained.appearances import Appearances
 from pipeline.trained.generator import TrainedGenerator, TrainedImageGenerator
 from pipeline.trained.step import next_window, step
@@ -45,9 +45,9 @@ def require_large_enough(
         )
 
 
-def read_one_by_one(maps: Maps, frames: range, generator: TrainedGenerator, seed: int = 0) -> Iterator[FrameMaps]:
+def read_frame_maps(maps: Maps, frames: range, generator: TrainedGenerator, seed: int = 0) -> Iterator[FrameMaps]:
     """Yields the maps of each frame for `generate`. See `with_appearances` for `seed`."""
-    return with_appearances(lambda: maps.one_by_one(frames), generator, seed)
+    return with_appearances(lambda: maps.read_each_frame(frames), generator, seed)
 
 
 def with_appearances(
@@ -63,7 +63,7 @@ def with_appearances(
             generator.mixtures, ((maps["label"], maps["instance"]) for maps in read()), seed
         )
     for maps in read():
-        yield maps | ({"appearance": appearances.of(maps["label"], maps["instance"])} if appearances else {})
+        yield maps | ({"appearance": appearances.at_pixels(maps["label"], maps["instance"])} if appearances else {})
 
 
 def generate_first_frames(
@@ -71,7 +71,7 @@ def generate_first_frames(
 ) -> UInt8[np.ndarray, "t h w 3"]:
     """Generates the first frames of a video with the image generator, which makes each frame from its own maps."""
     require_suitable(maps, generator, "image generator")
-    return generate_single_frames(generator, list(maps.one_by_one(frames)), device)
+    return generate_single_frames(generator, list(maps.read_each_frame(frames)), device)
 
 
 @torch.inference_mode()
@@ -93,7 +93,7 @@ def generate(
     first_frames: UInt8[np.ndarray, "t h w 3"] | None = None,
     optical_flow: Iterable[Float16[np.ndarray, "h w 2"]] | None = None,
 ) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
-    """Yields the frames of a video. `maps` has one item for each frame: see `read_one_by_one`.
+    """Yields the frames of a video. `maps` has one item for each frame: see `read_frame_maps`.
 
     `first_frames`: start with these `past_frames` frames instead of generated ones; there may be fewer if the whole
     video is shorter.
@@ -105,7 +105,7 @@ def generate(
     faster = device == "cuda" and torch.cuda.is_bf16_supported(including_emulation=False)
     window = None
     motions = repeat(None) if optical_flow is None else optical_flow
-    for t, (stored, motion) in enumerate(zip(ahead(maps), motions, strict=False)):
+    for t, (stored, motion) in enumerate(zip(read_ahead(maps), motions, strict=False)):
         tensors = {name: values.to(device) for name, values in maps_as_tensors(stored).items()}
         window = next_window(network, tensors, window)
         if t < len(given):
@@ -125,7 +125,9 @@ def predict_frames(
     network = generator.network
     inputs = maps[None, len(rgb) - network.past_frames :].to(next(network.parameters()).device)
     past = frames_to_tensor(rgb[-network.past_frames :])[None].to(inputs.device)
-    generated: Generated = network(inputs, foreground_of(inputs, generator.kind) if network.foreground else None, past)
+    generated: Generated = network(
+        inputs, foreground_from_maps(inputs, generator.kind) if network.foreground else None, past
+    )
     return generated
 
 

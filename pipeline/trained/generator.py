@@ -23,7 +23,7 @@ from models.portrait_network import PortraitNetwork
 from models.slim import slim_weights
 from models.video_generator import VideoGenerator
 from pipeline.conditions.maps import MapKind
-from pipeline.errors import InputError, unreadable
+from pipeline.errors import InputError, as_input_error
 
 Network = VideoGenerator | FrameByFrame | EditNetwork | PortraitNetwork | Baseline
 CLASSES: dict[str, type[Network]] = {cls.__name__: cls for cls in get_args(Network)}
@@ -69,7 +69,7 @@ def _load(folder: Path, name: str, device: str) -> tuple[Any, MapKind]:
     if not description.is_file():
         how = "`vid2vid run NAME` trains the networks of a data set"
         raise InputError(f"{folder}: no trained {readable_name} there ({description.name} is missing); {how}")
-    with unreadable(f"{folder}: the trained {readable_name} is damaged, train it again"):
+    with as_input_error(f"{folder}: the trained {readable_name} is damaged, train it again"):
         values = json.loads(description.read_text())
         network = CLASSES[values["class"]](**values["generator"])
         if not values.get("untrained"):
@@ -98,7 +98,7 @@ def load_generator_weights(generator: VideoGenerator, path: Path, parameter: str
     """
     own, maps = generator.state_dict(), generator.past_frames + 1
     path = path / "generator.safetensors" if path.is_dir() else path
-    with unreadable(f"{parameter}: {path} is not a file with weights"):
+    with as_input_error(f"{parameter}: {path} is not a file with weights"):
         weights = load_file(path)
     if any(".narrow." in name for name in own) and not any(".narrow." in name for name in weights):
         weights = slim_weights(weights, own)

@@ -2,9 +2,10 @@
 
 from pathlib import Path
 
-from pipeline import applications, launch
+from pipeline import applications
 from pipeline.errors import InputError
 from pipeline.params.tasks import Task
+from pipeline.runtime import gpu_checks
 from pipeline.trained.folder import ModelFolder
 from pipeline.trained.model import Model
 
@@ -19,7 +20,7 @@ def load(model: str | Path, device: str = "cpu") -> Model:
     if device not in ("cpu", "cuda"):
         raise InputError(f"device is {device!r}, but must be cpu or cuda")
     if device == "cuda":
-        launch.require_gpus(1)
+        gpu_checks.require_gpus(1)
     folder = ModelFolder.find(model)
     loaded = _create_model(folder, folder.task(), device)
     _ = loaded.generator  # report damaged weights now, and not at the first frame
@@ -35,7 +36,7 @@ def open_networks(networks: Path, task: Task, device: str) -> Model:
 
 
 def _create_model(folder: ModelFolder, task: Task, device: str) -> Model:
-    if own := applications.function(folder.application(task), "model"):
+    if own := applications.load_hook(folder.application(task), "model"):
         return own(folder, task, device)
     from pipeline.trained.map_model import MapModel  # imports torch, which takes seconds
 

@@ -17,7 +17,7 @@ from pipeline.frame_lists import format_frames
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 from pipeline.io.video.encoding import encoding
-from pipeline.prefetch import behind
+from pipeline.prefetch import background_writer
 from pipeline.progress import notice, track
 from pipeline.trained import video_maps
 from pipeline.trained.folder import PREPROCESSING_FILE
@@ -26,7 +26,7 @@ from pipeline.trained.generate import (
     generate,
     generate_first_frames,
     generate_single_frames,
-    read_one_by_one,
+    read_frame_maps,
     require_suitable,
     with_appearances,
 )
@@ -44,14 +44,14 @@ class MapModel(Model):
     def _translate(self, frames: Iterable[Picture], options: Options) -> Iterator[Picture]:
         with arrays.temporary_folder() as temporary:
             maps = self.find_maps(frames, temporary, options.face)
-            yield from self.frames_of(maps, "the video", seed=options.seed)
+            yield from self.generate_from_stored(maps, "the video", seed=options.seed)
 
     def generate(self, maps: GivenMaps, *, seed: int = 0, full_size: bool = False) -> Iterator[Picture]:
         if full_size:
             raise InputError(
                 f"{self.name} holds no real frames, so it has no full size: set clips.full_size, and train it again"
             )
-        checked: Iterable[FrameMaps] = self._checked(maps)
+        checked: Iterable[FrameMaps] = self._convert_maps(maps)
         if self.generator.mixtures:  # the appearances are chosen for the whole video
             checked = list(checked)
         return self._generate(with_appearances(lambda: checked, self.generator, seed), None)
@@ -104,7 +104,7 @@ class MapModel(Model):
         """Returns the maps that the stages have made for a clip of the model's data set."""
         return Maps.of_clip(self.name, clip)
 
-    def frames_of(
+    def generate_from_stored(
         self, maps: Maps, name: str, *, seed: int = 0, first_frames: np.ndarray | None = None
     ) -> Iterator[Picture]:
         """Returns a frame for each of the stored maps. `name` says in messages where they are from."""
@@ -113,7 +113,7 @@ class MapModel(Model):
         return track(self._generate_video(maps, seed, first_frames), "generating", len(maps))
 
     def _generate_video(self, maps: Maps, seed: int, first_frames: np.ndarray | None) -> Iterator[Picture]:
-        stored = read_one_by_one(maps, range(len(maps)), self.generator, seed)
+        stored = read_frame_maps(maps, range(len(maps)), self.generator, seed)
         return self._generate(stored, first_frames)
 
     @staticmethod
@@ -145,8 +145,8 @@ class MapModel(Model):
         with (
             arrays.writing(out / "frames.zip", {**made_by, **attributes}) as writer,
             encoding(out / "video.mp4", Fraction(real["frames_per_second"]), p.crf, generated=True) as encode,
-            behind(writer.append) as save,
-            behind(encode) as show,
+            background_writer(writer.append) as save,
+            background_writer(encode) as show,
         ):
 
             def save_each() -> Iterator[Picture]:
@@ -172,7 +172,7 @@ class MapModel(Model):
             stored = arrays.reading(clip.real_flow / "optical_flow.zip")["optical_flow_1"]
             flows = (stored[t] for t in frames)
         return generate(
-            self.generator, read_one_by_one(clip.maps, frames, self.generator), self.device, first_frames, flows
+            self.generator, read_frame_maps(clip.maps, frames, self.generator), self.device, first_frames, flows
         )
 
     def _shown(self, clip: StoredClip, frames: range, made: Iterator[Picture], out: Path) -> Iterator[Picture]:

@@ -140,7 +140,7 @@ class Model(ABC):
         """
         return None
 
-    def _checked(self, video: GivenMaps) -> Iterator[dict[str, np.ndarray]]:
+    def _convert_maps(self, video: GivenMaps) -> Iterator[dict[str, np.ndarray]]:
         """Converts the maps of users to the types that the stages store."""
         from pipeline.trained.generate import require_large_enough  # imports torch
 

@@ -17,7 +17,7 @@ from pipeline.conditions.instances import InstanceCondition
 from pipeline.conditions.labels import LabelCondition
 from pipeline.conditions.maps import MapKind
 from pipeline.conditions.pose import PoseCondition
-from pipeline.errors import InputError, unreadable
+from pipeline.errors import InputError, as_input_error
 from pipeline.io import outputs, palettes
 from pipeline.io.torch_files import read_weights
 from pipeline.trained.generator import save_generator, with_more_channels
@@ -26,12 +26,12 @@ POSES = PoseCondition(layers=2)
 """The published networks see a surface and keypoints, but no positions."""
 
 
-@outputs.cleaning_up()
+@outputs.clean_up_on_signals()
 def run(folder: Path, out: Path, palette: str) -> None:
     """Converts the published weights in `folder` to a model in `out`. `palette`: the classes of a model of labels."""
     outputs.require_new_folder("NAME", out)
     published = [read_weights(path) for path in _files(folder)]
-    with unreadable(f"{folder}: these are not generators of NVIDIA/vid2vid"):
+    with as_input_error(f"{folder}: these are not generators of NVIDIA/vid2vid"):
         arguments, weights = describe(published), video_generator_weights(published)
         kind = _kind(arguments["map_channels"], palette, folder)
         if kind.has(PoseCondition):

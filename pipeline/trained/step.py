@@ -12,7 +12,7 @@ from torch import Tensor
 
 from models.video_generator import State
 from pipeline.conditions.maps import MapKind
-from pipeline.conditions.tensors import foreground_of, network_input
+from pipeline.conditions.tensors import foreground_from_maps, network_input
 
 Window = dict[str, Tensor]
 """The maps of successive frames by name, as the stages store them."""
@@ -36,7 +36,7 @@ def step(
     `optical_flow` leads to the frame before, if the network `sees_real_flow`.
     """
     channels = network_input(window, kind)
-    foreground = foreground_of(channels[-1:], kind) if network.foreground else None
+    foreground = foreground_from_maps(channels[-1:], kind) if network.foreground else None
     motion = [] if optical_flow is None else [optical_flow.movedim(-1, 0)[None].float()]
     frame, state = network.step(channels[None], foreground, state, *motion)
     return ((frame.image[0].float() + 1) * 127.5).round().clamp(0, 255).to(torch.uint8).movedim(0, -1), state

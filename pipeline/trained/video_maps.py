@@ -8,7 +8,7 @@ from pathlib import Path
 
 from pipeline import params
 from pipeline.clips import scene_cuts, trimming
-from pipeline.clips.fit import scaled
+from pipeline.clips.fit import fit_picture
 from pipeline.conditions.maps import MapKind, Maps
 from pipeline.conditions.preprocessing import CHANGED, Preprocessing
 from pipeline.errors import InputError
@@ -33,14 +33,14 @@ def write_clip(
     """
     cuts: tuple[int, ...] = ()
     if preprocessing.face_crop:
-        from pipeline.trained.face_crops import cropped_to_face  # slow to import
+        from pipeline.trained.face_crops import crop_to_face  # slow to import
 
         frames = rereadable(frames, out)
-        cropped, cuts = cropped_to_face(frames, preprocessing.face_crop, face)
+        cropped, cuts = crop_to_face(frames, preprocessing.face_crop, face)
     else:
         frames = rereadable(frames, out) if kind.shows_person or preprocessing.cut_bars else frames
         if kind.shows_person:
-            cuts = scene_cuts.shots(checked_frames(track(frames, "finding cuts", None)), scene_cuts.USUAL_THRESHOLD)
+            cuts = scene_cuts.find_cuts(checked_frames(track(frames, "finding cuts", None)), scene_cuts.USUAL_THRESHOLD)
         cropped = _cut_bars(frames) if preprocessing.cut_bars else checked_frames(frames)
     remaining = track(cropped, "reading the video", len(frames) if isinstance(frames, Sized) else None)
     first = next(remaining)
@@ -50,7 +50,9 @@ def write_clip(
     sizes = {condition.frame_size(aspect_ratio, preprocessing) for condition in kind}
     size = sizes.pop() if len(sizes) == 1 and not full_size else (preprocessing.width, preprocessing.height)
     arrays.write(
-        out / "frames.zip", {"cuts": cuts}, rgb=(scaled(rgb, *size, full_size) for rgb in chain([first], remaining))
+        out / "frames.zip",
+        {"cuts": cuts},
+        rgb=(fit_picture(rgb, *size, full_size) for rgb in chain([first], remaining)),
     )
 
 
@@ -62,7 +64,7 @@ def _cut_bars(frames: Iterable[Picture]) -> Iterator[Picture]:
             "black bars are cut off, as in the training, "
             f"which leaves {trim.picture.width}x{trim.picture.height} pixels"
         )
-    return trimming.cropped(checked_frames(frames), trim.picture)
+    return trimming.crop_frames(checked_frames(frames), trim.picture)
 
 
 def rereadable(frames: Iterable[Picture], folder: Path) -> Iterable[Picture]:

@@ -13,7 +13,7 @@ import torch
 from jaxtyping import Float, Integer
 
 from models.feature_encoder import FeatureEncoder
-from pipeline.conditions.appearance_ids import appearance_ids, classes
+from pipeline.conditions.appearance_ids import appearance_classes, appearance_ids
 from pipeline.conditions.maps import Maps
 from pipeline.conditions.tensors import frames_to_tensor
 from pipeline.io import arrays
@@ -26,7 +26,7 @@ GAUSSIANS = 8
 SAMPLES = 4000
 
 
-def fit(networks: Path, clips: Path, maps: Maps, index: pd.DataFrame, device: str) -> None:
+def fit_mixtures(networks: Path, clips: Path, maps: Maps, index: pd.DataFrame, device: str) -> None:
     """Adds the mixtures to the generator in `networks`. `index` lists the clips to use."""
     generator = TrainedGenerator(networks, device)
     instances = []
@@ -34,7 +34,7 @@ def fit(networks: Path, clips: Path, maps: Maps, index: pd.DataFrame, device: st
     for _, clip in index.iterrows():
         frames = np.linspace(clip["start"], clip["start"] + clip["num_frames"] - 1, FRAMES).astype(int).tolist()
         rgb = arrays.reading(clips / clip["clip"] / "frames.zip")["rgb"].take(frames)
-        instances.append(describe(generator.network.encoder, rgb, maps.of(clip["clip"]), frames))
+        instances.append(encode_instances(generator.network.encoder, rgb, maps.for_clip(clip["clip"]), frames))
     by_class = pd.concat(instances).groupby("label")
     mixtures = {
         str(label): fit_mixture(np.stack(rows["features"].tolist()), rows["pixels"].to_numpy())
@@ -44,7 +44,7 @@ def fit(networks: Path, clips: Path, maps: Maps, index: pd.DataFrame, device: st
 
 
 @torch.inference_mode()
-def describe(
+def encode_instances(
     encoder: FeatureEncoder, rgb: Integer[np.ndarray, "t h w 3"], maps: Maps, frames: list[int]
 ) -> pd.DataFrame:
     """Returns the `label`, number of `pixels` and `features` of each instance. `rgb` are the real `frames`."""
@@ -54,7 +54,7 @@ def describe(
     features = encoder(frames_to_tensor(rgb)[None].to(device), torch.from_numpy(ids)[None].to(device))
     first_pixels = np.unique(ids, return_index=True)[1]  # an instance has the same features at all pixels
     by_pixel = features[0].movedim(1, -1).flatten(0, 2).cpu().numpy()
-    return classes(zip(labels, instances, strict=True)).assign(features=list(by_pixel[first_pixels]))
+    return appearance_classes(zip(labels, instances, strict=True)).assign(features=list(by_pixel[first_pixels]))
 
 
 def fit_mixture(features: Float[np.ndarray, "n features"], pixels: Integer[np.ndarray, " n"]) -> dict[str, Any]:

@@ -11,13 +11,14 @@ from jaxtyping import Float, Int16, Integer, Shaped, UInt8
 from torch import Tensor
 
 from models.discriminator import ImagePoint
-from models.maps import halved
+from models.maps import halve_size
 from models.video_generator import Generated, State
-from pipeline import launch, params
+from pipeline import params
 from pipeline.conditions.maps import MapKind
-from pipeline.conditions.tensors import foreground_of, network_input, window_input
+from pipeline.conditions.tensors import foreground_from_maps, network_input, window_input
 from pipeline.io.arrays import CONFIDENT
-from pipeline.prefetch import map_ahead
+from pipeline.prefetch import map_in_threads
+from pipeline.runtime import torchrun
 from pipeline.training.devices import Devices
 from pipeline.training.schedule import TrainingStep
 from pipeline.training.windows import Window, Windows, frame_groups
@@ -46,7 +47,7 @@ class Batch:
     maps: Float[Tensor, "b past_and_t c h w"]
     """The generator's input: label maps, edges or poses."""
     foreground: Float[Tensor, "b past_and_t 1 h w"] | None
-    """1 on foreground classes, or near people: see `foreground_of`."""
+    """1 on foreground classes, or near people: see `foreground_from_maps`."""
     before: Float[Tensor, "b before 3 h w"]
     """Real frames before `real`."""
     real: Float[Tensor, "b t 3 h w"]
@@ -67,7 +68,9 @@ class Batch:
     """Further arguments of the generator, such as the references of a portrait."""
 
     @classmethod
-    def of(cls, window: Window, step: TrainingStep, kind: MapKind, device: torch.device, p: params.Train) -> "Batch":
+    def from_window(
+        cls, window: Window, step: TrainingStep, kind: MapKind, device: torch.device, p: params.Train
+    ) -> "Batch":
         """Moves a window to the device, and converts it to floats at the image size of the step's phase."""
         halvings = p.generator.scales - step.phase.scales  # each unused scale halves the size of the frames
         # Find the faces on the CPU, because reading values from a GPU would wait for it
@@ -86,7 +89,7 @@ class Batch:
             instance = window["appearance_id"][..., :: 2**halvings, :: 2**halvings]
         return cls(
             maps=maps,
-            foreground=foreground_of(maps, kind),
+            foreground=foreground_from_maps(maps, kind),
             before=_halve_frames(window["before"], halvings),
             real=_halve_frames(window["real"], halvings),
             optical_flow=_halve_flow(window["optical_flow"], halvings),
@@ -133,7 +136,7 @@ class StepInput:
         return self.batch.real.shape[1] == 1 and self.past(past_frames) is None
 
 
-def carry(generated: Generated, carried: CarriedState | None, strides: Sequence[int]) -> CarriedState:
+def carry_over(generated: Generated, carried: CarriedState | None, strides: Sequence[int]) -> CarriedState:
     """Returns what the next step needs of the frames generated so far.
 
     `strides` are those of the video discriminators.
@@ -152,10 +155,10 @@ def generated_frames(step_input: StepInput, fake: Generated, p: params.Train) ->
     blending.
     """
     blended = p.generator.warping and not step_input.is_only_first_frame(p.generator.past_frames)
-    return [frames_of(fake.image), frames_of(fake.raw)] if blended else [frames_of(fake.image)]
+    return [flatten_time(fake.image), flatten_time(fake.raw)] if blended else [flatten_time(fake.image)]
 
 
-def frames_of(video: Float[Tensor, "b t c h w"]) -> Float[Tensor, "b*t c h w"]:
+def flatten_time(video: Float[Tensor, "b t c h w"]) -> Float[Tensor, "b*t c h w"]:
     """Makes one batch of all frames."""
     return video.flatten(0, 1)
 
@@ -210,7 +213,7 @@ def _face_points(faces: Int16[Tensor, "b t 2"], halvings: int) -> list[ImagePoin
 
 def _halve(x: Float[Tensor, "*b c h w"], times: int) -> Float[Tensor, "*b c _ _"]:
     for _ in range(times):
-        x = halved(x) if x.numel() else x[..., ::2, ::2]  # pooling does not accept empty tensors
+        x = halve_size(x) if x.numel() else x[..., ::2, ::2]  # pooling does not accept empty tensors
     return x
 
 
@@ -228,7 +231,9 @@ def batches(windows: Windows, numbers: Sequence[int], devices: Devices) -> Itera
 
     on_gpu = devices.device.type == "cuda"
     loaded = (
-        map_ahead(read, numbers, num_threads(windows.p.batch_size)) if on_gpu else map(windows.__getitem__, numbers)
+        map_in_threads(read, numbers, num_threads(windows.p.batch_size))
+        if on_gpu
+        else map(windows.__getitem__, numbers)
     )
     for number, window in zip(numbers, loaded, strict=True):
         step = windows.schedule[number]
@@ -237,12 +242,12 @@ def batches(windows: Windows, numbers: Sequence[int], devices: Devices) -> Itera
 
 def num_threads(batch_size: int) -> int:
     """Returns the number of threads that read the next batches: this process's share of the cores."""
-    share = len(os.sched_getaffinity(0)) // launch.this_process().local_world_size
+    share = len(os.sched_getaffinity(0)) // torchrun.this_process().local_world_size
     return max(1, min(share, MAX_SEQUENCES // batch_size))
 
 
 def _make_batch(window: Window, step: TrainingStep, windows: Windows, devices: Devices) -> Batch:
-    return Batch.of(window, step, windows.kind, devices.device, windows.p)
+    return Batch.from_window(window, step, windows.kind, devices.device, windows.p)
 
 
 def start_of_sequence(windows: Windows, number: int, devices: Devices) -> StepInput:

@@ -11,7 +11,7 @@ import torch
 from jaxtyping import Float
 from torch import Tensor, distributed
 
-from pipeline import launch
+from pipeline.runtime import torchrun
 
 
 class Devices:
@@ -24,7 +24,7 @@ class Devices:
 
         `alone`: do not communicate with them.
         """
-        process = launch.Process(0, 1, 1) if alone else launch.this_process()
+        process = torchrun.ProcessRank(0, 1, 1) if alone else torchrun.this_process()
         self.rank, self.world_size = process.rank, process.world_size
         self.device = torch.device(device)
         torch.backends.cudnn.benchmark = True

@@ -21,7 +21,8 @@ from torch import Tensor
 from models.video_generator import Generated
 from pipeline import params
 from pipeline.errors import InputError
-from pipeline.training.losses import DiscriminatorOutput, Terms
+from pipeline.training.discriminator_scores import DiscriminatorOutput
+from pipeline.training.losses import Terms
 from pipeline.training.schedule import TrainingStep
 from pipeline.training.windows import Windows
 
@@ -56,13 +57,13 @@ def fixed_windows(test_windows: Windows) -> Windows:
     p = test_windows.p.with_phases(
         lambda phase: {"batch_size": 1, "sequence_frames": phase.window_frames, "double_every": None}
     )
-    return test_windows.of(test_windows.index, p.model_copy(update={"augmentation": p.augmentation.off()}))
+    return test_windows.with_clips(test_windows.index, p.model_copy(update={"augmentation": p.augmentation.off()}))
 
 
 def test_windows(windows: Windows, test_clips: pd.DataFrame) -> Windows | None:
     """Returns windows of the test clips, which the networks never learn from, or None if the clips are too short."""
     try:
-        return windows.of(test_clips, windows.p)
+        return windows.with_clips(test_clips, windows.p)
     except InputError:
         return None
 

@@ -3,6 +3,8 @@
 A term has one name: here, in `train.weights`, and in losses.csv. A new term that needs no other network belongs in
 `colours_and_motion`: see "Add a loss term" in CONTRIBUTING.md.
 
+discriminator_scores.py runs the discriminators.
+
 The terms are grouped into components. Each component is computed when it is called, so the training can compute its
 gradients, and free its memory, before the next one.
 """
@@ -15,7 +17,7 @@ import torch
 from jaxtyping import Float
 from torch import Tensor, nn
 
-from models.discriminator import DiscriminatorFeatures, ImagePoint, MultiScaleDiscriminator, square_crops, video_input
+from models.discriminator import MultiScaleDiscriminator
 from models.feature_discriminator import FrameDiscriminator, MotionDiscriminator
 from models.losses import (
     GAN_LOSSES,
@@ -23,7 +25,7 @@ from models.losses import (
     generator_terms,
     perceptual_term,
     reconstruction_term,
-    shrink,
+    shrink_for_perceptual,
     temporal_warp_term,
     warping_terms,
 )
@@ -31,26 +33,16 @@ from models.perceptual import PerceptualNetwork
 from models.video_generator import Generated, VideoGenerator
 from pipeline import params
 from pipeline.trained.generator import Network
-from pipeline.training.batch import StepInput, frames_of, generated_frames
+from pipeline.training.batch import StepInput, flatten_time, generated_frames
+from pipeline.training.discriminator_scores import (
+    FACE,
+    DiscriminatorOutput,
+    PerceptualFeatures,
+    feature_scores,
+    patch_scores,
+)
 
 Terms = dict[str, Float[Tensor, ""]]
-
-# Names of discriminators. PatchGANs for videos are called `video/STRIDE`.
-IMAGE = "image"
-VIDEO = "video"
-FACE = "face"
-
-
-@dataclass(frozen=True)
-class DiscriminatorOutput:
-    """The features and scores that a discriminator gives to generated and to real frames."""
-
-    fakes: list[DiscriminatorFeatures]
-    """For one or two versions of the generated frames: see `generated_frames`."""
-    real: DiscriminatorFeatures
-    weight: float = 1.0
-    """Factor for all terms. For faces, the fraction of frames that show one.
-    With `discriminators_see: features`, 1 / number of layers."""
 
 
 @dataclass(frozen=True)
@@ -61,15 +53,6 @@ class Losses:
     discriminators: Terms = field(default_factory=dict)
     outputs: Mapping[str, DiscriminatorOutput] = field(default_factory=dict)
     """By the name of the discriminator."""
-
-
-@dataclass(frozen=True)
-class PerceptualFeatures:
-    """The output of each layer of the perceptual network."""
-
-    fakes: list[list[Tensor]]
-    """For each version of the generated frames: see `generated_frames`."""
-    real: list[Tensor]
 
 
 def generate(generator: Network, step_input: StepInput, p: params.Train) -> Generated:
@@ -150,10 +133,10 @@ def _feature_losses(
     """
 
     def layers_of(frames: Float[Tensor, "b_t 3 h w"]) -> list[Tensor]:
-        return perceptual(shrink(frames.chunk(num_chunks)[chunk]))
+        return perceptual(shrink_for_perceptual(frames.chunk(num_chunks)[chunk]))
 
     with torch.no_grad():
-        real = layers_of(frames_of(step_input.batch.real))
+        real = layers_of(flatten_time(step_input.batch.real))
     features = PerceptualFeatures([layers_of(frames) for frames in generated_frames(step_input, fake, p)], real)
     losses = gan_losses(feature_scores(discriminators, features, step_input, fake), step_input, p)
     terms = {"perceptual": perceptual_term(perceptual, features.fakes, real) / num_chunks}
@@ -163,11 +146,13 @@ def _feature_losses(
 def colours_and_motion(step_input: StepInput, fake: Generated, p: params.Train) -> Losses:
     """Returns the terms that need no other network: reconstruction, flicker, and those of the warping."""
     batch = step_input.batch
-    real = frames_of(batch.real)
+    real = flatten_time(batch.real)
     if fake.maps is None:
         reconstruction = reconstruction_term(generated_frames(step_input, fake, p), real)
     else:  # the baseline that predicts maps
-        reconstruction = reconstruction_term([frames_of(fake.maps)], frames_of(batch.maps[:, -fake.maps.shape[1] :]))
+        reconstruction = reconstruction_term(
+            [flatten_time(fake.maps)], flatten_time(batch.maps[:, -fake.maps.shape[1] :])
+        )
     if step_input.is_only_first_frame(p.generator.past_frames):  # nothing has moved yet
         names = ["temporal_warp"]
         if p.generator.warping:
@@ -177,17 +162,17 @@ def colours_and_motion(step_input: StepInput, fake: Generated, p: params.Train) 
     # Before the first frame of a video, any frame will do: the confidence is 0 there.
     real_before = batch.before[:, -1:] if batch.before.shape[1] else batch.real[:, :1]
     fake_before = step_input.carried.frames[:, -1:] if step_input.carried else real_before
-    reference, confidence = frames_of(batch.optical_flow), frames_of(batch.confidence)
-    fake_previous = frames_of(torch.cat([fake_before, fake.image[:, :-1]], dim=1))
-    flicker = temporal_warp_term(frames_of(fake.image), fake_previous, reference, confidence)
+    reference, confidence = flatten_time(batch.optical_flow), flatten_time(batch.confidence)
+    fake_previous = flatten_time(torch.cat([fake_before, fake.image[:, :-1]], dim=1))
+    flicker = temporal_warp_term(flatten_time(fake.image), fake_previous, reference, confidence)
     terms: Terms = {"reconstruction": reconstruction, "temporal_warp": flicker}
     if p.generator.warping:
         terms |= warping_terms(
             real=real,
-            real_previous=frames_of(torch.cat([real_before, batch.real[:, :-1]], dim=1)),
-            predicted=frames_of(fake.optical_flow),
+            real_previous=flatten_time(torch.cat([real_before, batch.real[:, :-1]], dim=1)),
+            predicted=flatten_time(fake.optical_flow),
             reference=reference,
-            mask=frames_of(fake.mask),
+            mask=flatten_time(fake.mask),
             confidence=confidence,
             scales=step_input.step.phase.scales,
         )
@@ -217,81 +202,6 @@ def discriminator_warmup_steps(p: params.Train) -> int:
     """Returns for how many steps at the start of a phase the discriminators learn, but the generator ignores them."""
     default = 15 if p.discriminators_see == "features" else 0
     return default if p.discriminators_ahead is None else p.discriminators_ahead
-
-
-def patch_scores(
-    name: str, discriminator: MultiScaleDiscriminator, step_input: StepInput, fake: Generated, p: params.Train
-) -> DiscriminatorOutput:
-    """Runs a PatchGAN on the generated and the real frames."""
-    # If a phase leaves out the generator's finest scales, its frames are smaller, so the discriminator leaves out as
-    # many.
-    unused_scales = 0 if name == FACE else p.generator.scales - step_input.step.phase.scales
-    images = patch_input(name, step_input, fake, p)
-    score = partial(discriminator, without_finest=unused_scales)
-    if p.generator.norm == "paper":
-        score = partial(score, sequences=len(fake.image), groups=step_input.step.phase.norm_groups)
-    return DiscriminatorOutput([score(x) for x in images.fakes], score(images.real), images.weight)
-
-
-def feature_scores(
-    discriminators: Mapping[str, FrameDiscriminator | MotionDiscriminator],
-    features: PerceptualFeatures,
-    step_input: StepInput,
-    fake: Generated,
-) -> dict[str, DiscriminatorOutput]:
-    """Runs the discriminators that see `features`, and returns their outputs by name."""
-    outputs = {}
-    for name, discriminator in discriminators.items():
-        if isinstance(discriminator, FrameDiscriminator):
-            real = discriminator(features.real)
-            outputs[name] = DiscriminatorOutput(
-                [discriminator(layers) for layers in features.fakes], real, 1 / len(real)
-            )
-        elif fake.image.shape[1] > 1:
-            motion = {
-                "optical_flow": step_input.batch.optical_flow[:, 1:],
-                "confidence": step_input.batch.confidence[:, 1:],
-            }
-            real = discriminator(step_input.batch.real, features.real, **motion)
-            outputs[name] = DiscriminatorOutput(
-                [discriminator(fake.image, features.fakes[0], **motion)], real, 1 / len(real)
-            )
-    return outputs
-
-
-@dataclass(frozen=True)
-class PatchInput:
-    """The images that a PatchGAN scores. `DiscriminatorOutput` explains the fields."""
-
-    fakes: list[Tensor]
-    real: Tensor
-    weight: float = 1.0
-
-
-def patch_input(name: str, step_input: StepInput, fake: Generated, p: params.Train) -> PatchInput:
-    """Returns what the PatchGAN with this name sees.
-
-    That is single frames with their maps, groups of three frames with the real optical flow, or faces.
-    """
-    batch = step_input.batch
-    if name.startswith(VIDEO):
-        groups = batch.groups[int(name.removeprefix(f"{VIDEO}/"))]
-        fake_video = torch.cat([step_input.carried.frames, fake.image], dim=1) if step_input.carried else fake.image
-        videos = (fake_video, torch.cat([batch.before, batch.real], dim=1))
-        fake_groups, real_groups = (video_input(video, groups.frames, groups.optical_flow) for video in videos)
-        return PatchInput([fake_groups], real_groups)
-    maps, real = frames_of(batch.maps[:, -batch.real.shape[1] :]), frames_of(batch.real)
-    *fakes, real = (torch.cat([maps, frames], dim=1) for frames in (*generated_frames(step_input, fake, p), real))
-    if name == IMAGE:
-        return PatchInput(fakes, real)
-    assert p.face_discriminator is not None
-    if not p.face_discriminator.sees_raw:
-        fakes = fakes[:1]
-    # Without faces, use a corner with weight 0: all processes need gradients for the same parameters.
-    centers = batch.faces or [ImagePoint(0, 0, 0)]
-    side = p.face_discriminator.pixels(*real.shape[-2:])
-    *fake_faces, real_faces = (square_crops(x, centers, side) for x in (*fakes, real))
-    return PatchInput(fake_faces, real_faces, len(batch.faces) / len(real))
 
 
 def _prefix_and_scale(discriminator: str, terms: Terms, weight: float) -> Terms:

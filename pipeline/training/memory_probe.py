@@ -8,13 +8,14 @@ import pandas as pd
 import torch
 
 from models.video_generator import VideoGenerator
-from pipeline import launch, params
+from pipeline import params
 from pipeline.conditions.maps import MapKind
 from pipeline.conditions.tensors import maps_as_tensors
 from pipeline.errors import InputError, exceeds_cuda_index, is_out_of_memory
+from pipeline.runtime import gpu_checks
 from pipeline.trained.generator import Network
 from pipeline.training import setup
-from pipeline.training.batch import Batch, CarriedState, StepInput, carry
+from pipeline.training.batch import Batch, CarriedState, StepInput, carry_over
 from pipeline.training.devices import Devices
 from pipeline.training.schedule import Schedule, TrainingStep
 from pipeline.training.windows import Window, frame_groups
@@ -87,15 +88,17 @@ def repeated_step(
     """
     devices, schedule = Devices(device, alone=True), Schedule(p.phases(), max_frames)
     late = late_step(schedule, phase % len(p.phases()))
-    trainer = setup.pix2pix_hd(p, image, kind, devices) if image else setup.vid2vid(p, kind, devices, network)
+    trainer = (
+        setup.pix2pix_hd_trainer(p, image, kind, devices) if image else setup.vid2vid_trainer(p, kind, devices, network)
+    )
     carried = list[CarriedState]()
 
     def take(step: TrainingStep, earlier: CarriedState | None) -> CarriedState:
         sequences = -(-step.phase.batch_size // processes)  # rounded up
         window = blank_window(step, p, kind, size, past=trainer.generator.past_frames, sequences=sequences)
-        batch = Batch.of(window, step, kind, devices.device, p)
+        batch = Batch.from_window(window, step, kind, devices.device, p)
         fake, _ = trainer.step(StepInput(step, batch, earlier), p, devices)
-        return carry(fake, earlier, p.group_strides)
+        return carry_over(fake, earlier, p.group_strides)
 
     def take_late() -> None:
         if late.first_frame and not carried:
@@ -138,7 +141,7 @@ def refuse_too_large(p: params.Train, take_steps: Callable[[params.Train, int], 
         return
     changes: dict[str, Any] = {}
     can_checkpoint = p.generator.norm != "batch"
-    precision = launch.half_precision() if devices.device.type == "cuda" else "bfloat16"
+    precision = gpu_checks.half_precision() if devices.device.type == "cuda" else "bfloat16"
     for name, value in (
         ("checkpointing", can_checkpoint),
         ("precision", precision),

@@ -14,7 +14,7 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 from pipeline import params, paths
-from pipeline.fingerprint import key_of
+from pipeline.hashing import key_of
 from pipeline.io import outputs
 from pipeline.params.training import PhaseSettings
 from pipeline.progress import notice
@@ -40,16 +40,16 @@ class PhaseCache:
         self._folder = folder
         self._ends = list(accumulate(phase.steps for phase in p.phases()))
         phase_fields = {*PhaseSettings.model_fields, "earlier_phases"}
-        shared = {name: value for name, value in p.counted().items() if name not in DISPLAY_SETTINGS | phase_fields}
+        shared = {name: value for name, value in p.key_fields().items() if name not in DISPLAY_SETTINGS | phase_fields}
         if p.validation.every:  # it uses the window of the last phase in all phases
             shared["window_frames"] = p.window_frames
         self._machine = _flatten(machine, MACHINE)
         self._settings = json.loads(
-            json.dumps([_flatten({"train": shared}), *(phase.counted() for phase in p.phases())])
+            json.dumps([_flatten({"train": shared}), *(phase.key_fields() for phase in p.phases())])
         )
         """First those that all phases share, then those of each phase."""
 
-    def folder_of(self, phase: int) -> Path:
+    def phase_folder(self, phase: int) -> Path:
         """Returns where this machine keeps its state. Phases are counted from 1."""
         return self._folder / key_of({"settings": self._phase_settings(phase)})[:16]
 
@@ -59,7 +59,7 @@ class PhaseCache:
     def keep(self, work: Path, step: int) -> None:
         """Replaces the state of the step's phase by the one that has just been saved."""
         phase = bisect_left(self._ends, step) + 1
-        folder = self.folder_of(phase)
+        folder = self.phase_folder(phase)
         with outputs.replacing(folder / SETTINGS) as new:
             new.write_text(json.dumps(self._phase_settings(phase)))
         _link_folder(work, folder / f"{step:010d}")
@@ -75,12 +75,12 @@ class PhaseCache:
         if step > own_step:
             phase = bisect_left(self._ends, step) + 1
             states = [state for state in self._usable_states() if int(state.name) == step]
-            state = max(states, key=lambda state: state.parent == self.folder_of(phase))
+            state = max(states, key=lambda state: state.parent == self.phase_folder(phase))
             shutil.rmtree(work, ignore_errors=True)
             _link_folder(state, work)
             where = "after" if step in self._ends else "in"
             notice(f"{stage}: goes on from an earlier training, {where} phase {phase} of {len(self._ends)}")
-            if state.parent != self.folder_of(phase):
+            if state.parent != self.phase_folder(phase):
                 notice(f"{stage}: {OTHER_MACHINE}")
         if not own_step and (reason := self._explain_restart(step)):
             notice(f"{stage}: {reason}")

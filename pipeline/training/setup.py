@@ -20,7 +20,7 @@ from pipeline.io.torch_files import load_weights
 from pipeline.progress import notice
 from pipeline.trained.generator import Network, load_generator_weights
 from pipeline.training.devices import Devices
-from pipeline.training.losses import FACE, IMAGE, VIDEO
+from pipeline.training.discriminator_scores import FACE, IMAGE, VIDEO
 from pipeline.training.muon import Muon
 from pipeline.training.trainer import Trainer
 from pipeline.weights import imagenet, path_of
@@ -35,7 +35,9 @@ VIDEO_CHANNELS = 3 * 3 + 2 * 2
 """A video discriminator sees three frames and the optical flow between them."""
 
 
-def vid2vid(p: params.Train, maps: MapKind, devices: Devices, network: type[Network] = VideoGenerator) -> Trainer:
+def vid2vid_trainer(
+    p: params.Train, maps: MapKind, devices: Devices, network: type[Network] = VideoGenerator
+) -> Trainer:
     """Sets up the training of a video generator.
 
     `maps` describes the generator's input. `network` is VideoGenerator, or a baseline with the same arguments.
@@ -61,7 +63,7 @@ def vid2vid(p: params.Train, maps: MapKind, devices: Devices, network: type[Netw
     return _build_trainer(generator, arguments, p, maps, devices)
 
 
-def pix2pix_hd(p: params.Train, generator: params.ImageGenerator, maps: MapKind, devices: Devices) -> Trainer:
+def pix2pix_hd_trainer(p: params.Train, generator: params.ImageGenerator, maps: MapKind, devices: Devices) -> Trainer:
     """Sets up the training of an image generator. `p` must come from `TrainImageGenerator.of`."""
     torch.manual_seed(p.seed)
     arguments = {**generator.model_dump(), "map_channels": maps.channels, "norm": p.generator.norm}

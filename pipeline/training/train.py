@@ -17,14 +17,15 @@ from pathlib import Path
 import torch
 
 from models.video_generator import VideoGenerator
-from pipeline import launch, params, paths
+from pipeline import params, paths
 from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError, exceeds_cuda_index, is_out_of_memory
 from pipeline.io.split_table import read_index
 from pipeline.progress import notice
+from pipeline.runtime import gpu_checks
 from pipeline.trained.generator import Network
 from pipeline.training import appearance, diagnostics, memory_probe, setup
-from pipeline.training.batch import Batch, StepInput, batches, carry, start_of_sequence
+from pipeline.training.batch import Batch, StepInput, batches, carry_over, start_of_sequence
 from pipeline.training.devices import Devices
 from pipeline.training.monitor import Monitor, monitoring, preview
 from pipeline.training.phase_cache import PhaseCache
@@ -75,13 +76,17 @@ def run(
     # Build the networks, and find the clips.
     devices = Devices(device)
     training_clips, validation_clips = hold_out(read_index(dataset, "train"), p.validation)
-    kind = maps.of(training_clips["clip"].iloc[0]).kind
-    if device == "cuda" and p.precision == "bfloat16" and launch.half_precision() != "bfloat16":
+    kind = maps.for_clip(training_clips["clip"].iloc[0]).kind
+    if device == "cuda" and p.precision == "bfloat16" and gpu_checks.half_precision() != "bfloat16":
         notice("warning: this GPU only emulates bfloat16, which needs far more memory: set train.precision to float16")
     may_need_much_memory = device == "cuda" and reader is Windows and not image and not trial
     if may_need_much_memory and not devices.any(paths.training_state(work).is_file()):
         memory_probe.require_memory(p, training_clips, kind, devices, network)
-    trainer = setup.pix2pix_hd(p, image.generator, kind, devices) if image else setup.vid2vid(p, kind, devices, network)
+    trainer = (
+        setup.pix2pix_hd_trainer(p, image.generator, kind, devices)
+        if image
+        else setup.vid2vid_trainer(p, kind, devices, network)
+    )
     step_settings = trial_settings(p, int(training_clips["num_frames"].max())) if trial else p
     options = {"past_frames": trainer.generator.past_frames, "rank": devices.rank, "world_size": devices.world_size}
     windows = reader(clips, optical_flow, maps, training_clips, step_settings, **options)
@@ -123,7 +128,7 @@ def run(
             _write_remarks(out, state, p, stage)
         if p.appearance:
             for networks in (paths.networks(out), *paths.checkpoints(out).glob("*")):
-                appearance.fit(networks, clips, maps, training_clips, device)
+                appearance.fit_mixtures(networks, clips, maps, training_clips, device)
     devices.wait()
     return windows
 
@@ -149,7 +154,7 @@ def _train(
         step_input = StepInput(step, batch, None if step.starts_sequence else state.carried)
         fake, read_terms = trainer.step(step_input, p, devices)
         state.step = step.number
-        state.carried = carry(fake, step_input.carried, p.group_strides)
+        state.carried = carry_over(fake, step_input.carried, p.group_strides)
 
         # Show how the training goes.
         test_terms = _test_terms(trainer, step, held_out, devices, p) if monitor else {}
@@ -219,7 +224,7 @@ def _validate(validation: Validation, trainer: Trainer, state: TrainingState, mo
     terms = validation.run()
     monitor.validation(state.step, terms)
     if terms[measure] < min((row[measure] for row in state.validation), default=math.inf):
-        _replace_saved_generator(trainer, paths.best(state.work))
+        _replace_saved_generator(trainer, paths.best_generator(state.work))
     state.validation.append({"step": state.step, **terms})
 
 
@@ -238,7 +243,9 @@ def _keep_checkpoint(trainer: Trainer, state: TrainingState, count: int) -> None
 def _write_result(out: Path, trainer: Trainer, state: TrainingState, p: params.Train) -> None:
     trainer.save(paths.networks(out))
     if p.validation.take == "best":
-        shutil.copytree(paths.best(state.work), paths.networks(out), dirs_exist_ok=True)  # replaces the last generator
+        shutil.copytree(
+            paths.best_generator(state.work), paths.networks(out), dirs_exist_ok=True
+        )  # replaces the last generator
     for folder in (paths.previews, paths.checkpoints):
         if folder(state.work).is_dir():
             shutil.copytree(folder(state.work), folder(out))
@@ -265,8 +272,8 @@ def _explain_too_large(p: params.Train, device: str) -> Iterator[None]:
         if not is_out_of_memory(error):
             raise
         remedies = [smaller]
-        if device == "cuda" and p.precision != launch.half_precision():
-            remedies.insert(0, f"train.precision {launch.half_precision()}")
+        if device == "cuda" and p.precision != gpu_checks.half_precision():
+            remedies.insert(0, f"train.precision {gpu_checks.half_precision()}")
         if not p.checkpointing and p.generator.norm != "batch":
             remedies.insert(0, "train.checkpointing true")
         raise InputError(f"out of memory on {device}; these settings need less: {', '.join(remedies)}") from None

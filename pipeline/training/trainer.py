@@ -11,7 +11,7 @@ from torch import Tensor, nn
 from torch.amp.grad_scaler import GradScaler
 from torch.optim.swa_utils import AveragedModel
 
-from models.losses import shrink, total
+from models.losses import shrink_for_perceptual, total
 from models.perceptual import PerceptualNetwork
 from models.video_generator import Generated
 from pipeline import params
@@ -19,7 +19,7 @@ from pipeline.conditions.maps import MapKind
 from pipeline.errors import InputError
 from pipeline.trained.generator import Network, save_generator
 from pipeline.training import diagnostics
-from pipeline.training.batch import StepInput, frames_of
+from pipeline.training.batch import StepInput, flatten_time
 from pipeline.training.devices import Devices
 from pipeline.training.losses import Losses, Terms, discriminator_learning_rate, generate, loss_components
 from pipeline.training.schedule import TrainingStep
@@ -203,7 +203,7 @@ class Trainer:
             return {}
         with _autocast(p, devices):
             frames = generate(self.result(), step_input, p).image, step_input.batch.real
-            fake, real = (self.perceptual(shrink(frames_of(video))) for video in frames)
+            fake, real = (self.perceptual(shrink_for_perceptual(flatten_time(video))) for video in frames)
             return {diagnostics.TEST_LOSS: float(self.perceptual.distance(fake, real))}
 
 

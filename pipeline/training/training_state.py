@@ -11,6 +11,7 @@ from models.video_generator import State
 from pipeline import paths
 from pipeline.errors import InputError
 from pipeline.io.torch_files import read_state, save_state
+from pipeline.older_releases.checkpoints import match_memory_layouts
 from pipeline.training.batch import CarriedState
 from pipeline.training.devices import Devices
 from pipeline.training.phase_cache import PhaseCache
@@ -46,7 +47,7 @@ class TrainingState:
             for name, component in self.stateful.items():
                 component.load_state_dict(saved["parts"][name])
                 if isinstance(component, torch.optim.Optimizer):
-                    _match_layouts(component)
+                    match_memory_layouts(component)
             if saved["carried"]:  # the whole batch, of which each process takes its share
                 frames, *past = (
                     x.chunk(self.devices.world_size)[self.devices.rank].to(self.devices.device)
@@ -101,14 +102,3 @@ class TrainingState:
 def mean_terms(rows: list[Row]) -> Row:
     """Returns the mean of each term. Rows without the term are ignored."""
     return {str(name): float(mean) for name, mean in pd.DataFrame(rows).mean().items()}
-
-
-def _match_layouts(optimizer: torch.optim.Optimizer) -> None:
-    """Gives the optimizer's state the memory layout of the weights. Fused Adam needs that, and does not check it.
-
-    Older releases saved another layout.
-    """
-    for weight, state in optimizer.state.items():
-        for name, value in state.items():
-            if value.shape == weight.shape:
-                state[name] = torch.empty_like(weight).copy_(value)

@@ -8,7 +8,7 @@ import torch
 
 from pipeline import params
 from pipeline.errors import InputError
-from pipeline.training.batch import Batch, StepInput, carry
+from pipeline.training.batch import Batch, StepInput, carry_over
 from pipeline.training.losses import generate, loss_components
 from pipeline.training.trainer import Trainer
 from pipeline.training.training_state import mean_terms
@@ -46,7 +46,7 @@ class Validation:
             "discriminators": False,
         }
         self.trainer, self.p = trainer, p.model_copy(update=changes)
-        self.clips = [windows.of(clips.iloc[[n]], self.p) for n in range(len(clips))]
+        self.clips = [windows.with_clips(clips.iloc[[n]], self.p) for n in range(len(clips))]
 
     def run(self) -> dict[str, float]:
         """Returns the mean of each loss term over all clips."""
@@ -61,9 +61,11 @@ class Validation:
         num_steps = windows.schedule[1].sequence_frames // self.p.window_frames
         for number in range(1, num_steps + 1):
             step = windows.schedule[number]
-            step_input = StepInput(step, Batch.of(windows[number], step, windows.kind, device, self.p), carried)
+            step_input = StepInput(
+                step, Batch.from_window(windows[number], step, windows.kind, device, self.p), carried
+            )
             fake = generate(generator, step_input, self.p)
-            carried = carry(fake, carried, [])
+            carried = carry_over(fake, carried, [])
             components = loss_components(self.trainer.discriminators, self.trainer.perceptual, step_input, fake, self.p)
             losses = [component() for component in components]
             by_window.append({name: float(term) for loss in losses for name, term in loss.generator.items()})

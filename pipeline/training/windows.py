@@ -120,9 +120,9 @@ class Windows(Dataset[Window]):
             )
         self.median_frames = int(np.sort(self.num_frames)[len(index) // 2])
         self.schedule = Schedule(p.phases(), max_frames=(self.median_frames - 1) // spacing + 1 - past_frames)
-        self.kind = maps.of(index["clip"].iloc[0]).kind
+        self.kind = maps.for_clip(index["clip"].iloc[0]).kind
 
-    def of(self, index: pd.DataFrame, p: params.Train) -> "Windows":
+    def with_clips(self, index: pd.DataFrame, p: params.Train) -> "Windows":
         """Returns the windows of other clips, for a single process."""
         return type(self)(self.clips, self.optical_flow, self.maps, index, p, past_frames=self.past_frames)
 
@@ -131,13 +131,13 @@ class Windows(Dataset[Window]):
         random = np.random.Generator(np.random.Philox(key=[self.p.seed, step.sequence_start]))
         from_nothing = random.random() < self.p.start_from_nothing
         excerpts = [self._random_excerpt(random, step, from_nothing=from_nothing) for _ in range(step.phase.batch_size)]
-        samples = [self._read(excerpt, step) for excerpt in self.own_part(excerpts)]
+        samples = [self._read(excerpt, step) for excerpt in self.own_share(excerpts)]
         if len(samples) == 1:
             return {name: x[None] for name, x in samples[0].items()}  # without a copy
         batch: Window = default_collate(samples)
         return batch
 
-    def own_part(self, batch: list[T]) -> list[T]:
+    def own_share(self, batch: list[T]) -> list[T]:
         """Returns what this process takes of a batch."""
         return batch[self.rank * len(batch) // self.world_size : (self.rank + 1) * len(batch) // self.world_size]
 
@@ -169,7 +169,7 @@ class Windows(Dataset[Window]):
             return []
         choice: objects.Choice = "whole" if self.p.augmentation.whole_things else "largest"
         return crop_objects(
-            objects.find_in_clips(self.clips, list(self.index["clip"]), self.maps.of, self.kind.palette, choice)
+            objects.find_in_clips(self.clips, list(self.index["clip"]), self.maps.for_clip, self.kind.palette, choice)
         )
 
     def _rgb(self, excerpt: Excerpt, frames: list[int]) -> Tensor:
@@ -215,10 +215,8 @@ class Windows(Dataset[Window]):
         return window
 
     def _maps(self, excerpt: Excerpt, frames: list[int]) -> Window:
-        stored = self.maps.of(excerpt.clip).read(frames, excerpt.dropped)
-        maps = {
-            condition.name: condition.augmented(stored[condition.name], excerpt.transform) for condition in self.kind
-        }
+        stored = self.maps.for_clip(excerpt.clip).read(frames, excerpt.dropped)
+        maps = {condition.name: condition.augment(stored[condition.name], excerpt.transform) for condition in self.kind}
         if excerpt.edgeless:
             maps["edge"] = without_edges(maps["edge"], maps["label"], excerpt.edgeless)
         maps = {name: paste_objects(values, name, excerpt.added) for name, values in maps.items()}
@@ -232,7 +230,7 @@ class Windows(Dataset[Window]):
         """Returns (x, y) of the main person's face; -1 if there is none, or if no discriminator needs it."""
         if self.p.face_discriminator is None:
             return torch.full((len(frames), 2), -1, dtype=torch.int16)
-        pose = self.maps.of(excerpt.clip).files()["pose"]
+        pose = self.maps.for_clip(excerpt.clip).files()["pose"]
         positions = excerpt.transform.points(face_positions(pose, frames))
         return torch.from_numpy(np.where(np.isnan(positions), -1, np.rint(positions)).astype(np.int16))
 

@@ -3,4 +3,9 @@
 boxes.py     rectangles in a picture
 masks.py     grows and shrinks masks, and mixes two pictures by them
 warping.py   optical flow, and sampling pictures along it
+
+tracking.py        follows detected faces or people from frame to frame
+frame_gaps.py      fills and smooths points that some frames lack
+face_tracking.py   boxes around faces; face_mesh.py finds their landmarks
+body_tracking.py   keypoints of bodies, hands and faces
 """

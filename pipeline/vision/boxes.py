@@ -33,7 +33,7 @@ class Box(NamedTuple):
         return cls.between(corner, corner + size)
 
     @classmethod
-    def of(cls, mask: np.ndarray, margin: int = 0) -> "Box":
+    def of_mask(cls, mask: np.ndarray, margin: int = 0) -> "Box":
         """Returns the box of the pixels that are not 0. The margin ends at the border of the picture."""
         left, top, width, height = cv2.boundingRect(mask.astype(np.uint8, copy=False))
         corners = np.array([[left - margin, top - margin], [left + width + margin, top + height + margin]])

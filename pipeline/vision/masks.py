@@ -4,7 +4,7 @@ import cv2
 import numpy as np
 from jaxtyping import Bool, Float32, UInt8
 
-from pipeline.io.images.pixels import Picture, as_levels
+from pipeline.io.images.pixels import Picture, round_to_uint8
 
 Mask = UInt8[np.ndarray, "_ _"]
 """255 inside, and 0 outside. One with soft edges is called a matte."""
@@ -52,4 +52,4 @@ def mixed(below: Colours, above: Colours, opacity: Weight) -> Colours:
 
 def composited(below: Picture, above: np.ndarray, matte: Mask) -> Picture:
     """`mixed` in 8 bits."""
-    return as_levels(mixed(below.astype(np.float32), above.astype(np.float32), matte / np.float32(255)))
+    return round_to_uint8(mixed(below.astype(np.float32), above.astype(np.float32), matte / np.float32(255)))

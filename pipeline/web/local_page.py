@@ -15,14 +15,14 @@ from starlette.requests import Request
 from starlette.responses import PlainTextResponse, Response
 from starlette.routing import BaseRoute
 
-from pipeline.errors import InputError, storage_problem, unreadable
+from pipeline.errors import InputError, as_input_error, storage_problem
 from pipeline.web.guard import HOST, Guard
 
 PORT = 4210
 """If it is in use, another one is taken, unless --port names one."""
 
 
-def guarded(routes: Sequence[BaseRoute], **options: Any) -> Starlette:
+def guarded_application(routes: Sequence[BaseRoute], **options: Any) -> Starlette:
     """Returns an application that answers bad input with a sentence."""
     handlers: dict[Any, Any] = dict.fromkeys([InputError, ValidationError, OSError], _refusal)
     return Starlette(routes=routes, middleware=[Middleware(Guard)], exception_handlers=handlers, **options)
@@ -30,7 +30,7 @@ def guarded(routes: Sequence[BaseRoute], **options: Any) -> Starlette:
 
 def reading_request() -> AbstractContextManager[None]:
     """Turns errors in the block into a sentence about the request."""
-    return unreadable("the request is malformed: reload the page")
+    return as_input_error("the request is malformed: reload the page")
 
 
 def _refusal(_request: Request, error: Exception) -> Response:

@@ -9,8 +9,8 @@ from http.client import HTTPException
 from importlib import import_module
 from pathlib import Path
 
-from pipeline.errors import InputError, one_line, unreadable
-from pipeline.fingerprint import file_sha256
+from pipeline.errors import InputError, as_input_error, one_line
+from pipeline.hashing import file_sha256
 from pipeline.weights.hub import SITE
 
 TIMEOUT_SECONDS = 60
@@ -24,14 +24,14 @@ def from_hub(url: str, sha256: str) -> Path:
     from huggingface_hub import hf_hub_download  # takes a second
 
     owner, model, _, commit, file = url.removeprefix(SITE).split("/", 4)
-    with unreadable(f"{url}: the download failed"):
+    with as_input_error(f"{url}: the download failed"):
         cached = hf_hub_download(f"{owner}/{model}", file, revision=commit)
         if not file_sha256(Path(cached)).startswith(sha256):
             cached = hf_hub_download(f"{owner}/{model}", file, revision=commit, force_download=True)
     return Path(cached).resolve()
 
 
-def arrived_from_hub(url: str) -> int:
+def bytes_from_hub(url: str) -> int:
     """Returns the bytes that a running `from_hub` has written so far."""
     from huggingface_hub.constants import HF_HUB_CACHE
 
@@ -56,7 +56,7 @@ def from_address(url: str, file: Path, sha256: str) -> None:
 
 
 @contextmanager
-def one_at_a_time(folder: Path) -> Iterator[None]:
+def download_lock(folder: Path) -> Iterator[None]:
     """Waits until no other process downloads to the folder.
 
     On drives without file locks, two may download the same file, which is safe.

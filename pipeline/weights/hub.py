@@ -14,7 +14,7 @@ from fnmatch import fnmatch
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from pipeline.errors import InputError, unreadable
+from pipeline.errors import InputError, as_input_error
 from pipeline.io import outputs
 
 if TYPE_CHECKING:
@@ -40,7 +40,7 @@ Other formats of weights can run code when they are read."""
 CONVERTER = "SFconvertbot"
 """The hub's own program. It offers safetensors to the owners of models without them, as a pull request."""
 
-OF_QUERIES = ("Mask2FormerForUniversalSegmentation", "MaskFormerForInstanceSegmentation")
+MASK_ARCHITECTURES = ("Mask2FormerForUniversalSegmentation", "MaskFormerForInstanceSegmentation")
 """Architectures that find masks, each with a class. Others have scores for each class and pixel."""
 
 
@@ -72,7 +72,7 @@ def find(name: str) -> HubModel:
     model, _, revision = name.removeprefix(SHARED).partition("@")
     # for get_repo_discussions, which has no such argument and would wait forever
     get_session().timeout = TIMEOUT_SECONDS
-    with unreadable(f"{name}: the Hugging Face hub cannot be asked"):
+    with as_input_error(f"{name}: the Hugging Face hub cannot be asked"):
         try:
             info = api.model_info(model, revision=revision or None, files_metadata=True, timeout=TIMEOUT_SECONDS)
             if not revision and not _has_weights(_file_sizes(info)):
@@ -100,14 +100,14 @@ def download(name: str, folder: Path) -> None:
     hub_model = find(name)
     model, _, commit = name.removeprefix(SHARED).partition("@")
     print(f"downloading {hub_model}", file=sys.stderr, flush=True)
-    with unreadable(f"{name}: the download failed"), outputs.replacing(folder) as new:
+    with as_input_error(f"{name}: the download failed"), outputs.replacing(folder) as new:
         for file in hub_model.files:
             outputs.link_or_copy(Path(hf_hub_download(model, file, revision=commit)).resolve(), new / file)
 
 
 def require_usable(model: object, files: Collection[str], architecture: str) -> None:
     """Raises InputError unless the model labels pixels and has safe weights."""
-    if not architecture.endswith("ForSemanticSegmentation") and architecture not in OF_QUERIES:
+    if not architecture.endswith("ForSemanticSegmentation") and architecture not in MASK_ARCHITECTURES:
         kind = f"is a {architecture}" if architecture else "is not a model of transformers"
         raise InputError(
             f"{model} {kind}: choose a SegFormer, UperNet, DPT, BEiT, MobileViT, "
@@ -121,9 +121,9 @@ def require_usable(model: object, files: Collection[str], architecture: str) -> 
         raise InputError(f"{model} has no {min(missing)}, which says how to prepare frames: choose another model")
 
 
-def architecture_of(folder: Path) -> str:
+def read_architecture(folder: Path) -> str:
     """Returns the architecture of a model in a folder, if it is usable."""
-    with unreadable(f"{folder} is not a model that `save_pretrained` has written"):
+    with as_input_error(f"{folder} is not a model that `save_pretrained` has written"):
         architecture, *_ = json.loads((folder / SETTINGS[0]).read_bytes()).get("architectures") or [""]
         require_usable(folder, [file.name for file in folder.iterdir()], architecture)
     return str(architecture)

@@ -5,7 +5,7 @@ from pathlib import Path, PurePosixPath
 from urllib.parse import urlsplit
 
 from pipeline import paths
-from pipeline.fingerprint import file_sha256
+from pipeline.hashing import file_sha256
 from pipeline.weights import hub
 
 PACKAGE = "pkg:pypi/"

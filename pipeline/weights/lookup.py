@@ -5,7 +5,7 @@ from pathlib import Path
 
 from pipeline import paths
 from pipeline.errors import InputError
-from pipeline.fingerprint import file_sha256, key_of
+from pipeline.hashing import file_sha256, key_of
 from pipeline.progress import notice
 from pipeline.weights import downloads, hub
 from pipeline.weights.cache_folder import download, writable_folder
@@ -78,7 +78,7 @@ def newest_shared(name: str) -> Path:
 def _hub_model_folder(name: str) -> Path:
     folder = paths.weights() / _folder_name(name)
     if not folder.is_dir():
-        with downloads.one_at_a_time(writable_folder()):
+        with downloads.download_lock(writable_folder()):
             if not folder.is_dir():
                 hub.download(name, folder)
     return folder

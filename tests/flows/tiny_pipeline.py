@@ -21,7 +21,8 @@ import pandas as pd
 from pipeline import fingerprint
 from pipeline.__main__ import main
 from pipeline.clips.sources import SourceSequence
-from pipeline.engine import job_kinds, preflight, stages
+from pipeline.engine import job_kinds, stages
+from pipeline.engine.checks import preflight
 from pipeline.engine.stages import Stage
 from pipeline.errors import InputError
 

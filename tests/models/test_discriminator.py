@@ -11,7 +11,7 @@ from models.discriminator import (
     temporal_groups,
     video_input,
 )
-from models.maps import halved
+from models.maps import halve_size
 from tests.models.nvidia_weights import discriminator_weights
 
 
@@ -48,7 +48,9 @@ def test_discriminators_have_as_many_weights_as_in_the_reference():
 
 def test_a_halved_image_has_the_features_of_the_coarser_scales():
     discriminator, large = MultiScaleDiscriminator(channels=3, scales=3, width=8), torch.rand(1, 3, 64, 96)
-    for ours, expected in zip(discriminator(halved(large), without_finest=1), discriminator(large)[1:], strict=True):
+    for ours, expected in zip(
+        discriminator(halve_size(large), without_finest=1), discriminator(large)[1:], strict=True
+    ):
         torch.testing.assert_close(ours[-1], expected[-1])
 
 

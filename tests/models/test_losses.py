@@ -11,7 +11,7 @@ from models.losses import (
     generator_terms,
     perceptual_term,
     reconstruction_term,
-    shrink,
+    shrink_for_perceptual,
     temporal_warp_term,
     total,
     warping_terms,
@@ -95,7 +95,7 @@ def test_reconstruction_and_perceptual_terms_are_summed_over_fakes():
     network.register_forward_pre_hook(lambda _, images: widths.append(images[0].shape[-1]))
     real = torch.zeros(1, 3, 2, 2048)
     assert reconstruction_term([real + 0.25, real - 0.5], real).item() == pytest.approx(0.75)
-    features = [network(shrink(image)) for image in (real, real + 1, real + 2)]
+    features = [network(shrink_for_perceptual(image)) for image in (real, real + 1, real + 2)]
     assert perceptual_term(network, features[1:], features[0]).item() == pytest.approx(
         3 * (1 / 32 + 1 / 16 + 1 / 8 + 1 / 4 + 1)
     )

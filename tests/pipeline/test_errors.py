@@ -51,7 +51,7 @@ def test_one_line(error, line):
     [
         ("PIL.Image.open", read_size),
         ("pipeline.io.arrays.ZipFile", arrays.reading),
-        ("csv.DictReader", manifest.table),
+        ("csv.DictReader", manifest.read_table),
     ],
 )
 def test_machine_faults_are_not_reported_as_damaged_files(opened_by, read, fault, tmp_path, monkeypatch):

@@ -1,10 +1,12 @@
 import grimp
 import pytest
 
-from pipeline import fingerprint
+from pipeline import fingerprint, source_code
 from pipeline.engine import release_hashes
 from pipeline.engine.stages import STAGES
-from pipeline.fingerprint import SETTINGS_READERS, edited, library_versions, reached, reached_modules
+from pipeline.fingerprint import edited_modules, library_versions, reached_modules
+from pipeline.graphs import reachable
+from pipeline.source_code import SETTINGS_READERS
 
 CODE = '''
 """Module text."""
@@ -22,7 +24,7 @@ def real_context():
 
 
 def test_comments_docstrings_and_formatting_do_not_change_the_hash(tmp_path, monkeypatch):
-    monkeypatch.setattr(fingerprint, "ROOT", tmp_path)
+    monkeypatch.setattr(source_code, "ROOT", tmp_path)
     codes = {"first": CODE, "formatted": "def double(x):\n\n    return (2*x)", "edited": CODE.replace("2 * x", "3 * x")}
     for name, code in codes.items():
         (tmp_path / f"{name}.py").write_text(code)
@@ -33,14 +35,14 @@ def test_comments_docstrings_and_formatting_do_not_change_the_hash(tmp_path, mon
 def test_a_kept_hash_is_used_until_the_module_changes(tmp_path, monkeypatch):
     def hash_in_a_new_process(code: str) -> str:
         (tmp_path / "kept.py").write_text(code)
-        for function in (fingerprint._summary, fingerprint._source, fingerprint.syntax_tree):
+        for function in (fingerprint._summary, source_code.read_source, source_code.syntax_tree):
             function.cache_clear()
         return fingerprint.module_hash("kept")
 
-    monkeypatch.setattr(fingerprint, "ROOT", tmp_path)
+    monkeypatch.setattr(source_code, "ROOT", tmp_path)
     first = hash_in_a_new_process(CODE)
     assert hash_in_a_new_process(CODE) == first
-    assert fingerprint.syntax_tree.cache_info().misses == 0
+    assert source_code.syntax_tree.cache_info().misses == 0
     assert hash_in_a_new_process(CODE.replace("2 * x", "3 * x")) != first
 
 
@@ -62,7 +64,7 @@ def test_reached_modules_equal_the_import_graph(imports, module):
     def without_settings(modules: set[str]) -> set[str]:
         return {name for name in modules if not name.startswith("pipeline.params")}
 
-    assert without_settings(set(reached_modules(module))) == without_settings(reached([module], following))
+    assert without_settings(set(reached_modules(module))) == without_settings(reachable([module], following))
 
 
 def test_settings_count_only_where_they_are_used():
@@ -79,8 +81,8 @@ def test_only_edited_modules_are_listed(monkeypatch):
         "_released",
         lambda: {name: fingerprint.module_hash(name) for name in modules if name != "models.warp"},
     )
-    assert edited(modules) == {"models.warp": fingerprint.module_hash("models.warp")}
+    assert edited_modules(modules) == {"models.warp": fingerprint.module_hash("models.warp")}
 
 
 def test_reached_with_cycles():
-    assert reached(["a"], {"a": ["b"], "b": ["c"], "c": ["a"], "d": ["a"]}.__getitem__) == {"a", "b", "c"}
+    assert reachable(["a"], {"a": ["b"], "b": ["c"], "c": ["a"], "d": ["a"]}.__getitem__) == {"a", "b", "c"}

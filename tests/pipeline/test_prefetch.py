@@ -2,7 +2,7 @@ from threading import Barrier
 
 import pytest
 
-from pipeline.prefetch import ahead, map_ahead
+from pipeline.prefetch import map_in_threads, read_ahead
 
 
 def test_threads_compute_several_items_at_the_same_time_and_keep_their_order():
@@ -12,7 +12,7 @@ def test_threads_compute_several_items_at_the_same_time_and_keep_their_order():
         together.wait()  # passes only if three threads have come this far
         return 2 * number
 
-    assert list(map_ahead(double, range(9), threads=3)) == list(range(0, 18, 2))
+    assert list(map_in_threads(double, range(9), threads=3)) == list(range(0, 18, 2))
 
 
 def test_an_error_is_raised_where_its_value_would_have_been():
@@ -20,7 +20,7 @@ def test_an_error_is_raised_where_its_value_would_have_been():
         yield 1
         raise OSError("damaged")
 
-    read = ahead(values())
+    read = read_ahead(values())
     assert next(read) == 1
     with pytest.raises(OSError, match="damaged"):
         next(read)
@@ -28,6 +28,6 @@ def test_an_error_is_raised_where_its_value_would_have_been():
 
 def test_only_a_few_values_are_read_ahead():
     read = []
-    values = ahead(read.append(number) or number for number in range(1000))
+    values = read_ahead(read.append(number) or number for number in range(1000))
     assert next(values) == 0
     assert len(read) <= 4

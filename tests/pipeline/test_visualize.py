@@ -22,7 +22,7 @@ def test_object_has_the_same_colour_in_all_frames():
     rgb = np.full((6, 6, 3), 100, np.uint8)
     instance = np.zeros((6, 6), np.uint16)
     instance[:3, :3] = 7
-    here, moved = visualize.objects_over(rgb, instance), visualize.objects_over(rgb, np.roll(instance, 2, axis=1))
+    here, moved = visualize.draw_objects(rgb, instance), visualize.draw_objects(rgb, np.roll(instance, 2, axis=1))
     assert (here[0, 0] == moved[0, 2]).all() and (here[5, 5] == 60).all()
 
 

@@ -30,24 +30,25 @@ from pipeline.apps.edit.things.mask_files import read_things
 from pipeline.apps.edit.things.thing import FollowedThing
 from pipeline.apps.vision.shots import Shot, pixel_hash
 from pipeline.clips.clips import COLUMNS
-from pipeline.clips.sources import SourceSequence, rate, sequence_name
+from pipeline.clips.sources import SourceSequence, format_rate, sequence_name
+from pipeline.clips.sources.sequence_parameters import SequenceParameters, copy_settings
 from pipeline.errors import InputError
-from pipeline.fingerprint import key_of
+from pipeline.hashing import key_of
 from pipeline.io import arrays, folders, manifest
-from pipeline.io.images.files import images_among
+from pipeline.io.images.files import filter_images
 from pipeline.io.images.pixels import Picture, resized
-from pipeline.io.recording import Recording, files_of, frame_at, open_recording
+from pipeline.io.recording import Recording, open_recording, read_frame, recording_files
 from pipeline.io.video import Video
 from pipeline.progress import notice, notice_all, track
 
 
 def find_sequences(source: params.Edit, files: list[str]) -> list[SourceSequence]:
-    own = files_of([file for file in files if not file.startswith("/")])
-    keyframes = images_among([file.removeprefix("/keys/") for file in files if file.startswith("/keys/")])
-    truth = files_of([file.removeprefix("/truth/") for file in files if file.startswith("/truth/")])
-    parameters = source.model_dump(include={"truth_keys", "frames_per_second", "scene_threshold"})
-    parameters |= source.model_dump(
-        include={"accurate_colours", "ignore_flashes", "carry", "carry_at", "places"}, exclude_defaults=True
+    own = recording_files([file for file in files if not file.startswith("/")])
+    keyframes = filter_images([file.removeprefix("/keys/") for file in files if file.startswith("/keys/")])
+    truth = recording_files([file.removeprefix("/truth/") for file in files if file.startswith("/truth/")])
+    parameters = copy_settings(source, {"truth_keys", "frames_per_second", "scene_threshold"})
+    parameters |= copy_settings(
+        source, {"accurate_colours", "ignore_flashes", "carry", "carry_at", "places"}, omit_defaults=True
     )
     parameters |= {"files": own, "keys": keyframes if source.keys else None, "truth": truth if source.truth else None}
     hashed = {
@@ -55,11 +56,11 @@ def find_sequences(source: params.Edit, files: list[str]) -> list[SourceSequence
         "truth": dict(enumerate(f"/truth/{name}" for name in truth)),
     }
     hashed |= {"drafts": {0: f"/keys/{DRAFTS}"}} if f"/keys/{DRAFTS}" in files else {}
-    if masks := images_among([file.removeprefix("/things/") for file in files if file.startswith("/things/")]):
+    if masks := filter_images([file.removeprefix("/things/") for file in files if file.startswith("/things/")]):
         parameters["masks"] = masks
         hashed["things"] = {n: f"/things/{name}" for n, name in enumerate(masks)}
     if source.things:
-        parameters["things"] = [(name, thing.counted()) for name, thing in source.things.items()]
+        parameters["things"] = [(name, thing.key_fields()) for name, thing in source.things.items()]
     roots = {setting: folders.root(path).absolute() for setting, path in params.other_paths(source).items()}
     return (
         [
@@ -82,7 +83,8 @@ def run_sequence(sequence: SourceSequence, root: Path, out: Path, p: params.Clip
             open_recording(sequence.folders["truth"], settings["truth"], accurate=accurate), recording
         )
     keyframe_times, read_keyframe_at, notices = _keyframes(sequence, recording, truth)
-    masks, actions = settings.get("masks", []), dict(settings.get("things", []))
+    masks: list[str] = settings.get("masks", [])
+    actions = dict(settings.get("things", []))
     things, about_things = read_things(sequence.folders.get("things", Path()), masks, actions, recording)
     notice_all(about_things)
     numbers = [recording.numbers[t] for t in keyframe_times]
@@ -118,7 +120,7 @@ def run_sequence(sequence: SourceSequence, root: Path, out: Path, p: params.Clip
     manifest.write_table(paths.clips_table(out), [{"key": "", **row} for row in rows], COLUMNS + own_keys)
 
 
-def _has_layers(settings: dict[str, Any]) -> bool:
+def _has_layers(settings: SequenceParameters) -> bool:
     """Returns False for a data set that takes all its keyframes for a look."""
     return bool(settings.keys() & {"carry", "carry_at", "things", "places"}) or any(
         map(are_strokes, settings["keys"] or ())
@@ -194,7 +196,9 @@ class _ClipWriter:
         """Returns the folder of a new clip, and the attributes of its files."""
         is_video = isinstance(self.recording, Video)
         own_rate = (
-            str(self.recording.frames_per_second) if is_video else rate(self.sequence.parameters["frames_per_second"])
+            str(self.recording.frames_per_second)
+            if is_video
+            else format_rate(self.sequence.parameters["frames_per_second"])
         )
         name = f"{self.sequence.name}_{'key_' if split == 'train' else ''}{frames.start:06d}"
         row = {
@@ -250,7 +254,9 @@ def _keyframes(
 
     def keyframe_at(t: int) -> Keyframe:
         keyframe = (
-            read_keyframe(files[t], recording, t).keyframe if t in files else Keyframe.unedited(frame_at(recording, t))
+            read_keyframe(files[t], recording, t).keyframe
+            if t in files
+            else Keyframe.unedited(read_frame(recording, t))
         )
         return replace(keyframe, strokes=read_strokes(strokes[t], recording.size)) if t in strokes else keyframe
 
@@ -258,6 +264,6 @@ def _keyframes(
 
 
 def _keyframe_of_pair(recording: Recording, truth: Recording, t: int) -> Keyframe:
-    source, saved = frame_at(recording, t), resized(frame_at(truth, t), recording.size)
+    source, saved = read_frame(recording, t), resized(read_frame(truth, t), recording.size)
     is_compressed = isinstance(truth, Video) and equal_share(source, saved) <= 0.5
     return Keyframe.of(source, saved, SavedAs.COMPRESSED if is_compressed else SavedAs.LOSSLESS)

@@ -8,7 +8,7 @@ import cv2
 from pipeline import paths, visualize
 from pipeline.apps.edit import new
 from pipeline.io import video
-from pipeline.io.recording import frame_at
+from pipeline.io.recording import read_frame
 
 MARKED_FRAME, CLICK_ON_WOMAN = 50, (535.0, 350.0)
 
@@ -26,15 +26,15 @@ def _add_colouring(name: str, path: Path) -> None:
     frames = (cv2.cvtColor(cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY), cv2.COLOR_GRAY2RGB) for rgb in coloured)
     video.write_mp4(grey, frames, str(coloured.frames_per_second), crf=12)
     for t in (round(share * (len(coloured) - 1)) for share in new.POSITIONS):
-        visualize.save(paths.keys(name) / f"frame_{t:04d}.png", next(coloured.read(range(t, t + 1))))
-    new.run(name, grey, paths.keys(name), quick=True, truth=path)
+        visualize.save(paths.keyframes(name) / f"frame_{t:04d}.png", next(coloured.read(range(t, t + 1))))
+    new.run(name, grey, paths.keyframes(name), quick=True, truth=path)
 
 
 def _add_removal(name: str, path: Path) -> None:
     """SAM 2 makes the one mask from a click."""
     from pipeline.apps.vision.tracking.selector import Selector  # imports torch
 
-    mask = Selector(frame_at(video.Video(path), MARKED_FRAME))(*CLICK_ON_WOMAN)
+    mask = Selector(read_frame(video.Video(path), MARKED_FRAME))(*CLICK_ON_WOMAN)
     with TemporaryDirectory() as folder:
         file = Path(folder) / f"woman_{MARKED_FRAME:04d}.png"
         cv2.imwrite(str(file), mask)

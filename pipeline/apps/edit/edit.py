@@ -24,7 +24,7 @@ from pipeline.apps.edit.things.effects import Blur, Colour, CutOutLayer, Mattes,
 from pipeline.apps.edit.things.in_keyframes import Things
 from pipeline.apps.edit.things.thing import FollowedThing
 from pipeline.apps.vision.shots import Shot, Track
-from pipeline.io.images.pixels import Picture, as_levels
+from pipeline.io.images.pixels import Picture, round_to_uint8
 from pipeline.vision.boxes import Box
 from pipeline.vision.masks import Mask
 
@@ -114,7 +114,7 @@ class ShotEdit:
             if keyframe.strokes is not None:
                 below = keyframe.edited if keyframe.changed.any() else keyframe.source
                 if self.luts and t not in self.luts:
-                    below = as_levels(Grade(self.luts).lut_at(t)(below))
+                    below = round_to_uint8(Grade(self.luts).lut_at(t)(below))
                 edited = with_strokes(below, keyframe.strokes)
                 for mask in regions_in(keyframe.strokes[..., 3] > 0):
                     name = _name(mask, t, self.shot, regions)
@@ -202,9 +202,9 @@ class ShotEdit:
         source, edited, below = one.keyframe.source, one.keyframe.edited, one.graded
         if self.luts:
             lut = Grade(self.luts).lut_at(t)
-            below = as_levels(lut(source))
+            below = round_to_uint8(lut(source))
             if not one.lut:  # this keyframe has no grade, so its paint gets that of the shot
-                edited = as_levels(lut(edited))
+                edited = round_to_uint8(lut(edited))
         regions = list[Region]()
         for mask in one.regions:
             regions.append(Region(_name(mask, t, self.shot, regions), t, source, below, edited, mask))
@@ -231,7 +231,7 @@ class ShotEdit:
         if not self.luts:
             return region.edited
         lut, inside = Grade(self.luts).lut_at(region.t), region.mask > 0
-        box = Box.of(region.mask).slices
+        box = Box.of_mask(region.mask).slices
         ungraded = region.source.copy()
         ungraded[box] = lut.inverse(region.edited[box], start=region.source[box])
         error = np.abs(lut(ungraded[box]) - region.edited[box])[inside[box]].mean()
@@ -294,7 +294,7 @@ def _luts(splits: Mapping[int, SplitKeyframe]) -> dict[int, LUT]:
 
 
 def _name(mask: Mask, t: int, shot: Shot, others: Sequence[Region]) -> str:
-    left, top, width, height = Box.of(mask)
+    left, top, width, height = Box.of_mask(mask)
     name = f"paint at ({left + width // 2}, {top + height // 2}) in frame {shot.numbers[t] if shot.numbers else t}"
     return f"{name}, number {len(others) + 1}" if any(region.name == name for region in others) else name
 

@@ -13,7 +13,7 @@ import numpy as np
 from jaxtyping import Float, Float32, Int
 
 from pipeline.apps.edit.layers import Drawn
-from pipeline.io.images.pixels import LUMA, Picture, as_levels
+from pipeline.io.images.pixels import LUMA, Picture, round_to_uint8
 
 SIZE = 33
 """The LUT has this many entries for each of red, green and blue, as is usual in .cube files."""
@@ -98,7 +98,7 @@ class LUT:
         colours = start.astype(np.float32)
         for _ in range(30):
             colours = np.clip(colours + 0.7 * (graded - self(colours)), 0, 255)
-        return as_levels(colours)
+        return round_to_uint8(colours)
 
     def mixed_with(self, other: "LUT", share: float) -> "LUT":
         return LUT((self.entries + share * (other.entries - self.entries)).astype(np.float32))
@@ -126,7 +126,7 @@ class Grade:
 
     def draw(self, t: int, frame: Drawn) -> Drawn:
         lut = self.lut_at(t)
-        return replace(frame.with_layer(as_levels(lut(frame.rgb)), {"grade": 1.0}), grade=lut)
+        return replace(frame.with_layer(round_to_uint8(lut(frame.rgb)), {"grade": 1.0}), grade=lut)
 
     def lut_at(self, t: int) -> LUT:
         before = max((keyframe for keyframe in self.luts if keyframe <= t), default=min(self.luts))
@@ -145,7 +145,7 @@ def at_full_depth(drawn: Drawn, colours: Float32[np.ndarray, "h w 3"]) -> np.nda
         return drawn.rgb
     in_range = colours.clip(0, 255)  # colours beyond it get the same change, and are not clipped
     exact_change = drawn.grade(in_range) - in_range
-    rounded_change = as_levels(drawn.grade(drawn.filmed)).astype(np.float32) - drawn.filmed
+    rounded_change = round_to_uint8(drawn.grade(drawn.filmed)).astype(np.float32) - drawn.filmed
     exact = drawn.rgb + exact_change - rounded_change
     # both changes have the footage's detail
     return exact if drawn.hidden is None else np.where(drawn.hidden[..., None], drawn.rgb, exact)

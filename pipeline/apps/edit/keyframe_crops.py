@@ -32,7 +32,7 @@ class KeyframeCrops(Windows):
         random = np.random.Generator(np.random.Philox(key=[self.p.seed, number]))
         crops = [self._crop(random) for _ in range(self.schedule[number].phase.batch_size)]
         picture, real = (
-            torch.from_numpy(np.stack(images))[:, None] for images in zip(*self.own_part(crops), strict=True)
+            torch.from_numpy(np.stack(images))[:, None] for images in zip(*self.own_share(crops), strict=True)
         )
         return single_frames({"picture": picture, "real": real})
 

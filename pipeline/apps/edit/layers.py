@@ -8,7 +8,7 @@ import numpy as np
 
 from pipeline.apps.vision.shots import Shot
 from pipeline.io.images.pixels import Picture
-from pipeline.prefetch import ahead
+from pipeline.prefetch import read_ahead
 
 ALWAYS = range(-(2**31), 2**31)
 """The range of a layer that is shown in all frames."""
@@ -52,7 +52,7 @@ class Layer(Protocol):
 
 def render(layers: Sequence[Layer], shot: Shot, frames: range) -> Iterator[Drawn]:
     """Yields successive frames of a shot with these layers, of which the first is at the bottom."""
-    for t, filmed in zip(frames, ahead(shot.read(frames)), strict=True):
+    for t, filmed in zip(frames, read_ahead(shot.read(frames)), strict=True):
         frame = Drawn(filmed, rgb=filmed)
         for layer in layers:
             frame = layer.draw(t, frame)

@@ -31,12 +31,12 @@ from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.errors import InputError
 from pipeline.frame_lists import format_frames
 from pipeline.io import arrays
-from pipeline.io.images import on_black
+from pipeline.io.images import composite_on_black
 from pipeline.io.images.pixels import Picture, with_hidden
 from pipeline.io.recording import Recording
 from pipeline.io.store import Store
 from pipeline.io.video.writing import checked_frames
-from pipeline.prefetch import behind
+from pipeline.prefetch import background_writer
 from pipeline.progress import notice, notice_all, track
 from pipeline.trained.folder import PREPROCESSING_FILE
 from pipeline.trained.model import GivenMaps, Model, Options, StoredClip
@@ -57,7 +57,10 @@ class EditModel(Model):
         coverage, invented = list[dict[str, float]](), list[float]()
         attributes = dict(made_by)
         warnings = Warnings(edit.things.followed)
-        with arrays.writing(out / "frames.zip", attributes, fast=True) as writer, behind(writer.append) as save:
+        with (
+            arrays.writing(out / "frames.zip", attributes, fast=True) as writer,
+            background_writer(writer.append) as save,
+        ):
             for drawn in _rendered(edit, network, part.frames, warnings):
                 save("rgb", drawn.rgb)
                 for n, matte in enumerate(drawn.mattes.values()):
@@ -80,7 +83,7 @@ class EditModel(Model):
 
     def generate(self, maps: GivenMaps, *, seed: int = 0, full_size: bool = False) -> Iterator[Picture]:
         """The maps of an edit are the frames themselves."""
-        return self.translate(one["picture"] for one in self._checked(maps))
+        return self.translate(one["picture"] for one in self._convert_maps(maps))
 
     def translate_for_writing(self, recording: Recording, options: Options) -> Iterator[np.ndarray]:
         """Frames are RGBA if something is cut out."""
@@ -97,7 +100,7 @@ class EditModel(Model):
     def _translate(self, frames: Iterable[Picture], options: Options) -> Iterator[Picture]:
         """What is cut out is shown on black."""
         return (
-            with_hidden(one.rgb if one.alpha is None else on_black(one.rgb, one.alpha), one.hidden)
+            with_hidden(one.rgb if one.alpha is None else composite_on_black(one.rgb, one.alpha), one.hidden)
             for one in self._drawn(frames)
         )
 

@@ -21,10 +21,10 @@ from pipeline.clips import raw_files, trimming
 from pipeline.errors import InputError
 from pipeline.io import arrays, manifest, outputs
 from pipeline.io.file_order import likeliest_numbers
-from pipeline.io.images.files import images_among
+from pipeline.io.images.files import filter_images
 from pipeline.io.images.pixels import Picture, fitting_size
-from pipeline.io.recording import USUAL_RATE, FrameFolder, Recording, files_of, frame_at, open_recording
-from pipeline.io.video.writing import losses
+from pipeline.io.recording import DEFAULT_RATE, FrameFolder, Recording, open_recording, read_frame, recording_files
+from pipeline.io.video.writing import describe_losses
 from pipeline.params.file import load
 from pipeline.progress import notice, notice_all, track
 from pipeline.project import machine, new_dataset
@@ -56,13 +56,13 @@ def run(
     things = new_things.find(masks or {}, recording)
     if things:
         outputs.require_new_folder("the folder for the masks", paths.things(name))
-    notice_all(losses(recording, is_prores=any(thing.do == "cut_out" for thing in things.values())))
+    notice_all(describe_losses(recording, is_prores=any(thing.do == "cut_out" for thing in things.values())))
 
-    folder: Path | None = paths.keys(name)
+    folder: Path | None = paths.keyframes(name)
     if edited is None and things:
         about_keyframes = f"none; `vid2vid keys {name} --frame NUMBER` writes a frame to paint on"
     elif edited is None:
-        about_keyframes = _choose_keyframes(paths.keys(name), recording)
+        about_keyframes = _choose_keyframes(paths.keyframes(name), recording)
     elif edited.is_file() or _is_edited_throughout(open_footage(edited), recording):
         if things:
             raise InputError(
@@ -72,7 +72,7 @@ def run(
         folder, truth = None, edited
         about_keyframes = "the first four fifths of the pair are learned from, and the rest is scored"
     else:
-        about_keyframes = _copy_keyframes(edited, paths.keys(name), recording)
+        about_keyframes = _copy_keyframes(edited, paths.keyframes(name), recording)
 
     recipe = recipes.QUICK_EDIT if quick else recipes.GOOD_EDIT
     source = _source(path, folder, truth, recipe) | (
@@ -82,7 +82,7 @@ def run(
     new_dataset.add(name, _settings(name, source, recipe, fitting_size(recording.size, recipe.side)))
     if not quick:
         machine.use_gpus()
-    rate = f"; its rate is source.frames_per_second, now {USUAL_RATE}" if isinstance(recording, FrameFolder) else ""
+    rate = f"; its rate is source.frames_per_second, now {DEFAULT_RATE}" if isinstance(recording, FrameFolder) else ""
     print(f"{paths.PARAMS} has {name} now:")
     print(f"  footage   {len(recording)} frames of {recording.width}x{recording.height}{rate}")
     print(f"  keyframes {about_keyframes}")
@@ -100,10 +100,10 @@ def add_empty(name: str, path: Path) -> None:
     new_dataset.add(
         name,
         _settings(
-            name, _source(path, paths.keys(name), None, recipe), recipe, fitting_size(recording.size, recipe.side)
+            name, _source(path, paths.keyframes(name), None, recipe), recipe, fitting_size(recording.size, recipe.side)
         ),
     )
-    paths.keys(name).mkdir(parents=True, exist_ok=True)
+    paths.keyframes(name).mkdir(parents=True, exist_ok=True)
 
 
 def _footage_and_edit(path: Path, edited: Path | None) -> tuple[Path, Path | None]:
@@ -125,7 +125,7 @@ def _source(path: Path, keyframes: Path | None, truth: Path | None, recipe: reci
         "keys": str(keyframes) if keyframes else None,
         "truth": str(truth) if truth else None,
         "truth_keys": recipe.truth_keys,
-        "frames_per_second": float(USUAL_RATE),
+        "frames_per_second": float(DEFAULT_RATE),
         "scene_threshold": SCENE_THRESHOLD,
         "accurate_colours": True,
         "ignore_flashes": True,
@@ -147,7 +147,7 @@ def _settings(name: str, source: dict[str, Any], recipe: recipes.EditRecipe, siz
 def open_footage(path: Path, *, accurate: bool = True) -> Recording:
     if not path.exists():
         raise InputError(f"{path}: no such folder or file")
-    if not (files := files_of(raw_files.names(path))) or (path.is_file() and images_among(files)):
+    if not (files := recording_files(raw_files.names(path))) or (path.is_file() and filter_images(files)):
         raise InputError(f"{path}: an edit needs one video, or a folder of images")
     return open_recording(raw_files.root(path), files, accurate=accurate)
 
@@ -186,7 +186,7 @@ def _choose_keyframes(folder: Path, recording: Recording) -> str:
 
 
 def _copy_keyframes(edited: Path, folder: Path, recording: Recording) -> str:
-    files, notices = find_keyframes(edited, files_of(raw_files.names(edited)), recording)
+    files, notices = find_keyframes(edited, recording_files(raw_files.names(edited)), recording)
     notice_all(notices)
     if not files:
         raise InputError(
@@ -209,7 +209,7 @@ def _write_frame(folder: Path, recording: Recording, t: int, result: Picture | N
             folder.mkdir(parents=True, exist_ok=True)
             note_draft(folder, result)
         with outputs.replacing(file) as unfinished:
-            visualize.save(unfinished, frame_at(recording, t) if result is None else result)
+            visualize.save(unfinished, read_frame(recording, t) if result is None else result)
     return file
 
 
@@ -246,7 +246,7 @@ def keys(dataset: str, add: int, frames: list[int]) -> None:
     )
     numbers, names = (
         recording.numbers,
-        [name for name in images_among(raw_files.names(folder)) if not are_strokes(name)],
+        [name for name in filter_images(raw_files.names(folder)) if not are_strokes(name)],
     )
     if add < 0 or not all(number in numbers for number in frames):
         raise InputError(f"--add must be 0 or more, and --frame one of {numbers[0]} to {numbers[-1]}")

@@ -12,7 +12,7 @@ from pipeline.errors import InputError
 from pipeline.io import folders, outputs
 from pipeline.io.annotations.mask_files import read_masks
 from pipeline.io.file_order import likeliest_numbers
-from pipeline.io.images.files import images_among
+from pipeline.io.images.files import filter_images
 from pipeline.io.recording import Recording
 from pipeline.progress import notice, notice_all
 
@@ -42,9 +42,11 @@ def find(given: Mapping[str, Sequence[Path]], recording: Recording) -> dict[str,
         if not path.exists():
             raise InputError(f"{option} {path}: no such folder or file")
         files = (
-            [path / name for name in images_among(folders.files(path)) if "/" not in name] if path.is_dir() else [path]
+            [path / name for name in filter_images(folders.list_files(path)) if "/" not in name]
+            if path.is_dir()
+            else [path]
         )
-        if not images_among([file.name for file in files]):
+        if not filter_images([file.name for file in files]):
             raise InputError(f"{option} {path} needs a mask as an image, such as a PNG file, or a folder of them")
         name = _name_of(path)
         thing = things.setdefault(name, NewThing(do, []))

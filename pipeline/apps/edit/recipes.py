@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from typing import Any
 
-from pipeline.project.recipes import on_two_cores
+from pipeline.project.recipes import describe_time_on_two_cores
 
 
 @dataclass(frozen=True)
@@ -46,4 +46,4 @@ def expected_edit_time(train: dict[str, Any], num_frames: int, size: tuple[int, 
         + steps * (0.2 if train["weights"]["perceptual"] else 0.06)
         + num_frames * (0.3 + 0.25 * size[0] * size[1] / 1e6)
     )
-    return on_two_cores(seconds)
+    return describe_time_on_two_cores(seconds)

@@ -22,10 +22,10 @@ from pipeline.frame_lists import format_frames
 from pipeline.io.images.pixels import Picture, fitting_size, resized
 from pipeline.io.split_table import read_index
 from pipeline.io.video import Video
-from pipeline.io.video.writing import lost_in_picture, writing_video
-from pipeline.prefetch import behind
+from pipeline.io.video.writing import describe_picture_losses, writing_video
+from pipeline.prefetch import background_writer
 from pipeline.report import page
-from pipeline.report.report import about_scores, about_training
+from pipeline.report.report import score_values, training_values
 from pipeline.vision.masks import Mask
 
 SHOWN_SIDE = 1280
@@ -47,9 +47,9 @@ def run(
 ) -> None:
     """The stage `report`."""
     parts = [clips / name for name in read_index(dataset, "test")["clip"]]
-    values = about_scores(others["evaluate"], "truth")
+    values = score_values(others["evaluate"], "truth")
     values |= write_media(parts, synthesize, root, values["scores"], out, p.crf, dataset_name)
-    values |= about_training(others["train"], others["training"], synthesize / parts[0].name, out / "media")
+    values |= training_values(others["train"], others["training"], synthesize / parts[0].name, out / "media")
     page.write(out, "apps/edit/report.html.j2", values | {"name": dataset_name, "key": others["made_by"]["key"]})
 
 
@@ -69,7 +69,7 @@ def write_media(
     worst = [t for t in worst if coverage[t] < (WELL_COVERED if attributes["keys"] else LOST)]
     _write_videos(result, out, crf=crf, stills={frames[0], *worst})
     if isinstance(recording, Video) and recording.display.curve:
-        of_things["warnings"].append(next(lost_in_picture(recording, is_prores=False)))
+        of_things["warnings"].append(next(describe_picture_losses(recording, is_prores=False)))
     if of_things["warnings"]:
         paths.warnings(out).write_text("".join(f"{line}\n" for line in of_things["warnings"]), encoding="utf-8")
 
@@ -129,7 +129,7 @@ def _write_videos(result: EditResult, out: Path, *, crf: int, stills: set[int]) 
 
     with (
         writing_video(media / "before.mp4", **result.timing(), crf=crf + 4, generated=False, fast=True) as append,
-        behind(write_before) as on_frame,
+        background_writer(write_before) as on_frame,
     ):
         result.write(out, crf, on_frame)
 

@@ -17,10 +17,10 @@ from pipeline.apps.edit.things.effects import hidden_by
 from pipeline.apps.edit.things.pixels import on_chessboard
 from pipeline.apps.vision.cut_outs import as_rgba
 from pipeline.io import arrays, manifest
-from pipeline.io.images.pixels import as_png, with_hidden
+from pipeline.io.images.pixels import encode_png, with_hidden
 from pipeline.io.video import Video
 from pipeline.io.video.writing import writing_video
-from pipeline.prefetch import ahead
+from pipeline.prefetch import read_ahead
 from pipeline.progress import track
 
 
@@ -42,7 +42,7 @@ class EditResult:
         """Yields each frame as the stage has stored it."""
         names = [thing["name"] for thing in self.parts[0].attributes.get("things", [])]
         stored = ((file, n) for file in self.files for n in range(len(file["rgb"])))
-        for filmed, (file, n) in zip(ahead(self.recording.read(self.frames)), stored, strict=True):
+        for filmed, (file, n) in zip(read_ahead(self.recording.read(self.frames)), stored, strict=True):
             mattes = {name: file[f"matte_{number}"][n] for number, name in enumerate(names)}
             yield Drawn(filmed, file["rgb"][n], mattes=mattes, alpha=file["alpha"][n] if self.has_alpha else None)
 
@@ -72,7 +72,7 @@ class EditResult:
             else nullcontext() as append_cut_out,
         ):
             for t, frame in zip(
-                track(self.frames, "result.mp4", len(self.frames)), ahead(self._for_writing()), strict=True
+                track(self.frames, "result.mp4", len(self.frames)), read_ahead(self._for_writing()), strict=True
             ):
                 if append_cut_out and frame.alpha is not None:
                     rgba = as_rgba(frame.rgb, frame.alpha)
@@ -101,4 +101,4 @@ class EditResult:
 def _save_masks(folder: Path, number: int, frame: Drawn) -> None:
     for name, matte in frame.mattes.items():
         (folder / name).mkdir(parents=True, exist_ok=True)
-        (folder / name / f"frame_{number:04d}.png").write_bytes(as_png(matte))
+        (folder / name / f"frame_{number:04d}.png").write_bytes(encode_png(matte))

@@ -13,12 +13,12 @@ import cv2
 import numpy as np
 
 from pipeline.apps.edit.result import EditResult
-from pipeline.evaluation.frame_metrics import psnr, rounded
+from pipeline.evaluation.frame_metrics import psnr, round_scores
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture, fitting_size, resized
 from pipeline.io.split_table import read_index
 from pipeline.params.metrics import REAL, UNEDITED
-from pipeline.prefetch import ahead
+from pipeline.prefetch import read_ahead
 from pipeline.progress import track
 from pipeline.vision import warping
 
@@ -42,7 +42,7 @@ def score(clips: list[Path], synthesize: Path, root: Path) -> dict[str, Any]:
     )
     measured = defaultdict[tuple[str, str], list[float]](list)  # by method and name
     before: dict[str, Picture] = {}
-    for t, videos in track(ahead(_frames(result)), "scores", len(coverage)):
+    for t, videos in track(read_ahead(_frames(result)), "scores", len(coverage)):
         if REAL in videos and all(abs(t - keyframe) > NEAR_KEYFRAME for keyframe in keyframes):
             for method, rgb in videos.items():
                 measured[method, "squared_error"].append(
@@ -67,7 +67,7 @@ def score(clips: list[Path], synthesize: Path, root: Path) -> dict[str, Any]:
         for name, values in file.attributes.get("coverage_of", {}).items():
             of_layers[name] += zip(part.frames, values, strict=True)
     by_frame = {"coverage": [*coverage.items()], **({"coverage_of": of_layers} if of_layers else {})}
-    return {**{method: rounded(values) for method, values in scores.items()}, "test": test, **by_frame}
+    return {**{method: round_scores(values) for method, values in scores.items()}, "test": test, **by_frame}
 
 
 def _frames(result: EditResult) -> Iterator[tuple[int, dict[str, Picture]]]:

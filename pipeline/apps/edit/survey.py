@@ -9,15 +9,15 @@ from pathlib import Path, PurePosixPath
 
 import numpy as np
 
-from pipeline import fingerprint, paths
+from pipeline import fingerprint, hashing, paths
 from pipeline.apps.edit.things.footage import THUMBNAIL, Thumbnails
 from pipeline.apps.vision.shots import code_of, load_arrays, pixel_hash, save_arrays
 from pipeline.clips import scene_cuts
-from pipeline.io.folders import version_of
+from pipeline.io.folders import file_version
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.io.recording import FrameFolder, Recording
 from pipeline.io.store import Store
-from pipeline.prefetch import ahead
+from pipeline.prefetch import read_ahead
 from pipeline.progress import track
 
 VERSION = 1
@@ -46,16 +46,16 @@ class FootageSurvey:
                 thumbnails.append(resized(rgb, THUMBNAIL))
                 yield rgb
 
-        found = scene_cuts.shots(ahead(noted()), threshold or np.inf, ignore_flashes=ignore_flashes)
+        found = scene_cuts.find_cuts(read_ahead(noted()), threshold or np.inf, ignore_flashes=ignore_flashes)
         return cls(np.array(sorted({*found, *known_cuts}), int), np.array(hashes), np.stack(thumbnails))
 
     @property
     def shots(self) -> list[range]:
-        return scene_cuts.between(self.cuts.tolist(), len(self.hashes))
+        return scene_cuts.shot_ranges(self.cuts.tolist(), len(self.hashes))
 
     def content(self, frames: range) -> str:
         """Identifies these frames by their pixels, whatever file they come from."""
-        return fingerprint.key_of({"frames": self.hashes[frames.start : frames.stop].tolist()})
+        return hashing.key_of({"frames": self.hashes[frames.start : frames.stop].tolist()})
 
 
 def stored_survey(
@@ -84,8 +84,6 @@ def files_in(recording: Recording) -> list[Path]:
 
 
 def _cache_key(recording: Recording, settings: object) -> str:
-    files = [(str(file.resolve()), version_of(file)) for file in files_in(recording) if file.exists()]
+    files = [(str(file.resolve()), file_version(file)) for file in files_in(recording) if file.exists()]
     libraries = fingerprint.library_versions(fingerprint.reached_modules(__name__))
-    return fingerprint.key_of(
-        {"survey": VERSION, "files": files, "settings": settings, **libraries, **code_of(__name__)}
-    )
+    return hashing.key_of({"survey": VERSION, "files": files, "settings": settings, **libraries, **code_of(__name__)})

@@ -6,16 +6,17 @@ from typing import Any
 
 from safetensors.numpy import save_file
 
-from pipeline import launch, params, paths
+from pipeline import params, paths
 from pipeline.conditions.maps import MapKind
 from pipeline.conditions.picture import InputVideo
 from pipeline.io import manifest
+from pipeline.runtime import allocator
 
 
 def run(clips: Path, out: Path, p: params.Train, **others: Any) -> None:
     if not manifest.clips(clips, "train"):
         return _write_untrained(out, p)
-    with launch.fast_imports():  # torch takes seconds
+    with allocator.fast_imports():  # torch takes seconds
         from models.edit_network import EditNetwork
         from pipeline.apps.edit.keyframe_crops import KeyframeCrops
         from pipeline.training import train

@@ -30,7 +30,7 @@ from pipeline.apps.person.figure.skeleton import (
 )
 from pipeline.apps.person.mannequin import Layer, Mannequin
 from pipeline.apps.person.references import PersonReferences
-from pipeline.io.images.pixels import Picture, as_levels, resized
+from pipeline.io.images.pixels import Picture, resized, round_to_uint8
 from pipeline.vision.masks import Colours, Weight, dilated, eroded
 from pipeline.vision.warping import sampled
 
@@ -86,7 +86,7 @@ def film(
             soft = trust * generated + (1 - trust) * enlarged(stand_in, generated.shape)
             chosen = {n: (picture(n), references.skeletons[n]) for n in choice.weights}
             layer = joined(chosen, choice, soft, inside)
-            whole[window.slices] = as_levels(layer[..., :3] + whole[window.slices] * (1 - layer[..., 3:] / 255))
+            whole[window.slices] = round_to_uint8(layer[..., :3] + whole[window.slices] * (1 - layer[..., 3:] / 255))
         yield whole
 
 

@@ -11,7 +11,7 @@ from pipeline.apps.person.figure.cut_out import CutOut
 from pipeline.apps.person.figure.identity import Marked
 from pipeline.apps.person.figure.nearest_person import NearestPerson
 from pipeline.apps.person.figure.tracked import TrackedCutOut
-from pipeline.clips.clips import plan_cuts, write_clips
+from pipeline.clips.clips import plan_clips, write_clips
 from pipeline.clips.sources import Footage, SourceFrame, SourceSequence, open_sequence
 from pipeline.errors import InputError
 from pipeline.io import video
@@ -23,7 +23,7 @@ def run_sequence(sequence: SourceSequence, root: Path, out: Path, p: params.Clip
     footage, marked = _open(sequence, root)
     test_frames = sequence.parameters["test_frames"]
     train_frames = 0 if test_frames == "all" else footage.num_frames - test_frames
-    planned = plan_cuts(footage, test_frames, p, sequence.name)
+    planned = plan_clips(footage, test_frames, p, sequence.name)
     cls = CutOut if sequence.parameters.get("same_person") else NearestPerson
     person = cls(
         sequence.files[0], footage, [frames for _, frames in planned], train_frames=train_frames, marked=marked

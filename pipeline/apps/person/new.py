@@ -15,7 +15,7 @@ from pipeline.clips import raw_files, trimming
 from pipeline.clips.sources import Footage, find_sequences
 from pipeline.errors import InputError
 from pipeline.progress import notice
-from pipeline.project.new_from_footage import add, draft_of, frame_size
+from pipeline.project.new_from_footage import add, frame_size, make_draft
 
 BOX_PIXELS = 1.25
 """The box of a cut-out person may have more pixels than a frame, because the generator has no branch for a
@@ -26,11 +26,13 @@ picture."""
 
 
 def run(name: str, path: Path, *, mask: Path | None = None, **options: Any) -> None:
-    draft = draft_of(name, path, "person", **options)
+    draft = make_draft(name, path, "person", **options)
     if source := _cut_out(draft.source, [*draft.footage.values()], mask):
         width, height = frame_size(ASPECT, int(min(BOX_PIXELS * draft.recipe.pixels, draft.size[1] ** 2 * ASPECT)))
         draft.source = source
-        draft.footage = {item: trimming.within(one, source.frame_range) for item, one in draft.footage.items()}
+        draft.footage = {
+            item: trimming.keep_frame_range(one, source.frame_range) for item, one in draft.footage.items()
+        }
         if maps := draft.sections.pop("extra_maps", None):
             notice(
                 f"A cut-out person takes no given maps, so {', '.join(maps)} is not used: --size keeps whole frames."
@@ -62,7 +64,7 @@ def _cut_out(source: params.Source, footage: Sequence[Footage], mask: Path | Non
         usual = np.median([*seen.values()] or [1.0])
         present = [t for t, share in seen.items() if share >= ARRIVED * usual or (marked and t == marked.frame)]
         frame_range = _frame_range(footage[0], present)
-        part = trimming.within(footage[0], frame_range)
+        part = trimming.keep_frame_range(footage[0], frame_range)
         if not part.shots and only_sways(part):
             if not seen:
                 raise InputError(

@@ -13,9 +13,9 @@ from jaxtyping import Float32, UInt8
 from pipeline.apps.person.figure import skeleton
 from pipeline.apps.person.figure.screen import PERSON_FILE
 from pipeline.apps.person.figure.skeleton import Skeleton
-from pipeline.errors import unreadable
+from pipeline.errors import as_input_error
 from pipeline.io import arrays
-from pipeline.io.images.pixels import decoded, encoded
+from pipeline.io.images.pixels import decode_jpeg, encode_jpeg
 from pipeline.progress import track
 
 MOST = 400
@@ -57,7 +57,7 @@ class PersonReferences:
         for n in track(chosen, "references", len(chosen)):
             file, t = frames[n]
             rgba = arrays.reading(file)["rgba"][t]
-            colours.append(encoded(rgba[..., :3]))
+            colours.append(encode_jpeg(rgba[..., :3]))
             mattes.append(cv2.imencode(".png", rgba[..., 3])[1])
             shadows.append(arrays.reading(file)["shadow"][t])
             means.append(people[n].colours(rgba))
@@ -77,8 +77,10 @@ class PersonReferences:
 
     def picture(self, n: int) -> UInt8[np.ndarray, "h w 4"]:
         """The colours are multiplied by the matte, which is the fourth channel."""
-        with unreadable("the references of the person are damaged: train or export the model again"):
-            rgba = np.dstack([decoded(self.colours[n % len(self)]), decoded(self.mattes[n % len(self)])[..., 0]])
+        with as_input_error("the references of the person are damaged: train or export the model again"):
+            rgba = np.dstack(
+                [decode_jpeg(self.colours[n % len(self)]), decode_jpeg(self.mattes[n % len(self)])[..., 0]]
+            )
         return cv2.cvtColor(rgba if n < len(self) else cv2.flip(rgba, 1), cv2.COLOR_RGBA2mRGBA)
 
     def save(self, file: Path) -> None:
@@ -94,7 +96,7 @@ class PersonReferences:
 
     @classmethod
     def load(cls, file: Path) -> "PersonReferences":
-        with unreadable(f"{file} is damaged: train or export the model again"), np.load(file) as stored:
+        with as_input_error(f"{file} is damaged: train or export the model again"), np.load(file) as stored:
             people = list(map(_skeleton, stored["points"], stored["heights"].tolist()))
             colours, mattes = ([stored[f"{name}_{n}"] for n in range(len(people))] for name in ("jpeg", "png"))
             return cls(colours, mattes, people, stored["shadows"], stored["unusual"])

@@ -28,6 +28,6 @@ class WholeClip(RealClip):
     def rgb(self, t: int) -> Picture:
         return real_frames(self.folder)[self.times[t]]
 
-    def synthesized(self, stage: Path) -> ReadFrame:
+    def open_synthesized(self, stage: Path) -> ReadFrame:
         made = self.scene.made(stage / self.name, self.times.start - self.given)
         return lru_cache(2)(lambda t: made(self.given + t))

@@ -3,9 +3,10 @@
 from pathlib import Path
 from typing import Any
 
-from pipeline import launch, params, paths
+from pipeline import params, paths
 from pipeline.apps.person.references import PersonReferences
 from pipeline.io.split_table import read_index
+from pipeline.runtime import torchrun
 from pipeline.trained.folder import REFERENCES
 from pipeline.training import train
 from pipeline.training.validation import hold_out
@@ -14,7 +15,7 @@ from pipeline.training.validation import hold_out
 def run(clips: Path, dataset: Path, out: Path, p: params.Train, **others: Any) -> None:
     train.run(clips, dataset=dataset, out=out, p=p, **others)
     training_clips, _ = hold_out(read_index(dataset, "train"), p.validation)
-    if launch.this_process().rank == 0 and (
+    if torchrun.this_process().rank == 0 and (
         references := PersonReferences.of([clips / name for name in training_clips["clip"]])
     ):
         references.save(paths.networks(out) / REFERENCES)

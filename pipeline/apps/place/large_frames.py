@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from pipeline import params
-from pipeline.clips.clips import plan_cuts, write_clips
+from pipeline.clips.clips import plan_clips, write_clips
 from pipeline.clips.fit import centre_crop, fit
 from pipeline.clips.sources import SourceFrame, SourceSequence, open_sequence
 from pipeline.io import arrays
@@ -22,7 +22,7 @@ FEWEST_TEST_FRAMES = 10
 def run_sequence(sequence: SourceSequence, root: Path, out: Path, p: params.Clips, made_by: dict[str, Any]) -> None:
     """The stage `clips`."""
     footage = open_sequence(sequence, root)
-    planned = plan_cuts(footage, sequence.parameters["test_frames"], p, sequence.name)
+    planned = plan_clips(footage, sequence.parameters["test_frames"], p, sequence.name)
     num_tests = max(1, sum(split == "test" for split, _ in planned))
     most = max(FEWEST_TEST_FRAMES, p.large_test_frames // num_tests) if p.large_test_frames else None
 

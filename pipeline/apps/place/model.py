@@ -60,7 +60,7 @@ class PlaceModel(MapModel):
         waiting = deque[FrameMaps]()  # the generator reads ahead in another thread, which itertools.tee does not allow
 
         def remembered() -> Iterator[FrameMaps]:
-            for one in self._checked(maps):
+            for one in self._convert_maps(maps):
                 waiting.append(fitted := {name: self._at_clip_size(name, values) for name, values in one.items()})
                 yield fitted
 
@@ -84,7 +84,7 @@ class PlaceModel(MapModel):
     def _generate_video(self, maps: Maps, seed: int, first_frames: np.ndarray | None) -> Iterator[Picture]:
         filmed = arrays.reading(maps.clip / "frames.zip")["rgb"] if isinstance(maps, MapsOfVideo) else None
         return self._with_detail(
-            super()._generate_video(maps, seed, first_frames), maps.one_by_one(range(len(maps))), filmed
+            super()._generate_video(maps, seed, first_frames), maps.read_each_frame(range(len(maps))), filmed
         )
 
     def _shown(self, clip: StoredClip, frames: range, made: Iterator[Picture], out: Path) -> Iterator[Picture]:
@@ -93,7 +93,7 @@ class PlaceModel(MapModel):
         scored = range(len(frames))[: len(large_frames.numbers(clip.folder)) or None]
         with arrays.writing(out / large_frames.FILE, {"frames": list(scored)}, fast=True) as writer:
             for number, rgb in enumerate(
-                self._with_detail(made, clip.maps.one_by_one(frames), (filmed[t] for t in frames))
+                self._with_detail(made, clip.maps.read_each_frame(frames), (filmed[t] for t in frames))
             ):
                 if number in scored:
                     writer.append("rgb", rgb)

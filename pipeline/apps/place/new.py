@@ -6,8 +6,8 @@ from typing import Any
 
 from pipeline.io.images.pixels import fitting_size
 from pipeline.params.preprocessing import LARGEST_RESULT, MOST_REFERENCES, has_similar_shape
-from pipeline.project.clip_length import training_frames
-from pipeline.project.new_from_footage import add, draft_of
+from pipeline.project.clip_length import count_training_frames
+from pipeline.project.new_from_footage import add, make_draft
 
 LEAST_SHRINKING = 1.25
 """Footage that is at least this many times as wide and high as the clips gives results of its own size."""
@@ -16,7 +16,7 @@ LARGE_TEST_FRAMES = 300
 
 
 def run(name: str, path: Path, **options: Any) -> None:
-    draft = draft_of(name, path, "street", **options)
+    draft = make_draft(name, path, "street", **options)
     clips, test_frames = draft.clips()
     large, small = (
         tuple(clips.crop or draft.size),
@@ -29,7 +29,7 @@ def run(name: str, path: Path, **options: Any) -> None:
         and has_similar_shape(large, small)
     ):
         width, height = fitting_size(large, LARGEST_RESULT)
-        every = ceil(training_frames(draft.for_training, test_frames, clips) / MOST_REFERENCES)
+        every = ceil(count_training_frames(draft.training_footage, test_frames, clips) / MOST_REFERENCES)
         draft.sections["clips"] |= {
             "full_size": [width, height],
             "reference_every": every,

@@ -37,13 +37,13 @@ class LargeClip(RealClip):
     def rgb(self, t: int) -> Picture:
         return large_frames.read(self.folder)[self.times[t]]
 
-    def synthesized(self, stage: Path) -> ReadFrame:
+    def open_synthesized(self, stage: Path) -> ReadFrame:
         rgb = large_frames.read(stage / self.name)
         return lru_cache(2)(lambda t: rgb[self.given + t])
 
     def baselines(self, stage: Path) -> dict[str, ReadFrame]:
         """The enlarged frames of the generator, and a frozen frame."""
-        small, last = super().synthesized(stage), large_frames.read(self.last_training_clip)[-1]
+        small, last = super().open_synthesized(stage), large_frames.read(self.last_training_clip)[-1]
         size = last.shape[1::-1]
         return {
             "enlarged": lambda t: cv2.resize(small(t), size, interpolation=cv2.INTER_CUBIC),

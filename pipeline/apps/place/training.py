@@ -9,7 +9,7 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from pipeline import launch, params, paths
+from pipeline import params, paths
 from pipeline.apps.place import large_frames
 from pipeline.apps.place.detail.guides import SmallFrame
 from pipeline.apps.place.detail.references import PlaceReferences, TrainingFrame
@@ -19,8 +19,9 @@ from pipeline.io import arrays
 from pipeline.io.split_table import read_index
 from pipeline.params.preprocessing import MOST_REFERENCES
 from pipeline.progress import track
+from pipeline.runtime import torchrun
 from pipeline.trained.folder import REFERENCES
-from pipeline.trained.generate import generate, read_one_by_one
+from pipeline.trained.generate import generate, read_frame_maps
 from pipeline.trained.generator import TrainedGenerator
 from pipeline.training import train
 from pipeline.training.validation import hold_out
@@ -34,7 +35,7 @@ def run(clips: Path, maps: Maps, dataset: Path, out: Path, p: params.Train, devi
     training_clips, _ = hold_out(read_index(dataset, "train"), p.validation)
     frames = stored_frames(clips, training_clips)
     train.run(clips, maps, dataset=dataset, out=out, p=p, device=device, **others)
-    if frames and launch.this_process().rank == 0:
+    if frames and torchrun.this_process().rank == 0:
         generator = TrainedGenerator(paths.networks(out), device)
         collect(frames, clips, maps, generator, device, with_edges=not p.augmentation.drop_edges).save(
             paths.networks(out) / REFERENCES
@@ -71,7 +72,7 @@ def collect(
 
     def examples() -> Iterator[TrainingFrame]:
         for name, t in track(chosen, "references", len(chosen)):
-            seen = list(read_one_by_one(maps.of(name), range(max(0, t - WARM_UP), t + 1), generator))
+            seen = list(read_frame_maps(maps.for_clip(name), range(max(0, t - WARM_UP), t + 1), generator))
             if not with_edges:
                 seen = [
                     {name: np.zeros_like(one) if name == "edge" else one for name, one in each.items()} for each in seen

@@ -11,8 +11,8 @@ from models.portrait_network import SIDE, PortraitNetwork
 from pipeline.apps.portrait.references import PortraitReferences
 from pipeline.conditions.tensors import frames_to_tensor
 from pipeline.extraction import face_shape
-from pipeline.io.images.pixels import Picture, as_levels, resized
-from pipeline.prefetch import ahead
+from pipeline.io.images.pixels import Picture, resized, round_to_uint8
+from pipeline.prefetch import read_ahead
 from pipeline.vision.boxes import Box, Slices
 from pipeline.vision.warping import pixel_grid, sampled
 
@@ -44,7 +44,7 @@ class Animation:
                 choice = self.chosen(points, choice)
                 yield self.mixed(points, choice)
 
-        return (self.composed(*layers) for layers in ahead(mixes()))
+        return (self.composed(*layers) for layers in read_ahead(mixes()))
 
     def chosen(self, points: Float[np.ndarray, "68 2"], before: Choice | None) -> Choice:
         distances = self.references.distances(points)
@@ -87,11 +87,11 @@ class Animation:
                     frame[part], moved.astype(np.float32), 1000 * covered[part], 1000 * weight
                 )
                 covered[part] += weight
-        return as_levels(frame + resized(127.5 * added, size))
+        return round_to_uint8(frame + resized(127.5 * added, size))
 
     def _shown(self, weight: Float32[np.ndarray, "s s"]) -> Slices | None:
         """Returns the rows and columns of the frame in which a weight counts."""
-        left, top, width, height = Box.of(weight > FAINT)
+        left, top, width, height = Box.of_mask(weight > FAINT)
         rows, columns = (
             slice(start * self.side // SIDE, -(-(start + length) * self.side // SIDE))
             for start, length in ((top, height), (left, width))

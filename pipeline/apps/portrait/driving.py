@@ -108,7 +108,9 @@ class Driving:
         distance = self._distance(wanted)[:, None] / self.reach + 1e-9
         head = self.median[HEAD] + (wanted - self.median)[:, HEAD] / (1 + distance**4) ** 0.25
         within[:, HEAD] = head.clip(self.lowest[HEAD], self.highest[HEAD])
-        return face_shape.placed((self._terms(within) @ self.to_shape).reshape(-1, 68, 2), within[:, PLACEMENT])
+        return face_shape.apply_placement(
+            (self._terms(within) @ self.to_shape).reshape(-1, 68, 2), within[:, PLACEMENT]
+        )
 
     def advice(self) -> str | None:
         """Returns a sentence if the drivers went further than the footage in more than a few frames."""

@@ -35,7 +35,7 @@ class PortraitModel(MapModel):
             theirs = measures(maps.files()["edges"]["landmarks"][:].astype(np.float64))
             cuts = arrays.reading(temporary / "frames.zip").attributes["cuts"]
         driving, found = Driving(references.filmed), np.isfinite(theirs).all(axis=1)
-        shots = (theirs[shot][found[shot]] for shot in scene_cuts.between(cuts, len(theirs)))
+        shots = (theirs[shot][found[shot]] for shot in scene_cuts.shot_ranges(cuts, len(theirs)))
         landmarks = np.concatenate([driving.landmarks(shot, shot) for shot in shots if len(shot)])
         if advice := driving.advice():
             notice(advice)

@@ -10,7 +10,7 @@ from pipeline.clips.sources import find_sequences, open_sequence
 from pipeline.errors import InputError
 from pipeline.params.file import load
 from pipeline.project import new_dataset, recipes
-from pipeline.project.clip_length import fitting_clips
+from pipeline.project.clip_length import choose_clips_and_test_frames
 from pipeline.project.raw_data import footage_source
 
 LARGEST = 1024
@@ -40,7 +40,9 @@ def run(name: str, path: Path, *, quick: bool) -> None:
     print("finding the face", flush=True)
     footage, recipe = open_sequence(sequences[0], raw_files.root(path)), QUICK_PORTRAIT if quick else GOOD_PORTRAIT
     assert footage.box
-    clips, test_frames = fitting_clips({sequences[0].name: footage}, recipe, all_params.shared(params.Clips))
+    clips, test_frames = choose_clips_and_test_frames(
+        {sequences[0].name: footage}, recipe, all_params.default_section(params.Clips)
+    )
     side = max(32, min(footage.box.width, LARGEST))
     settings = {
         "source": source.as_settings() | {"test_frames": test_frames},
@@ -56,5 +58,5 @@ def run(name: str, path: Path, *, quick: bool) -> None:
         f"the last {test_frames} are for testing"
     )
     seconds = 140 + min(footage.num_frames, recipe.train_frames) * (0.1 + 0.2 * side**2 / 1e6)
-    print(f"  result    {side}x{side}\n  time      {recipes.on_two_cores(seconds)}")
+    print(f"  result    {side}x{side}\n  time      {recipes.describe_time_on_two_cores(seconds)}")
     print("A portrait holds photographs of a real person: ask for their consent.")

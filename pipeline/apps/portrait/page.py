@@ -64,7 +64,7 @@ class LivePortrait:
 
     def camera(self, rgb: Picture) -> tuple[dict[str, np.ndarray], Picture]:
         """Returns the portrait's landmarks for the face in the picture, and a drawing of them."""
-        now = measures(Landmarks.of_largest_face(rgb).astype(np.float64))
+        now = measures(Landmarks.find_in_largest_face(rgb).astype(np.float64))
         if self._seen:
             now[HEAD] = STEADY * self._seen[-1][HEAD] + (1 - STEADY) * now[HEAD]
         self._seen.append(now)

@@ -13,7 +13,7 @@ from jaxtyping import Float, Float32, Int, UInt8
 
 from models.portrait_network import SIDE
 from pipeline.apps.portrait.training_frames import TrainingFrames
-from pipeline.errors import unreadable
+from pipeline.errors import as_input_error
 from pipeline.extraction import face_shape
 from pipeline.extraction.face_shape import ALL_LIPS, BROWS, EYES, STEADY, Points
 from pipeline.io import arrays
@@ -73,7 +73,7 @@ class PortraitReferences:
     @classmethod
     def load(cls, folder: Path) -> "PortraitReferences":
         with (
-            unreadable(f"{folder / REFERENCES} is missing or damaged: export the model again"),
+            as_input_error(f"{folder / REFERENCES} is missing or damaged: export the model again"),
             np.load(folder / REFERENCES) as file,
         ):
             return cls(**file)

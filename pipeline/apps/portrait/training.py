@@ -8,11 +8,12 @@ import numpy as np
 from torch.utils.data import default_collate
 
 from models.portrait_network import PortraitNetwork
-from pipeline import launch, paths
+from pipeline import paths
 from pipeline.apps.portrait.references import PortraitReferences
 from pipeline.apps.portrait.training_frames import TrainingFrames
 from pipeline.extraction import face_shape
 from pipeline.io.images.pixels import resized
+from pipeline.runtime import torchrun
 from pipeline.training import train
 from pipeline.training.windows import Window, Windows, single_frames
 
@@ -26,7 +27,7 @@ def run(out: Path, **others: Any) -> None:
     """The stage `train`."""
     windows = train.run(out=out, network=PortraitNetwork, reader=PortraitWindows, **others)
     assert isinstance(windows, PortraitWindows)
-    if launch.this_process().rank == 0:
+    if torchrun.this_process().rank == 0:
         for networks in (paths.networks(out), *paths.checkpoints(out).glob("*")):
             windows.references.save(networks)
 
@@ -47,7 +48,9 @@ class PortraitWindows(Windows):
     def __getitem__(self, number: int) -> Window:
         random = np.random.Generator(np.random.Philox(key=[self.p.seed, number]))
         return single_frames(
-            default_collate(self.own_part([self._frame(random) for _ in range(self.schedule[number].phase.batch_size)]))
+            default_collate(
+                self.own_share([self._frame(random) for _ in range(self.schedule[number].phase.batch_size)])
+            )
         )
 
     def _frame(self, random: np.random.Generator) -> dict[str, np.ndarray]:

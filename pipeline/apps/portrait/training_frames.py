@@ -42,7 +42,7 @@ class TrainingFrames:
         """
         frames, points = [], []
         for clip, start, length in index[["clip", "start", "num_frames"]].itertuples(index=False):
-            file = maps.of(clip).files()["edges"]
+            file = maps.for_clip(clip).files()["edges"]
             frames += [(clips / clip, t) for t in range(start, start + length)]
             points.append(face_shape.from_pixels(file["landmarks"][start : start + length], file.attributes["width"]))
         whole = cls(frames, np.concatenate(points))

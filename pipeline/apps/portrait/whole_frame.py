@@ -57,7 +57,7 @@ def _inside(references: PortraitReferences) -> np.ndarray:
     """
     left, top, side, _ = references.box.tolist()
     height, width = references.whole.shape[:2]
-    x, y = cv2.split(face_shape.places(SIDE))  # from -1 to 1
+    x, y = cv2.split(face_shape.pixel_coordinates(SIDE))  # from -1 to 1
     to_borders = (1 + x, 1 - x, 1 + y, 1 - y)
     margins = (left, width - left - side, top, height - top - side)
     ramps = [distance / (2 * BAND) for distance, margin in zip(to_borders, margins, strict=True) if margin > 1]

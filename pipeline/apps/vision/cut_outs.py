@@ -4,7 +4,7 @@ import cv2
 import numpy as np
 from jaxtyping import Float32
 
-from pipeline.io.images.pixels import Picture, as_levels, resized
+from pipeline.io.images.pixels import Picture, resized, round_to_uint8
 from pipeline.vision.boxes import Box
 from pipeline.vision.masks import Mask
 
@@ -19,7 +19,7 @@ def as_rgba(rgb: np.ndarray, alpha: Mask) -> np.ndarray:
 
     What has been cut away is black, so that nobody can bring it back.
     """
-    rounded = as_levels(rgb)
+    rounded = round_to_uint8(rgb)
     edge = np.where((alpha > 0)[..., None], _with_own_colours(rounded, alpha), _bleeding(rounded, alpha))
     return np.dstack([np.where((alpha == 255)[..., None], rgb, edge), alpha])
 
@@ -28,9 +28,9 @@ def _bleeding(rgb: Picture, alpha: Mask) -> Picture:
     """Returns the mean colours of the cut-out up to BLEED pixels around it, and black elsewhere."""
     result, is_near = np.zeros_like(rgb), cv2.dilate(alpha, np.ones((2 * BLEED + 1,) * 2, np.uint8))
     if is_near.any():
-        box = Box.of(is_near).slices
+        box = Box.of_mask(is_near).slices
         share = cv2.merge([alpha[box].astype(np.float32)] * 3)
-        result[box] = as_levels(smooth(rgb[box] * share, BLEED) / (smooth(share, BLEED) + 1e-6)) * (
+        result[box] = round_to_uint8(smooth(rgb[box] * share, BLEED) / (smooth(share, BLEED) + 1e-6)) * (
             is_near[box][..., None] > 0
         )
     return result
@@ -45,11 +45,11 @@ def _with_own_colours(rgb: Picture, alpha: Mask) -> Picture:
     result, is_soft = rgb.copy(), cv2.inRange(alpha, np.array(1), np.array(254))
     if is_soft.any():
         sigma = max(EDGE_REACH * max(alpha.shape), 1)
-        box = Box.of(is_soft, round(2 * sigma)).slices
+        box = Box.of_mask(is_soft, round(2 * sigma)).slices
         where = is_soft[box] > 0
         inside, outside = (mean_around(rgb[box], weight, sigma)[where] for weight in (alpha[box], ~alpha[box]))
         share = alpha[box][where][:, None] / np.float32(255)
-        result[box][where] = as_levels(inside + share * (rgb[box][where] - share * inside - (1 - share) * outside))
+        result[box][where] = round_to_uint8(inside + share * (rgb[box][where] - share * inside - (1 - share) * outside))
     return result
 
 

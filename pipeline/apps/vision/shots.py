@@ -89,5 +89,5 @@ def code_of(module: str) -> dict[str, Any]:
     """Returns a part of a track's key if somebody has edited the code that this module reaches, as for the result of a
     stage.
     """
-    edited = fingerprint.edited(fingerprint.reached_modules(module))
+    edited = fingerprint.edited_modules(fingerprint.reached_modules(module))
     return {"edited": edited} if edited else {}

@@ -9,6 +9,6 @@ given_map.py                     the maps of one clip, cropped and scaled like i
 """
 
 from pipeline.clips.given_maps.given_map import GivenMap
-from pipeline.clips.given_maps.paired_maps import paired
+from pipeline.clips.given_maps.paired_maps import pair_with_frames
 
-__all__ = ["GivenMap", "paired"]
+__all__ = ["GivenMap", "pair_with_frames"]

@@ -9,7 +9,7 @@ import av
 import cv2
 import numpy as np
 
-from pipeline.errors import InputError, some_names, unreadable
+from pipeline.errors import InputError, as_input_error, format_names
 
 ARRAYS = (".npy", ".npz")
 """These hold one frame, or all."""
@@ -26,7 +26,7 @@ DWA = re.compile(rb"compression\0compression\0.{4}[\x08\x09]", re.DOTALL)
 def read(file: Path) -> np.ndarray:
     """Returns colours as RGB. In PFM and EXR, infinity means unknown, and becomes NaN."""
     ending = file.suffix.lower()
-    with unreadable(f"{file}: is damaged, or not a map"):
+    with as_input_error(f"{file}: is damaged, or not a map"):
         if ending == ".npy":
             return np.load(file, mmap_mode="r")
         if ending == ".npz":
@@ -55,7 +55,7 @@ def _read_npz(file: Path) -> np.ndarray:
         raise InputError(f"{file}: has no array with a height and a width: save the map with numpy.savez")
     if len(maps) > 1:
         raise InputError(
-            f"{file}: has several arrays that could be the map ({some_names([*maps])}): "
+            f"{file}: has several arrays that could be the map ({format_names([*maps])}): "
             f"save the right one alone, as in numpy.savez(NEW_FILE, numpy.load(FILE)[{next(iter(maps))!r}])"
         )
     return maps.popitem()[1]

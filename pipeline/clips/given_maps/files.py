@@ -8,7 +8,7 @@ from pipeline.clips.given_maps import array_files, finding
 from pipeline.clips.sources import SourceSequence
 from pipeline.errors import InputError
 from pipeline.io import patterns, video_tables
-from pipeline.io.file_order import in_order
+from pipeline.io.file_order import sort_by_number
 from pipeline.io.images.files import IMAGES
 from pipeline.io.video.files import VIDEOS
 
@@ -22,21 +22,22 @@ MapsOfSequences = dict[str, list[str]]
 """The name of a sequence -> the files of one of its maps."""
 
 
-def maps_in(
+def find_all_maps(
     source: params.Frames | params.Videos | params.FaceForensics,
     sequences: Sequence[SourceSequence],
     root: Path,
     files: Sequence[str],
 ) -> dict[str, MapsOfSequences]:
     """Returns all maps that the source has."""
-    words = finding.words_in(files) if source.skip_controls else []
+    words = finding.find_map_names(files) if source.skip_controls else []
     maps = {
-        word: files_of(word, source, sequences, root, files) for word in dict.fromkeys([CONTROL, *source.maps, *words])
+        word: find_map_files(word, source, sequences, root, files)
+        for word in dict.fromkeys([CONTROL, *source.maps, *words])
     }
     return {word: own for word, own in maps.items() if own or word in source.maps}
 
 
-def files_of(
+def find_map_files(
     word: str, source: params.Source, sequences: Sequence[SourceSequence], root: Path, files: Sequence[str]
 ) -> MapsOfSequences:
     """Returns the files of the map `word`, for each sequence that has it.
@@ -50,7 +51,7 @@ def files_of(
     from_tables = {name: [listed[file]] for name, file in footage.items() if file in listed}
     if isinstance(source, params.OwnFiles) and word in source.maps:
         return from_tables | _find_by_patterns(word, source, footage, files)
-    return finding.files_of(word, footage, files) | from_tables
+    return finding.find_by_name(word, footage, files) | from_tables
 
 
 def _find_by_patterns(
@@ -61,15 +62,17 @@ def _find_by_patterns(
     `footage`: the first file of each sequence. Raises InputError if a map could belong to several.
     """
     readable = (file for file in files if file.lower().endswith(MAP_FILES))
-    maps = patterns.by_name(patterns.maps_among(readable, source.maps[word], source.footage))
-    name_of = patterns.footage_among(footage.values(), source.footage)
-    for name, own in patterns.by_name(name_of).items():
+    maps = patterns.group_by_name(patterns.match_maps(readable, source.maps[word], source.footage))
+    name_of = patterns.match_footage(footage.values(), source.footage)
+    for name, own in patterns.group_by_name(name_of).items():
         if name in maps and (same := _clashing_files(own) or _clashing_files(maps[name])):
             raise InputError(
                 f"{same[0]} and {same[1]} have the same {{name}}, so the {word} maps cannot be paired: "
                 "write {name} for each part of the paths that differs, in source.footage and source.maps"
             )
-    return {sequence: in_order(maps[name_of[file]]) for sequence, file in footage.items() if name_of[file] in maps}
+    return {
+        sequence: sort_by_number(maps[name_of[file]]) for sequence, file in footage.items() if name_of[file] in maps
+    }
 
 
 def _clashing_files(files: list[str]) -> list[str]:

@@ -7,32 +7,32 @@ from functools import cache
 from pathlib import PurePosixPath
 
 from pipeline.clips.control_videos import FOLDER, FOOTAGE, FOOTAGE_SUFFIX, MAP, PREFIX, SUFFIX
-from pipeline.io.file_order import in_order
+from pipeline.io.file_order import sort_by_number
 from pipeline.io.images.files import IMAGES
 from pipeline.io.video.files import VIDEOS
 
 WHOLE_VIDEOS = (*VIDEOS, ".npy")
 SINGLE_FRAMES = (*IMAGES, ".npy")
-OF_RENDERERS = re.compile(r"depth|disparity|normals|normal.?map|albedo")
+RENDERED_MAPS = re.compile(r"depth|disparity|normals|normal.?map|albedo")
 """Folders of images with these names are maps. Others, such as masks/, may be labels or footage."""
 
 Place = tuple[str, ...]
 """The path of a video without its ending, or that of a folder of images, in small letters."""
 
 
-def words_in(files: Iterable[str]) -> list[str]:
+def find_map_names(files: Iterable[str]) -> list[str]:
     """Returns the names of maps that occur as a suffix, prefix or folder."""
     places = {(_place(file), file.lower().endswith(WHOLE_VIDEOS)) for file in _readable_files(files)}
     words = set()
     for segment, is_video in {(segment, is_video) for place, is_video in places for segment in place}:
         affix = FOLDER.fullmatch(segment) or SUFFIX.search(segment) or PREFIX.search(segment)
         word = re.search(f"{MAP}(?![a-z])", affix[0]) if affix else None
-        if word and (is_video or OF_RENDERERS.match(word[0])):
+        if word and (is_video or RENDERED_MAPS.match(word[0])):
             words.add(word[0])
     return sorted(words)
 
 
-def files_of(word: str, footage: Mapping[str, str], files: Sequence[str]) -> dict[str, list[str]]:
+def find_by_name(word: str, footage: Mapping[str, str], files: Sequence[str]) -> dict[str, list[str]]:
     """Returns the files of the map `word`, for the sequences that have it.
 
     `footage` has the first file of each sequence. Files that would suit several sequences belong to none.
@@ -61,9 +61,9 @@ def files_of(word: str, footage: Mapping[str, str], files: Sequence[str]) -> dic
     return {name: own for name, own in map_files.items() if len(own) == 1 or whole.isdisjoint(own)}
 
 
-def without_maps(files: list[str]) -> list[str]:
+def drop_map_folders(files: list[str]) -> list[str]:
     """Leaves out the folders of images that are maps of other footage."""
-    words = [word for word in words_in(files) if OF_RENDERERS.match(word)]
+    words = [word for word in find_map_names(files) if RENDERED_MAPS.match(word)]
     firsts = {_place(file): file for file in _readable_files(files)} if words else {}
     maps = set()
     for word in words:
@@ -87,7 +87,7 @@ def _places(file: str) -> Iterator[Place]:
     if file.lower().endswith(WHOLE_VIDEOS):
         yield segments
     if not file.lower().endswith(VIDEOS):
-        named = OF_RENDERERS.search(segments[-1])  # 0001_depth.png counts as depth/0001.png
+        named = RENDERED_MAPS.search(segments[-1])  # 0001_depth.png counts as depth/0001.png
         folder = segments[:-1]
         yield (*folder, named[0]) if named and named[0] not in "/".join(folder) else folder
 
@@ -125,4 +125,4 @@ def _most_exact_files(groups: Mapping[Place, list[str]]) -> list[str]:
         own = [file for file in files if ranks[file] == rank]
         if count > 1 or (endings[rank] in WHOLE_VIDEOS and _place(own[0]) == place):
             formats.append((rank, own))
-    return in_order(min(formats)[1]) if formats else []
+    return sort_by_number(min(formats)[1]) if formats else []

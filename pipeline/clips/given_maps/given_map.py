@@ -12,7 +12,7 @@ import numpy as np
 
 from pipeline import params, sample_world
 from pipeline.clips.fit import centre_crop, fit_map
-from pipeline.clips.given_maps.paired_maps import paired
+from pipeline.clips.given_maps.paired_maps import pair_with_frames
 from pipeline.clips.given_maps.reading import Values
 from pipeline.clips.sources import Footage, SourceSequence, open_sequence
 from pipeline.io import arrays, folders
@@ -29,7 +29,7 @@ class GivenMap:
     files: list[str]
     p: params.Clips
 
-    def of_clip(self, clip: arrays.ArrayFile, *, smooth: bool) -> Iterator[Values]:
+    def read_for_clip(self, clip: arrays.ArrayFile, *, smooth: bool) -> Iterator[Values]:
         """Yields the map of each frame of a clip, in the size of the clip. `clip` is its frames.zip."""
         first = clip.attributes["first_frame"]
         frames = range(first, first + len(clip["rgb"]))
@@ -49,7 +49,7 @@ class GivenMap:
         """Returns the width and height of the footage, and the maps of these frames."""
         if street := self.sequence.parameters.get("render"):
             return (street["width"], street["height"]), sample_world.depth(frames, **street)
-        pairs = paired(self.sequence, self.root, self.files)
+        pairs = pair_with_frames(self.sequence, self.root, self.files)
         return pairs.size, pairs.read(frames, grey=self.name in params.DEPTH_MAPS)
 
     def _find_crop(self, frames: range) -> dict[str, Any]:
@@ -59,7 +59,7 @@ class GivenMap:
         """
         if not self.sequence.parameters.get("cut_bars") and self.sequence.kind != "faceforensics":
             return {"picture": None, "boxes": None}
-        version = folders.version_of(self.root / self.sequence.files[0])
+        version = folders.file_version(self.root / self.sequence.files[0])
         footage = _open_cached(pickle.dumps(self.sequence), self.root, version)
         start = footage.numbers.index(frames.start) if footage.numbers else frames.start
         boxes = footage.crop(range(start, start + len(frames))) if footage.crop else None
@@ -72,7 +72,7 @@ class GivenMap:
         """
         if self.name != "depth":
             return False
-        return not self.files or not paired(self.sequence, self.root, self.files).maps.is_colour_video
+        return not self.files or not pair_with_frames(self.sequence, self.root, self.files).maps.is_colour_video
 
 
 @lru_cache(maxsize=1)

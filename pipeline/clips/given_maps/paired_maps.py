@@ -46,13 +46,13 @@ class PairedMaps(NamedTuple):
         return (unknown if n is None else next(maps) for n in numbers)
 
 
-def paired(sequence: SourceSequence, root: Path, files: list[str]) -> PairedMaps:
+def pair_with_frames(sequence: SourceSequence, root: Path, files: list[str]) -> PairedMaps:
     """Opens the files of a map, and finds the map of each frame of the sequence.
 
     Raises InputError if the maps in these files have another length or shape than the footage.
     """
     footage = root / sequence.files[0]
-    versions = folders.version_of(footage), folders.version_of(root / files[0])
+    versions = folders.file_version(footage), folders.file_version(root / files[0])
     return _pair_cached(root, sequence.files, tuple(files), sequence.parameters["frames_per_second"], versions)
 
 
@@ -60,7 +60,7 @@ def paired(sequence: SourceSequence, root: Path, files: list[str]) -> PairedMaps
 def _pair_cached(
     root: Path, frames: tuple[str, ...], files: tuple[str, ...], rate: Any, versions: object
 ) -> PairedMaps:
-    """Does the work of `paired`, once for all clips of a sequence, which follow each other.
+    """Does the work of `pair_with_frames`, once for all clips of a sequence, which follow each other.
 
     `versions` is only part of the cache's key.
     """

@@ -12,7 +12,7 @@ from jaxtyping import Num
 from pipeline.clips.given_maps import array_files
 from pipeline.errors import InputError
 from pipeline.io import video
-from pipeline.io.images.deep import in_16_bits
+from pipeline.io.images.deep import to_16_bits
 from pipeline.io.video.files import VIDEOS
 
 Values = Num[np.ndarray, "h w c"]
@@ -28,7 +28,7 @@ class _ExactVideo(video.Video):
     def _rgb(self, frame: Any) -> np.ndarray:
         if frame.format.name in ("gray", "gray16le", "gray16be"):
             return self.display.upright(frame.to_ndarray())
-        return self.display.upright(in_16_bits(frame)[..., :3]) if self.bits > 8 else super()._rgb(frame)
+        return self.display.upright(to_16_bits(frame)[..., :3]) if self.bits > 8 else super()._rgb(frame)
 
 
 class MapFiles:

@@ -6,7 +6,7 @@ lists.py         reads lists such as val.txt
 path_index.py    finds the files that a list names
 """
 
-from pipeline.clips.published_splits.file_splits import of_files, of_sequences, used_lists
+from pipeline.clips.published_splits.file_splits import splits_of_files, splits_of_sequences, used_lists
 from pipeline.clips.published_splits.names import HELD_OUT, most_held_out
 
-__all__ = ["HELD_OUT", "most_held_out", "of_files", "of_sequences", "used_lists"]
+__all__ = ["HELD_OUT", "most_held_out", "splits_of_files", "splits_of_sequences", "used_lists"]

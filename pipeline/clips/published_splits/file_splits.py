@@ -5,21 +5,21 @@ from functools import cache
 from pathlib import Path
 
 from pipeline.clips.published_splits import lists
-from pipeline.clips.published_splits.names import HELD_OUT, WORD, has_train_and_other, most_held_out, of_names
+from pipeline.clips.published_splits.names import HELD_OUT, WORD, has_train_and_other, most_held_out, splits_of_names
 from pipeline.clips.published_splits.path_index import PathIndex, PathSegments
 from pipeline.progress import notice
 
 
-def of_sequences(root: Path, files: Sequence[str], sequences: Mapping[str, Sequence[str]]) -> dict[str, str]:
+def splits_of_sequences(root: Path, files: Sequence[str], sequences: Mapping[str, Sequence[str]]) -> dict[str, str]:
     """Returns train, val, test or an empty string for each sequence.
 
     `files`: all files in `root`. `sequences`: the video of each, or its frames and label images.
     """
-    split_of = of_files(root, files, [file for own in sequences.values() for file in own])
+    split_of = splits_of_files(root, files, [file for own in sequences.values() for file in own])
     return {name: most_held_out({split_of[file] for file in own}) for name, own in sequences.items()}
 
 
-def of_files(root: Path, files: Sequence[str], wanted: Sequence[str]) -> dict[str, str]:
+def splits_of_files(root: Path, files: Sequence[str], wanted: Sequence[str]) -> dict[str, str]:
     """Returns the split of each of the `wanted` files."""
     folder_splits = _splits_of_folders({file.rpartition("/")[0] for file in (*files, *wanted)})
     in_folders = {file: folder_splits[file.rpartition("/")[0]] for file in wanted}
@@ -49,7 +49,7 @@ def _splits_of_folders(folders: Collection[str]) -> dict[str, str]:
     for segments in (tuple(folder.split("/")) for folder in folders):
         for depth, segment in enumerate(segments):
             children.setdefault(segments[:depth], set()).add(segment)
-    splits_in = cache(lambda parent: of_names(children[parent]))
+    splits_in = cache(lambda parent: splits_of_names(children[parent]))
 
     def split_of(segments: PathSegments) -> str:
         split = ""

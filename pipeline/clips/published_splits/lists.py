@@ -10,7 +10,7 @@ from contextlib import suppress
 from pathlib import Path, PurePosixPath
 from typing import Any
 
-from pipeline.clips.published_splits.names import has_train_and_other, of_names
+from pipeline.clips.published_splits.names import has_train_and_other, splits_of_names
 from pipeline.io import tables
 from pipeline.io.video.files import VIDEOS
 from pipeline.io.video_tables import METADATA
@@ -36,7 +36,7 @@ def read_all(root: Path, files: Sequence[str]) -> Iterator[tuple[str, list[Colum
         if file.lower().endswith(LISTS) and not file.startswith("/") and file not in captions:
             by_folder.setdefault(file.rpartition("/")[0], []).append(PurePosixPath(file))
     for lists in by_folder.values():
-        split_of = of_names(path.stem for path in lists)
+        split_of = splits_of_names(path.stem for path in lists)
         for path in lists:
             is_about_all = len(path.parts) <= 3 and (
                 path.suffix.lower() in (".csv", ".yaml", ".yml")
@@ -74,7 +74,7 @@ def _read_columns(path: Path, split: str) -> list[Column]:
         records = _parse_csv(text)
     else:
         records = list(_records(tables.read_json(path) if "json" in ending else yaml_file.values(text, path)))
-    split_of = of_names({record.get("split", "") for record in records})
+    split_of = splits_of_names({record.get("split", "") for record in records})
     columns: dict[str, Column] = {}
     for record in records:
         if own := split_of.get(record.get("split", ""), split):
@@ -105,7 +105,7 @@ def _records(value: Any) -> Iterator[dict[str, str]]:
             else:
                 yield from _records(element)
     elif isinstance(value, dict):
-        splits = of_names(key for key in value if isinstance(key, str))
+        splits = splits_of_names(key for key in value if isinstance(key, str))
         if has_train_and_other(splits.values()):
             for key, split in splits.items():
                 if key == "train" or value[key] != value.get("train"):  # YOLO needs a val, so people repeat their train

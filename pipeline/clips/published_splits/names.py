@@ -27,7 +27,7 @@ def has_train_and_other(splits: Iterable[str]) -> bool:
     return set(splits) > {"train"}
 
 
-def of_names(names: Iterable[str]) -> dict[str, str]:
+def splits_of_names(names: Iterable[str]) -> dict[str, str]:
     """Takes the names in one folder, and returns the split of those that have one.
 
     Other words are allowed beside a training split: day_val beside day_train, and test_hard or dev beside train.

@@ -70,4 +70,4 @@ def _possible_paths(entry: str) -> list[PathSegments]:
 
 def _split_path(path: str) -> PathSegments:
     stem = path.rpartition(".")[0] if path.lower().endswith(ENDINGS) else path
-    return tuple([segment for segment in tables.comparable(stem).split("/") if segment not in ("", ".", "..")])
+    return tuple([segment for segment in tables.normalize_name(stem).split("/") if segment not in ("", ".", "..")])

@@ -18,7 +18,7 @@ masks.py, shapes.py      labels as a mask for each class, and as outlines
 from pipeline.clips.sources.dispatch import find_sequences, module_name, open_sequence
 from pipeline.clips.sources.sequence_names import sequence_name, short_name
 from pipeline.clips.sources.sequence_parameters import SequenceParameters
-from pipeline.clips.sources.source_footage import Bars, Footage, SourceFrame, first_frames, rate
+from pipeline.clips.sources.source_footage import Bars, Footage, SourceFrame, first_frames, format_rate
 from pipeline.clips.sources.source_sequence import SourceSequence
 from pipeline.io.video.files import VIDEOS
 
@@ -31,9 +31,9 @@ __all__ = [
     "SourceSequence",
     "find_sequences",
     "first_frames",
+    "format_rate",
     "module_name",
     "open_sequence",
-    "rate",
     "sequence_name",
     "short_name",
 ]

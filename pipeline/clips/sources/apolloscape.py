@@ -15,7 +15,7 @@ from pathlib import Path, PurePosixPath
 from statistics import median_low
 
 from pipeline import params
-from pipeline.clips.sources import Footage, SequenceParameters, SourceSequence, image_files, rate, sequence_name
+from pipeline.clips.sources import Footage, SequenceParameters, SourceSequence, format_rate, image_files, sequence_name
 from pipeline.io import palettes
 from pipeline.io.annotations import instance_files
 from pipeline.io.annotations.label_files import LabelImages
@@ -52,9 +52,9 @@ def open_sequence(sequence: SourceSequence, root: Path) -> Footage:
     labels = LabelImages(image_files.truth_files(sequence, root, "label"), palette, new_ids)
     readers: image_files.Readers = {
         "label": labels.read,
-        "instance": partial(instance_files.instance_ids, single=SINGLE_OBJECTS),
+        "instance": partial(instance_files.read_instance_ids, single=SINGLE_OBJECTS),
     }
-    return image_files.footage(sequence, root, readers)
+    return image_files.open_images(sequence, root, readers)
 
 
 def _make_sequence(
@@ -70,7 +70,7 @@ def _make_sequence(
     times = [datetime.strptime(image[4], "%y%m%d_%H%M%S%f") for image in images]
     gaps = [(later - earlier).total_seconds() for earlier, later in pairwise(times)]
     # The real rate varies with the speed of the car, because the camera takes a picture every metre.
-    frames_per_second = rate(1 / max(median_low(gaps), 0.001)) if gaps else "1/1"
+    frames_per_second = format_rate(1 / max(median_low(gaps), 0.001)) if gaps else "1/1"
     parameters: SequenceParameters = {
         "test_frames": 0 if int(images[0][3]) % 2 else "all",
         "frames_per_second": frames_per_second,

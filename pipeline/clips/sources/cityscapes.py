@@ -45,8 +45,8 @@ def find_sequences(source: params.Cityscapes, files: list[str]) -> list[SourceSe
 
 
 def open_sequence(sequence: SourceSequence, root: Path) -> Footage:
-    return image_files.footage(
-        sequence, root, {"instance": partial(instance_files.instance_ids, single=SINGLE_OBJECTS)}
+    return image_files.open_images(
+        sequence, root, {"instance": partial(instance_files.read_instance_ids, single=SINGLE_OBJECTS)}
     )
 
 

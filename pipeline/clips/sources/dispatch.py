@@ -38,7 +38,7 @@ def _import_source(kind: str) -> ModuleType:
 
 
 def module_name(kind: str) -> str:
-    return applications.module_of(kind, "source") or f"pipeline.clips.sources.{kind}"
+    return applications.hook_module(kind, "source") or f"pipeline.clips.sources.{kind}"
 
 
 def _make_names_unique(sequences: list[SourceSequence]) -> list[SourceSequence]:

@@ -17,11 +17,12 @@ from pathlib import Path, PurePosixPath
 import numpy as np
 
 from pipeline import params
-from pipeline.clips import face_tracking, scene_cuts, splits
+from pipeline.clips import scene_cuts, splits
 from pipeline.clips.sources import Footage, SourceSequence, sequence_name, videos
 from pipeline.clips.sources.sequence_parameters import TestFrames, copy_settings
 from pipeline.errors import InputError
 from pipeline.progress import notice
+from pipeline.vision import face_tracking
 from pipeline.vision.boxes import Box
 
 WEIGHTS = ("mediapipe-*",)
@@ -69,7 +70,7 @@ def _longest_shot(
     footage: Footage, faces: face_tracking.Faces, sequence: SourceSequence, height: int, width: int
 ) -> Footage:
     """Returns the longest shot that mostly shows a face, with one square around it."""
-    shots = scene_cuts.between(footage.shots, footage.num_frames)
+    shots = scene_cuts.shot_ranges(footage.shots, footage.num_frames)
     tracks = {
         shot: face_tracking.main_track({t: in_frame for t, in_frame in faces.items() if t in shot}) for shot in shots
     }

@@ -11,15 +11,24 @@ from typing import Any, cast
 from pipeline import params, paths
 from pipeline.clips import published_splits, scene_cuts, splits, trimming
 from pipeline.clips.given_maps import finding
-from pipeline.clips.sources import Footage, SourceSequence, image_files, masks, pairing, rate, sequence_name, shapes
+from pipeline.clips.sources import (
+    Footage,
+    SourceSequence,
+    format_rate,
+    image_files,
+    masks,
+    pairing,
+    sequence_name,
+    shapes,
+)
 from pipeline.clips.sources.pairing import stem
 from pipeline.clips.sources.sequence_parameters import SequenceParameters, TestFrames
 from pipeline.errors import InputError
 from pipeline.io import palettes, patterns, tables
 from pipeline.io.annotations.label_files import LabelImages
 from pipeline.io.annotations.packed_labels import PackedLabels
-from pipeline.io.file_order import gaps, in_order, two_for_one_number
-from pipeline.io.images.files import by_folder, subfolder
+from pipeline.io.file_order import find_interleaved_pair, frames_after_gaps, sort_by_number
+from pipeline.io.images.files import group_by_folder, subfolder
 
 Groups = dict[str, list[str]]
 """Sequence -> its files."""
@@ -32,7 +41,7 @@ def find_sequences(source: params.Frames, files: list[str]) -> list[SourceSequen
     """
     if source.labels is not None and source.palette is None:
         raise InputError("source.labels is given without source.palette: name the palette of the label ids")
-    images, labels = by_sequence(source, files)
+    images, labels = group_by_sequence(source, files)
     if missing := [folder for folder in source.test_sequences if folder not in images]:
         there = ", ".join(sorted(images)[:10])
         raise InputError(
@@ -40,7 +49,7 @@ def find_sequences(source: params.Frames, files: list[str]) -> list[SourceSequen
         )
     palette = palettes.load(source.palette).as_attributes() if source.palette else None
     common: SequenceParameters = {
-        "frames_per_second": rate(source.frames_per_second),
+        "frames_per_second": format_rate(source.frames_per_second),
         "scene_threshold": source.scene_threshold,
         "palette": palette,
     }
@@ -48,7 +57,7 @@ def find_sequences(source: params.Frames, files: list[str]) -> list[SourceSequen
     if source.background is not None:
         common["background"] = source.background
     if source.packing:
-        common |= {"packing": source.packing.counted(), "tracked": source.objects_tracked}
+        common |= {"packing": source.packing.key_fields(), "tracked": source.objects_tracked}
     default: dict[str, TestFrames] = {
         folder: "all" if folder in source.test_sequences else source.test_frames
         for folder in sorted({**images, **labels})
@@ -64,20 +73,20 @@ def find_sequences(source: params.Frames, files: list[str]) -> list[SourceSequen
     pairing.say_unpaired([file for _, unpaired in with_unpaired for file in unpaired])
     pairing.say_gaps([sequence.files for sequence in sequences], use_numbers=source.use_numbers)
     if source.shapes:
-        records = shapes.records(source, files)
-        return [shapes.with_records(sequence, records, source) for sequence in sequences]
+        records = shapes.find_locations(source, files)
+        return [shapes.with_locations(sequence, records, source) for sequence in sequences]
     if not (source.masks and source.labels and source.palette):
         return sequences
-    frame_masks = masks_in(paths.raw(source.path), files, source.frames, source.labels)
+    frame_masks = find_masks(paths.raw(source.path), files, source.frames, source.labels)
     return [_with_masks(sequence, frame_masks, source) for sequence in sequences]
 
 
-def by_sequence(source: params.Frames, files: list[str]) -> tuple[Groups, Groups]:
+def group_by_sequence(source: params.Frames, files: list[str]) -> tuple[Groups, Groups]:
     """Returns the frames and the label images of each sequence. One of their folders may lie inside the other."""
     if source.footage:
         images, labels = _group_by_patterns(source, files)
     else:
-        images, labels = _group_by_folder(source, finding.without_maps(files) if source.skip_controls else files)
+        images, labels = _group_by_folder(source, finding.drop_map_folders(files) if source.skip_controls else files)
     return _divide_by_lists(source, files, images, labels) if source.divide_by_lists else (images, labels)
 
 
@@ -86,14 +95,14 @@ def _group_by_patterns(source: params.Frames, files: list[str]) -> tuple[Groups,
 
     A folder whose images have several names is a sequence for each.
     """
-    name_of = patterns.footage_among(files, source.footage, source.maps)
+    name_of = patterns.match_footage(files, source.footage, source.maps)
     images = Groups()
     for folder, group in _group_by_folder(source, list(name_of))[0].items():
-        by_name = patterns.by_name({image: name_of[image] for image in group})
+        by_name = patterns.group_by_name({image: name_of[image] for image in group})
         images |= by_name if len(by_name) > 1 else {folder: group}
     if source.labels is None:
         return images, {}
-    maps = patterns.maps_among(files, [pattern for own in source.maps.values() for pattern in own], source.footage)
+    maps = patterns.match_maps(files, [pattern for own in source.maps.values() for pattern in own], source.footage)
     return images, _group_by_folder(source, [file for file in files if file not in maps])[1]
 
 
@@ -102,7 +111,7 @@ def _divide_by_lists(source: params.Frames, files: list[str], images: Groups, la
 
     Frames that no list names stay in the sequence of their folder.
     """
-    split_of = published_splits.of_files(
+    split_of = published_splits.splits_of_files(
         paths.raw(source.path), files, [image for group in images.values() for image in group]
     )
     new_images, new_labels = Groups(), Groups()
@@ -118,11 +127,13 @@ def _divide_by_lists(source: params.Frames, files: list[str], images: Groups, la
 
 def _group_by_folder(source: params.Frames, files: list[str]) -> tuple[Groups, Groups]:
     if source.labels is None or source.masks or source.shapes:
-        not_masks = [file for file in files if not (source.masks and masks.of_label_studio(file))]
-        return by_folder(not_masks, source.frames), {}
+        not_masks = [file for file in files if not (source.masks and masks.match_label_studio_name(file))]
+        return group_by_folder(not_masks, source.frames), {}
     frame_files = _drop_inner_folder(files, source.labels, source.frames)
     label_files = _drop_inner_folder(files, source.frames, source.labels)
-    return by_folder(frame_files, source.frames), by_folder(label_files, source.labels, stars=source.frames.count("*"))
+    return group_by_folder(frame_files, source.frames), group_by_folder(
+        label_files, source.labels, stars=source.frames.count("*")
+    )
 
 
 def _drop_inner_folder(files: list[str], inner: str, outer: str) -> list[str]:
@@ -134,10 +145,10 @@ def _drop_inner_folder(files: list[str], inner: str, outer: str) -> list[str]:
 
 def open_sequence(sequence: SourceSequence, root: Path) -> Footage:
     if "shapes" in sequence.parameters:
-        footage = shapes.drawn(image_files.footage(replace(sequence, truth={}), root), sequence, root)
+        footage = shapes.draw_labels(image_files.open_images(replace(sequence, truth={}), root), sequence, root)
     else:
         footage = _open_with_label_images(sequence, root)
-    return scene_cuts.with_cuts(trimming.trimmed(footage, sequence), sequence)
+    return scene_cuts.with_cuts(trimming.apply_trim(footage, sequence), sequence)
 
 
 def _open_with_label_images(sequence: SourceSequence, root: Path) -> Footage:
@@ -156,7 +167,7 @@ def _open_with_label_images(sequence: SourceSequence, root: Path) -> Footage:
         images = LabelImages(image_files.truth_files(sequence, root, "label"), palette, known_coding=packing.classes)
         read = lru_cache(maxsize=1)(PackedLabels(images, packing).read)
         readers = {"label": lambda path: read(path)[0], "instance": lambda path: read(path)[1]}
-    footage = image_files.footage(sequence, root, readers)
+    footage = image_files.open_images(sequence, root, readers)
     footage = replace(footage, instances_linked=sequence.parameters.get("tracked", False))
     if background is not None:  # tools also write label images for the frames that nobody has labelled
         frames = (
@@ -172,10 +183,10 @@ def _palette_attributes(sequence: SourceSequence) -> dict[str, Any]:
     return cast("dict[str, Any]", sequence.parameters["palette"])
 
 
-def masks_in(root: Path, files: list[str], frames: str, labels: str) -> masks.Masks:
+def find_masks(root: Path, files: list[str], frames: str, labels: str) -> masks.Masks:
     """Returns the masks of each frame. `frames` and `labels` are folders in `root`."""
-    without_masks = [file for file in files if not masks.of_label_studio(file)]
-    return masks.by_frame(root, files, by_name(without_masks, frames), by_name(files, labels))
+    without_masks = [file for file in files if not masks.match_label_studio_name(file)]
+    return masks.group_by_frame(root, files, images_by_name(without_masks, frames), images_by_name(files, labels))
 
 
 def _with_masks(sequence: SourceSequence, frame_masks: masks.Masks, source: params.Frames) -> SourceSequence:
@@ -184,7 +195,7 @@ def _with_masks(sequence: SourceSequence, frame_masks: masks.Masks, source: para
     The first mask of a frame stands for its label image. The ground truth `masks` lists all, so that they count in the
     key.
     """
-    ids = {tables.comparable(class_["name"]): class_["id"] for class_ in _palette_attributes(sequence)["classes"]}
+    ids = {tables.normalize_name(class_["name"]): class_["id"] for class_ in _palette_attributes(sequence)["classes"]}
     own = {t: frame_masks[file] for t, file in enumerate(sequence.files) if file in frame_masks}
     all_masks = [mask for of_frame in own.values() for mask in of_frame]
     problems = [
@@ -210,16 +221,16 @@ def _make_sequence(
     """Returns the sequence of one folder, and the files that are left out for lack of a frame or a label image."""
     # Without subfolders, the sequence is named after the folder of images.
     name = sequence_name(folder if folder != "." else PurePosixPath(source.frames).name or Path(source.path).name)
-    order, pages = in_order(images), list[int]()
+    order, pages = sort_by_number(images), list[int]()
     label_of = pairing.partners(order, labels, use_numbers=source.use_numbers)
-    problem = _pairing_problem(source, folder, order, in_order(labels), label_of)
+    problem = _pairing_problem(source, folder, order, sort_by_number(labels), label_of)
     unpaired = sorted({*labels} - {*label_of.values()})
     if label_of and source.labels_cover == "all" and not problem:
         unpaired += [image for image in order if image not in label_of]
         order = [image for image in order if image in label_of]
     if not (labels or source.masks or source.shapes):  # a label image belongs to a whole file
-        order, pages = image_files.with_pages(source.path, order)
-    after_gaps = [ceil(t / source.take_every) for t in gaps(order)] if source.use_numbers else []
+        order, pages = image_files.expand_pages(source.path, order)
+    after_gaps = [ceil(t / source.take_every) for t in frames_after_gaps(order)] if source.use_numbers else []
     order, pages = order[:: source.take_every], pages[:: source.take_every]
     label = {t: label_of[image] for t, image in enumerate(order) if image in label_of}
     after_gaps = [t for t in after_gaps if t < len(order)]
@@ -238,7 +249,7 @@ def _pairing_problem(
     if len({*map(stem, images)}) < len(images) or len({*map(stem, labels)}) < len(labels):
         return f"{folder}: two images differ only in the extension; remove one"
     counts = f"({len(images)} frames, {len(labels)} label images in {folder})"
-    if pair := two_for_one_number(images):
+    if pair := find_interleaved_pair(images):
         return (
             f"{pair[0]} and {pair[1]}: most frames have several images; "
             "put each camera or kind of image into its own folder"
@@ -257,11 +268,11 @@ def _pairing_problem(
     return ""
 
 
-def by_name(files: list[str], below: str) -> dict[str, str]:
+def images_by_name(files: list[str], below: str) -> dict[str, str]:
     """Returns the images in `below` in their order, by their path in it without the extension."""
-    groups = sorted(by_folder(files, below).items())
+    groups = sorted(group_by_folder(files, below).items())
     return {
-        tables.comparable(f"{folder}/{stem(file)}".removeprefix("./")): file
+        tables.normalize_name(f"{folder}/{stem(file)}".removeprefix("./")): file
         for folder, group in groups
-        for file in in_order(group)
+        for file in sort_by_number(group)
     }

@@ -15,9 +15,11 @@ from pipeline.clips.sources import Footage, SequenceParameters, SourceFrame, Sou
 from pipeline.errors import BadFootage, InputError
 from pipeline.io import folders
 from pipeline.io.annotations import keypoint_files, label_files
-from pipeline.io.file_order import recordings
-from pipeline.io.images import page_numbers, read_conversion, read_frames
+from pipeline.io.file_order import recording_starts
+from pipeline.io.images import page_numbers, read_frames
 from pipeline.io.palettes import VOID, Palette
+from pipeline.older_releases import conversions
+from pipeline.older_releases.conversions import image_conversion
 
 Readers = Mapping[str, Callable[[Path], np.ndarray]]
 """Field of SourceFrame -> function that reads a file with this ground truth."""
@@ -37,23 +39,23 @@ def parameters(
     conversion   how files are converted that an earlier release stored wrongly, e.g. images upside down
     """
     root = folders.root(paths.raw(folder))
-    conversion = read_conversion(root / files[0]) if files else {}
+    conversion = image_conversion(root / files[0]) if files else {}
     if palette and (labels := [root / file for file in truth.get("label", {}).values()]):
-        read = partial(label_files.read_conversion, labels, Palette(**palette))
-        conversion |= raw_files.remembered(read, label_files.some(labels), palette)
+        read = partial(conversions.label_conversion, labels, Palette(**palette))
+        conversion |= raw_files.read_cached(read, label_files.sample_files(labels), palette)
     if files and "keypoints" in truth:
-        conversion |= keypoint_files.read_conversion(
+        conversion |= conversions.keypoint_conversion(
             [root / file for file in truth["keypoints"].values()], root / files[0]
         )
     optional: SequenceParameters = {}
-    if shots := sorted({*recordings(files), *gaps}):
+    if shots := sorted({*recording_starts(files), *gaps}):
         optional["shots"] = shots
     if conversion:
         optional["conversion"] = conversion
     return optional
 
 
-def with_pages(folder: str, files: list[str]) -> tuple[list[str], list[int]]:
+def expand_pages(folder: str, files: list[str]) -> tuple[list[str], list[int]]:
     """Returns the file and the page of each frame, for files with several pages, such as TIFF stacks.
 
     If the first file has a single page, all must have one, and the pages are an empty list.
@@ -65,7 +67,7 @@ def with_pages(folder: str, files: list[str]) -> tuple[list[str], list[int]]:
     return [file for file, _ in frames], [page for _, page in frames]
 
 
-def footage(sequence: SourceSequence, root: Path, readers: Readers | None = None) -> Footage:
+def open_images(sequence: SourceSequence, root: Path, readers: Readers | None = None) -> Footage:
     """Opens a sequence of images.
 
     By default, the ground truth is in the formats of label_files.py and keypoint_files.py.

@@ -29,16 +29,16 @@ Masks = dict[str, list[tuple[str, str]]]
 """Frame -> its masks, each with the name of its class. All are files of the source."""
 
 
-def of_label_studio(file: str) -> re.Match[str] | None:
+def match_label_studio_name(file: str) -> re.Match[str] | None:
     return LABEL_STUDIO.fullmatch(file.rpartition("/")[2])
 
 
-def by_frame(root: Path, files: list[str], frames: dict[str, str], masks: dict[str, str]) -> Masks:
+def group_by_frame(root: Path, files: list[str], frames: dict[str, str], masks: dict[str, str]) -> Masks:
     """Returns the masks of each frame. Raises InputError if a mask has no frame.
 
-    `files` are all files in `root`. `frames` and `masks` are results of `frames.by_name`.
+    `files` are all files in `root`. `frames` and `masks` are results of `frames.images_by_name`.
     """
-    if tasks := {file: match for file in masks.values() if (match := of_label_studio(file))}:
+    if tasks := {file: match for file in masks.values() if (match := match_label_studio_name(file))}:
         return _group_label_studio_masks(root, files, frames, tasks)
     frame_masks: Masks = {}
     for name, file in masks.items():
@@ -71,7 +71,7 @@ def _group_label_studio_masks(
                 "add or rename it"
             )
         if int(match["annotation"]) == newest[task]:
-            frame_masks.setdefault(frame_of[task], []).append((file, tables.comparable(match["name"])))
+            frame_masks.setdefault(frame_of[task], []).append((file, tables.normalize_name(match["name"])))
     return frame_masks
 
 
@@ -117,7 +117,7 @@ def _comparable_upload_name(path: str) -> str:
 
     Label Studio puts a random number before the name of a file, and replaces some characters.
     """
-    return re.sub(r"^[0-9a-f]{8}-|[\W_]", "", tables.comparable(PurePosixPath(path.rpartition("?d=")[2]).stem))
+    return re.sub(r"^[0-9a-f]{8}-|[\W_]", "", tables.normalize_name(PurePosixPath(path.rpartition("?d=")[2]).stem))
 
 
 def _match_tasks_by_order(root: Path, frames: list[str], tasks: list[int]) -> dict[int, str]:

@@ -15,13 +15,13 @@ from dataclasses import replace
 from pathlib import Path, PurePosixPath
 
 from pipeline import params, paths
-from pipeline.clips.sources import Footage, SourceSequence, image_files, pairing, rate, sequence_name
+from pipeline.clips.sources import Footage, SourceSequence, format_rate, image_files, pairing, sequence_name
 from pipeline.clips.sources.sequence_parameters import SequenceParameters, copy_settings
 from pipeline.errors import InputError
 from pipeline.io import palettes, tables
-from pipeline.io.annotations.instance_files import NO_OBJECT, InstanceImages, background_of
-from pipeline.io.file_order import gaps, in_order
-from pipeline.io.images.files import IMAGES, by_folder
+from pipeline.io.annotations.instance_files import NO_OBJECT, InstanceImages, find_background_id
+from pipeline.io.file_order import frames_after_gaps, sort_by_number
+from pipeline.io.images.files import IMAGES, group_by_folder
 from pipeline.progress import notice
 
 FRAMES = {"B": ("A", "inst"), "img": ("keypoints", "openpose", "densepose")}
@@ -59,7 +59,7 @@ def find_sequences(source: params.Paired, files: list[str]) -> list[SourceSequen
 
 def no_instance(sequences: list[SourceSequence], root: Path) -> int:
     """Returns the value that the instance images have where there is no object."""
-    return background_of(
+    return find_background_id(
         [file for sequence in sequences for file in image_files.truth_files(sequence, root, "instance")[:1]]
     )
 
@@ -70,21 +70,21 @@ def open_sequence(sequence: SourceSequence, root: Path) -> Footage:
     instances = InstanceImages(
         image_files.truth_files(sequence, root, "instance"), zero_is_object=background != 0, exact=linked
     )
-    return replace(image_files.footage(sequence, root, {"instance": instances.read}), instances_linked=linked)
+    return replace(image_files.open_images(sequence, root, {"instance": instances.read}), instances_linked=linked)
 
 
 def _find_in_folder(source: params.Paired, files: list[str], split: str, frames_folder: str) -> list[SourceSequence]:
     """Finds the sequences in one folder of frames. `frames_folder` is its name without the split: a key of FRAMES."""
-    frames = by_folder(files, f"{split}_{frames_folder}")
+    frames = group_by_folder(files, f"{split}_{frames_folder}")
     palette = palettes.load(source.palette).as_attributes() if frames_folder == "B" and source.palette else None
     folders = FRAMES[frames_folder] if frames_folder == "img" or palette else ()
     # folder of ground truth -> sequence -> its files
-    truth = {folder: by_folder(files, f"{split}_{folder}", ENDINGS.get(folder, IMAGES)) for folder in folders}
+    truth = {folder: group_by_folder(files, f"{split}_{folder}", ENDINGS.get(folder, IMAGES)) for folder in folders}
     # Only label maps are required.
     truth = {folder: by_name for folder, by_name in truth.items() if by_name or folder == "A"}
     common: SequenceParameters = {
         "test_frames": "all" if split == "test" else source.test_frames,
-        "frames_per_second": rate(source.frames_per_second),
+        "frames_per_second": format_rate(source.frames_per_second),
         "palette": palette,
     }
     if "inst" in truth:
@@ -92,8 +92,8 @@ def _find_in_folder(source: params.Paired, files: list[str], split: str, frames_
     result, unpaired = [], []
     sequences = {*frames} if split == "test" else {*frames}.union(*truth.values())
     for sequence in sorted(sequences):
-        images = in_order(frames.get(sequence, []))
-        groups = {folder: in_order(by_name.get(sequence, [])) for folder, by_name in truth.items()}
+        images = sort_by_number(frames.get(sequence, []))
+        groups = {folder: sort_by_number(by_name.get(sequence, [])) for folder, by_name in truth.items()}
         pairs = {
             folder: _pair_files(source, f"{split}_{folder}/{sequence}".removesuffix("/."), groups[folder], images)
             for folder in groups
@@ -106,7 +106,7 @@ def _find_in_folder(source: params.Paired, files: list[str], split: str, frames_
             groups = used
         numbered = {TRUTH[folder]: dict(enumerate(group)) for folder, group in groups.items()}
         name = sequence_name(split if sequence == "." else f"{split}-{sequence}")
-        after_gaps = gaps(images) if source.use_numbers else []
+        after_gaps = frames_after_gaps(images) if source.use_numbers else []
         parameters = common | image_files.parameters(source.path, images, numbered, palette, after_gaps)
         result.append(SourceSequence(name, source.kind, tuple(images), parameters, numbered, problem))
     pairing.say_unpaired(unpaired)
@@ -134,7 +134,7 @@ def _pairing_problem(folder: str, group: list[str], frames: list[str]) -> str:
     if len(group) != len(frames):
         return f"{folder} has {len(group)} files for {len(frames)} frames: each frame needs one"
     names, wanted = (
-        {tables.comparable(PurePosixPath(file).stem).removesuffix("_keypoints") for file in files}
+        {tables.normalize_name(PurePosixPath(file).stem).removesuffix("_keypoints") for file in files}
         for files in (group, frames)
     )
     if names & wanted and names != wanted:

@@ -3,21 +3,21 @@
 from collections.abc import Sequence
 
 from pipeline.io import tables
-from pipeline.io.file_order import gaps, same_numbers
+from pipeline.io.file_order import frames_after_gaps, pair_by_number
 from pipeline.progress import notice
 
 TURN_ON = "set source.use_numbers to true"
 
 
 def stem(file: str) -> str:
-    return tables.comparable(file.rpartition("/")[2].rsplit(".", 1)[0])
+    return tables.normalize_name(file.rpartition("/")[2].rsplit(".", 1)[0])
 
 
 def partners(frames: list[str], others: list[str], *, use_numbers: bool = True) -> dict[str, str]:
     """Returns frame -> the other file with its name. If no names agree, the one with its number."""
     other_of = {stem(other): other for other in others}
     by_name = {frame: other_of[name] for frame in frames if (name := stem(frame)) in other_of}
-    return by_name or (same_numbers(frames, others) if use_numbers else {})
+    return by_name or (pair_by_number(frames, others) if use_numbers else {})
 
 
 def shift_problem(frames: list[str], others: list[str], pairs: dict[str, str]) -> str:
@@ -48,7 +48,7 @@ def say_unpaired(files: Sequence[str]) -> None:
 
 def say_gaps(sequences: Sequence[Sequence[str]], *, use_numbers: bool) -> None:
     """Prints a notice if the numbers of frames have gaps. `sequences` has the frames of each, in order."""
-    after_gaps = [frames[t] for frames in sequences for t in gaps([*frames])]
+    after_gaps = [frames[t] for frames in sequences for t in frames_after_gaps([*frames])]
     if after_gaps:
         effect = "no clip crosses them" if use_numbers else f"clips cross them, unless you {TURN_ON}"
         notice(

@@ -11,7 +11,7 @@ from pipeline.errors import InputError
 from pipeline.io import tables
 from pipeline.io.annotations import shape_files
 from pipeline.io.annotations.packed_labels import ObjectIds
-from pipeline.io.images.files import by_folder, subfolder
+from pipeline.io.images.files import group_by_folder, subfolder
 from pipeline.progress import notice
 
 
@@ -36,15 +36,17 @@ class ShapeLocation:
         return (root / self.file).stat().st_size > len("\r\n")
 
 
-def records(source: params.Frames, files: list[str]) -> dict[str, ShapeLocation]:
+def find_locations(source: params.Frames, files: list[str]) -> dict[str, ShapeLocation]:
     """Returns where the shapes are, for each frame that has any."""
-    frames = by_folder(files, source.frames)
+    frames = group_by_folder(files, source.frames)
     if source.shapes == "coco":
         inside = [
             file for file in files if file.lower().endswith(".json") and subfolder(file, str(source.labels)) is not None
         ]
-        return in_coco_files(paths.raw(source.path), inside, [frame for group in frames.values() for frame in group])
-    texts = by_folder(files, str(source.labels), (".txt",))
+        return find_in_coco_files(
+            paths.raw(source.path), inside, [frame for group in frames.values() for frame in group]
+        )
+    texts = group_by_folder(files, str(source.labels), (".txt",))
     pairs = (pairing.partners(group, texts.get(folder, []), use_numbers=False) for folder, group in frames.items())
     return {
         frame: ShapeLocation(text, "", source.confidence_and_track)
@@ -53,7 +55,7 @@ def records(source: params.Frames, files: list[str]) -> dict[str, ShapeLocation]
     }
 
 
-def in_coco_files(root: Path, json_files: list[str], frames: list[str]) -> dict[str, ShapeLocation]:
+def find_in_coco_files(root: Path, json_files: list[str], frames: list[str]) -> dict[str, ShapeLocation]:
     """Returns where the shapes of each frame are in these JSON files.
 
     Raises InputError if two files have other labels for a frame, unless only one is named `instances`.
@@ -112,10 +114,10 @@ def _match_coco_images(file: str, images: list[str], by_ending: dict[tuple[str, 
 
 
 def _split_path(path: str) -> tuple[str, ...]:
-    return tuple(tables.comparable(path).split("/"))
+    return tuple(tables.normalize_name(path).split("/"))
 
 
-def with_records(
+def with_locations(
     sequence: SourceSequence, locations: dict[str, ShapeLocation], source: params.Frames
 ) -> SourceSequence:
     """Adds the files with the shapes of its frames to a sequence."""
@@ -147,7 +149,7 @@ def _warn_of_tracks(root: Path, locations: list[ShapeLocation]) -> None:
             notice(f"warning: {root}: track ids seem to be read as corners: see source.confidence_and_track")
 
 
-def drawn(footage: Footage, sequence: SourceSequence, root: Path) -> Footage:
+def draw_labels(footage: Footage, sequence: SourceSequence, root: Path) -> Footage:
     """Adds the labels to the frames. If the labels cover all frames, one without shapes shows only the background."""
     shape_parameters = sequence.parameters["shapes"]
     own = {
@@ -164,7 +166,7 @@ def drawn(footage: Footage, sequence: SourceSequence, root: Path) -> Footage:
         height, width = frame.rgb.shape[:2]
         where = root / own[t].file if t in own else root
         background = sequence.parameters.get("background", 0)
-        label, instance = shape_files.draw(
+        label, instance = shape_files.draw_shapes(
             shapes, (width, height), palette=footage.palette, background=background, ids=ids, where=where
         )
         return replace(frame, label=label, instance=instance)

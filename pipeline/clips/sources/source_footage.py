@@ -85,7 +85,7 @@ def first_frames(footage: Footage, count: int | None) -> Footage:
     )
 
 
-def rate(frames_per_second: float) -> str:
+def format_rate(frames_per_second: float) -> str:
     """Formats a frame rate as a fraction such as 30000/1001."""
     fraction = Fraction(frames_per_second).limit_denominator(1001)
     return f"{fraction.numerator}/{fraction.denominator}"

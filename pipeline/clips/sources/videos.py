@@ -19,10 +19,11 @@ from pipeline.clips.previews import Previews
 from pipeline.clips.sources import Footage, SourceFrame, SourceSequence, first_frames, sequence_name
 from pipeline.clips.sources.sequence_parameters import SequenceParameters, TestFrames, copy_settings
 from pipeline.clips.trimming import Trim
-from pipeline.errors import BadFootage, InputError, some_names
+from pipeline.errors import BadFootage, InputError, format_names
 from pipeline.io import folders, patterns, video, video_tables
 from pipeline.io.images.pixels import Picture
-from pipeline.io.video.files import videos_among
+from pipeline.io.video.files import filter_videos
+from pipeline.older_releases import conversions
 from pipeline.progress import notice, notice_all, track
 
 FASTEST = 31
@@ -81,9 +82,9 @@ def _keep_usable_frames(
     whole: Footage, sequence: SourceSequence, properties: video.VideoProperties, trim: Trim | None = None
 ) -> Footage:
     """Leaves out bars, fades, gaps, and frames outside of `frame_range`, as far as the parameters ask for it."""
-    footage = trimming.trimmed(whole, sequence, trim)
-    footage = trimming.without_gaps(footage, sequence, properties.in_gaps)
-    return trimming.within(footage, sequence.parameters.get("frame_range"))
+    footage = trimming.apply_trim(whole, sequence, trim)
+    footage = trimming.drop_gap_frames(footage, sequence, properties.in_gaps)
+    return trimming.keep_frame_range(footage, sequence.parameters.get("frame_range"))
 
 
 def _open_in_single_pass(
@@ -143,24 +144,26 @@ def rate_to_use(paths: list[Path]) -> float | None:
 def footage_files(source: params.VideoFiles, files: list[str]) -> list[str]:
     """Returns the videos of a source. Without `source.footage`, notices name those that look like maps."""
     root = folders.root(paths.raw(source.path))
-    own = patterns.footage_among(files, source.footage, source.maps) if source.footage else files
-    videos = videos_among(root, [file for file in own if not file.startswith("/")])
+    own = patterns.match_footage(files, source.footage, source.maps) if source.footage else files
+    videos = filter_videos(root, [file for file in own if not file.startswith("/")])
     listed = video_tables.read(root, files)
     if source.caption_tables:
         notice_all(f"warning: {problem}" for problem in listed.problems)
     elif listed.captions:
-        notice(f"{root}: the captions in {some_names(sorted(listed.tables))} are not read: see source.caption_tables")
+        notice(f"{root}: the captions in {format_names(sorted(listed.tables))} are not read: see source.caption_tables")
     if source.footage:
         return [file for file in videos if file not in listed.controls]
-    controls, doubtful = control_videos.among(videos, listed.controls, listed.captions)
+    controls, doubtful = control_videos.find_controls(videos, listed.controls, listed.captions)
     if controls and not source.skip_controls:
-        notice(f"warning: {root}: control videos are taken for footage: {some_names(controls)}; see source.maps")
+        notice(f"warning: {root}: control videos are taken for footage: {format_names(controls)}; see source.maps")
     if not source.skip_controls:
         return videos
     if controls:
-        notice(f"{root}: taken for maps, not for footage, as source.skip_controls says: {some_names(controls, most=3)}")
+        notice(
+            f"{root}: taken for maps, not for footage, as source.skip_controls says: {format_names(controls, most=3)}"
+        )
     if doubtful and len(videos) > 1:
-        notice(f"{root}: these videos are named like maps, but are used as footage: {some_names(doubtful)}")
+        notice(f"{root}: these videos are named like maps, but are used as footage: {format_names(doubtful)}")
     left_out = set(controls)
     return [file for file in videos if file not in left_out]
 
@@ -172,7 +175,9 @@ def parameters(source: params.VideoFiles, file: str, test_frames: TestFrames) ->
     That release had no `single_pass`.
     """
     path = folders.root(paths.raw(source.path)) / file
-    conversion = None if source.single_pass else raw_files.remembered(partial(video.read_conversion, path), [path])
+    conversion = (
+        None if source.single_pass else raw_files.read_cached(partial(conversions.video_conversion, path), [path])
+    )
     values: SequenceParameters = {
         "test_frames": test_frames,
         "frames_per_second": source.frames_per_second,

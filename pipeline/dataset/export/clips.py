@@ -17,7 +17,7 @@ from pipeline.conditions.condition import FileFormat
 from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.conditions.maps import Maps
 from pipeline.dataset.export import dwpose
-from pipeline.dataset.finished import SPLITS, Finished
+from pipeline.dataset.finished import SPLITS, FinishedDataset
 from pipeline.errors import InputError
 from pipeline.io import arrays
 from pipeline.io.video import lossless
@@ -60,7 +60,7 @@ class ExportClip:
     @property
     def usual_skeleton(self) -> str:
         pose = self.maps.files().get("pose")
-        return settings_of(pose).get("skeleton", "openpose") if pose and "keypoints" in pose else "openpose"
+        return stored_settings(pose).get("skeleton", "openpose") if pose and "keypoints" in pose else "openpose"
 
     @cached_property
     def formats(self) -> dict[str, FileFormat]:
@@ -136,18 +136,18 @@ class ExportClip:
 
     def with_background(self, margin: int = 0) -> Iterator[np.ndarray]:
         """Yields the frames, wider by `margin` pixels on both sides. A cut-out person gets their background back."""
-        own = applications.function("person", "export") if (self.folder / paths.SCENE).is_file() else None
+        own = applications.load_hook("person", "export") if (self.folder / paths.SCENE).is_file() else None
         if own:
             return own(self.folder, self.times, margin)
         return (np.pad(rgb, ((0, 0), (margin, margin), (0, 0))) for rgb in self.read("rgb"))
 
 
-def settings_of(file: arrays.ArrayFile) -> dict[str, Any]:
+def stored_settings(file: arrays.ArrayFile) -> dict[str, Any]:
     """Returns the section of params.yaml that the file was made with, without settings that have their default."""
     return file.attributes.get("parameters", {}).get("p", {})
 
 
-def clips_of(finished: Finished, *, whole: bool) -> list[ExportClip]:
+def clips_to_export(finished: FinishedDataset, *, whole: bool) -> list[ExportClip]:
     """Returns the clips of both splits. Raises InputError if a map is missing or out of date.
 
     `whole`: also take the frames that show no face or person.
@@ -160,7 +160,7 @@ def clips_of(finished: Finished, *, whole: bool) -> list[ExportClip]:
             finished.file(stage, name)  # only checks it
         if whole:
             row |= {"start": 0, "num_frames": finished.stored_clips[name]["num_frames"]}
-        maps = Maps(**finished.maps).of(name)
+        maps = Maps(**finished.maps).for_clip(name)
         times = range(row["start"], row["start"] + row["num_frames"])
         clips.append(ExportClip(row, times, finished.folder / "clips" / name, maps))
     return clips
@@ -178,7 +178,7 @@ class Export:
     """Its name when it is complete."""
     workers: int | None
 
-    def for_each(self, write: Callable[[ExportClip], T]) -> list[T]:
+    def map_clips(self, write: Callable[[ExportClip], T]) -> list[T]:
         """Calls `write` for each clip, in several threads, and returns the results."""
         threads = ThreadPoolExecutor(self.workers or os.cpu_count())
         try:

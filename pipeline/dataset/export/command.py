@@ -5,16 +5,16 @@ from pathlib import Path
 
 from pipeline import paths
 from pipeline.dataset.export import diffusion, exact, flat_controls, nvidia
-from pipeline.dataset.export.clips import Export, clips_of
-from pipeline.dataset.finished import DatasetVersion, Finished
-from pipeline.dataset.page_address import about_page
-from pipeline.errors import InputError, some_names
+from pipeline.dataset.export.clips import Export, clips_to_export
+from pipeline.dataset.finished import DatasetVersion, FinishedDataset
+from pipeline.dataset.page_address import quality_page_hint
+from pipeline.errors import InputError, format_names
 from pipeline.io import outputs
 from pipeline.params.file import load
 from pipeline.params.tasks import require_ability
 
 
-@outputs.cleaning_up()
+@outputs.clean_up_on_signals()
 def run(
     dataset: str,
     folder: Path,
@@ -33,18 +33,18 @@ def run(
         raise InputError("--skeleton only works with --for diffusion or --videos: other layouts have the keypoints")
     is_fetched = any((place / paths.ORIGIN).is_file() for place in (paths.DATA / dataset, Path(dataset)))
     if trainer and is_fetched:
-        finished, workers = Finished.open(dataset), None
+        finished, workers = FinishedDataset.open(dataset), None
     else:
         all_params = load(paths.PARAMS)
         all_params.require(dataset)
         require_ability(all_params.entry(dataset).task, "export_maps", dataset)
-        finished, workers = Finished(paths.DATA / dataset), all_params.machine.workers
+        finished, workers = FinishedDataset(paths.DATA / dataset), all_params.machine.workers
         finished.warn_if_other_version()
     outputs.require_new_folder("FOLDER", folder)
     version = DatasetVersion(finished.folder)
     clips = [
         replace(clip, skeleton=skeleton or clip.usual_skeleton, for_diffusion=trainer == "diffusion")
-        for clip in clips_of(finished, whole=not trainer)
+        for clip in clips_to_export(finished, whole=not trainer)
     ]
     if skeleton == "dwpose" and "keypoints" not in clips[0].views():
         raise InputError(
@@ -70,5 +70,5 @@ def run(
         excluded = set(all_params.entry(dataset).dataset.exclude)
         if stale := [clip.name for clip in clips if clip.name in excluded]:
             command = f"vid2vid run {dataset} --stage dataset"
-            print(f"warning: dataset.exclude has {some_names(stale)}, but they were exported: run `{command}` first.")
-        print(about_page(dataset))
+            print(f"warning: dataset.exclude has {format_names(stale)}, but they were exported: run `{command}` first.")
+        print(quality_page_hint(dataset))

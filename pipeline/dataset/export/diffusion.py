@@ -8,8 +8,8 @@ from itertools import compress
 from pathlib import Path
 
 from pipeline.clips import repeats
-from pipeline.dataset.export.clips import Export, ExportClip, settings_of
-from pipeline.errors import some_names
+from pipeline.dataset.export.clips import Export, ExportClip, stored_settings
+from pipeline.errors import format_names
 from pipeline.io import arrays
 
 TABLE = "metadata.jsonl"
@@ -21,7 +21,7 @@ FRAME_STEP, SIZE_STEP = 4, 16
 
 def write(export: Export, control: str | None) -> list[str]:
     control = export.control(control, ("control", "pose", "segmentation", "edges", "depth"))
-    rows, are_frozen = zip(*export.for_each(partial(_write_clip, export.out, control)), strict=True)
+    rows, are_frozen = zip(*export.map_clips(partial(_write_clip, export.out, control)), strict=True)
     frozen = [clip.name for clip in compress(export.clips, are_frozen)]
     longest = max(len(clip.times) for clip in export.clips if clip.row["split"] == "train")
     frames = longest - (longest - 1) % FRAME_STEP
@@ -64,7 +64,7 @@ def _write_clip(out: Path, control: str, clip: ExportClip) -> tuple[dict[str, st
 
 
 def _is_frozen(clip: ExportClip) -> bool:
-    if "max_repeated" in settings_of(arrays.reading(clip.folder / "frames.zip")):  # the stage has looked at it
+    if "max_repeated" in stored_settings(arrays.reading(clip.folder / "frames.zip")):  # the stage has looked at it
         return False
     repeat_counter = repeats.Repeats()
     for rgb in clip.read("rgb"):
@@ -96,20 +96,20 @@ def _remarks(export: Export, frames: int, frozen: list[str]) -> Iterator[str]:
             f"set clips.width and clips.height to multiples of {SIZE_STEP}."
         )
     if shorter := [clip.name for clip in export.clips if clip.row["split"] == "train" and len(clip.times) < frames]:
-        yield f"These clips are shorter, because some of their frames show nobody: {some_names(shorter)}."
+        yield f"These clips are shorter, because some of their frames show nobody: {format_names(shorter)}."
     if empty := [
         clip.name for clip in export.clips if any(file.attributes.get("empty") for file in clip.maps.files().values())
     ]:
-        yield f"The poses are black where nobody was found, in {some_names(empty)}: dataset.exclude leaves clips out."
+        yield f"The poses are black where nobody was found, in {format_names(empty)}: dataset.exclude leaves clips out."
     if frozen:
-        yield f"These clips mostly repeat their frames: {some_names(frozen)}. clips.max_repeated leaves them out."
+        yield f"These clips mostly repeat their frames: {format_names(frozen)}. clips.max_repeated leaves them out."
     if (pose := export.clips[0].maps.files().get("pose")) and "keypoints" in pose:
-        if (people := settings_of(pose).get("people")) != "all":
+        if (people := stored_settings(pose).get("people")) != "all":
             yield f"pose.people is {people}, so further people have no pose: `all` gives everybody one."
         if export.clips[0].skeleton != "dwpose":
             yield "The poses have OpenPose's 24 limbs. For a model that has learned DWPose's, add --skeleton dwpose."
     if without := sorted({clip.row["sequence"] for clip in export.clips if not clip.row["caption"]}):
         yield (
-            f"There is no caption for {some_names(without)}: "
+            f"There is no caption for {format_names(without)}: "
             "write VIDEO.txt beside each video, or add rows to your table, and run the stage dataset again."
         )

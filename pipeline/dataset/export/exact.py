@@ -23,7 +23,7 @@ SHORT_CLIP = 10
 
 def write(export: Export, entry: params.Entry, *, videos: bool) -> list[str]:
     out, folder, first = export.out, export.folder, export.clips[0]
-    files = export.for_each(partial(_write_videos if videos else _write_images, out))
+    files = export.map_clips(partial(_write_videos if videos else _write_images, out))
     table = [{name: clip.row[name] for name in COLUMNS} | own for clip, own in zip(export.clips, files, strict=True)]
     manifest.write_table(out / TABLE, table, list(table[0]))
     if palette := first.maps.kind.palette:

@@ -8,7 +8,7 @@ from pipeline import params
 from pipeline.conditions.condition import Condition
 from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.dataset.export.clips import ExportClip
-from pipeline.errors import some_names
+from pipeline.errors import format_names
 from pipeline.io.images.pixels import Picture
 
 SIMILAR_LEVELS = 16
@@ -38,7 +38,7 @@ def warnings(clips: Sequence[ExportClip]) -> Iterator[str]:
             if is_flat(kind, [kind.draw(frame)[0] for frame in values]):
                 flat.setdefault((name, _remedy(kind, values, clip)), []).append(clip.name)
     for (name, remedy), names in flat.items():
-        yield f"warning: the {name} control is nearly one level in {some_names(names)}: {remedy}."
+        yield f"warning: the {name} control is nearly one level in {format_names(names)}: {remedy}."
 
 
 def _is_depth(kind: ExtraMapCondition) -> bool:

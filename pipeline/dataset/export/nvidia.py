@@ -7,8 +7,8 @@ from math import ceil
 import numpy as np
 
 from pipeline.dataset.export.clips import Export, ExportClip
-from pipeline.errors import InputError, some_names
-from pipeline.frame_lists import runs
+from pipeline.errors import InputError, format_names
+from pipeline.frame_lists import consecutive_ranges
 from pipeline.io import palettes
 
 PAST_FRAMES = 2
@@ -60,7 +60,7 @@ def write(export: Export, control: str | None) -> list[str]:
         mode = _write_pictures(export, control)
     lines = [f"{export.summary()}, with the maps of {control}.", *mode.remarks]
     if short := [clip.name for clip in clips if len(clip.times) <= PAST_FRAMES]:
-        lines.append(f"These clips are too short or show nobody, and are left out: {some_names(short)}.")
+        lines.append(f"These clips are too short or show nobody, and are left out: {format_names(short)}.")
     options = f"{shlex.join(['--name', export.folder.name, '--dataroot', str(export.folder.resolve())])} {mode.options}"
     lines += [
         "In NVIDIA/vid2vid:",
@@ -91,7 +91,7 @@ def _write_labels(export: Export) -> Mode:
         if has_instances:
             clip.write_files(export.out, "instance")
 
-    export.for_each(write_clip)
+    export.map_clips(write_clip)
     palettes.save(replace(palette, void=(free,)), export.out / "palette.yaml")
     options = f"--label_nc {free + 1} --loadSize {_load_size(first.row['width'])}"
     if has_instances:
@@ -108,7 +108,7 @@ def _write_pictures(export: Export, control: str) -> Mode:
         clip.write_files(export.out, "rgb", clip.with_background())
         clip.write_files(export.out, "rgb", clip.pictures(control), suffix="A")
 
-    export.for_each(write_clip)
+    export.map_clips(write_clip)
     return Mode(f"--label_nc 0 --input_nc 3 --loadSize {_load_size(export.clips[0].row['width'])}")
 
 
@@ -118,7 +118,7 @@ def _longest_stretch_with_person(clip: ExportClip, *, is_face: bool) -> ExportCl
         shown = [t for t, points in zip(clip.times, clip.read("landmarks"), strict=True) if not np.isnan(points).any()]
     else:
         shown = sorted(set(clip.times) - set(clip.maps.files()["pose"].attributes.get("empty", ())))
-    return replace(clip, times=max(runs(shown), key=len, default=range(0)))
+    return replace(clip, times=max(consecutive_ranges(shown), key=len, default=range(0)))
 
 
 def _write_faces(export: Export) -> Mode:
@@ -135,7 +135,7 @@ def _write_faces(export: Export) -> Mode:
             export.out, "landmarks", (points + np.array([left, top], np.float32) for points in clip.read("landmarks"))
         )
 
-    export.for_each(write_clip)
+    export.map_clips(write_clip)
     remarks = [NUMPY_REMARK]
     if left or top:
         factor = ceil(10 * crop / min(width, height)) / 10
@@ -173,7 +173,7 @@ def _write_poses(export: Export) -> Mode:
                 export.out, "iuv", (np.pad(iuv, ((0, 0), (margin, margin), (0, 0))) for iuv in clip.read("iuv"))
             )
 
-    export.for_each(write_clip)
+    export.map_clips(write_clip)
     only = ""
     if len(kinds) < 2:
         only = " --openpose_only" if "keypoints" in kinds else " --densepose_only"

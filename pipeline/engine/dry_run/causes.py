@@ -7,12 +7,12 @@ from typing import Any
 
 from pydantic import ValidationError
 
-from pipeline import fingerprint, params, paths
+from pipeline import params, paths, source_code
 from pipeline.engine.job_kinds import Inputs
-from pipeline.engine.keys import StageKeys, sections_of
+from pipeline.engine.keys import StageKeys, stage_sections
 from pipeline.engine.records import RunRecord
 from pipeline.engine.stages import STAGES, Stage
-from pipeline.errors import some_names
+from pipeline.errors import format_names
 from pipeline.io.manifest import Row
 
 LOST = "a file of its output is lost or changed"
@@ -46,7 +46,7 @@ def changed_sequences(now: RunRecord, missing: list[str], clips: list[Row]) -> l
 
 def possible_causes(keys: StageKeys, now: RunRecord, missing: list[str]) -> str:
     """Names all that may have changed, if the record does not tell."""
-    raw_file = f"a raw file of {some_names(missing) or 'the footage'}"
+    raw_file = f"a raw file of {format_names(missing) or 'the footage'}"
     inputs = raw_file if keys.stage.per == "sequence" else "an earlier stage"
     return f"{' or '.join([*now.files, *map(_module_path, now.edited), inputs])} has changed"
 
@@ -85,7 +85,7 @@ def changed_settings(stage: Stage, entry: params.Entry, last: RunRecord) -> list
     before = entry.model_copy(update=sections)
     changes = _differences(sections, {name: getattr(entry, name) for name in sections})
     if stage.name == "train_image_generator":  # it uses only a part of the section `train`
-        used = _differences({"train": sections_of(stage, before)["p"]}, {"train": sections_of(stage, entry)["p"]})
+        used = _differences({"train": stage_sections(stage, before)["p"]}, {"train": stage_sections(stage, entry)["p"]})
         changes = {name: cause for name, cause in changes.items() if name in used or not name.startswith("train.")}
     return list(changes.values())
 
@@ -101,8 +101,8 @@ def _differences(before: dict[str, Any], now: dict[str, Any]) -> dict[str, str]:
 
 def _changed_values(name: str, old: Any, new: Any) -> Iterator[tuple[str, Any, Any]]:
     if isinstance(old, params.Section) and isinstance(new, params.Section):
-        old = {field: value for field, value in old if field not in old.uncounted}
-        new = {field: value for field, value in new if field not in new.uncounted}
+        old = {field: value for field, value in old if field not in old.not_in_key}
+        new = {field: value for field, value in new if field not in new.not_in_key}
     elif isinstance(old, list) and isinstance(new, list) and any(isinstance(x, params.Section) for x in old + new):
         if len(old) != len(new):
             yield f"the length of {name}", len(old), len(new)
@@ -119,7 +119,7 @@ def _format_value(value: Any) -> str:
     """Formats a value as in params.yaml."""
     if isinstance(value, str):
         return value
-    return json.dumps(value, default=lambda section: section.counted(), ensure_ascii=False)
+    return json.dumps(value, default=lambda section: section.key_fields(), ensure_ascii=False)
 
 
 def _changed_inputs(keys: StageKeys, before: dict[str, str], now: dict[str, str]) -> list[str]:
@@ -129,7 +129,7 @@ def _changed_inputs(keys: StageKeys, before: dict[str, str], now: dict[str, str]
     if keys.stage.per == "sequence":
         causes = _clause(added, "is new", "are new") + _clause(removed, "is gone", "are gone")
         if changed:
-            causes.append(f"raw files of {some_names(changed)} have changed")
+            causes.append(f"raw files of {format_names(changed)} have changed")
         return causes
     names = [*changed, *added]
     causes = new_results(names)
@@ -148,9 +148,9 @@ def new_results(names: list[str]) -> list[str]:
 def _clause(names: Iterable[str], singular: str, plural: str) -> list[str]:
     names = list(names)
     verb = singular if len(names) == 1 else plural
-    return [f"{some_names(names)} {verb}"] if names else []
+    return [f"{format_names(names)} {verb}"] if names else []
 
 
 def _module_path(module: str) -> str:
-    file = fingerprint.module_file(module)
-    return file.relative_to(fingerprint.ROOT).as_posix() if file else module
+    file = source_code.module_file(module)
+    return file.relative_to(source_code.ROOT).as_posix() if file else module

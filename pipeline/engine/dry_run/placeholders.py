@@ -5,9 +5,10 @@ from pathlib import Path
 
 from pipeline import params, paths
 from pipeline.clips import raw_files
-from pipeline.clips.clip_count import MANY_ITEMS, most_clips
+from pipeline.clips.clip_count import MANY_SEQUENCES, most_clips
 from pipeline.clips.sources import SourceSequence
-from pipeline.engine import preflight, stage_outputs
+from pipeline.engine import stage_outputs
+from pipeline.engine.checks import sequence_checks
 from pipeline.engine.job_kinds import SequenceJobs
 from pipeline.errors import InputError
 from pipeline.io.manifest import Row
@@ -22,14 +23,14 @@ def clips(kind: SequenceJobs, results: list[Row], store: Store, *, count_clips: 
     """Returns the manifest for the planned results. Raises InputError if too many are known to be bad footage."""
     output, keys = paths.stage(kind.dataset, kind.stage.name), [result["key"] for result in results]
     num_bad = len(stage_outputs.unusable_sequences(output).intersection(keys))
-    if advice := preflight.advice_to_leave_out(num_bad, len(keys), kind.dataset, kind.all_params):
+    if advice := sequence_checks.advice_to_leave_out(num_bad, len(keys), kind.dataset, kind.all_params):
         raise InputError(advice)
     known = stage_outputs.rows_by_key(output)
     for result in results:
         if result["key"] not in known and store.has(result["key"]):
             known[result["key"]] = kind.rows([result], store)
     uncut = {result["key"]: kind.sequences[result["clip"]] for result in results if result["key"] not in known}
-    title = "counting frames" if count_clips and len(uncut) > MANY_ITEMS else ""
+    title = "counting frames" if count_clips and len(uncut) > MANY_SEQUENCES else ""
     for key, sequence in track(uncut.items(), title, len(uncut)):
         known[key] = list(_placeholders(sequence, key, kind.entry, count_clips=count_clips))
     return [row for key in keys for row in known[key]]

@@ -15,7 +15,9 @@ from pipeline.engine.job_kinds import Inputs, SequenceJobs, Upstream
 from pipeline.engine.keys import StageKeys
 from pipeline.engine.plan import StagePlan
 from pipeline.engine.records import RunRecord
-from pipeline.engine.stages import STAGES, Target, input_folders, is_unused
+from pipeline.engine.stages import STAGES
+from pipeline.engine.targets import Target, input_folders
+from pipeline.engine.unused_stages import is_unused
 from pipeline.errors import InputError
 from pipeline.io import dvc_lock, manifest
 from pipeline.io.manifest import Row
@@ -78,7 +80,7 @@ class DryRun:
         With `count_clips`, there are as many placeholders as there can be clips. That opens each video that is not cut.
         """
         self._params = all_params
-        self._hashes = {dataset: raw_files.divided(rows) for dataset, rows in files.items()}
+        self._hashes = {dataset: raw_files.raw_and_label_hashes(rows) for dataset, rows in files.items()}
         self._count_clips = count_clips
         self._store = _StoreAfterScan(paths.store())
         self._steps: dict[Path, StageForecast] = {}
@@ -130,8 +132,8 @@ class DryRun:
         recorded = locked.get("params", {}).get(hashes.as_posix())
         if recorded and hashes.is_file() and recorded.get(stage.name) != yaml_file.read(hashes).get(stage.name):
             return False
-        reads_table = paths.files_table(dataset) in dvc_lock.inputs(locked)  # a dry run does not write it
-        if reads_table and raw_files.divided(raw_files.last_scan(dataset)) != self._hashes[dataset]:
+        reads_table = paths.files_table(dataset) in dvc_lock.input_hashes(locked)  # a dry run does not write it
+        if reads_table and raw_files.raw_and_label_hashes(raw_files.last_scan(dataset)) != self._hashes[dataset]:
             return False
         return not causes.changed_settings(stage, self._params.entry(dataset), last)
 

@@ -6,7 +6,7 @@ from pipeline.engine.dry_run.placeholders import PLACEHOLDER
 from pipeline.engine.dry_run.steps import StageForecast
 from pipeline.engine.job_kinds import job_kind
 from pipeline.engine.stages import STAGES
-from pipeline.errors import one_line, some_names, with_unit
+from pipeline.errors import format_names, one_line, with_unit
 
 MOST_CAUSES = 5
 
@@ -85,4 +85,4 @@ def _begun_methods(step: StageForecast) -> str:
     assert step.keys
     done = {name: resuming.steps_done(step.keys, inputs) for name, inputs in step.missing.items()}
     begun = [f"{name} goes on after step {number}" for name, number in done.items() if number]
-    return f"; {some_names(begun)}" if begun else ""
+    return f"; {format_names(begun)}" if begun else ""

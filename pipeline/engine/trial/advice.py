@@ -3,7 +3,7 @@
 from pipeline import params
 from pipeline.costs import CostEstimate
 from pipeline.engine.stages import STAGES
-from pipeline.engine.worker import Outcome
+from pipeline.engine.workers.worker import Outcome
 from pipeline.errors import mentions_memory, one_line
 
 

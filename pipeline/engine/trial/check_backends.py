@@ -11,7 +11,7 @@ from pipeline.clips.clip_count import PlannedSequence
 from pipeline.clips.clips import fit_to_clip
 from pipeline.clips.sources import Footage, SourceSequence, open_sequence
 from pipeline.costs import CostEstimate
-from pipeline.engine import disk_space
+from pipeline.engine.checks import disk_space
 from pipeline.engine.stages import STAGES
 from pipeline.engine.trial.trial import Trial, workspace
 from pipeline.io import manifest
@@ -75,7 +75,7 @@ def _scale_to_all_strides(result: StageResult, p: params.OpticalFlow) -> StageRe
 def _write_clip(trial: Trial, sequence: SourceSequence) -> None:
     """Writes the output of the stage `clips`, with one short clip."""
     entry, folder = trial.entry, trial.folder / "clips"
-    choose = applications.function(entry.application, "trial") or _trial_frames
+    choose = applications.load_hook(entry.application, "trial") or _trial_frames
     root = raw_files.root(params.raw_path(entry.source) or Path())
     frames, footage = choose(sequence, root, FRAMES, trial.all_params.machine.device)
     boxes = footage.crop(frames) if footage.crop else [None] * len(frames)

@@ -8,11 +8,12 @@ from pipeline.clips import raw_files
 from pipeline.clips.clip_count import PlannedSequence, plan_sequences
 from pipeline.clips.sources import find_sequences
 from pipeline.costs import CostEstimate
-from pipeline.engine import duplicates, preflight
-from pipeline.engine.stages import Target, is_unused, with_upstream
+from pipeline.engine.checks import duplicates, preflight, sequence_checks
+from pipeline.engine.targets import Target, with_upstream
 from pipeline.engine.trial.sample import GROWTH, samples
 from pipeline.engine.trial.trial import Trial, workspace
-from pipeline.errors import InputError, named
+from pipeline.engine.unused_stages import is_unused
+from pipeline.errors import InputError, prefix_name
 from pipeline.io import manifest
 from pipeline.params.file import Params, load
 from pipeline.progress import notice, notice_all
@@ -62,14 +63,14 @@ def _plan_usable_sequences(
     copies = duplicates.find(dataset, entry.source, find_sequences(entry.source, files), None)
     notice_all(copies.notices(dataset))
     sequences = copies.used
-    preflight.check_sequences(sequences, dataset, all_params)
+    sequence_checks.check_sequences(sequences, dataset, all_params)
     plans, errors = plan_sequences(sequences, raw_files.root(path or Path()), entry)
-    first_problem = next((named(name, str(error)) for name, error in errors.items()), "")
+    first_problem = next((prefix_name(name, str(error)) for name, error in errors.items()), "")
     if not any(plan.clips for plan in plans):
         raise InputError(
             first_problem or f"no sequence of {dataset} fills a clip: lower datasets.{dataset}.clips.frames"
         )
-    if advice := preflight.advice_to_leave_out(len(errors), len(sequences), dataset, all_params):
+    if advice := sequence_checks.advice_to_leave_out(len(errors), len(sequences), dataset, all_params):
         problem = f"{first_problem}; {advice}; `vid2vid check {dataset}` lists them"
         return plans, [StageResult(CostEstimate("footage"), problem=problem)]
     return plans, []
@@ -80,10 +81,10 @@ def _fit_settings_to_sample(trial: Trial, plans: list[PlannedSequence]) -> None:
     entry = trial.entry
     trial.change("clips", stride=None)
     trial.change("dataset", exclude=[])
-    labelled = [t for plan in plans if plan.clips_of("train") for t in plan.sequence.truth.get("label", ())]
+    labelled = [t for plan in plans if plan.clips_in_split("train") for t in plan.sequence.truth.get("label", ())]
     if any(t % entry.segmentation_model.label_every == 0 for t in labelled):
         trial.change("segmentation_model", label_every=1)
-    if entry.train.validation.clips < sum(len(plan.clips_of("train")) for plan in plans):
+    if entry.train.validation.clips < sum(len(plan.clips_in_split("train")) for plan in plans):
         trial.change("train", validation=entry.train.validation.model_copy(update={"clips": 1}))
 
 
@@ -97,5 +98,5 @@ def _lacks_clips(trial: Trial, stage: str, last: StageResult, plans: list[Planne
         return True
     in_sample = {split: len(manifest.clips(trial.outputs["clips"], split)) for split in ("train", "test")}
     needed = {"train": 2 if trial.entry.train.validation.every else 1, "test": 1}
-    in_data_set = {split: sum(len(plan.clips_of(split)) for plan in plans) for split in in_sample}
+    in_data_set = {split: sum(len(plan.clips_in_split(split)) for plan in plans) for split in in_sample}
     return any(in_sample[split] < min(needed[split], in_data_set[split]) for split in in_sample)

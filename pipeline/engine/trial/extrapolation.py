@@ -10,12 +10,12 @@ from statistics import mean
 
 from pipeline import params, progress
 from pipeline.costs import Cost, CostEstimate, read_parts
-from pipeline.engine import dispatch, pool
-from pipeline.engine.disk_space import folder_bytes
+from pipeline.engine.checks.disk_space import folder_bytes
 from pipeline.engine.plan import Job
 from pipeline.engine.trial.workload import FrameCounts, Workload
-from pipeline.engine.worker import Outcome
-from pipeline.fingerprint import key_of
+from pipeline.engine.workers import dispatch, pool
+from pipeline.engine.workers.worker import Outcome
+from pipeline.hashing import key_of
 
 
 class JobFailed(Exception):

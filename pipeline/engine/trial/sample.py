@@ -15,10 +15,10 @@ times the frames of the first."""
 
 def samples(plans: list[PlannedSequence], entry: params.Entry) -> Iterator[list[SourceSequence]]:
     """Yields the sequences of each attempt. Later ones are longer, and take other sequences if there are any."""
-    for_training = sorted((plan for plan in plans if plan.clips_of("train")), key=_end_of_first_clip)
+    for_training = sorted((plan for plan in plans if plan.clips_in_split("train")), key=_end_of_first_clip)
     window, test_frames = _test_lengths(entry)
     for_testing = sorted(
-        (plan for plan in plans if plan.clips_of("test")),
+        (plan for plan in plans if plan.clips_in_split("test")),
         key=lambda plan: (_longest_test_clip(plan) < window, not _labelled_frames(plan)),
     )
     # a validation holds one clip out
@@ -28,7 +28,7 @@ def samples(plans: list[PlannedSequence], entry: params.Entry) -> Iterator[list[
         missing_clips = num_training_clips * growth
         for plan in _rotated(for_training, attempt)[:num_training_clips]:
             if missing_clips > 0:
-                num_clips = min(missing_clips, len(plan.clips_of("train")))
+                num_clips = min(missing_clips, len(plan.clips_in_split("train")))
                 train[plan.sequence.name] = _end_of_first_clip(plan)[1] + (num_clips - 1) * entry.clips.frames
                 missing_clips -= num_clips
         for plan in _rotated(for_testing, attempt)[:2]:
@@ -40,7 +40,7 @@ def samples(plans: list[PlannedSequence], entry: params.Entry) -> Iterator[list[
 
 def _test_lengths(entry: params.Entry) -> tuple[int, int]:
     """Returns the frames that a test clip needs for one window of each score, and those that a sample should have."""
-    lengths = [metric.recorded.get("window", 1) for metric in entry.evaluate.asked()]
+    lengths = [metric.recorded.get("window", 1) for metric in entry.evaluate.asked_metrics()]
     windows = [(length, length) for length in lengths]  # with their strides
     if network := entry.evaluate.video_network:
         windows.append((network.window_frames, network.window_stride))
@@ -56,13 +56,13 @@ def _labelled_frames(plan: PlannedSequence) -> list[int]:
 
 def _end_of_first_clip(plan: PlannedSequence) -> tuple[bool, int]:
     """Returns whether no training clip has labels, and the end of the first one that has, or else of the first."""
-    clips, labelled = plan.clips_of("train"), _labelled_frames(plan)
+    clips, labelled = plan.clips_in_split("train"), _labelled_frames(plan)
     with_labels = next((clip for clip in clips if any(t in clip for t in labelled)), None)
     return with_labels is None, (with_labels or clips[0]).stop
 
 
 def _longest_test_clip(plan: PlannedSequence) -> int:
-    return max(map(len, plan.clips_of("test")))
+    return max(map(len, plan.clips_in_split("test")))
 
 
 def _rotated(plans: list[PlannedSequence], steps: int) -> list[PlannedSequence]:

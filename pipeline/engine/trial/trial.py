@@ -10,16 +10,19 @@ from pipeline import params, paths
 from pipeline.clips.clip_count import PlannedSequence
 from pipeline.clips.sources import SourceSequence
 from pipeline.costs import CostEstimate, read_parts
-from pipeline.engine import disk_space, pool, preflight
+from pipeline.engine.checks import disk_space, preflight
 from pipeline.engine.job_kinds import Upstream
 from pipeline.engine.keys import StageKeys
-from pipeline.engine.parts import FEW_PIXELS
 from pipeline.engine.plan import Job, StagePlan
 from pipeline.engine.publish import publish
-from pipeline.engine.stages import STAGES, Target, input_folders, is_unused
+from pipeline.engine.stages import STAGES
+from pipeline.engine.targets import Target, input_folders
 from pipeline.engine.trial import advice, extrapolation, stand_ins
 from pipeline.engine.trial.extrapolation import JobFailed
 from pipeline.engine.trial.workload import FrameCounts
+from pipeline.engine.unused_stages import is_unused
+from pipeline.engine.workers import pool
+from pipeline.engine.workers.subjobs import FEW_PIXELS
 from pipeline.errors import InputError
 from pipeline.extraction.backends import uses_segmentation_model
 from pipeline.io import arrays, manifest, outputs
@@ -42,7 +45,7 @@ def workspace(machine: params.Machine) -> Iterator[Path]:
     new_folders = [folder for folder in (parent, paths.store()) if not folder.exists()]
     parent.mkdir(parents=True, exist_ok=True)
     try:
-        with outputs.cleaning_up(), arrays.temporary_folder(parent) as folder, workers:
+        with outputs.clean_up_on_signals(), arrays.temporary_folder(parent) as folder, workers:
             yield folder
     finally:
         for new in new_folders:
@@ -172,9 +175,9 @@ class Trial:
 
     def _require_runnable(self, stage: str, name: str) -> None:
         if stage == "extra_maps":
-            lacking = list(preflight.missing(self.dataset, self.entry, name))
+            lacking = list(preflight.missing_for_section(self.dataset, self.entry, name))
         else:
-            lacking = preflight.needs({stage}, self.dataset, self.all_params)
+            lacking = preflight.list_missing({stage}, self.dataset, self.all_params)
         if lacking:
             raise InputError(f"it still needs {'; '.join(lacking)}")
 

@@ -5,8 +5,8 @@ from pathlib import Path
 
 from pipeline import paths
 from pipeline.clips.clip_count import PlannedSequence
+from pipeline.engine.checks.sequence_checks import NEED_TESTS
 from pipeline.engine.plan import Job
-from pipeline.engine.preflight import NEED_TESTS
 from pipeline.io import manifest
 
 
@@ -55,7 +55,7 @@ class FrameCounts:
         """Returns how many times as large as the results of these jobs those of the whole run are."""
         stage = jobs[0].stage
         if stage.per == "sequence":
-            rows = [row for job in jobs for row in manifest.table(paths.clips_table(job.store.path(job.key)))]
+            rows = [row for job in jobs for row in manifest.read_table(paths.clips_table(job.store.path(job.key)))]
             return Workload([row["num_frames"] for row in rows], self._lengths()).growth
         if stage.name in ("report", "tables"):
             return self._page_workload().growth
@@ -66,4 +66,4 @@ class FrameCounts:
         return Workload([sum(test.sample)], [sum(sorted(test.whole_run)[-self.clips_on_page :])])
 
     def _lengths(self, split: str | None = None) -> list[int]:
-        return [len(clip) for plan in self.plans for clip in plan.clips_of(split)]
+        return [len(clip) for plan in self.plans for clip in plan.clips_in_split(split)]

@@ -11,7 +11,7 @@ import numpy as np
 import torch
 from torch import Tensor, nn
 
-from pipeline.errors import InputError, unreadable
+from pipeline.errors import InputError, as_input_error
 from pipeline.io.torch_files import read_weights
 
 OPTIONAL = ("pixel_mean", "pixel_std", "proposal_generator.anchor_generator")
@@ -26,7 +26,7 @@ def load_weights(model: nn.Module, file: Path) -> None:
         for name, value in saved.get("model", saved).items()
         if isinstance(value, np.ndarray | Tensor)
     }
-    with unreadable(f"{file} does not fit the network"):  # if shapes differ
+    with as_input_error(f"{file} does not fit the network"):  # if shapes differ
         result = model.load_state_dict(weights, strict=False)
     for what, names in (("lacks", result.missing_keys), ("has an unknown", result.unexpected_keys)):
         wrong = [name for name in names if not name.startswith(OPTIONAL) and not name.endswith("num_batches_tracked")]
@@ -35,7 +35,7 @@ def load_weights(model: nn.Module, file: Path) -> None:
 
 
 def _unpickle(file: Path) -> dict[str, Any]:
-    with unreadable(f"{file} is not a file with weights"), file.open("rb") as content:
+    with as_input_error(f"{file} is not a file with weights"), file.open("rb") as content:
         return _ArraysOnly(content, encoding="latin1").load()  # for pickles of Python 2
 
 

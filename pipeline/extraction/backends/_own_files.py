@@ -18,11 +18,11 @@ def sha256(file: Path) -> str:
     return hashlib.sha256(_read(file)).hexdigest()
 
 
-def imported(file: Path) -> ModuleType:
+def import_file(file: Path) -> ModuleType:
     return _execute(file, file.absolute(), _read(file))
 
 
-def takes(file: Path, argument: str) -> bool:
+def has_argument(file: Path, argument: str) -> bool:
     """Returns whether a function in the file has this argument.
 
     The file is not run, because its libraries may take seconds.
@@ -30,7 +30,7 @@ def takes(file: Path, argument: str) -> bool:
     return any(isinstance(node, ast.arg) and node.arg == argument for node in ast.walk(_parse(file, _read(file))))
 
 
-def located(error: Exception, file: Path) -> str:
+def describe_error(error: Exception, file: Path) -> str:
     """Describes an error, with the last line of the file that led to it."""
     lines = [
         frame.lineno for frame in traceback.extract_tb(error.__traceback__) if frame.filename == str(file.absolute())
@@ -71,7 +71,7 @@ def _execute(file: Path, absolute: Path, source: bytes) -> ModuleType:
         with _own_models.finder_for(absolute).importable():
             exec(code, vars(module))
     except Exception as error:
-        raise InputError(located(error, file)) from None
+        raise InputError(describe_error(error, file)) from None
     if not callable(getattr(module, "build", None)):
         raise InputError(f"{file} has no function `build`: {GUIDE} shows one")
     return module

@@ -16,7 +16,7 @@ from threading import RLock
 from types import ModuleType
 from typing import Any
 
-from pipeline.fingerprint import ROOT
+from pipeline.source_code import ROOT
 
 NAME = "models"
 

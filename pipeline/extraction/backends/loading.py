@@ -10,7 +10,7 @@ from typing import Any
 
 from pydantic import ConfigDict, ValidationError, create_model
 
-from pipeline import fingerprint, params
+from pipeline import fingerprint, params, source_code
 from pipeline.errors import InputError
 from pipeline.extraction.backends import _own_files, _own_models
 from pipeline.params.file import format_error
@@ -48,7 +48,9 @@ def load(section: params.Backend, **passed: Any) -> Any:
 
 
 def _import_build(section: params.Backend) -> Any:
-    module = _own_files.imported(section.own_file) if section.own_file else importlib.import_module(module_of(section))
+    module = (
+        _own_files.import_file(section.own_file) if section.own_file else importlib.import_module(module_of(section))
+    )
     return module.build
 
 
@@ -59,7 +61,11 @@ def own_hash(section: params.Backend) -> str | None:
 
 def uses_segmentation_model(section: params.Segmentation) -> bool:
     """Returns whether the stage segmentation_model is needed. With given labels, it only scores generated videos."""
-    return _own_files.takes(section.own_file, "segmentation_model") if section.own_file else section.backend is not None
+    return (
+        _own_files.has_argument(section.own_file, "segmentation_model")
+        if section.own_file
+        else section.backend is not None
+    )
 
 
 def built_in() -> dict[str, str]:
@@ -73,7 +79,7 @@ def raised_versions() -> dict[str, int]:
     return {
         name: version
         for name, module in built_in().items()
-        if (version := fingerprint.constant(module, "VERSION", 1)) > 1
+        if (version := source_code.read_constant(module, "VERSION", 1)) > 1
     }
 
 
@@ -113,7 +119,7 @@ def has_options(section: params.Backend) -> bool:
     """Returns whether options are given or required. `check_options` imports the back-end, which may take seconds."""
     if section.options or section.own_file:
         return True
-    definitions = fingerprint.syntax_tree(module_of(section)).body
+    definitions = source_code.syntax_tree(module_of(section)).body
     build = next(node.args for node in definitions if isinstance(node, ast.FunctionDef) and node.name == "build")
     required = build.args[: len(build.args) - len(build.defaults)]
     required += [keyword for keyword, default in zip(build.kwonlyargs, build.kw_defaults, strict=True) if not default]

@@ -17,7 +17,7 @@ from scipy.cluster.vq import kmeans2, vq
 from torch import Tensor
 
 from pipeline.extraction.segmenter.outlines import Outlines
-from pipeline.extraction.segmenter.patches import PatchFeatures, scale_to_patches, shares_of
+from pipeline.extraction.segmenter.patches import PatchFeatures, label_shares, scale_to_patches
 from pipeline.weights import dinov2
 
 FIRST_CLUSTERS = 48
@@ -52,14 +52,14 @@ def views(
     """Yields the other views of a frame, with their features. `following` is the next frame of the video."""
     whole, image = slice(None), scale_to_patches(image)
     yield AugmentedView(frame, whole, whole, backbone(following)["out"][0])
-    yield AugmentedView(frame, whole, whole, backbone.of_patches(image.flip(-1))[0].flip(-1))
+    yield AugmentedView(frame, whole, whole, backbone.patch_features(image.flip(-1))[0].flip(-1))
     sides = [side // dinov2.PATCH for side in image.shape[-2:]]
     for rows in _crop_spans(sides[0]):
         for columns in _crop_spans(sides[1]):
             top, bottom, left, right = (
                 edge * dinov2.PATCH for span in (rows, columns) for edge in (span.start, span.stop)
             )
-            yield AugmentedView(frame, rows, columns, backbone.of_patches(image[..., top:bottom, left:right])[0])
+            yield AugmentedView(frame, rows, columns, backbone.patch_features(image[..., top:bottom, left:right])[0])
 
 
 def _crop_spans(side: int) -> tuple[slice, slice]:
@@ -150,4 +150,4 @@ def _join_clusters(
 
 def patch_coverage(pixels: Bool[np.ndarray, "h w"], size: Sequence[int]) -> Float[np.ndarray, "rows columns"]:
     """Returns how much of each patch the pixels cover."""
-    return shares_of(pixels[None].view(np.uint8), [1], size)[0, 0].numpy()
+    return label_shares(pixels[None].view(np.uint8), [1], size)[0, 0].numpy()

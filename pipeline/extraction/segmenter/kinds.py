@@ -14,7 +14,7 @@ from torch.nn import functional as F
 
 from pipeline.extraction.segmenter.clusters import patch_coverage
 from pipeline.extraction.segmenter.outlines import Outlines
-from pipeline.extraction.segmenter.patches import shares_of
+from pipeline.extraction.segmenter.patches import label_shares
 from pipeline.extraction.segmenter.scene_regions import SceneLabels
 from pipeline.io.palettes import VOID
 from pipeline.weights import dinov2
@@ -28,7 +28,7 @@ RARE = 0.5
 Otherwise both stay: `bottle or cup`."""
 
 
-def joined(outlines: Sequence[Outlines], features: Float[Tensor, "t c rows columns"]) -> list[Outlines]:
+def join_similar_kinds(outlines: Sequence[Outlines], features: Float[Tensor, "t c rows columns"]) -> list[Outlines]:
     """Joins a kind with a more frequent one if most of its objects look like one of these."""
     appearances = _appearances(outlines, _centred_features(features))
     groups: list[list[str]] = []
@@ -54,7 +54,7 @@ def joined(outlines: Sequence[Outlines], features: Float[Tensor, "t c rows colum
 def relabel_missed_objects(scene: SceneLabels, features: Float[Tensor, "t c rows columns"]) -> SceneLabels:
     """Adds a region to the kind of objects that it looks like. The regions come first in `scene`."""
     classes, num_regions = len(scene.names), scene.are_objects.count(False)
-    weights = shares_of(scene.label, range(classes), features.shape[-2:]) ** 2
+    weights = label_shares(scene.label, range(classes), features.shape[-2:]) ** 2
     appearances = F.normalize(torch.einsum("tchw,tkhw->kc", _centred_features(features), weights))
     alike = (appearances[:num_regions] @ appearances[num_regions:].T).numpy()
     missed = {n: num_regions + int(row.argmax()) for n, row in enumerate(alike) if row.max(initial=0) >= ALIKE}

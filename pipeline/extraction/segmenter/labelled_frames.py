@@ -62,7 +62,7 @@ class LabelledPicture:
 def labelled_pictures(folder: Path) -> tuple[list[LabelledPicture], Palette]:
     """Reads data/NAME.labels: `images/`, `labels/` with the same file names, and `palette.yaml`."""
     palette = palettes.load(str(folder / "palette.yaml"))
-    files = [folder / "labels" / name for name in folders.files(folder / "labels")]
+    files = [folder / "labels" / name for name in folders.list_files(folder / "labels")]
     if missing := [file for file in files if not (folder / "images" / file.name).is_file()]:
         raise InputError(f"{missing[0]}: there is no picture of this name in {folder / 'images'}")
     labels = LabelImages(files, palette)

@@ -23,7 +23,7 @@ surroundings."""
 def with_class(palette: Palette) -> Palette:
     """Adds a last class for lines."""
     taken = [class_.colour for class_ in palette.classes]
-    colour = colours.distinct(1, taken)[0] if WHITE in taken else WHITE
+    colour = colours.distinct_colours(1, taken)[0] if WHITE in taken else WHITE
     return replace(palette, classes=(*palette.classes, Class(palette.num_labels, NAME, colour)))
 
 

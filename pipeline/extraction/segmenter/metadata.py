@@ -6,7 +6,7 @@ from typing import Any
 
 from safetensors import safe_open
 
-from pipeline.errors import unreadable
+from pipeline.errors import as_input_error
 from pipeline.io.palettes import Palette
 
 METADATA_KEY = "deeplabv3"
@@ -16,7 +16,7 @@ different files."""
 
 def read_metadata(checkpoint: Path) -> dict[str, Any]:
     with (
-        unreadable(f"{checkpoint} is not a checkpoint of the stage segmentation_model"),
+        as_input_error(f"{checkpoint} is not a checkpoint of the stage segmentation_model"),
         safe_open(checkpoint, framework="pt") as file,
     ):
         return dict(json.loads(file.metadata()[METADATA_KEY]))

@@ -16,7 +16,7 @@ from safetensors.torch import load_file, save_file
 from torch import Tensor, nn
 from torch.nn import functional as F
 
-from pipeline.errors import InputError, unreadable
+from pipeline.errors import InputError, as_input_error
 from pipeline.extraction.segmenter import between_frames, patches
 from pipeline.extraction.segmenter.metadata import METADATA_KEY, read_metadata
 from pipeline.extraction.segmenter.pretrained_network import PretrainedNetwork
@@ -105,7 +105,7 @@ class Segmenter:
         """Loads a checkpoint that `save` has written, for inference."""
         metadata = read_metadata(path)
         if metadata["architecture"] == "transformers":
-            pretrained = PretrainedNetwork.unpacked(path, metadata["settings"], metadata["channels"])
+            pretrained = PretrainedNetwork.from_packed(path, metadata["settings"], metadata["channels"])
             return cls(
                 pretrained.to(device).requires_grad_(False),
                 Palette(**metadata["palette"]),
@@ -143,7 +143,7 @@ class Segmenter:
                 for name, w in weights.items()
                 if not name.startswith(("fc.", "classifier."))
             }
-        with unreadable(f"{path} does not fit {self.architecture}"):  # if shapes differ
+        with as_input_error(f"{path} does not fit {self.architecture}"):  # if shapes differ
             missing, unexpected = network.load_state_dict(weights, strict=False)
         if wrong := [*unexpected, *(name for name in missing if not name.startswith(last))]:
             raise InputError(f"{path} does not fit {self.architecture}: only one of them has {wrong[0]}")
@@ -183,13 +183,13 @@ class Segmenter:
 
     def images(self, rgb: UInt8[np.ndarray, "b h w 3"]) -> Float[Tensor, "b 3 height width"]:
         """Enlarges and normalises frames for the network."""
-        return _resize(normalised(rgb, self.device), [round(side * self.enlarge) for side in rgb.shape[1:3]])
+        return _resize(normalise_frames(rgb, self.device), [round(side * self.enlarge) for side in rgb.shape[1:3]])
 
     @property
     def device(self) -> torch.device:
         return next(self.network.parameters()).device
 
-    def channels_of(self, label: UInt8[np.ndarray, "*b h w"]) -> Int64[Tensor, "*b h w"]:
+    def labels_to_channels(self, label: UInt8[np.ndarray, "*b h w"]) -> Int64[Tensor, "*b h w"]:
         """Converts label ids to the numbers of the output channels. Classes that are not learned become VOID."""
         table = np.full(256, VOID, np.int64)
         table[self.palette.learned] = np.arange(len(self.palette.learned))
@@ -206,14 +206,14 @@ class PatchSegmenter(Segmenter):
 
     def logits(self, rgb: UInt8[np.ndarray, "b h w 3"], *, successive: bool = False) -> Float[Tensor, "b n h w"]:
         shares = between_frames.scores(rgb, self._outputs) if successive else self._outputs(rgb)
-        return patches.sharpened(shares, torch.from_numpy(rgb).to(self.device).movedim(-1, 1) / 255)
+        return patches.sharpen(shares, torch.from_numpy(rgb).to(self.device).movedim(-1, 1) / 255)
 
     def _outputs(self, rgb: UInt8[np.ndarray, "b h w 3"]) -> Float[Tensor, "b n _ _"]:
         outputs = super()._outputs(rgb)  # older layers, of side 1, give shares instead of logits
         return outputs if self.network.get_submodule("classifier").side == 1 else outputs.softmax(dim=1)
 
 
-def normalised(rgb: UInt8[np.ndarray, "b h w 3"], device: torch.device | str) -> Float[Tensor, "b 3 h w"]:
+def normalise_frames(rgb: UInt8[np.ndarray, "b h w 3"], device: torch.device | str) -> Float[Tensor, "b 3 h w"]:
     """Converts frames to what networks expect that were trained on ImageNet."""
     mean, deviation = torch.tensor([MEAN, DEVIATION], device=device)
     return ((torch.tensor(rgb, device=device) - mean) / deviation).movedim(-1, 1)

@@ -18,7 +18,7 @@ from torch import Tensor
 from torch.nn import functional as F
 
 from pipeline import weights
-from pipeline.extraction.segmenter.network import normalised
+from pipeline.extraction.segmenter.network import normalise_frames
 
 NAMES = torchvision.models.detection.FasterRCNN_ResNet50_FPN_Weights.COCO_V1.meta["categories"]
 """The classes of DETR, by their number."""
@@ -68,12 +68,12 @@ class OutlineFinder:
         sam.prompt_encoder_config.image_size = SAM_SIDE
         sam.vision_config.backbone_feature_sizes = [[SAM_SIDE // stride] * 2 for stride in (4, 8, 16)]
         self.detr = load_detr(device)
-        self.sam = _trained(Sam2Model, sam, "sam2.1-hiera-tiny", device)
+        self.sam = _load_pretrained(Sam2Model, sam, "sam2.1-hiera-tiny", device)
 
     @torch.inference_mode()
     def __call__(self, rgb: UInt8[np.ndarray, "h w 3"], size: Sequence[int]) -> Outlines:
         """Returns the objects and the unnamed masks of a frame. `size`: the height and width of the masks."""
-        image = normalised(rgb[None], self.device)
+        image = normalise_frames(rgb[None], self.device)
         embeddings = self.sam.get_image_embeddings(_resize(image, [SAM_SIDE] * 2))
         return Outlines(self._objects(image, embeddings, size), self._unnamed_masks(embeddings, size))
 
@@ -104,10 +104,10 @@ def load_detr(device: str) -> Any:
     from transformers import DetrConfig, DetrForObjectDetection  # takes seconds
 
     config = DetrConfig(num_labels=len(NAMES), use_pretrained_backbone=False)
-    return _trained(DetrForObjectDetection, config, "detr-resnet-50", device)
+    return _load_pretrained(DetrForObjectDetection, config, "detr-resnet-50", device)
 
 
-def _trained(network: Any, config: Any, name: str, device: str) -> Any:
+def _load_pretrained(network: Any, config: Any, name: str, device: str) -> Any:
     """Builds a network with its trained weights.
 
     `network` is a class of transformers, and `name` that of its weights.

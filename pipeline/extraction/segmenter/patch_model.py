@@ -12,9 +12,9 @@ from torch import Tensor
 from pipeline.errors import InputError
 from pipeline.extraction.segmenter import clusters, kinds, scene_regions
 from pipeline.extraction.segmenter.labelled_frames import LabelledFrame, LabelledPicture
-from pipeline.extraction.segmenter.network import Segmenter, normalised
+from pipeline.extraction.segmenter.network import Segmenter, normalise_frames
 from pipeline.extraction.segmenter.outlines import OutlineFinder, Outlines
-from pipeline.extraction.segmenter.patches import CELLS, PatchFeatures, fitted, shares_of
+from pipeline.extraction.segmenter.patches import CELLS, PatchFeatures, fit_classifier, label_shares
 from pipeline.io import arrays, manifest
 from pipeline.io.palettes import VOID, Class, Palette, colours
 from pipeline.progress import track
@@ -37,9 +37,9 @@ def from_labels(
     features, shares = list[Tensor](), list[Tensor]()
     used = labelled[:: -(-len(labelled) // MOST_LABELLED)]
     for frame in track(used, "segmentation_model", len(used)):
-        features.append(backbone(normalised(frame.rgb()[None], device))["out"][0])
-        shares.append(shares_of(frame.label()[None], palette.learned, _size(features[-1], CELLS))[0])
-    return Segmenter.linear(backbone, palette, fitted(features, shares, balance))
+        features.append(backbone(normalise_frames(frame.rgb()[None], device))["out"][0])
+        shares.append(label_shares(frame.label()[None], palette.learned, _size(features[-1], CELLS))[0])
+    return Segmenter.linear(backbone, palette, fit_classifier(features, shares, balance))
 
 
 def from_frames(clips: Path, count: int, balance: float, device: str, *, join_kinds: bool = False) -> Segmenter:
@@ -54,7 +54,7 @@ def from_frames(clips: Path, count: int, balance: float, device: str, *, join_ki
     outlines: list[Outlines] = []
     frames = sample_frame_pairs(clips)
     for t, (rgb, following) in enumerate(track(frames, "finding the parts of the scene", len(frames))):
-        image = normalised(np.stack([rgb, following]), device)
+        image = normalise_frames(np.stack([rgb, following]), device)
         features.append(backbone(image[:1])["out"][0])
         if t % VIEWED_EVERY == 0:
             views += clusters.views(backbone, t, image[:1], image[1:])
@@ -63,15 +63,17 @@ def from_frames(clips: Path, count: int, balance: float, device: str, *, join_ki
         outlines.append(find_outlines(rgb, size))
     stacked = torch.stack(features).cpu()
     if join_kinds:
-        outlines = kinds.joined(outlines, stacked)
+        outlines = kinds.join_similar_kinds(outlines, stacked)
     scene = scene_regions.label_scene(stacked, views, np.stack(shown), outlines, count)
     if join_kinds:
         scene = kinds.relabel_missed_objects(scene, stacked)
     palette = _palette(scene, np.stack(shown))
-    shares = shares_of(scene.label, palette.learned, _size(features[0], CELLS))
+    shares = label_shares(scene.label, palette.learned, _size(features[0], CELLS))
     # more examples of outlines
-    mirrored = [backbone(normalised(rgb[None], device).flip(-1))["out"][0] for rgb, _ in frames]
-    return Segmenter.linear(backbone, palette, fitted([*features, *mirrored], [*shares, *shares.flip(-1)], balance))
+    mirrored = [backbone(normalise_frames(rgb[None], device).flip(-1))["out"][0] for rgb, _ in frames]
+    return Segmenter.linear(
+        backbone, palette, fit_classifier([*features, *mirrored], [*shares, *shares.flip(-1)], balance)
+    )
 
 
 def _palette(scene: scene_regions.SceneLabels, rgb: UInt8[np.ndarray, "t h w 3"]) -> Palette:
@@ -82,8 +84,8 @@ def _palette(scene: scene_regions.SceneLabels, rgb: UInt8[np.ndarray, "t h w 3"]
     Objects stand out.
     """
     real = [np.median(rgb[scene.label == n], axis=0) for n in range(scene.are_objects.count(False))]
-    region_colours = colours.resembling(np.array(real, np.uint8))
-    object_colours = colours.distinct(sum(scene.are_objects), region_colours)
+    region_colours = colours.resembling_colours(np.array(real, np.uint8))
+    object_colours = colours.distinct_colours(sum(scene.are_objects), region_colours)
     classes = zip(scene.names, region_colours + object_colours, scene.are_objects, strict=True)
     return Palette(
         "found", tuple(Class(n, name, colour, thing=obj) for n, (name, colour, obj) in enumerate(classes)), (VOID,)

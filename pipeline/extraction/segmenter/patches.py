@@ -41,9 +41,9 @@ class PatchFeatures(nn.Module):
 
     def forward(self, image: Float[Tensor, "b 3 h w"]) -> dict[str, Float[Tensor, "b c rows columns"]]:
         """Returns the features of each patch under `out`. `image` is normalised as for ImageNet."""
-        return {"out": self.of_patches(scale_to_patches(image))}
+        return {"out": self.patch_features(scale_to_patches(image))}
 
-    def of_patches(self, image: Float[Tensor, "b 3 h w"]) -> Float[Tensor, "b c rows columns"]:
+    def patch_features(self, image: Float[Tensor, "b 3 h w"]) -> Float[Tensor, "b c rows columns"]:
         """Returns the features of each patch. The sides of `image` must be multiples of a patch."""
         features: Tensor = self.network(image, LAYERS)
         return features
@@ -78,7 +78,7 @@ class PatchClassifier(nn.Conv2d):
         return F.pixel_shuffle(super().forward(input), self.side)
 
 
-def shares_of(
+def label_shares(
     label: Integer[np.ndarray, "t h w"], ids: Sequence[int], size: Sequence[int]
 ) -> Float[Tensor, "t k rows columns"]:
     """Divides frames into `size` rows and columns, and returns how much of each rectangle has each id."""
@@ -87,7 +87,7 @@ def shares_of(
     )
 
 
-def fitted(
+def fit_classifier(
     features: Sequence[Float[Tensor, "c _ _"]], shares: Sequence[Float[Tensor, "k _ _"]], balance: float
 ) -> PatchClassifier:
     """Fits the layer to some frames by logistic regression. Equal arguments give equal layers.
@@ -128,13 +128,13 @@ def _regression(
     return weight.detach(), bias.detach()
 
 
-def sharpened(scores: Float[Tensor, "b k rows columns"], image: Float[Tensor, "b 3 h w"]) -> Float[Tensor, "b k h w"]:
+def sharpen(scores: Float[Tensor, "b k rows columns"], image: Float[Tensor, "b 3 h w"]) -> Float[Tensor, "b k h w"]:
     """Enlarges the scores of patches to those of pixels. Within a window, they are a linear function of the colours.
 
     This is the fast guided filter (He and Sun 2015). `image` has colours from 0 to 1.
     """
     if len(scores) > 1:  # one frame fits into the cache of the processor
-        return torch.cat([sharpened(*tensors) for tensors in zip(scores[:, None], image[:, None], strict=True)])
+        return torch.cat([sharpen(*tensors) for tensors in zip(scores[:, None], image[:, None], strict=True)])
     size = cells(*image.shape[-2:])
     colours, scores = F.interpolate(image, size, mode="area"), F.interpolate(scores, size, mode="bicubic")
     mean, mean_score = _box_blur(colours), _box_blur(scores)

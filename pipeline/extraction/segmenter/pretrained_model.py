@@ -41,7 +41,7 @@ def make_palette(model: str, names: Sequence[str]) -> Palette:
     """Returns a palette with these classes. Those of Cityscapes keep their colours, and are countable as there."""
     short = [name.partition(",")[0] for name in names]  # ADE20K has `car, auto, automobile`
     known = {class_.name: class_ for class_ in palettes.load("cityscapes_train").classes if class_.name in short}
-    new = iter(colours.distinct(len(short), [class_.colour for class_ in known.values()]))
+    new = iter(colours.distinct_colours(len(short), [class_.colour for class_ in known.values()]))
     classes = [
         replace(known[name], id=n) if name in known else Class(n, name, next(new)) for n, name in enumerate(short)
     ]

@@ -13,8 +13,8 @@ from safetensors.torch import load_file
 from torch import Tensor, nn
 from torch.nn import functional as F
 
-from pipeline.errors import InputError, unreadable
-from pipeline.weights.hub import OF_QUERIES, SETTINGS, architecture_of
+from pipeline.errors import InputError, as_input_error
+from pipeline.weights.hub import MASK_ARCHITECTURES, SETTINGS, read_architecture
 
 WEIGHTS = "model.safetensors"
 
@@ -28,7 +28,7 @@ class PretrainedNetwork(nn.Module):
     def __init__(self, folder: Path, channels: Sequence[int] | None = None) -> None:
         """`channels`: the numbers of the classes to find; None = all."""
         super().__init__()
-        of_queries = architecture_of(folder) in OF_QUERIES
+        of_queries = read_architecture(folder) in MASK_ARCHITECTURES
         auto = "AutoModelForUniversalSegmentation" if of_queries else "AutoModelForSemanticSegmentation"
         self.network, self.processor = from_folder(folder, auto, "segmentation")
         if getattr(self.processor, "do_center_crop", False):  # shrink the whole frame to this size, to label all of it
@@ -38,7 +38,7 @@ class PretrainedNetwork(nn.Module):
         self.channels = list(range(len(self.names)) if channels is None else channels)
 
     @classmethod
-    def unpacked(cls, weights: Path, settings: dict[str, str], channels: Sequence[int]) -> "PretrainedNetwork":
+    def from_packed(cls, weights: Path, settings: dict[str, str], channels: Sequence[int]) -> "PretrainedNetwork":
         """Inverts `packed`. `weights` is a file with the tensors."""
         with TemporaryDirectory() as folder:
             for name, text in settings.items():
@@ -73,7 +73,7 @@ def from_folder(folder: Path, auto: str, task: str) -> tuple[Any, Any]:
     """Returns a network and its image processor. `auto`: the name of the class of transformers that loads it."""
     import transformers  # takes seconds
 
-    with _quiet(transformers.logging), unreadable(f"{folder}: transformers cannot load this model"):
+    with _quiet(transformers.logging), as_input_error(f"{folder}: transformers cannot load this model"):
         only_data = {"use_safetensors": True, "trust_remote_code": False, "use_kernels": False}  # no code from the hub
         load = getattr(transformers, auto).from_pretrained
         network, loading_info = load(folder, dtype=torch.float32, output_loading_info=True, **only_data)

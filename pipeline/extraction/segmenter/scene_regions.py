@@ -18,7 +18,7 @@ from torch import Tensor
 
 from pipeline.extraction.segmenter.clusters import AugmentedView, cluster_patches, patch_coverage
 from pipeline.extraction.segmenter.outlines import Outlines
-from pipeline.extraction.segmenter.patches import fitted, shares_of, sharpened
+from pipeline.extraction.segmenter.patches import fit_classifier, label_shares, sharpen
 from pipeline.io.palettes import VOID
 from pipeline.weights import dinov2
 
@@ -64,7 +64,7 @@ def label_scene(
     kinds = _kinds(outlines)
     label = np.stack([_label_objects(frame_outlines, kinds, rgb.shape[1:3]) for frame_outlines in outlines])
     halo = np.stack([_halo_patches(frame_outlines, kinds, features.shape[-2:]) for frame_outlines in outlines])
-    background = (shares_of(label, [BACKGROUND], features.shape[-2:])[:, 0].numpy() > 0.9) & ~halo
+    background = (label_shares(label, [BACKGROUND], features.shape[-2:])[:, 0].numpy() > 0.9) & ~halo
     if background.mean() < LEAST_BACKGROUND:
         # no masks of SAM 2 either: they would merge the regions
         return label_scene(features, seen, rgb, [Outlines([], [])] * len(outlines), count)
@@ -124,8 +124,10 @@ def _label_pixels(
     outlines: Sequence[Outlines],
 ) -> Int64[np.ndarray, "t h w"]:
     """Gives every pixel a region, also in the patches at the borders of objects, which have none."""
-    layer = fitted(list(features), list(shares_of(region, range(region.max() + 1), region.shape[1:])), balance=0)
-    label = sharpened(layer(features).softmax(dim=1), torch.from_numpy(rgb).movedim(-1, 1) / 255).argmax(dim=1).numpy()
+    layer = fit_classifier(
+        list(features), list(label_shares(region, range(region.max() + 1), region.shape[1:])), balance=0
+    )
+    label = sharpen(layer(features).softmax(dim=1), torch.from_numpy(rgb).movedim(-1, 1) / 255).argmax(dim=1).numpy()
     for frame, before, frame_outlines in zip(label, label.copy(), outlines, strict=True):
         for mask in sorted(frame_outlines.unnamed_masks, key=lambda pixels: -pixels.sum()):
             votes = np.bincount(before[mask])

@@ -10,7 +10,7 @@ import numpy as np
 from jaxtyping import UInt8, UInt16
 
 from pipeline.errors import InputError
-from pipeline.io.annotations.label_files import some
+from pipeline.io.annotations.label_files import sample_files
 from pipeline.io.images import read_exact
 
 RULE = "an instance image has one channel of 8 or 16 bits with the ids of objects, and no colours"
@@ -47,18 +47,18 @@ class InstanceImages:
 
     @cached_property
     def _has_cityscapes_ids(self) -> bool:
-        ids = {id_ for path in some(self.files) for id_ in np.unique(_read_ids(path)).tolist()}
+        ids = {id_ for path in sample_files(self.files) for id_ in np.unique(_read_ids(path)).tolist()}
         return max(ids) >= FIRST_OBJECT and ids.isdisjoint(NO_CLASS)
 
 
-def background_of(files: Sequence[Path], default: int = NO_OBJECT) -> int:
+def find_background_id(files: Sequence[Path], default: int = NO_OBJECT) -> int:
     """Returns which of 0 and 255 stands for "no object" in images of 8 bits: the more frequent one.
 
     Reads only a few of them.
     """
     counts = np.zeros(NO_OBJECT + 1, np.int64)
     with suppress(InputError):  # reading the frames reports it
-        for ids in map(_read_ids, some(files)[::4]):
+        for ids in map(_read_ids, sample_files(files)[::4]):
             if ids.dtype == np.uint8:
                 counts += np.bincount(ids.ravel(), minlength=len(counts))
     return max((default, 0, NO_OBJECT), key=lambda value: counts[value])
@@ -71,7 +71,7 @@ def _read_ids(path: Path) -> UInt8[np.ndarray, "h w"] | UInt16[np.ndarray, "h w"
     return ids.astype(np.uint8 if ids.dtype.itemsize == 1 else np.uint16)
 
 
-def instance_ids(path: Path, *, single: range) -> UInt16[np.ndarray, "h w"]:
+def read_instance_ids(path: Path, *, single: range) -> UInt16[np.ndarray, "h w"]:
     """Reads 16 bits. Only the ids in the range `single` are objects, and others become 0."""
     ids = np.asarray(read_exact(path, ("I;16", "I;16B", "I"), "an instance image has one channel of 16 bits"))
     return np.where((ids >= single.start) & (ids < single.stop), ids, 0).astype(np.uint16)

@@ -2,7 +2,6 @@
 
 import json
 from collections.abc import Sequence
-from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
@@ -11,7 +10,7 @@ from typing import Any
 import numpy as np
 from jaxtyping import Float32, UInt8
 
-from pipeline.errors import InputError, unreadable
+from pipeline.errors import InputError, as_input_error
 from pipeline.io import tables
 from pipeline.io.images import read_exact, read_size
 from pipeline.io.keypoints import BODY, FACE, LEFT_HAND, PARTS, POINTS, RIGHT_HAND
@@ -33,7 +32,7 @@ def read_openpose(path: Path) -> Float32[np.ndarray, "person 137 3"]:
 
     Returns x, y and score, all 0 for points that were not found.
     """
-    with unreadable(f"{path}: is not a file of OpenPose"):
+    with as_input_error(f"{path}: is not a file of OpenPose"):
         people = [_parse_person(person, path) for person in json.loads(path.read_bytes())["people"]]
     return np.stack(people) if people else np.zeros((0, POINTS, 3), np.float32)
 
@@ -92,17 +91,6 @@ class OpenPoseFiles:
         return -1 if lowest < 0 else 0
 
 
-def read_conversion(files: Sequence[Path], frame: Path) -> dict[str, int]:
-    """Returns a field of the key if the poses are fractions of the frame.
-
-    Version 1 of the stage `clips` took these for pixels.
-    """
-    with suppress(InputError):
-        if (top_left := OpenPoseFiles(files, frame).top_left) is not None:
-            return {"keypoints": top_left}
-    return {}
-
-
 @dataclass(frozen=True)
 class DensePoseImages:
     """The DensePose images of a sequence.
@@ -145,7 +133,7 @@ def read_landmarks(path: Path) -> Float32[np.ndarray, "68 2"]:
 
     NaN means not found: `nan,nan`, or `0,0` or `-1,-1` in many lines.
     """
-    with unreadable(f"{path}: must have lines `x,y`"):
+    with as_input_error(f"{path}: must have lines `x,y`"):
         lines = [line.strip(" ,;\t") for line in tables.read_text(path).split("\n")]
         if not any(lines):
             raise ValueError("it is empty")

@@ -6,7 +6,6 @@ sets have the id in one colour channel, and may have the number of the object in
 """
 
 from collections.abc import Iterable, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import cached_property
 from math import ceil
@@ -18,15 +17,15 @@ from jaxtyping import UInt8
 from PIL import Image
 
 from pipeline.errors import InputError
-from pipeline.io.images import is_lossy, read_exact, read_mode
+from pipeline.io.images import read_exact, read_mode
 from pipeline.io.palettes import VOID, Palette
-from pipeline.io.palettes.colours import of_voc
+from pipeline.io.palettes.colours import voc_colour
 
 RULE = "a label image has the id or the colour of a class at each pixel"
 
 ADVICE = "save class ids in one channel, without smoothing, or use a palette with these colours"
 
-COMPARED = 20
+SAMPLE_SIZE = 20
 """The number of images of a sequence that are compared."""
 
 Colour = tuple[int, ...]
@@ -125,7 +124,7 @@ class LabelImages:
         """
         step = max([0, *_grey_values(colour for _, colour in entries)]) / max([1, *(index for index, _ in entries)])
         return all(
-            colour in (self._colours_by_id.get(index), of_voc(index))
+            colour in (self._colours_by_id.get(index), voc_colour(index))
             or max(abs(value - index * step) for value in colour) <= 1
             for index, colour in entries
         )
@@ -153,7 +152,7 @@ class LabelImages:
         Images without a colour table have the index NO_TABLE.
         """
         coloured = [path for path in self.files if read_mode(path) in ("P", "RGB", "RGBA")]
-        compared = coloured if self.compare_all else some(coloured)
+        compared = coloured if self.compare_all else sample_files(coloured)
         return {entry for path in compared for entry in _used_colours(_open(path, "RGBA"), path, MOST_OBJECTS)}
 
     def _ids(self, image: Image.Image, path: Path) -> UInt8[np.ndarray, "h w"]:
@@ -206,17 +205,9 @@ class LabelImages:
         return all(read_mode(path) == "1" for path in self.files)
 
 
-def read_conversion(files: Sequence[Path], palette: Palette) -> dict[str, str]:
-    """Returns how labels are read that version 1 of the stage `clips` took for other classes, or nothing for others."""
-    with suppress(InputError):  # the file may be missing or damaged
-        coding = "refused" if is_lossy(files[0]) else LabelImages(some(files), palette).coding
-        return {} if coding == "index" else {"label": coding}
-    return {}
-
-
-def some(files: Sequence[Path]) -> Sequence[Path]:
-    """Returns at most COMPARED of the files, evenly spread."""
-    return files[:: ceil(len(files) / COMPARED) or 1]
+def sample_files(files: Sequence[Path]) -> Sequence[Path]:
+    """Returns at most SAMPLE_SIZE of the files, evenly spread."""
+    return files[:: ceil(len(files) / SAMPLE_SIZE) or 1]
 
 
 def _open(path: Path, *more_modes: str) -> Image.Image:

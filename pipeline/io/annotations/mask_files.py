@@ -11,7 +11,7 @@ from PIL import Image
 
 from pipeline.errors import InputError
 from pipeline.io import images
-from pipeline.io.images.pixels import LUMA, Picture, as_levels, resized
+from pipeline.io.images.pixels import LUMA, Picture, resized, round_to_uint8
 
 MOST_STRETCHED = 0.06
 """By how much the aspect ratio of a mask or a keyframe may differ from that of the frames."""
@@ -69,7 +69,7 @@ def read_mask(path: Path, size: tuple[int, int], background: Colour | None = Non
     if has_labels:
         mask = (mask > 0) * np.uint8(255)
     elif mask.any():
-        mask = as_levels(mask * np.float32(255 / mask.max()))
+        mask = round_to_uint8(mask * np.float32(255 / mask.max()))
     if ((mask > NOISE) & (mask < 255 - NOISE)).mean() > MOST_GREY:
         raise InputError(
             f"{path} looks like a photo, not a mask: make the thing white and all else black, or all else transparent"
@@ -115,7 +115,7 @@ def _remove_noise(difference: UInt8[np.ndarray, "h w c"]) -> Mask:
     is_white = difference.min(axis=-1).max() >= 255 - NOISE and np.ptp(difference, axis=-1).max() <= NOISE
     is_flat = len(areas) > 0 and flat.mean() > 1 - MOST_GREY
     if is_white or faintest >= 255 - NOISE or not is_flat:
-        return as_levels((mask - np.float32(NOISE)) * 255 / (255 - 2 * NOISE))
+        return round_to_uint8((mask - np.float32(NOISE)) * 255 / (255 - 2 * NOISE))
     return (mask > max(faintest / 2, NOISE)) * np.uint8(255)
 
 

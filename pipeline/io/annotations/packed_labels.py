@@ -32,7 +32,7 @@ class ObjectIds:
     _taken: set[int] = field(default_factory=set)
     _spare: int = LARGEST
 
-    def of(self, class_id: int, number: int) -> int:
+    def id_for(self, class_id: int, number: int) -> int:
         if (class_id, number) not in self._ids:
             while self._spare in self._taken:
                 self._spare -= 1
@@ -70,7 +70,7 @@ class PackedLabels:
         is_object = (numbers != NO_OBJECT) & np.isin(label, self.images.palette.things)
         pairs, places = np.unique(numbers[is_object] * 256 + label[is_object], return_inverse=True)
         instance = np.zeros(label.shape, np.uint16)
-        ids = np.array([self.ids.of(pair % 256, pair // 256) for pair in pairs.tolist()], np.uint16)
+        ids = np.array([self.ids.id_for(pair % 256, pair // 256) for pair in pairs.tolist()], np.uint16)
         instance[is_object] = ids[places]
         return label, instance
 

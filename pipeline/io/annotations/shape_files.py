@@ -17,7 +17,7 @@ import numpy as np
 from jaxtyping import Bool
 from pycocotools import mask as coco_mask
 
-from pipeline.errors import InputError, unreadable
+from pipeline.errors import InputError, as_input_error
 from pipeline.io import folders, tables
 from pipeline.io.annotations.packed_labels import Labels, ObjectIds
 from pipeline.io.palettes import Palette
@@ -46,8 +46,8 @@ class Coco:
 
 def read_coco(path: Path) -> Coco | None:
     """Reads a COCO file. Returns None for a JSON file of another kind, and for one without any outline."""
-    with unreadable(f"{path}: is not a complete COCO file; export it again"):
-        return _read_coco(path.absolute(), folders.version_of(path))
+    with as_input_error(f"{path}: is not a complete COCO file; export it again"):
+        return _read_coco(path.absolute(), folders.file_version(path))
 
 
 @lru_cache(maxsize=8)
@@ -103,7 +103,7 @@ def read_yolo(path: Path, *, confidence_and_track: bool = False) -> list[Annotat
     for number, line in enumerate(tables.read_text(path).splitlines(), start=1):
         if not line.strip():
             continue
-        with unreadable(f"{path}: line {number} is not CLASS X Y X Y ..., with fractions of the width and height"):
+        with as_input_error(f"{path}: line {number} is not CLASS X Y X Y ..., with fractions of the width and height"):
             class_id, *points = map(float, line.split())
             track = int(line.split()[-1]) if len(points) % 2 and line.split()[-1].isdecimal() else None
             if confidence_and_track:
@@ -116,7 +116,7 @@ def read_yolo(path: Path, *, confidence_and_track: bool = False) -> list[Annotat
     return shapes
 
 
-def draw(
+def draw_shapes(
     shapes: Sequence[AnnotatedShape],
     size: tuple[int, int],
     *,
@@ -132,7 +132,7 @@ def draw(
     id_of: dict[str | int, int] = {category: c.id for c in palette.classes for category in (c.id, c.name)}
     label = np.full(size[::-1], background, np.uint8)
     instance = np.zeros(size[::-1], np.uint16)
-    with unreadable(
+    with as_input_error(
         f"{where}: a shape does not fit its frame of {size[0]}x{size[1]} pixels; export the labels with their frames"
     ):
         encoded = [(_encode_runs(shape, *size), shape) for shape in shapes if shape.outline]
@@ -142,7 +142,7 @@ def draw(
                 raise InputError(f"{where}: the class {shape.category} is not in source.palette: add it there")
             pixels = _decode_runs(runs)
             class_id = id_of[shape.category]
-            id_ = ids.of(class_id, shape.track) if ids and shape.track is not None else number
+            id_ = ids.id_for(class_id, shape.track) if ids and shape.track is not None else number
             label[pixels] = class_id
             instance[pixels] = id_ if class_id in palette.things else 0
     return label, instance

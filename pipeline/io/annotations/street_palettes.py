@@ -13,7 +13,7 @@ from jaxtyping import UInt8
 
 from pipeline.errors import InputError
 from pipeline.io import palettes
-from pipeline.io.annotations.label_files import LabelImages, some
+from pipeline.io.annotations.label_files import LabelImages, sample_files
 from pipeline.io.palettes import Palette
 
 STREETS = ("camvid", "cityscapes_train", "cityscapes", "carla", "carla_old")
@@ -41,10 +41,12 @@ def better_palette(files: Sequence[Path], name: str) -> str | None:
     """
     if name not in STREETS or _shows_street(files, name):
         return None
-    return the_only([other for other in STREETS if other != name and _shows_street(files, other)], files[0].parent)
+    return single_palette(
+        [other for other in STREETS if other != name and _shows_street(files, other)], files[0].parent
+    )
 
 
-def the_only(names: Sequence[str], folder: Path) -> str | None:
+def single_palette(names: Sequence[str], folder: Path) -> str | None:
     """Returns the palette in which the labels look like a street, or None. Raises InputError for several `names`."""
     if len(names) > 1:
         choices = " or ".join(f"--palette {name}" for name in names)
@@ -55,7 +57,7 @@ def the_only(names: Sequence[str], folder: Path) -> str | None:
 
 
 def _shows_street(files: Sequence[Path], name: str) -> bool:
-    images = LabelImages(some(files), palettes.load(name))
+    images = LabelImages(sample_files(files), palettes.load(name))
     with suppress(InputError):  # they have other ids or colours
         labels = [images.read(path) for path in images.files]
         return images.have_colours_of_classes or looks_like_street(labels, images.palette)

@@ -71,7 +71,7 @@ class MatrixProfile:
     """Converts that light to linear sRGB."""
 
     @classmethod
-    def of(cls, image: Image.Image) -> "MatrixProfile | None":
+    def from_image(cls, image: Image.Image) -> "MatrixProfile | None":
         """Reads the profile of an image. Returns None for other kinds of profiles."""
         data = image.info["icc_profile"]
         (count,) = struct.unpack_from(">I", data, 128)  # the table of tags follows the header

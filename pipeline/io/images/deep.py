@@ -21,7 +21,7 @@ def read_16_bits(path: Path) -> UInt16[np.ndarray, "h w channels"] | None:
     """Returns RGB or RGBA, or None if the file has another type of numbers."""
     content = path.read_bytes()
     if content.startswith(DPX_STARTS):
-        return in_16_bits(_decode_dpx(content))
+        return to_16_bits(_decode_dpx(content))
     values = _decode(content)
     if values is None or values.dtype != np.uint16:
         return None
@@ -30,7 +30,7 @@ def read_16_bits(path: Path) -> UInt16[np.ndarray, "h w channels"] | None:
     return cv2.cvtColor(values, cv2.COLOR_BGRA2RGBA if values.shape[2] == 4 else cv2.COLOR_BGR2RGB)
 
 
-def in_16_bits(frame: Any) -> UInt16[np.ndarray, "h w channels"]:
+def to_16_bits(frame: Any) -> UInt16[np.ndarray, "h w channels"]:
     """Converts an RGB or RGBA frame of PyAV."""
     has_alpha = any(component.is_alpha for component in frame.format.components)
     return frame.to_ndarray(format="rgba64le" if has_alpha else "rgb48le")
@@ -58,7 +58,7 @@ class DpxFile(ImageFile.ImageFile):
     def _open(self) -> None:
         assert self.fp
         frame = _decode_dpx(self.fp.read())
-        image = Image.fromarray((in_16_bits(frame) >> 8).astype(np.uint8))
+        image = Image.fromarray((to_16_bits(frame) >> 8).astype(np.uint8))
         self._mode, self._size, self.im = image.mode, image.size, image.im
         self.info["bits"] = frame.format.components[0].bits
 

@@ -5,7 +5,7 @@ from functools import cache
 from pathlib import Path, PurePosixPath
 
 from pipeline.errors import InputError
-from pipeline.io.video.files import say_left_out
+from pipeline.io.video.files import notice_left_out
 
 IMAGES = (".png", ".jpg", ".jpeg", ".ppm", ".bmp", ".tif", ".tiff", ".webp")
 
@@ -19,7 +19,7 @@ OTHER_IMAGES = (".jfif", ".jpe", ".jp2", ".gif", ".tga", ".exr", ".hdr", ".pgm",
 """A notice says that these are left out."""
 
 
-def by_folder(
+def group_by_folder(
     files: list[str], below: str, endings: tuple[str, ...] = IMAGES, stars: int | None = None
 ) -> dict[str, list[str]]:
     """Returns the files in each subfolder of `below`. Files in `below` itself are listed under `.`.
@@ -45,7 +45,7 @@ def by_folder(
     copied = {PurePosixPath(file).stem for group in folders.values() for file in group} if photos else set()
     if folders:  # beside other images, EXR files are maps
         others = [file for file in others if suffixes[file] != ".exr"]
-    say_left_out(Path(below), others, "convert these images to PNG")
+    notice_left_out(Path(below), others, "convert these images to PNG")
     if missing := photos.keys() - copied:
         raise InputError(f"{photos[min(missing)]}: this format cannot be read: convert the photos to JPEG or PNG")
     return folders
@@ -72,5 +72,5 @@ def _pattern(folder: str) -> re.Pattern[str]:
     )
 
 
-def images_among(names: list[str]) -> list[str]:
+def filter_images(names: list[str]) -> list[str]:
     return [name for name in names if name.lower().endswith((*IMAGES, DPX))]

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from PIL import ExifTags, Image, ImageFile, UnidentifiedImageError
 
-from pipeline.errors import BadFootage, InputError, unreadable
+from pipeline.errors import BadFootage, InputError, as_input_error
 from pipeline.io.images.colour_profiles import is_other_than_srgb
 from pipeline.io.images.deep import has_float_colours
 from pipeline.progress import heartbeat
@@ -27,7 +27,7 @@ Image.MAX_IMAGE_PIXELS = None  # `open_image` checks MOST_PIXELS instead; Pillow
 def open_image(path: Path) -> Iterator[ImageFile.ImageFile]:
     """Opens an image and reads its header. Converts all errors in the block to InputError."""
     heartbeat()
-    with unreadable(f"{path}: is not a readable image", BadFootage), _identify(path) as image:
+    with as_input_error(f"{path}: is not a readable image", BadFootage), _identify(path) as image:
         if image.width * image.height > MOST_PIXELS:
             raise InputError(
                 f"{path}: has {image.width}x{image.height} pixels, more than {MOST_PIXELS:,}: scale it down"

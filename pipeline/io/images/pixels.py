@@ -46,7 +46,7 @@ def with_hidden(rgb: np.ndarray, hidden: Bool[np.ndarray, "h w"] | None) -> np.n
     return frame
 
 
-def hidden_in(frame: np.ndarray) -> Bool[np.ndarray, "h w"] | None:
+def hidden_mask(frame: np.ndarray) -> Bool[np.ndarray, "h w"] | None:
     """Returns where nothing of the footage may stay. In RGBA, that includes all that is not opaque."""
     hidden = getattr(frame, "hidden", None)
     if frame.shape[2] == 4:
@@ -68,16 +68,16 @@ def resized(image: np.ndarray, size: tuple[int, ...]) -> np.ndarray:
     return cv2.resize(image, size, interpolation=cv2.INTER_AREA if size[0] < image.shape[1] else cv2.INTER_LINEAR)
 
 
-def as_levels(values: np.ndarray) -> np.ndarray:
+def round_to_uint8(values: np.ndarray) -> np.ndarray:
     return cv2.convertScaleAbs(np.maximum(values, 0))  # it rounds, and ends at 255
 
 
-def on_black(rgb: UInt8[np.ndarray, "h w 3"], alpha: UInt8[np.ndarray, "h w"]) -> UInt8[np.ndarray, "h w 3"]:
+def composite_on_black(rgb: UInt8[np.ndarray, "h w 3"], alpha: UInt8[np.ndarray, "h w"]) -> UInt8[np.ndarray, "h w 3"]:
     """Returns a transparent image before a black background."""
     return (rgb * (alpha[..., None] / np.float32(255))).round().astype(np.uint8)
 
 
-def strength(change: np.ndarray) -> Float32[np.ndarray, "h w"]:
+def change_strength(change: np.ndarray) -> Float32[np.ndarray, "h w"]:
     """Returns the largest change of a colour channel."""
     red, green, blue = cv2.split(np.abs(change))
     return cv2.max(cv2.max(red, green), blue)
@@ -104,20 +104,20 @@ def with_change(
 
 def painted_share(change: np.ndarray) -> Float32[np.ndarray, "h w"]:
     """Returns 0 for pixels that have not changed, up to 1 for those that have been painted over."""
-    return np.minimum(strength(change) / np.float32(REPLACED), 1)
+    return np.minimum(change_strength(change) / np.float32(REPLACED), 1)
 
 
-def as_png(image: np.ndarray) -> bytes:
+def encode_png(image: np.ndarray) -> bytes:
     """Encodes a mask, RGB or RGBA."""
     ordered = image if image.ndim == 2 else image[..., [2, 1, 0, 3][: image.shape[2]]]
     return cv2.imencode(".png", ordered)[1].tobytes()
 
 
-def encoded(picture: Picture) -> np.ndarray:
+def encode_jpeg(picture: Picture) -> np.ndarray:
     return cv2.imencode(".jpg", picture[..., ::-1], JPEG)[1]
 
 
-def decoded(jpeg: np.ndarray) -> Picture:
+def decode_jpeg(jpeg: np.ndarray) -> Picture:
     picture = cv2.imdecode(jpeg, cv2.IMREAD_COLOR_RGB)
     if picture is None:
         raise ValueError("a picture is not a JPEG")

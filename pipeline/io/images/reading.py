@@ -21,7 +21,7 @@ from pipeline.io.images.headers import (
     open_image,
     require_one_page,
 )
-from pipeline.io.images.pixels import on_black
+from pipeline.io.images.pixels import composite_on_black
 from pipeline.io.images.stored import StoredImage
 
 ColoursAndAlpha = tuple[np.ndarray, UInt8[np.ndarray, "h w"] | None]
@@ -62,7 +62,7 @@ class ImageSequence:
                 known = np.nan_to_num(rgb.astype(np.float32), nan=black, posinf=white, neginf=black)
                 rgb = ((known - black) * (256 / (white - black))).clip(0, 255).astype(np.uint8)
             if alpha is not None and self._any_visible():
-                rgb = on_black(rgb, alpha)
+                rgb = composite_on_black(rgb, alpha)
             yield rgb
 
     def stored(self, t: int) -> StoredImage:
@@ -71,7 +71,7 @@ class ImageSequence:
             image = _read_stored(self._files[t], file)
             is_deep_grey = file.mode[0] in "IF"
         if image is None:  # for example CMYK, or fractions
-            return StoredImage.of(next(self.read(range(t, t + 1))))
+            return StoredImage.from_array(next(self.read(range(t, t + 1))))
         if is_deep_grey:
             return replace(image, per_level=self._limits()[1] / 256)
         return image if image.alpha is None or self._any_visible() else replace(image, alpha=None)
@@ -125,15 +125,15 @@ def _read_pages(
 
 def _read_stored(path: Path, file: ImageFile.ImageFile) -> StoredImage | None:
     """Returns the image with all its bits, or None if its values cannot be converted to sRGB and back."""
-    profile = MatrixProfile.of(file) if is_other_than_srgb(file) else None
+    profile = MatrixProfile.from_image(file) if is_other_than_srgb(file) else None
     if file.mode in ("CMYK", "F") or (is_other_than_srgb(file) and not profile):
         return None
     if has_deep_pixels(file) and exif_orientation(file) == 1:
         values = read_16_bits(path)
-        return None if values is None else StoredImage.of(values, profile)
+        return None if values is None else StoredImage.from_array(values, profile)
     if file.mode[0] == "I":
         return None
-    return StoredImage.of(
+    return StoredImage.from_array(
         np.asarray(_load_upright(file).convert("RGBA" if file.has_transparency_data else "RGB")), profile
     )
 

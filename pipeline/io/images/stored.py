@@ -10,7 +10,7 @@ import numpy as np
 from jaxtyping import Bool, Float32, UInt, UInt8
 
 from pipeline.io.images.colour_profiles import MatrixProfile
-from pipeline.io.images.pixels import Levels, Picture, as_levels
+from pipeline.io.images.pixels import Levels, Picture, round_to_uint8
 
 PNG_HEADER = 33
 """The length of the signature and the first chunk of a PNG file, in bytes."""
@@ -26,7 +26,9 @@ class StoredImage:
     profile: MatrixProfile | None = None
 
     @classmethod
-    def of(cls, channels: UInt[np.ndarray, "h w channels"], profile: MatrixProfile | None = None) -> "StoredImage":
+    def from_array(
+        cls, channels: UInt[np.ndarray, "h w channels"], profile: MatrixProfile | None = None
+    ) -> "StoredImage":
         """Wraps an RGB or RGBA array."""
         alpha = channels[..., 3] if channels.shape[2] == 4 else None
         return cls(channels[..., :3], alpha, np.iinfo(channels.dtype).max / 255, profile)
@@ -42,7 +44,7 @@ class StoredImage:
 
     def in_8_bits(self) -> tuple[Picture, UInt8[np.ndarray, "h w"] | None]:
         opacity = self.opacity()
-        return as_levels(self.colours()), None if opacity is None else as_levels(255 * opacity)
+        return round_to_uint8(self.colours()), None if opacity is None else round_to_uint8(255 * opacity)
 
     def with_change(
         self, before: Picture, after: Levels, hidden: Bool[np.ndarray, "h w"] | None = None
@@ -51,8 +53,8 @@ class StoredImage:
 
         `before` is this image as it was read: in sRGB, and black where it is transparent.
         """
-        new = without_black(after, self.opacity())
-        change = new - without_black(before, self.opacity())
+        new = unpremultiply(after, self.opacity())
+        change = new - unpremultiply(before, self.opacity())
         colours, is_changed = self.colours() + change, change.any(axis=-1)
         if hidden is not None:
             colours[hidden] = new[hidden]
@@ -80,7 +82,7 @@ class StoredImage:
         path.write_bytes(content)
 
 
-def without_black(rgb: Levels, opacity: Float32[np.ndarray, "h w"] | None) -> Float32[np.ndarray, "h w 3"]:
+def unpremultiply(rgb: Levels, opacity: Float32[np.ndarray, "h w"] | None) -> Float32[np.ndarray, "h w 3"]:
     """Returns the colours of a transparent image that is shown on black. They are 0 where nothing of it is seen."""
     if opacity is None:
         return rgb.astype(np.float32)

@@ -4,7 +4,7 @@ It is a YAML file: a built-in one in this folder, or one given by its path in pa
 
 palette.py       the classes `Palette` and `Class`
 files.py         loads and saves the YAML files
-of_tools.py      makes a palette from the list of classes of a labelling tool
+class_lists.py   makes a palette from the list of classes of a labelling tool
 colours.py       chooses colours for new classes
 """
 

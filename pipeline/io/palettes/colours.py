@@ -12,7 +12,7 @@ APART = 28
 """Colours with this distance in CIELAB are easy to tell apart."""
 
 
-def distinct(count: int, taken: Sequence[Colour] = ()) -> list[Colour]:
+def distinct_colours(count: int, taken: Sequence[Colour] = ()) -> list[Colour]:
     """Returns colours that people can tell apart, also from those that are `taken` and from black ("no label")."""
     candidates, lab = _pleasant_colours()
     nearest = np.linalg.norm(lab[:, None] - as_lab(np.array([(0, 0, 0), *taken])), axis=-1).min(axis=1)
@@ -25,7 +25,7 @@ def distinct(count: int, taken: Sequence[Colour] = ()) -> list[Colour]:
     return chosen
 
 
-def resembling(real: Integer[np.ndarray, "n 3"]) -> list[Colour]:
+def resembling_colours(real: Integer[np.ndarray, "n 3"]) -> list[Colour]:
     """Returns colours that people can tell apart, and that remind them of the `real` ones.
 
     The first ones come nearest.
@@ -41,7 +41,7 @@ def resembling(real: Integer[np.ndarray, "n 3"]) -> list[Colour]:
     return chosen
 
 
-def of_voc(index: int) -> Colour:
+def voc_colour(index: int) -> Colour:
     """Returns a colour in the table of Pascal VOC. Many programs use it for the ids of any classes."""
     red, green, blue = (sum((index >> (3 * n + channel) & 1) << (7 - n) for n in range(3)) for channel in range(3))
     return red, green, blue

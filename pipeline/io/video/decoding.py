@@ -10,7 +10,7 @@ import av
 from av.stream import Disposition
 
 from pipeline.errors import BadFootage, InputError
-from pipeline.fingerprint import file_sha256
+from pipeline.hashing import file_sha256
 from pipeline.io.video import timestamps
 from pipeline.io.video.display import SUPPORTED
 from pipeline.progress import notice, with_heartbeats

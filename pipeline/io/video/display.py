@@ -13,9 +13,9 @@ import numpy as np
 from av.video.reformatter import Interpolation
 from jaxtyping import UInt8
 
-from pipeline.io.images.pixels import on_black, resized
+from pipeline.io.images.pixels import composite_on_black, resized
 from pipeline.io.video import hdr
-from pipeline.io.video.reformatting import reformatted
+from pipeline.io.video.reformatting import reformat
 
 BT709 = 1
 """The number of the standard BT.709 for colours in video files."""
@@ -56,7 +56,7 @@ class DisplayProperties:
     """Whether to use the alpha channel. Transparent pixels are black."""
 
     @classmethod
-    def of(cls, first: Any, stream: Any) -> "DisplayProperties":
+    def from_stream(cls, first: Any, stream: Any) -> "DisplayProperties":
         """Reads the properties from a stream and its first frame."""
         ratio = stream.sample_aspect_ratio
         curve = hdr.CURVES.get(stream.codec_context.color_trc)
@@ -97,9 +97,9 @@ class DisplayProperties:
             width, height = size[::-1] if self._is_turned else size
             scale = {"width": width, "height": height, "interpolation": Interpolation.BICUBIC}
         options = scale | {"interpolation": Interpolation.BICUBIC | ACCURATE} if accurate and not self.curve else scale
-        rgb = reformatted(self._to_bt709(frame) if self.curve else frame, "rgb24", **options).to_ndarray()
+        rgb = reformat(self._to_bt709(frame) if self.curve else frame, "rgb24", **options).to_ndarray()
         if self.has_alpha:
-            rgb = on_black(rgb, opacity(frame, **scale))
+            rgb = composite_on_black(rgb, opacity(frame, **scale))
         return self.upright(rgb)
 
     def upright(self, image: np.ndarray) -> np.ndarray:
@@ -137,5 +137,5 @@ def is_yuv(frame: Any) -> bool:
 
 def opacity(frame: Any, **size: Any) -> UInt8[np.ndarray, "h w"]:
     """Returns the alpha channel. `size`: as for `reformat`."""
-    alpha: UInt8[np.ndarray, "h w"] = reformatted(frame, "rgba", **size).to_ndarray()[..., 3]
+    alpha: UInt8[np.ndarray, "h w"] = reformat(frame, "rgba", **size).to_ndarray()[..., 3]
     return alpha

@@ -16,7 +16,7 @@ from jaxtyping import UInt8
 from pipeline.io import outputs
 from pipeline.io.video.display import BT709
 from pipeline.io.video.planes import H264, UNSPECIFIED, Format, with_even_size
-from pipeline.io.video.reformatting import reformatted
+from pipeline.io.video.reformatting import reformat
 from pipeline.io.video.sound import Sound
 
 KEYFRAME_INTERVAL = 15
@@ -109,7 +109,7 @@ def encoding(
 def _from_rgb(rgb: UInt8[np.ndarray, "h w 3"], format: Format) -> Any:
     assert format.matrix == BT709 and not format.is_full_range
     frame = av.VideoFrame.from_ndarray(np.ascontiguousarray(with_even_size(rgb)), format="rgb24")
-    return reformatted(frame, format.pixels, dst_colorspace=Colorspace.ITU709)
+    return reformat(frame, format.pixels, dst_colorspace=Colorspace.ITU709)
 
 
 def _add_stream(container: Any, rate: Fraction, crf: int, format: Format) -> Any:

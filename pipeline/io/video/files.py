@@ -31,7 +31,7 @@ def find_videos(folder: Path, endings: tuple[str, ...], files: list[str] | None 
     `files`: those to look at; None = all.
     """
     videos: dict[str, Path] = {}
-    for file in videos_among(folder, folders.files(folder) if files is None else files):
+    for file in filter_videos(folder, folders.list_files(folder) if files is None else files):
         if PurePath(file).suffix.lower() in endings:
             clip = PurePath(file).with_suffix("").as_posix().removesuffix("/video")
             if clip in videos:
@@ -42,7 +42,7 @@ def find_videos(folder: Path, endings: tuple[str, ...], files: list[str] | None 
     return videos
 
 
-def videos_among(folder: Path, files: list[str]) -> list[str]:
+def filter_videos(folder: Path, files: list[str]) -> list[str]:
     """Returns the videos in a list of files, which are relative to `folder`.
 
     If there are any, a notice names footage that cannot be read.
@@ -54,11 +54,13 @@ def videos_among(folder: Path, files: list[str]) -> list[str]:
     for file in sorted(videos, key=lambda file: VIDEOS.index(_ending(file))):
         best.setdefault(str(PurePosixPath(file).with_suffix("")), file)
     copies = {file for file in videos if _ending(file) not in COMMON} - {*best.values()}
-    say_left_out(folder, sorted(copies), "a video of the same name is used")
+    notice_left_out(folder, sorted(copies), "a video of the same name is used")
     not_text = [file for file, start in no_mpeg.items() if b"\0" in start or not start]
-    say_left_out(folder, not_text, "this is no MPEG video")
+    notice_left_out(folder, not_text, "this is no MPEG video")
     if videos:
-        say_left_out(folder, [file for file in files if _ending(file) in OTHER_FORMATS], "convert this format to mp4")
+        notice_left_out(
+            folder, [file for file in files if _ending(file) in OTHER_FORMATS], "convert this format to mp4"
+        )
     return [file for file in videos if file not in copies]
 
 
@@ -75,7 +77,7 @@ def _first_bytes(path: Path) -> bytes | None:
         return None
 
 
-def say_left_out(folder: Path, files: list[str], why: str) -> None:
+def notice_left_out(folder: Path, files: list[str], why: str) -> None:
     """Prints a notice, unless there are no files."""
     if files:
         more = f" and {len(files) - 3} more" if len(files) > 3 else ""

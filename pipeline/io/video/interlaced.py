@@ -8,7 +8,7 @@ from typing import Any
 import av
 
 
-def deinterlaced(frames: Iterator[Any]) -> Iterator[Any]:
+def deinterlace(frames: Iterator[Any]) -> Iterator[Any]:
     """Yields as many frames as it gets. Those that are not marked as interlaced stay as they are."""
     for frame in frames:
         if frame.interlaced_frame:

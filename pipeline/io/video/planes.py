@@ -15,9 +15,9 @@ import numpy as np
 from av.video.reformatter import ColorRange
 from jaxtyping import Bool, Float32
 
-from pipeline.io.images.deep import in_16_bits
+from pipeline.io.images.deep import to_16_bits
 from pipeline.io.images.pixels import Levels, Picture, painted_share, resized, with_change
-from pipeline.io.images.stored import StoredImage, without_black
+from pipeline.io.images.stored import StoredImage, unpremultiply
 from pipeline.io.video.display import BT709, UNKNOWN, DisplayProperties, is_yuv
 
 Plane = Float32[np.ndarray, "_ _"]
@@ -66,7 +66,7 @@ class Format:
     """The orientation and the shape of the pixels; None = upright and square."""
 
     @classmethod
-    def of(cls, frame: Any, stream: Any, display: DisplayProperties) -> "Format":
+    def from_stream(cls, frame: Any, stream: Any, display: DisplayProperties) -> "Format":
         if display.curve:  # HDR is read as BT.709
             return cls(subsampling=None)
         # A frame of ProRes has 0 if only the container says it.
@@ -201,7 +201,7 @@ def _store_edited(
 ) -> None:
     """Writes `planes` plus the change to `out`, which has the numbers of each plane in the format `result`."""
     alpha = planes[3] if result.has_alpha else None
-    old, new = (with_even_size(without_black(rgb, alpha)) for rgb in (before, after))
+    old, new = (with_even_size(unpremultiply(rgb, alpha)) for rgb in (before, after))
     painted = painted_share(new - old)
     old_planes, new_planes = (cv2.split(cv2.transform(rgb, result.from_rgb())) for rgb in (old, new))
     for number, (zero, step) in enumerate(result.codes()):
@@ -223,15 +223,15 @@ def as_image(frame: Any, rgb: Picture, display: DisplayProperties, source: Forma
     `rgb`: as it was read.
     """
     if source.bits <= 8 and not source.has_alpha:
-        return StoredImage.of(rgb)
+        return StoredImage.from_array(rgb)
     if source.subsampling:
         planes = _read_planes(frame, replace(source, subsampling="444"))
         colours = cv2.transform(cv2.merge(planes[:3]), np.linalg.inv(source.from_rgb())) / 255
         channels = np.rint(65535 * np.dstack([colours, *planes[3:]]).clip(0, 1)).astype(np.uint16)
     else:
-        channels = in_16_bits(frame)[..., : 4 if source.has_alpha else 3]
+        channels = to_16_bits(frame)[..., : 4 if source.has_alpha else 3]
     shown = display.upright(resized(channels, (display.stretched or display.width, display.height)))
-    return StoredImage.of(shown if source.bits > 8 else np.rint(shown / 257).astype(np.uint8))
+    return StoredImage.from_array(shown if source.bits > 8 else np.rint(shown / 257).astype(np.uint8))
 
 
 def with_even_size(image: np.ndarray) -> np.ndarray:

@@ -37,15 +37,15 @@ def properties(path: Path, frames_per_second: float | None = None) -> VideoPrope
     with decoding.open_video(path) as (container, stream):
         first = decoding.first_frame(path, decoding.decode(container, stream))
         selected = frame_rate.select(path, times, frames_per_second, first)
-        height, width = DisplayProperties.of(first, stream).size
+        height, width = DisplayProperties.from_stream(first, stream).size
     rate = f"{selected.rate.numerator}/{selected.rate.denominator}"
     return VideoProperties(sum(selected.copies), height, width, rate, selected.rate_varies, selected.in_gaps)
 
 
-def from_header(path: Path, frames_per_second: float) -> VideoProperties:
+def estimate_properties(path: Path, frames_per_second: float) -> VideoProperties:
     """Estimates `properties` from the header. Decodes only the first frame, which says how the video is turned."""
     with decoding.open_video(path) as (container, stream):
-        height, width = DisplayProperties.of(
+        height, width = DisplayProperties.from_stream(
             decoding.first_frame(path, decoding.decode(container, stream)), stream
         ).size
         seconds = stream.duration * stream.time_base if stream.duration else (container.duration or 0) / av.time_base

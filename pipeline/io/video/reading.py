@@ -19,7 +19,7 @@ from pipeline.errors import BadFootage
 from pipeline.io.images.stored import StoredImage
 from pipeline.io.video import decoding, frame_rate
 from pipeline.io.video.display import DisplayProperties, opacity
-from pipeline.io.video.interlaced import deinterlaced
+from pipeline.io.video.interlaced import deinterlace
 from pipeline.io.video.planes import Format, as_image
 from pipeline.progress import notice
 
@@ -81,7 +81,7 @@ class Video:
             first = decoding.first_frame(self.path, decoding.decode(container, stream))
             selected = frame_rate.select(self.path, times, None, first, as_filmed=True)
             self.display = _display_properties(self.path, first, stream)
-            self.format = Format.of(first, stream, self.display)
+            self.format = Format.from_stream(first, stream, self.display)
         self.height, self.width = self.display.size
         self.size = self.width, self.height
         self.bits: int = first.format.components[0].bits
@@ -208,13 +208,13 @@ def _selected_frames(
         display = _display_properties(path, first, stream)
         others = islice(decoded, len(selected.copies) - 1) if times.ends_early else decoded
         whole = _check_frames(path, first, others, len(selected.copies))
-        for copies, frame in zip(selected.copies, deinterlaced(whole), strict=True):
+        for copies, frame in zip(selected.copies, deinterlace(whole), strict=True):
             if copies:
                 yield frame, copies, display
 
 
 def _display_properties(path: Path, first: Any, stream: Any) -> DisplayProperties:
-    display = DisplayProperties.of(first, stream)
+    display = DisplayProperties.from_stream(first, stream)
     return replace(display, has_alpha=False) if display.has_alpha and not _any_visible(path) else display
 
 

@@ -16,7 +16,7 @@ class _Reformatters(threading.local):
 _REFORMATTERS = _Reformatters()
 
 
-def reformatted(frame: Any, format: str, **options: Any) -> Any:
+def reformat(frame: Any, format: str, **options: Any) -> Any:
     """Does the same as `frame.reformat`, but keeps the reformatter.
 
     For small frames, setting up a new one for each frame takes most of the time.

@@ -18,12 +18,12 @@ import numpy as np
 from av.video.reformatter import Colorspace, Interpolation
 from jaxtyping import UInt8
 
-from pipeline.errors import InputError, unreadable
-from pipeline.fingerprint import file_sha256
+from pipeline.errors import InputError, as_input_error
+from pipeline.hashing import file_sha256
 from pipeline.io.video.display import ACCURATE, BT709
 from pipeline.io.video.encoding import encoding
 from pipeline.io.video.planes import BT601, Format, with_even_size
-from pipeline.io.video.reformatting import reformatted
+from pipeline.io.video.reformatting import reformat
 from pipeline.progress import heartbeat
 
 CRF = 13
@@ -62,13 +62,13 @@ def encoding_frames(
 
         def append(rgb: UInt8[np.ndarray, "h w 3"]) -> None:
             frame = av.VideoFrame.from_ndarray(with_even_size(rgb), format="rgb24")
-            encode(reformatted(frame, "yuv420p", dst_colorspace=colorspace, interpolation=TO_YUV))
+            encode(reformat(frame, "yuv420p", dst_colorspace=colorspace, interpolation=TO_YUV))
             heartbeat()
 
         yield append
 
 
-def index_of(path: Path) -> dict[str, Any]:
+def build_index(path: Path) -> dict[str, Any]:
     """Returns the JSON values that `StoredVideo` needs. A packet is a frame: its offset, size and CRC-32."""
     with av.open(str(path.absolute())) as container:
         stream: Any = container.streams.video[0]
@@ -94,18 +94,18 @@ class StoredVideo:
 
     def read_into(self, t: int, rgb: UInt8[np.ndarray, "h w 3"]) -> None:
         number, place = divmod(t, self._index["group"])
-        with unreadable(self._problem):
+        with as_input_error(self._problem):
             frame = _RECENT.group(self, number)[place]
-        rgb[:] = reformatted(frame, "rgb24", interpolation=TO_RGB).to_ndarray()
+        rgb[:] = reformat(frame, "rgb24", interpolation=TO_RGB).to_ndarray()
 
     def is_portable(self) -> bool:
         """Returns whether older readers get the right colours: see `encoding_frames`."""
-        with unreadable(self._problem):
+        with as_input_error(self._problem):
             return bool(self.decode_group(0)[0].colorspace == BT601)
 
     def require_whole(self) -> None:
         """Raises InputError if any byte of the file has changed."""
-        with unreadable(self._problem):
+        with as_input_error(self._problem):
             if file_sha256(self.path) != self._index["sha256"]:
                 raise InputError(self._problem)
 

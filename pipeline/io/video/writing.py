@@ -14,7 +14,7 @@ from jaxtyping import UInt8
 
 from pipeline.errors import InputError
 from pipeline.io import outputs
-from pipeline.io.images.pixels import HidingFrame, Levels, as_levels, hidden_in, with_hidden
+from pipeline.io.images.pixels import HidingFrame, Levels, hidden_mask, round_to_uint8, with_hidden
 from pipeline.io.images.stored import StoredImage
 from pipeline.io.recording import FrameFolder, Recording, read_video
 from pipeline.io.video import Video, planes, sound
@@ -134,18 +134,18 @@ def _conversion(
     plain = PRORES if is_prores else H264
     notice_odd_size(path, size)
     if original is None:
-        return plain, as_levels
+        return plain, round_to_uint8
     source = original.format
     is_edit = shows_original and size == (original.height, original.width)
     if is_edit:
-        notice_all(lost_in_picture(original, is_prores=is_prores))
+        notice_all(describe_picture_losses(original, is_prores=is_prores))
     has_planes_to_keep = source.subsampling and (is_prores or not source.has_alpha)
     has_more_than_rgb = is_prores and (source.bits > 8 or source.has_alpha)
     if is_edit and (has_planes_to_keep or has_more_than_rgb):
         result = source.as_prores() if is_prores else source.as_h264()
         return result, _change_adder(original, result)
     primaries, transfer = (BT709 if tag == UNSPECIFIED else tag for tag in (source.primaries, source.transfer))
-    return replace(plain, primaries=primaries, transfer=transfer), as_levels
+    return replace(plain, primaries=primaries, transfer=transfer), round_to_uint8
 
 
 def notice_odd_size(path: Path, size: tuple[int, ...]) -> None:
@@ -164,14 +164,14 @@ def _conversion_with_alpha(
 
         def convert_on_black(rgba: np.ndarray) -> Any:
             on_black = rgba[..., :3] * (rgba[..., 3:] / np.float32(255))
-            return convert(with_hidden(on_black, hidden_in(rgba)))
+            return convert(with_hidden(on_black, hidden_mask(rgba)))
 
         return format, convert_on_black
     result = replace(original.format, has_alpha=True).as_prores()
     add_changes = _change_adder(original, result)
 
     def convert_with_alpha(rgba: np.ndarray) -> Any:
-        frame = add_changes(with_hidden(rgba[..., :3], hidden_in(rgba)))
+        frame = add_changes(with_hidden(rgba[..., :3], hidden_mask(rgba)))
         return planes.with_opacity(frame, rgba[..., 3], result)
 
     return result, convert_with_alpha
@@ -183,11 +183,13 @@ def _change_adder(original: Recording, result: Format) -> Callable[[Levels], Any
     originals = original.decoded() if isinstance(original, Video) and has_planes else original.stored()
 
     def convert(after: Levels) -> Any:
-        frame, hidden = next(originals, None), hidden_in(after)
+        frame, hidden = next(originals, None), hidden_mask(after)
         after = np.asarray(after)
         if frame is None:  # the result is longer
             after = result.display.as_stored(after) if result.display else after
-            return planes.edited_image(StoredImage.of(as_levels(after)), as_levels(after), after, result)
+            return planes.edited_image(
+                StoredImage.from_array(round_to_uint8(after)), round_to_uint8(after), after, result
+            )
         if isinstance(original, Video) and has_planes:
             return planes.edited_frame(frame, original.display.rgb(frame), after, original.format, result, hidden)
         before, image = frame
@@ -196,16 +198,16 @@ def _change_adder(original: Recording, result: Format) -> Callable[[Levels], Any
     return convert
 
 
-def losses(original: Recording, *, is_prores: bool) -> list[str]:
+def describe_losses(original: Recording, *, is_prores: bool) -> list[str]:
     """Returns a sentence for each thing that a result cannot keep of this footage.
 
     Raises InputError if its sound is damaged.
     """
     of_sound = sound.notices(original.path, prores=is_prores) if isinstance(original, Video) else []
-    return [*lost_in_picture(original, is_prores=is_prores), *of_sound]
+    return [*describe_picture_losses(original, is_prores=is_prores), *of_sound]
 
 
-def lost_in_picture(original: Recording, *, is_prores: bool) -> Iterator[str]:
+def describe_picture_losses(original: Recording, *, is_prores: bool) -> Iterator[str]:
     name, source = original.path.name, original.format
     if isinstance(original, Video) and original.display.curve:
         yield f"{name} is HDR ({original.display.curve}), but results are SDR, with 8 bits a colour"
@@ -231,11 +233,11 @@ def saving_images(
     """
     originals = original.stored() if original is not None and is_edit else None
     for t, rgb in enumerate(frames):
-        before, image = next(originals) if originals else (rgb, StoredImage.of(rgb))
+        before, image = next(originals) if originals else (rgb, StoredImage.from_array(rgb))
         name = PurePosixPath(f"{t:06d}.png")
         if isinstance(original, FrameFolder):
             name = PurePosixPath(original.files[t]).with_suffix(".png")
-        image = image.with_change(before, np.asarray(rgb[..., :3]), hidden_in(rgb) if originals else None)
+        image = image.with_change(before, np.asarray(rgb[..., :3]), hidden_mask(rgb) if originals else None)
         if rgb.shape[2] == 4:
             image = image.with_opacity(rgb[..., 3])
         image.save(folder / name)

@@ -33,19 +33,19 @@ def allowed_files(root: Path, files: list[str], choices: Choices) -> list[str]:
     readable = [file for file in files if file.lower().endswith((*MAP_FILES, DPX))]
     pictures = [file for file in readable if not file.lower().endswith(EXACT_FILES)]
     for pattern in choices.footage:
-        if not patterns.maps_among(pictures, [pattern.removeprefix("!")]):
+        if not patterns.match_maps(pictures, [pattern.removeprefix("!")]):
             raise _no_match_error(root, f"--footage {shlex.quote(pattern)}", "video or image", pictures)
-    footage = patterns.footage_among(pictures, choices.footage, choices.maps)
+    footage = patterns.match_footage(pictures, choices.footage, choices.maps)
     for word, own in choices.maps.items():
         for pattern in own:
-            names = set(patterns.maps_among(readable, [pattern], choices.footage).values())
+            names = set(patterns.match_maps(readable, [pattern], choices.footage).values())
             if not names or (footage and names.isdisjoint(footage.values())):
                 option = f"--map {shlex.quote(f'{word}={pattern}')}"
                 others = [file for file in readable if file not in footage]
                 kind = "map with the {name} of any footage" if names else "map"
                 raise _no_match_error(root, option, kind, others, footage.values())
     if not choices.footage:
-        return without_maps(files, choices)
+        return drop_named_maps(files, choices)
     if not footage:
         raise InputError(f"--footage: all its files in {root} are maps, or are left out with !: change a pattern")
     if len({file.lower().endswith(VIDEOS) for file in footage}) > 1:
@@ -53,18 +53,18 @@ def allowed_files(root: Path, files: list[str], choices: Choices) -> list[str]:
     return list(footage)
 
 
-def without_maps(files: list[str], choices: Choices) -> list[str]:
+def drop_named_maps(files: list[str], choices: Choices) -> list[str]:
     """Leaves out the files that match a pattern of --map."""
-    maps = patterns.maps_among(files, list(chain.from_iterable(choices.maps.values())), choices.footage)
+    maps = patterns.match_maps(files, list(chain.from_iterable(choices.maps.values())), choices.footage)
     return [file for file in files if file not in maps]
 
 
 def _no_match_error(root: Path, option: str, kind: str, files: list[str], names: Iterable[str] = ()) -> InputError:
     """Returns the error for a pattern without files. It suggests patterns that have some."""
     places = {without_ending(file) if file.lower().endswith(VIDEOS) else file.rpartition("/")[0] for file in files}
-    twin_names = [name for group in path_forms.twins(places).values() for name in group.values()]
+    twin_names = [name for group in path_forms.find_parallel_groups(places).values() for name in group.values()]
     names = list(names) or twin_names or [place.rpartition("/")[2] for place in places]
-    groups = path_forms.at_most(path_forms.forms(files, names), MOST_PATTERNS)
+    groups = path_forms.limit_groups(path_forms.group_by_pattern(files, names), MOST_PATTERNS)
     there = ", ".join(f"{shlex.quote(pattern)} ({len(group)})" for pattern, group in groups.items())
     advice = f"these patterns have files: {there}" if there else "see docs/guide/own-data.md for the formats"
     return InputError(f"{option} matches no {kind} in {root}; {advice}")
@@ -80,13 +80,13 @@ def folder_of_frames(footage: Sequence[str], images: list[str]) -> str:
     return next(fitting, ".")
 
 
-def of_videos(root: Path, files: list[str], videos: list[str], choices: Choices) -> dict[str, Any]:
+def settings_for_videos(root: Path, files: list[str], videos: list[str], choices: Choices) -> dict[str, Any]:
     """Returns the patterns of the footage and its maps, as settings. `videos`: those that may be footage."""
     listed = video_tables.read(root, files)
     videos = [video for video in videos if video not in listed.controls]
     footage, twin_maps = videos, dict[str, Sequences]()
     if not choices.footage:
-        controls = set(control_videos.among(videos, (), listed.captions)[0])
+        controls = set(control_videos.find_controls(videos, (), listed.captions)[0])
         footage = [video for video in videos if video not in controls]
         others, twin_maps = _find_twins_of_footage([video for video in footage if video not in listed.captions])
         footage = [video for video in footage if video not in others]
@@ -96,7 +96,7 @@ def of_videos(root: Path, files: list[str], videos: list[str], choices: Choices)
     )
 
 
-def of_images(files: list[str], sequences: Iterable[list[str]], choices: Choices) -> dict[str, Any]:
+def settings_for_images(files: list[str], sequences: Iterable[list[str]], choices: Choices) -> dict[str, Any]:
     """Returns the patterns of the images and their maps, as settings.
 
     Without maps, `source.frames` says all that is needed.
@@ -104,7 +104,7 @@ def of_images(files: list[str], sequences: Iterable[list[str]], choices: Choices
     footage = {images[0]: images for images in sequences}
     maps = _guess_maps(footage, files)
     if not (maps or choices.has_patterns):
-        return {"skip_controls": len(finding.without_maps(files)) < len(files)}
+        return {"skip_controls": len(finding.drop_map_folders(files)) < len(files)}
     return _as_pattern_settings(
         footage, maps, allowed=list(chain.from_iterable(footage.values())), files=files, choices=choices
     )
@@ -116,7 +116,7 @@ def _find_twins_of_footage(videos: list[str]) -> tuple[set[str], dict[str, Seque
     Twins are groups of videos with the same names, such as X_rgb.mp4 and X_depth.mp4.
     """
     file_of = {without_ending(video): video for video in videos}
-    groups = path_forms.twins(file_of)
+    groups = path_forms.find_parallel_groups(file_of)
     words = {pattern: match[0][1:] for pattern in groups if (match := control_videos.SUFFIX.search(pattern.lower()))}
     chosen = [pattern for pattern in groups if pattern not in words]
     if NAME not in chosen and len(chosen) > 1:
@@ -138,8 +138,8 @@ def _guess_maps(footage: Sequences, files: list[str]) -> dict[str, Sequences]:
     others = (file for file in files if file.lower().endswith(".npy") or not file.lower().endswith(EXACT_FILES))
     file_of = arrays | {file: file for file in others}
     names, maps = list(file_of), {}
-    for word in finding.words_in(names):
-        if map_files := finding.files_of(word, {first: first for first in footage}, names):
+    for word in finding.find_map_names(names):
+        if map_files := finding.find_by_name(word, {first: first for first in footage}, names):
             maps[word] = {first: [file_of[name] for name in own] for first, own in map_files.items()}
 
     def is_picture(word: str) -> bool:
@@ -157,16 +157,16 @@ def _as_pattern_settings(
     used = list(chain.from_iterable(footage.values()))
     maps = {} if choices.maps else maps
     if choices.footage:
-        names = set(patterns.footage_among(footage, choices.footage).values())
+        names = set(patterns.match_footage(footage, choices.footage).values())
     elif choices.maps:
-        names = set(patterns.maps_among(files, list(chain.from_iterable(choices.maps.values()))).values())
+        names = set(patterns.match_maps(files, list(chain.from_iterable(choices.maps.values()))).values())
     else:
         names = _shared_names(maps)
     map_patterns = choices.maps or {
         word: _patterns_of_files(chain.from_iterable(own.values()), names) for word, own in maps.items()
     }
     footage_patterns = choices.footage or _patterns_of_footage(used, allowed, names, map_patterns)
-    name_of = patterns.footage_among(allowed, footage_patterns, map_patterns)
+    name_of = patterns.match_footage(allowed, footage_patterns, map_patterns)
     are_paired = all(_are_paired(own, map_patterns[word], name_of) for word, own in maps.items())
     if (
         name_of.keys() == set(used)
@@ -209,27 +209,27 @@ def _patterns_of_footage(
 
     They take any ending, so that files of another format can be added later.
     """
-    forms = path_forms.forms(used, names) if names else {}
+    forms = path_forms.group_by_pattern(used, names) if names else {}
     wanted, taken = list[str](), set[str]()
     for form in sorted(forms, key=lambda form: (-len(forms[form]), len(form))):
-        pattern, own = f"{without_ending(form)}.*", set(patterns.footage_among(forms[form], [form]).values())
+        pattern, own = f"{without_ending(form)}.*", set(patterns.match_footage(forms[form], [form]).values())
         # `dog copy.mp4` beside dog.mp4 needs a name of its own
         if (NAME in form or len(forms) == 1) and taken.isdisjoint(own) and pattern not in wanted:
             wanted.append(pattern)
             taken |= own
-    if len(patterns.footage_among(used, wanted)) < len(used):
+    if len(patterns.match_footage(used, wanted)) < len(used):
         wanted.append(f"{NAME}.*")
-    unwanted = patterns.footage_among(allowed, wanted, map_patterns).keys() - set(used)
-    twins = path_forms.twins({without_ending(file) for file in allowed}) if unwanted else {}
+    unwanted = patterns.match_footage(allowed, wanted, map_patterns).keys() - set(used)
+    twins = path_forms.find_parallel_groups({without_ending(file) for file in allowed}) if unwanted else {}
     names = names | {name for group in twins.values() for name in group.values()}
     return wanted + [f"!{form}" for form in _patterns_of_files(sorted(unwanted), names)]
 
 
 def _patterns_of_files(files: Iterable[str], names: Iterable[str]) -> list[str]:
-    return list(path_forms.forms(files, names))
+    return list(path_forms.group_by_pattern(files, names))
 
 
 def _are_paired(guessed: Sequences, map_patterns: list[str], name_of: dict[str, str]) -> bool:
     """Returns whether the patterns of a map give each sequence the files that were guessed for it."""
-    matched = patterns.by_name(patterns.maps_among(chain.from_iterable(guessed.values()), map_patterns))
+    matched = patterns.group_by_name(patterns.match_maps(chain.from_iterable(guessed.values()), map_patterns))
     return all(matched.get(name_of.get(first, "?")) == own for first, own in guessed.items())

@@ -19,11 +19,11 @@ import numpy as np
 
 from pipeline.clips.published_splits.names import WORD
 from pipeline.clips.sources import masks, pairing
-from pipeline.clips.sources.frames import by_name, masks_in
+from pipeline.clips.sources.frames import find_masks, images_by_name
 from pipeline.errors import InputError
-from pipeline.io.annotations.label_files import MODES, MOST_OBJECTS, some
+from pipeline.io.annotations.label_files import MODES, MOST_OBJECTS, sample_files
 from pipeline.io.images import read_exact
-from pipeline.io.images.files import IMAGES, by_folder, subfolder
+from pipeline.io.images.files import IMAGES, group_by_folder, subfolder
 from pipeline.progress import track
 
 FRAMES = ("images", "frames", "jpegimages")
@@ -146,20 +146,22 @@ def _is_flat(path: Path) -> bool:
 def _layout_by_usual_names(files: list[str]) -> FolderLayout:
     """Returns the folders with usual names. They may be inside the folder that an archive unpacks to."""
     images = [file for file in files if file.lower().endswith(IMAGES)]
-    tasks = {PurePosixPath(file).parent.as_posix() for file in images if masks.of_label_studio(file)}
-    parents = {*map(PurePosixPath, {file.rpartition("/")[0] for file in images if not masks.of_label_studio(file)})}
+    tasks = {PurePosixPath(file).parent.as_posix() for file in images if masks.match_label_studio_name(file)}
+    parents = {
+        *map(PurePosixPath, {file.rpartition("/")[0] for file in images if not masks.match_label_studio_name(file)})
+    }
     top = PurePosixPath(commonpath(parents) if parents else "")
     folders = {parent.parts[0] for parent in parents if parent.parts}
     inside = {(top / parent.relative_to(top).parts[0]).as_posix() for parent in parents if parent != top}
-    if not named(folders, FRAMES + LABELS) and (tasks or named(inside, LABELS)):
+    if not first_with_name(folders, FRAMES + LABELS) and (tasks or first_with_name(inside, LABELS)):
         folders = inside
-    frames, labels = named(folders, FRAMES), named(folders, LABELS)
+    frames, labels = first_with_name(folders, FRAMES), first_with_name(folders, LABELS)
     if tasks:  # the masks of Label Studio are known by their own names
         return FolderLayout(frames or (top.as_posix() if parents else ""), commonpath(tasks) or ".")
     return FolderLayout(frames, labels)
 
 
-def named(folders: Collection[str], names: Sequence[str]) -> str:
+def first_with_name(folders: Collection[str], names: Sequence[str]) -> str:
     """Returns the folder with the first of these names, or an empty string."""
     return next(
         (folder for name in names for folder in sorted(folders) if PurePosixPath(folder).name.lower() == name), ""
@@ -172,18 +174,18 @@ def _is_paired(root: Path, files: list[str], layout: FolderLayout) -> bool:
         return False
     if have_same_names(files, layout.frames, layout.labels):
         return True
-    labels = by_name(files, layout.labels)
-    if any(map(masks.of_label_studio, labels.values())):
+    labels = images_by_name(files, layout.labels)
+    if any(map(masks.match_label_studio_name, labels.values())):
         return True
     with suppress(InputError):
-        masks_in(root, files, layout.frames, layout.labels)
-        return all(map(masks.has_one_class, some([root / file for file in labels.values()])))
+        find_masks(root, files, layout.frames, layout.labels)
+        return all(map(masks.has_one_class, sample_files([root / file for file in labels.values()])))
     return False
 
 
 def have_same_names(files: list[str], frames: str, labels: str) -> bool:
     """Returns whether any label image has the subfolder and the name of a frame."""
-    frame_files, label_files = by_folder(files, frames), by_folder(files, labels)
+    frame_files, label_files = group_by_folder(files, frames), group_by_folder(files, labels)
     return any(
         pairing.partners(frame_files.get(folder, []), own, use_numbers=False) for folder, own in label_files.items()
     )
@@ -209,7 +211,7 @@ def _find_layouts(labels: Folders, footage: Folders) -> list[FolderLayout]:
         share_no_frames = sum(map(len, same.values())) == len(set().union(*same.values()))
         if have_same_depth and share_no_frames:
             layouts = {layout: paired for layout, paired in layouts.items() if layout not in same}
-            layouts[FolderLayout(frames_folder, PurePosixPath(*with_stars(paths)).as_posix())] = set()
+            layouts[FolderLayout(frames_folder, PurePosixPath(*common_pattern(paths)).as_posix())] = set()
     return sorted(layouts)
 
 
@@ -271,14 +273,14 @@ def _generalise_pair(
         other for other in footage if len(other) >= start and other[start : start + len(frames_middle)] == frames_middle
     ]
     partners = {(*other[:start], *labels_middle, *other[start + len(frames_middle) :]): other for other in alike}
-    top = with_stars([other[:start] for other in alike])
+    top = common_pattern([other[:start] for other in alike])
     layout = FolderLayout(
         PurePosixPath(*top, *frames_middle).as_posix(), PurePosixPath(*top, *labels_middle).as_posix()
     )
     return layout, {other: partner for other, partner in partners.items() if other in labels}
 
 
-def with_stars(paths: list[FolderPath]) -> FolderPath:
+def common_pattern(paths: list[FolderPath]) -> FolderPath:
     """Returns one pattern for paths of the same depth, with * where they differ."""
     return tuple(names[0] if len({*names}) == 1 else "*" for names in zip(*paths, strict=True))
 
@@ -290,10 +292,10 @@ def _choose_layout(
 
     Raises InputError if several do, and no usual name decides.
     """
-    layouts = [layout for layout in layouts if not chosen.frames or overlap(layout.frames, chosen.frames)]
-    layouts = [layout for layout in layouts if not chosen.labels or overlap(layout.labels, chosen.labels)]
-    layouts = [layout for layout in layouts if named([layout.frames], (*FRAMES, "rgb"))] or layouts
-    layouts = [layout for layout in layouts if named([layout.labels], LABELS)] or layouts
+    layouts = [layout for layout in layouts if not chosen.frames or are_nested(layout.frames, chosen.frames)]
+    layouts = [layout for layout in layouts if not chosen.labels or are_nested(layout.labels, chosen.labels)]
+    layouts = [layout for layout in layouts if first_with_name([layout.frames], (*FRAMES, "rgb"))] or layouts
+    layouts = [layout for layout in layouts if first_with_name([layout.labels], LABELS)] or layouts
     layouts = _join_splits(layouts)
     if not needs_labels:
         layouts = [*{layout.frames: layout for layout in layouts}.values()]
@@ -305,7 +307,7 @@ def _choose_layout(
     return next(iter(layouts), None)
 
 
-def overlap(a: str, b: str) -> bool:
+def are_nested(a: str, b: str) -> bool:
     """Returns whether one of two folders is the other, or lies in it."""
     return subfolder(a, b) is not None or subfolder(b, a) is not None
 

@@ -14,11 +14,11 @@ from pipeline import params
 from pipeline.clips import published_splits, raw_files, trimming
 from pipeline.clips.given_maps import finding
 from pipeline.clips.sources import SourceSequence, find_sequences, open_sequence
-from pipeline.clips.sources.frames import by_sequence
+from pipeline.clips.sources.frames import group_by_sequence
 from pipeline.clips.sources.videos import footage_files, rate_to_use
 from pipeline.errors import BadFootage, InputError
-from pipeline.io.images.files import by_folder
-from pipeline.io.video.files import videos_among
+from pipeline.io.images.files import group_by_folder
+from pipeline.io.video.files import filter_videos
 from pipeline.params.file import Params
 from pipeline.progress import notice, track
 from pipeline.project.choices import Choices
@@ -30,25 +30,25 @@ from pipeline.project.raw_data import (
     sequence_table,
     shape_source,
 )
-from pipeline.project.raw_data.folder_layout import LABELS, FolderLayout, named
-from pipeline.project.raw_data.known_datasets import Known
-from pipeline.project.raw_data.sequence_table import Row
+from pipeline.project.raw_data.folder_layout import LABELS, FolderLayout, first_with_name
+from pipeline.project.raw_data.known_datasets import KnownDataset
+from pipeline.project.raw_data.sequence_table import SequenceRow
 
 T = TypeVar("T", bound=params.Source)
-Task = Literal["face", "person", "street", "edges", "depth"]
+FootageTask = Literal["face", "person", "street", "edges", "depth"]
 
 FEW_COLOURS, FLAT = 32, 0.85
 """In a picture that looks like labels, FEW_COLOURS colours cover more than the share FLAT of what is not black."""
 
 OTHER_LABELS = re.compile(r"\.(json|xml)$|(^|/)labels/.*\.txt$", re.IGNORECASE)
 
-FINDING = "finding bars and fades"
+FINDING_TITLE = "finding bars and fades"
 FEW_SEQUENCES = 3
 """With more, one progress bar counts the sequences, in place of one for the frames of each."""
 
 
 def find(
-    name: str, path: Path, files: list[str], task: Task, all_params: Params, choices: Choices | None = None
+    name: str, path: Path, files: list[str], task: FootageTask, all_params: Params, choices: Choices | None = None
 ) -> tuple[params.Videos | params.Frames, dict[str, str]]:
     """Returns where the frames are, and their labels, if there are any. Other settings are as in the catalog.
 
@@ -61,9 +61,11 @@ def find(
         return source.model_copy(update=dict.fromkeys(("single_pass", "cut_bars", "skip_fades"), True)), {}
     sequences = find_sequences(source.model_copy(update={"scene_threshold": None}), files)
     trims, damaged = [], {}
-    for sequence in track(sequences, FINDING if len(sequences) > FEW_SEQUENCES else "", len(sequences)):
+    for sequence in track(sequences, FINDING_TITLE if len(sequences) > FEW_SEQUENCES else "", len(sequences)):
         try:
-            trims.append(_find_trim(sequence, raw_files.root(path), FINDING if len(sequences) <= FEW_SEQUENCES else ""))
+            trims.append(
+                _find_trim(sequence, raw_files.root(path), FINDING_TITLE if len(sequences) <= FEW_SEQUENCES else "")
+            )
         except BadFootage as error:
             damaged[sequence.name] = str(error)
     if damaged and not trims:
@@ -82,7 +84,7 @@ def _find_trim(sequence: SourceSequence, root: Path, progress_title: str) -> tri
     trim = trimming.find(track(footage.pictures(), progress_title, footage.num_frames))
     trim.say_which_bars_stay(sequence.name)
     from_first_kept = islice(footage.pictures(), int(trim.kept.argmax()), None)
-    if _looks_like_labels(next(trimming.cropped(from_first_kept, trim.picture))):
+    if _looks_like_labels(next(trimming.crop_frames(from_first_kept, trim.picture))):
         notice(
             f"{sequence.name} has a few flat colours, as label images do, but is taken for footage. "
             "If these are labels, put them into labels/ and their frames into images/, and use --task street."
@@ -91,11 +93,11 @@ def _find_trim(sequence: SourceSequence, root: Path, progress_title: str) -> tri
 
 
 def _choose_source(
-    name: str, path: Path, files: list[str], task: Task, all_params: Params, choices: Choices
+    name: str, path: Path, files: list[str], task: FootageTask, all_params: Params, choices: Choices
 ) -> params.Videos | params.Frames:
     """Returns the source for the files in `path`: videos, or images with their labels if there are any."""
     allowed = file_patterns.allowed_files(raw_files.root(path), files, choices)
-    videos = [] if choices.frames else videos_among(raw_files.root(path), allowed)
+    videos = [] if choices.frames else filter_videos(raw_files.root(path), allowed)
     if choices.footage and videos:
         return _video_source(name, path, files, videos=videos, all_params=all_params, choices=choices)
     pictures = _files_except_maps(files, choices)
@@ -141,21 +143,23 @@ def _choose_source(
     if layout.labels and not has_labels:
         notice(f"The label images in {layout.labels} are not used: only --task street learns from labels.")
     source = _from_catalog(params.Frames, "camvid", all_params, **settings)
-    sequences = by_sequence(source, pictures)[0].values()
-    source = source.model_copy(update=file_patterns.of_images(files, sequences, choices))
-    return frames_source.completed(name, source, files, choices=choices, known=known, uses_labels=has_labels)
+    sequences = group_by_sequence(source, pictures)[0].values()
+    source = source.model_copy(update=file_patterns.settings_for_images(files, sequences, choices))
+    return frames_source.add_splits_and_labels(
+        name, source, files, choices=choices, known=known, uses_labels=has_labels
+    )
 
 
 def _files_except_maps(files: list[str], choices: Choices) -> list[str]:
     """Returns the files among which frames and labels are looked for."""
     if choices.maps:
-        return file_patterns.without_maps(files, choices)
-    return files if choices.frames else finding.without_maps(files)
+        return file_patterns.drop_named_maps(files, choices)
+    return files if choices.frames else finding.drop_map_folders(files)
 
 
 def _find_layout(
     path: Path, files: list[str], choices: Choices, *, needs_labels: bool, has_videos: bool
-) -> tuple[Known | None, FolderLayout]:
+) -> tuple[KnownDataset | None, FolderLayout]:
     """Returns the published data set that the folders belong to, if any, and their layout.
 
     Label images are preferred to outlines.
@@ -173,20 +177,20 @@ def _find_layout(
     layout = folder_layout.find(root, files, chosen, needs_labels=needs_labels, has_videos=has_videos)
     if needs_labels and not layout.labels:
         return None, shape_source.find(root, files, chosen) or layout
-    if known and layout.labels and folder_layout.overlap(layout.labels, published.labels):
+    if known and layout.labels and folder_layout.are_nested(layout.labels, published.labels):
         return known.model_copy(update={"frames_per_second": None, "split": ""}), layout  # a part of it
     return None, layout
 
 
-def _folder_of_frames(path: Path, files: list[str], layout: FolderLayout, task: Task) -> str:
+def _folder_of_frames(path: Path, files: list[str], layout: FolderLayout, task: FootageTask) -> str:
     """Returns `source.frames`. Raises InputError if there are no frames for this task."""
-    if not layout.frames and (alone := layout.labels or named(by_folder(files, "."), LABELS)):
+    if not layout.frames and (alone := layout.labels or first_with_name(group_by_folder(files, "."), LABELS)):
         raise InputError(
             f"{path}: {alone} has label images, but their frames were not found: "
             "put them into images/ and the labels into labels/, "
             "with a subfolder for each recording"
         )
-    if task != "face" and (layout.frames or by_folder(files, ".")):
+    if task != "face" and (layout.frames or group_by_folder(files, ".")):
         return layout.frames or "."
     if path.is_file():
         raise InputError(f"{path} is not a video (mp4, mov, mkv, avi, webm, mts and others)")
@@ -200,10 +204,10 @@ def _video_source(
     """Returns the source of videos. `videos`: those that may be footage."""
     root, settings = raw_files.root(path), params.Videos.newest_reading()
     if path.is_dir():
-        settings |= file_patterns.of_videos(root, files, videos, choices)
+        settings |= file_patterns.settings_for_videos(root, files, videos, choices)
     source = _from_catalog(params.Videos, "videos", all_params, path=str(path), **settings)
     videos = footage_files(source, files)
-    rows = [Row(video, split) for video, split in published_splits.of_files(root, files, videos).items()]
+    rows = [SequenceRow(video, split) for video, split in published_splits.splits_of_files(root, files, videos).items()]
     table = sequence_table.choose(name, rows, path, is_chosen=False, few=choices.few_sequences)
     rate = choices.frames_per_second or rate_to_use([root / row.sequence for row in rows if row.split != "none"])
     return source.model_copy(update={"frames_per_second": rate, "sequences": table})

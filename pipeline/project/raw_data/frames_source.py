@@ -4,33 +4,43 @@ from pathlib import Path
 
 from pipeline import params
 from pipeline.clips import published_splits
-from pipeline.clips.sources.frames import by_sequence
+from pipeline.clips.sources.frames import group_by_sequence
 from pipeline.errors import InputError
-from pipeline.io.images.files import by_folder
+from pipeline.io.images.files import group_by_folder
 from pipeline.progress import notice
 from pipeline.project.choices import Choices
 from pipeline.project.raw_data import label_source, sequence_table, shape_source
-from pipeline.project.raw_data.known_datasets import Known
-from pipeline.project.raw_data.label_source import Labelled
-from pipeline.project.raw_data.sequence_table import Row
+from pipeline.project.raw_data.known_datasets import KnownDataset
+from pipeline.project.raw_data.label_source import LabelledSequence
+from pipeline.project.raw_data.sequence_table import SequenceRow
 
 
-def completed(
-    name: str, source: params.Frames, files: list[str], *, choices: Choices, known: Known | None, uses_labels: bool
+def add_splits_and_labels(
+    name: str,
+    source: params.Frames,
+    files: list[str],
+    *,
+    choices: Choices,
+    known: KnownDataset | None,
+    uses_labels: bool,
 ) -> params.Frames:
     """Returns the source with its table of sequences, and with the settings that read its labels.
 
     The folders of the labels may name the split, also if the labels are not used.
     """
     root = Path(source.path)
-    has_masks = uses_labels and not (known or source.shapes) and label_source.of_masks(source, files) is not None
-    divides = sequence_table.lists_divide(root, files, by_folder(files, source.frames))
+    has_masks = (
+        uses_labels and not (known or source.shapes) and label_source.palette_of_masks(source, files) is not None
+    )
+    divides = sequence_table.lists_divide(root, files, group_by_folder(files, source.frames))
     source = source.model_copy(update={"masks": has_masks, "divide_by_lists": divides})
-    sequences = label_source.sequences(source, files, needs_labels=uses_labels)
-    published = published_splits.of_sequences(
+    sequences = label_source.labelled_sequences(source, files, needs_labels=uses_labels)
+    published = published_splits.splits_of_sequences(
         root, files, {folder: [*own.frames, *own.labels] for folder, own in sequences.items()}
     )
-    rows = [Row(folder, published[folder], len(own.frames), bool(own.labels)) for folder, own in sequences.items()]
+    rows = [
+        SequenceRow(folder, published[folder], len(own.frames), bool(own.labels)) for folder, own in sequences.items()
+    ]
     if known and known.split and not any(row.published in published_splits.HELD_OUT for row in rows):
         notice(f"warning: {known.name} has its split in {known.split}, but no sequence here is of val or test")
     is_from_roboflow = any(".rf." in own.frames[0] for own in sequences.values() if own.frames)
@@ -43,8 +53,8 @@ def completed(
     if not uses_labels:
         source = source.model_copy(update={"labels": None})
         rows += [
-            Row(folder, "", split="none", reason="with label images")
-            for folder in by_sequence(source, files)[0]
+            SequenceRow(folder, "", split="none", reason="with label images")
+            for folder in group_by_sequence(source, files)[0]
             if folder not in sequences
         ]
     table = sequence_table.choose(name, rows, root, is_chosen=bool(choices.frames), few=choices.few_sequences)
@@ -61,10 +71,12 @@ def completed(
     if source.masks:
         return label_source.with_masks(name, source, files, used)
     unused = [sequences[row.sequence] for row in rows if row.split == "none"]
-    return label_source.with_images(name, source, files, used=used, unused=unused, known=known)
+    return label_source.with_label_images(name, source, files, used=used, unused=unused, known=known)
 
 
-def _leave_out_incomplete(name: str, rows: list[Row], sequences: dict[str, Labelled], *, needs_labels: bool) -> None:
+def _leave_out_incomplete(
+    name: str, rows: list[SequenceRow], sequences: dict[str, LabelledSequence], *, needs_labels: bool
+) -> None:
     """Leaves out the sequences that lack frames or labels.
 
     Those without labels stay unless most others are complete. A test split with fewer labels than val is left out, too.

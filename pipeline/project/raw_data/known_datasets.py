@@ -8,12 +8,12 @@ from pathlib import Path, PurePosixPath
 from pydantic import BaseModel, ConfigDict
 
 from pipeline import params
-from pipeline.io.images.files import by_folder, images_among, subfolder
+from pipeline.io.images.files import filter_images, group_by_folder, subfolder
 from pipeline.params import yaml_file
-from pipeline.project.raw_data.folder_layout import FolderLayout, with_stars
+from pipeline.project.raw_data.folder_layout import FolderLayout, common_pattern
 
 
-class Known(BaseModel):
+class KnownDataset(BaseModel):
     """A published data set: a row of known_datasets.yaml."""
 
     model_config = ConfigDict(frozen=True, extra="forbid")
@@ -41,13 +41,13 @@ class Known(BaseModel):
 
 
 @cache
-def table() -> list[Known]:
-    return [Known(**row) for row in yaml_file.read(Path(__file__).with_suffix(".yaml"))]
+def table() -> list[KnownDataset]:
+    return [KnownDataset(**row) for row in yaml_file.read(Path(__file__).with_suffix(".yaml"))]
 
 
-def find(files: list[str]) -> tuple[Known | None, FolderLayout]:
+def find(files: list[str]) -> tuple[KnownDataset | None, FolderLayout]:
     """Returns the data set that these files belong to, and its folders; or None and an empty layout."""
-    examples = {file.rpartition("/")[0]: file for file in images_among(files)}  # folder -> one of its images
+    examples = {file.rpartition("/")[0]: file for file in filter_images(files)}  # folder -> one of its images
     for known in table():
         for frames, labels in known.layouts:
             if (above := _parent_of_pattern(labels, examples)) is None:
@@ -64,11 +64,11 @@ def _parent_of_pattern(pattern: str, folders: Collection[str]) -> str | None:
     all_parts = [tuple(folder.split("/")) for folder in folders]
     for depth in range(max(map(len, all_parts), default=0)):
         if tops := [parts[:depth] for parts in all_parts if subfolder("/".join(parts[depth:]), pattern) is not None]:
-            return PurePosixPath(*with_stars(tops)).as_posix()
+            return PurePosixPath(*common_pattern(tops)).as_posix()
     return None
 
 
-def _matches_files(known: Known, layout: FolderLayout, examples: list[str]) -> bool:
-    frames = by_folder(examples, layout.frames)
-    labelled = frames.keys() & by_folder(examples, layout.labels, stars=layout.frames.count("*"))
+def _matches_files(known: KnownDataset, layout: FolderLayout, examples: list[str]) -> bool:
+    frames = group_by_folder(examples, layout.frames)
+    labelled = frames.keys() & group_by_folder(examples, layout.labels, stars=layout.frames.count("*"))
     return bool(labelled) and all(re.search(known.frame_names, frames[name][0]) for name in labelled)

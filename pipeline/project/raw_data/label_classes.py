@@ -11,10 +11,10 @@ import numpy as np
 from pipeline import params
 from pipeline.errors import InputError
 from pipeline.io import palettes
-from pipeline.io.annotations.label_files import ADVICE, BLACK, CHANNELS, LabelImages, some
+from pipeline.io.annotations.label_files import ADVICE, BLACK, CHANNELS, LabelImages, sample_files
 from pipeline.io.annotations.packed_labels import Labels, PackedLabels
-from pipeline.io.annotations.street_palettes import STREETS, looks_like_street, the_only
-from pipeline.io.palettes import VOID, Class, Palette, of_tools
+from pipeline.io.annotations.street_palettes import STREETS, looks_like_street, single_palette
+from pipeline.io.palettes import VOID, Class, Palette, class_lists
 from pipeline.progress import notice
 from pipeline.project.raw_data import label_values
 from pipeline.project.raw_data.label_values import LabelSurvey
@@ -26,12 +26,13 @@ MOST_UNKNOWN = 2
 NEXT_IDS = 8
 """An unknown id this near to those of a palette is a class of a later version. A larger one means no label."""
 TO_NAME = (
-    f"put {of_tools.CLASS_NAMES} beside the folder of the labels, with a name on each line from id 0, or use --palette"
+    f"put {class_lists.CLASS_NAMES} beside the folder of the labels, "
+    "with a name on each line from id 0, or use --palette"
 )
 
 
 @dataclass(frozen=True)
-class Reading:
+class LabelReading:
     """A way to read the label images of a data set."""
 
     palette: Palette
@@ -44,33 +45,37 @@ class Reading:
         return (PackedLabels(images, self.packing).read(file) for file in files)
 
 
-def with_palette(palette: Palette, survey: LabelSurvey, packing: params.Packing | None) -> Reading:
+def reading_with_palette(palette: Palette, survey: LabelSurvey, packing: params.Packing | None) -> LabelReading:
     """Returns how to read the labels with this palette. Without `packing`, their values decide.
 
     Raises InputError if a label image does not fit the palette.
     """
     if not packing and not _has_colours(palette, survey):
-        packing = label_values.packing_of(survey)
+        packing = label_values.guess_packing(survey)
     if not packing:
-        compared = [*survey.examples, *some(survey.readable)]
+        compared = [*survey.examples, *sample_files(survey.readable)]
         coding = LabelImages(compared, palette, compare_all=True).coding if survey.colours else "grey"
         packing = params.Packing.model_validate({"classes": "colour" if coding in CHANNELS else coding})
-    reading = Reading(palette, packing)
+    reading = LabelReading(palette, packing)
     for _ in reading.read(survey.examples):  # raises InputError for a value that does not fit
         pass
     return reading
 
 
-def with_unknown_ids(palette: Palette, survey: LabelSurvey, packing: params.Packing | None) -> Reading:
-    """Does what `with_palette` does, but adds a few ids that the palette lacks, if most others are known."""
+def reading_with_extended_palette(
+    palette: Palette, survey: LabelSurvey, packing: params.Packing | None
+) -> LabelReading:
+    """Does what `reading_with_palette` does, but adds a few ids that the palette lacks, if most others are known."""
     errors: list[palettes.UnknownId] = []
     while len(errors) <= MOST_UNKNOWN and 2 * len(errors) < len(survey.values):
         try:
-            return replace(with_palette(palette, survey, packing), unknown=tuple(error.id for error in errors))
+            return replace(reading_with_palette(palette, survey, packing), unknown=tuple(error.id for error in errors))
         except palettes.UnknownId as error:
             errors.append(error)
             if error.id < min(palette.num_labels + NEXT_IDS, VOID):
-                palette = replace(palette, classes=(*palette.classes, *of_tools.of_ids([error.id]).classes))
+                palette = replace(
+                    palette, classes=(*palette.classes, *class_lists.palette_from_ids([error.id]).classes)
+                )
             else:
                 palette = replace(palette, void=(*palette.void, error.id))
     raise errors[0]
@@ -82,14 +87,14 @@ def _has_colours(palette: Palette, survey: LabelSurvey) -> bool:
     return bool(colours) and colours <= {class_.colour for class_ in palette.classes}
 
 
-def has_colours_of(path: Path, survey: LabelSurvey) -> bool:
+def uses_listed_colours(path: Path, survey: LabelSurvey) -> bool:
     """Returns whether the label images use any colour of this list. Grey ids cannot be named by it."""
     with suppress(InputError):
-        return not (survey.colours - {BLACK}).isdisjoint(class_.colour for class_ in of_tools.read(path).classes)
+        return not (survey.colours - {BLACK}).isdisjoint(class_.colour for class_ in class_lists.read(path).classes)
     return False
 
 
-def of_street(survey: LabelSurvey, packing: params.Packing | None) -> Reading | None:
+def find_street_reading(survey: LabelSurvey, packing: params.Packing | None) -> LabelReading | None:
     """Returns the built-in palette whose colours the labels have, or in which they show a street."""
     streets = {}
     # VOC's colours tell nothing: tools use them for any classes, and CamVid has some of them.
@@ -97,14 +102,16 @@ def of_street(survey: LabelSurvey, packing: params.Packing | None) -> Reading | 
     are_telling = len(survey.colours - {BLACK}) >= TELLING_COLOURS and not has_voc_colours
     for name in STREETS:
         with suppress(InputError):
-            reading = with_unknown_ids(palettes.load(name), survey, packing)
-            is_street = looks_like_street([label for label, _ in reading.read(some(survey.readable))], reading.palette)
+            reading = reading_with_extended_palette(palettes.load(name), survey, packing)
+            is_street = looks_like_street(
+                [label for label, _ in reading.read(sample_files(survey.readable))], reading.palette
+            )
             if _has_colours(reading.palette, survey) and (is_street or are_telling):
                 return reading
             if is_street:
                 streets[name] = reading
     fitting = [name for name in streets if not streets[name].unknown or len(streets) == 1]
-    if chosen := the_only(fitting, survey.examples[0].parent):
+    if chosen := single_palette(fitting, survey.examples[0].parent):
         notice(
             f"The labels show a street in the palette {chosen}, so the classes get its names. "
             f"For other names, {TO_NAME}."
@@ -113,11 +120,13 @@ def of_street(survey: LabelSurvey, packing: params.Packing | None) -> Reading | 
     return None
 
 
-def by_id(survey: LabelSurvey, packing: params.Packing | None, void: Sequence[int] = ()) -> Reading:
+def reading_with_unnamed_classes(
+    survey: LabelSurvey, packing: params.Packing | None, void: Sequence[int] = ()
+) -> LabelReading:
     """Returns a reading whose classes are named by their ids, or by their colours."""
     folder = survey.examples[0].parent
     try:
-        reading = with_palette(of_tools.of_ids(range(VOID), void), survey, packing)
+        reading = reading_with_palette(class_lists.palette_from_ids(range(VOID), void), survey, packing)
     except InputError as error:
         if packing or survey.greys or len(survey.colours) >= VOID:
             raise InputError(f"{error}; --packing says how classes and objects are stored") from None
@@ -125,10 +134,10 @@ def by_id(survey: LabelSurvey, packing: params.Packing | None, void: Sequence[in
         classes = tuple(
             Class(id_, f"colour {red} {green} {blue}", (red, green, blue)) for id_, (red, green, blue) in colours
         )
-        reading = with_palette(Palette("own", classes, (VOID,)), survey, params.Packing(classes="colour"))
+        reading = reading_with_palette(Palette("own", classes, (VOID,)), survey, params.Packing(classes="colour"))
     ids, in_areas = set[int](), set[int]()
     square = np.ones((3, 3), np.uint8)
-    for label, _ in reading.read([*survey.examples, *some(survey.readable)]):
+    for label, _ in reading.read([*survey.examples, *sample_files(survey.readable)]):
         ids.update(np.unique(label).tolist())
         in_areas.update(np.unique(label[cv2.erode(label, square) == cv2.dilate(label, square)]).tolist())
     if 2 * len(in_areas) <= len(ids):
@@ -143,7 +152,7 @@ def by_id(survey: LabelSurvey, packing: params.Packing | None, void: Sequence[in
     return replace(reading, palette=replace(reading.palette, classes=classes))
 
 
-def with_things(reading: Reading, survey: LabelSurvey) -> Palette:
+def mark_things(reading: LabelReading, survey: LabelSurvey) -> Palette:
     """Returns the palette, with the classes whose objects have numbers marked as things."""
     all_things = replace(
         reading.palette, classes=tuple(replace(class_, thing=True) for class_ in reading.palette.classes)

@@ -7,17 +7,17 @@ from pathlib import Path, PurePosixPath
 
 from pipeline import params, paths
 from pipeline.clips.sources import find_sequences, masks, open_sequence, pairing, shapes
-from pipeline.clips.sources.frames import by_sequence, masks_in
+from pipeline.clips.sources.frames import find_masks, group_by_sequence
 from pipeline.errors import InputError
 from pipeline.io import palettes, tables
-from pipeline.io.annotations.label_files import some
+from pipeline.io.annotations.label_files import sample_files
 from pipeline.io.images.files import subfolder
-from pipeline.io.palettes import VOID, Palette, of_tools
+from pipeline.io.palettes import VOID, Palette, class_lists
 from pipeline.progress import notice, track
 from pipeline.project.raw_data import known_datasets, label_classes, label_values
 from pipeline.project.raw_data.folder_layout import have_same_names
-from pipeline.project.raw_data.known_datasets import Known
-from pipeline.project.raw_data.label_classes import Reading
+from pipeline.project.raw_data.known_datasets import KnownDataset
+from pipeline.project.raw_data.label_classes import LabelReading
 from pipeline.project.raw_data.label_values import LabelSurvey
 
 DROPPED = 40
@@ -26,7 +26,7 @@ Otherwise, a model labels them."""
 
 
 @dataclass(frozen=True)
-class Labelled:
+class LabelledSequence:
     """A sequence of images, with its label files."""
 
     frames: list[str]
@@ -40,20 +40,22 @@ class Labelled:
         return int(bool(self.labels)) + int(self.is_complete)
 
 
-def sequences(source: params.Frames, files: list[str], *, needs_labels: bool) -> dict[str, Labelled]:
+def labelled_sequences(source: params.Frames, files: list[str], *, needs_labels: bool) -> dict[str, LabelledSequence]:
     """Returns each sequence with its label files. With `needs_labels`, raises InputError if none has any."""
-    frames, labels = by_sequence(source, [file for file in files if not masks.of_label_studio(file)])
+    frames, labels = group_by_sequence(source, [file for file in files if not masks.match_label_studio_name(file)])
     root = Path(source.path)
     file_of: dict[str, str] = {}
     if source.shapes:
         file_of = {
             frame: location.file
-            for frame, location in shapes.records(source, files).items()
+            for frame, location in shapes.find_locations(source, files).items()
             if location.has_shapes(root)
         }
     elif source.masks:
-        file_of = {frame: own[0][0] for frame, own in masks_in(root, files, source.frames, str(source.labels)).items()}
-    by_name = {name: Labelled([], [], is_complete=False) for name in labels}
+        file_of = {
+            frame: own[0][0] for frame, own in find_masks(root, files, source.frames, str(source.labels)).items()
+        }
+    by_name = {name: LabelledSequence([], [], is_complete=False) for name in labels}
     for name, own in frames.items():
         paired = [file_of[frame] for frame in own if frame in file_of]
         if not paired:
@@ -62,7 +64,7 @@ def sequences(source: params.Frames, files: list[str], *, needs_labels: bool) ->
             is_complete = 2 * len(paired) > len(own)
         else:
             is_complete = _is_complete(own, labels.get(name, paired), len(paired))
-        by_name[name] = Labelled(own, paired, is_complete)
+        by_name[name] = LabelledSequence(own, paired, is_complete)
     if needs_labels and source.labels and not any(sequence.labels for sequence in by_name.values()):
         raise InputError(
             f"{Path(source.path, source.labels)}: "
@@ -72,23 +74,23 @@ def sequences(source: params.Frames, files: list[str], *, needs_labels: bool) ->
     return dict(sorted(by_name.items()))
 
 
-def with_masks(name: str, source: params.Frames, files: list[str], used: list[Labelled]) -> params.Frames:
+def with_masks(name: str, source: params.Frames, files: list[str], used: list[LabelledSequence]) -> params.Frames:
     """Saves the palette of the masks, and returns the source with it."""
-    palette = of_masks(source, files)
+    palette = palette_of_masks(source, files)
     assert palette
     return _with_background(
         _save_palette(name, source, palette), files, expected=sum(len(sequence.frames) for sequence in used)
     )
 
 
-def with_images(
+def with_label_images(
     name: str,
     source: params.Frames,
     files: list[str],
     *,
-    used: list[Labelled],
-    unused: list[Labelled],
-    known: Known | None,
+    used: list[LabelledSequence],
+    unused: list[LabelledSequence],
+    known: KnownDataset | None,
 ) -> params.Frames:
     """Sets the palette and packing, unless `source` has them.
 
@@ -107,7 +109,7 @@ def with_images(
         notice(
             f"warning: nothing names the label id {id_}, so it {meaning}: you can change that in {paths.palette(name)}"
         )
-    are_blank = [label.min() == VOID for label, _ in reading.read(some(survey.readable))]
+    are_blank = [label.min() == VOID for label, _ in reading.read(sample_files(survey.readable))]
     is_complete = all(sequence.is_complete for sequence in used) and 2 * sum(are_blank) < len(are_blank)
     tracked = reading.packing.classes == "mask" or bool(known and known.tracked)
     settings = {
@@ -118,20 +120,20 @@ def with_images(
     source = source.model_copy(update=settings)
     if named.lower().endswith((".yaml", ".yml")) or (palettes.is_built_in(reading.palette) and named != "voc"):
         return source.model_copy(update={"palette": named or reading.palette.name})
-    source = _save_palette(name, source, label_classes.with_things(reading, survey))
+    source = _save_palette(name, source, label_classes.mark_things(reading, survey))
     if known or reading.packing.has_objects:
         return source
     return _with_background(source, files, expected=len(labels) if is_complete else -1)
 
 
 def _choose_reading(
-    survey: LabelSurvey, named: str, packing: params.Packing | None, known: Known | None
-) -> tuple[Reading, Known | None]:
+    survey: LabelSurvey, named: str, packing: params.Packing | None, known: KnownDataset | None
+) -> tuple[LabelReading, KnownDataset | None]:
     """Returns how to read the labels, and the published data set that they fit, if any.
 
     `named`: a built-in palette, or a file with the classes.
     """
-    is_mask = label_values.packing_of(survey) == params.Packing(classes="mask")
+    is_mask = label_values.guess_packing(survey) == params.Packing(classes="mask")
     if known and known.palette == "object" and named and not is_mask:  # its folders are also used for classes
         known = None
     if known and known.packing:
@@ -146,12 +148,12 @@ def _choose_reading(
         if named or row.telling_value not in survey.greys:
             continue
         with suppress(InputError):
-            reading = label_classes.with_palette(palettes.load(row.palette), survey, packing or row.packing)
+            reading = label_classes.reading_with_palette(palettes.load(row.palette), survey, packing or row.packing)
             notice(f"The labels have the values of {row.name}, so the classes get its names.")
             return reading, row
     if not named and (packing.classes == "mask" if packing else is_mask):
         named = "object"
-    street = None if named else label_classes.of_street(survey, packing)
+    street = None if named else label_classes.find_street_reading(survey, packing)
     reading = street or _reading_of_named_palette(survey, named, packing)
     for row in (row for row in known_datasets.table() if not row.layouts and row.palette == reading.palette.name):
         if not packing and row.packing and row.packing.classes == reading.packing.classes and reading.packing.objects:
@@ -161,15 +163,15 @@ def _choose_reading(
 
 def _reading_of_named_palette(
     survey: LabelSurvey, named: str, packing: params.Packing | None, void: Sequence[int] = ()
-) -> Reading:
+) -> LabelReading:
     """Returns the reading for a built-in palette or a file of classes. Without either, ids name the classes."""
     if not named:
-        return label_classes.by_id(survey, packing, void)
+        return label_classes.reading_with_unnamed_classes(survey, packing, void)
     is_list = named.lower().endswith((".txt", ".csv", ".json"))
-    palette = of_tools.read(paths.raw(named), void) if is_list else palettes.load(named)
+    palette = class_lists.read(paths.raw(named), void) if is_list else palettes.load(named)
     if named.lower().endswith((".yaml", ".yml")):  # its owner can add an id
-        return label_classes.with_palette(palette, survey, packing)
-    return label_classes.with_unknown_ids(palette, survey, packing)
+        return label_classes.reading_with_palette(palette, survey, packing)
+    return label_classes.reading_with_extended_palette(palette, survey, packing)
 
 
 def _save_palette(name: str, source: params.Frames, palette: Palette) -> params.Frames:
@@ -184,7 +186,7 @@ def _with_background(source: params.Frames, files: list[str], *, expected: int) 
     Labelling tools fill the frames that nobody has labelled with the background. `expected`: the number of labelled
     frames if all have labels.
     """
-    background = of_tools.background_of(palettes.load(str(source.palette)))
+    background = class_lists.background_id(palettes.load(str(source.palette)))
     if background is None and "segmentationclass" not in str(source.labels).lower():
         return source
     source = source.model_copy(update={"background": background or 0, "labels_cover": "some"})
@@ -204,7 +206,7 @@ def _file_of_classes(root: Path, files: list[str], labels: list[str], survey: La
 
     `labels`: one of each sequence, which must all agree.
     """
-    by_folder: dict[str, dict[str, str]] = {name: {} for name in ("palette.yaml", *of_tools.LISTS)}
+    by_folder: dict[str, dict[str, str]] = {name: {} for name in ("palette.yaml", *class_lists.LISTS)}
     for file in files:
         folder, _, name = file.rpartition("/")
         if name.lower() in by_folder:
@@ -214,8 +216,8 @@ def _file_of_classes(root: Path, files: list[str], labels: list[str], survey: La
             next((file_in[folder] for folder in map(str, PurePosixPath(label).parents) if folder in file_in), "")
             for label in labels
         } - {""}
-        if not nearest and name in of_tools.COLOUR_LISTS:  # it may come in an archive of its own
-            nearest = {file for file in file_in.values() if label_classes.has_colours_of(root / file, survey)}
+        if not nearest and name in class_lists.COLOUR_LISTS:  # it may come in an archive of its own
+            nearest = {file for file in file_in.values() if label_classes.uses_listed_colours(root / file, survey)}
         different = [*{_read_class_lines(root / file): file for file in sorted(nearest)}.values()]
         if len(different) > 1:
             raise InputError(
@@ -223,7 +225,7 @@ def _file_of_classes(root: Path, files: list[str], labels: list[str], survey: La
                 "export all with one list, or use --palette"
             )
         if different and (
-            name not in of_tools.COLOUR_LISTS or label_classes.has_colours_of(root / different[0], survey)
+            name not in class_lists.COLOUR_LISTS or label_classes.uses_listed_colours(root / different[0], survey)
         ):
             return str(root / different[0])
     return ""
@@ -232,25 +234,25 @@ def _file_of_classes(root: Path, files: list[str], labels: list[str], survey: La
 def _read_class_lines(path: Path) -> tuple[str, ...]:
     """Returns the lines of a list. Their order only matters if it gives the ids."""
     lines = tables.read_text(path).strip().splitlines()
-    return tuple(lines if path.name.lower() == of_tools.CLASS_NAMES else sorted(lines))
+    return tuple(lines if path.name.lower() == class_lists.CLASS_NAMES else sorted(lines))
 
 
-def of_masks(source: params.Frames, files: list[str]) -> Palette | None:
+def palette_of_masks(source: params.Frames, files: list[str]) -> Palette | None:
     """Returns the classes if no label image has the name of a frame, but each shows one class."""
     root, folder = Path(source.path), str(source.labels)
-    are_tasks = any(masks.of_label_studio(file) and subfolder(file, folder) for file in files)
+    are_tasks = any(masks.match_label_studio_name(file) and subfolder(file, folder) for file in files)
     if "*" in folder or (not are_tasks and have_same_names(files, source.frames, folder)):
         return None
     try:
         names = {
-            name for frame_masks in masks_in(root, files, source.frames, folder).values() for _, name in frame_masks
+            name for frame_masks in find_masks(root, files, source.frames, folder).values() for _, name in frame_masks
         }
     except InputError:
         if are_tasks:
             raise
         return None
     # `mask` in FRAME_mask is no class
-    return of_tools.of_names(sorted(names), str(root / folder)) if len(names) > 1 or are_tasks else None
+    return class_lists.palette_from_names(sorted(names), str(root / folder)) if len(names) > 1 or are_tasks else None
 
 
 def _count_labelled(source: params.Frames, files: list[str]) -> int:

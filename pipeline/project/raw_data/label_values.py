@@ -87,7 +87,7 @@ def _read_values(path: Path) -> set[Value]:
     return {(value,) if isinstance(value, int) else (*value, 255)[:4] for _, value in colour_counts}
 
 
-def packing_of(labels: LabelSurvey) -> params.Packing | None:
+def guess_packing(labels: LabelSurvey) -> params.Packing | None:
     """Returns how classes and objects are packed, or None if each value is a class: an id, or a colour."""
     are_grey = all(len({*colour}) == 1 for colour in labels.colours)
     has_tables = any(len(value) > len(CHANNELS) for value in labels.values)

@@ -18,7 +18,7 @@ MASK_OUTLINES = 0.03
 """This share of the pixels of a mask may lie between its two levels."""
 
 
-def of_depth(name: str, frames: Sequence[Values], *, is_picture: bool) -> Meaning:
+def guess_for_depth(name: str, frames: Sequence[Values], *, is_picture: bool) -> Meaning:
     """Returns the meaning of a depth map, and warns if it is in doubt. `is_picture`: it has been saved for viewing."""
     if not all(frame.shape[2] != 3 or is_grey(np.nan_to_num(frame)) for frame in frames):
         notice(
@@ -42,7 +42,7 @@ def of_depth(name: str, frames: Sequence[Values], *, is_picture: bool) -> Meanin
     return "disparity" if is_nearer else farther
 
 
-def of_other(frames: Sequence[Values]) -> Meaning:
+def guess_for_other_map(frames: Sequence[Values]) -> Meaning:
     """Returns `mask` for areas of a few values. Thin lines, such as edges, are a picture."""
     return "mask" if all(_has_few_values(frame) and not _has_thin_lines(frame) for frame in frames) else "picture"
 

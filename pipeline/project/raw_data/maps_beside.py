@@ -12,8 +12,8 @@ from pipeline.clips import given_maps
 from pipeline.clips.given_maps.files import CONTROL, MapsOfSequences
 from pipeline.clips.given_maps.reading import Values
 from pipeline.clips.sources import SourceSequence
-from pipeline.engine import preflight
-from pipeline.errors import InputError, some_names
+from pipeline.engine.checks import preflight
+from pipeline.errors import InputError, format_names
 from pipeline.progress import notice, track
 from pipeline.project.choices import Choices
 from pipeline.project.raw_data import map_meaning
@@ -45,9 +45,9 @@ def settings(
         options: dict[str, Any] = {} if name == word else {"named": word}
         telling_name = map_files[sequences[0].name][0].lower() if word == CONTROL else name
         if any(depth in telling_name for depth in params.DEPTH_MAPS):
-            meaning = map_meaning.of_depth(name, frames, is_picture=is_picture)
+            meaning = map_meaning.guess_for_depth(name, frames, is_picture=is_picture)
         else:
-            meaning = map_meaning.of_other(frames)
+            meaning = map_meaning.guess_for_other_map(frames)
             if meaning == "picture" and is_picture and not EXACT.search(telling_name):
                 options["smooth"] = True  # keeps thin lines
         maps[name] = {"backend": "given", "options": options} if options else {"backend": "given"}
@@ -61,12 +61,12 @@ def _require_usable(sequences: Sequence[SourceSequence], root: Path, map_files: 
     preflight.require_in_project(["extra_maps"])
     if without := [sequence.name for sequence in sequences if sequence.name not in map_files]:
         raise InputError(
-            f"there are none for {some_names(without)}: add them, or choose the footage with --footage PATTERN"
+            f"there are none for {format_names(without)}: add them, or choose the footage with --footage PATTERN"
         )
     # With `single_pass`, only the headers of the videos are read.
     opened = [sequence for sequence in sequences if not sequence.parameters.get("single_pass")]
     for sequence in track(opened, "checking the maps" if len(opened) > 1 else "", len(opened)):
-        given_maps.paired(sequence, root, map_files[sequence.name])
+        given_maps.pair_with_frames(sequence, root, map_files[sequence.name])
 
 
 def _sample_frames(
@@ -75,7 +75,7 @@ def _sample_frames(
     """Returns a few maps of a few sequences, and whether all are pictures: of 8 bits, or from a video in colours."""
     frames, is_picture = [], True
     for n in _sample_indices(len(sequences)):
-        _, maps, _ = given_maps.paired(sequences[n], root, map_files[sequences[n].name])
+        _, maps, _ = given_maps.pair_with_frames(sequences[n], root, map_files[sequences[n].name])
         own = [next(maps.read([t], grey=False)) for t in _sample_indices(len(maps))]
         is_picture &= own[0].dtype == np.uint8 or maps.is_colour_video
         frames += own

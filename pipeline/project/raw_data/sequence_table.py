@@ -8,9 +8,9 @@ from pathlib import Path
 from pipeline import paths
 from pipeline.clips import published_splits
 from pipeline.clips.published_splits import HELD_OUT
-from pipeline.errors import InputError, some_names
+from pipeline.errors import InputError, format_names
 from pipeline.io import manifest, tables
-from pipeline.io.file_order import in_order
+from pipeline.io.file_order import sort_by_number
 
 COLUMNS = ["sequence", "split", "published", "reason"]
 QUICK_SEQUENCES = {"train": 20, "test": 3}
@@ -20,7 +20,7 @@ SHORT = 20
 
 
 @dataclass
-class Row:
+class SequenceRow:
     """A sequence and its split: a row of the table."""
 
     sequence: str
@@ -36,7 +36,7 @@ class Row:
         self.split, self.reason = "none", reason
 
 
-def choose(name: str, rows: Sequence[Row], path: Path, *, is_chosen: bool, few: bool) -> str | None:
+def choose(name: str, rows: Sequence[SequenceRow], path: Path, *, is_chosen: bool, few: bool) -> str | None:
     """Sets the split of the rows.
 
     Returns the setting `source.sequences`: None for ordinary footage, which needs no table.
@@ -50,7 +50,7 @@ def choose(name: str, rows: Sequence[Row], path: Path, *, is_chosen: bool, few: 
     return paths.sequences(name).as_posix()
 
 
-def _split_as_published(rows: Sequence[Row], path: Path, *, is_chosen: bool) -> None:
+def _split_as_published(rows: Sequence[SequenceRow], path: Path, *, is_chosen: bool) -> None:
     """Tests on test, or on val if test is missing or left out.
 
     `is_chosen`: the user has named the folder of the frames.
@@ -79,7 +79,7 @@ def _split_as_published(rows: Sequence[Row], path: Path, *, is_chosen: bool) -> 
             row.leave_out("not in any published split")
 
 
-def _keep_few(rows: Sequence[Row]) -> None:
+def _keep_few(rows: Sequence[SequenceRow]) -> None:
     """Leaves out all but a few sequences of each split, for --quick.
 
     Without a published split, whole sequences are tested on: the ends of all would be too many frames.
@@ -96,7 +96,7 @@ def _keep_few(rows: Sequence[Row]) -> None:
                 row.leave_out("because of --quick")
 
 
-def _pick_evenly(rows: Sequence[Row], count: int, *, prefer_labels: bool = True) -> list[Row]:
+def _pick_evenly(rows: Sequence[SequenceRow], count: int, *, prefer_labels: bool = True) -> list[SequenceRow]:
     """Returns `count` evenly spaced rows, if possible of long sequences with labels."""
     long = [row for row in rows if (row.num_frames or SHORT) >= SHORT] or rows
     labelled = [row for row in long if row.has_labels]
@@ -108,13 +108,13 @@ def _pick_evenly(rows: Sequence[Row], count: int, *, prefer_labels: bool = True)
 
 def lists_divide(root: Path, files: list[str], frames: dict[str, list[str]]) -> bool:
     """Returns whether lists put long parts of one folder into different splits. Single frames make no clips."""
-    split_of = published_splits.of_files(root, files, [file for own in frames.values() for file in own])
+    split_of = published_splits.splits_of_files(root, files, [file for own in frames.values() for file in own])
     mixed = [own for own in frames.values() if len({split_of[file] for file in own} - {""}) > 1]
-    changes = sum(split_of[before] != split_of[now] for own in mixed for before, now in pairwise(in_order(own)))
+    changes = sum(split_of[before] != split_of[now] for own in mixed for before, now in pairwise(sort_by_number(own)))
     return 0 < changes * SHORT <= sum(map(len, mixed))
 
 
-def described(table: str) -> Iterator[str]:
+def describe(table: str) -> Iterator[str]:
     """Yields a line for each group of sequences."""
     groups: dict[tuple[int, str], list[str]] = {}
     for row in tables.read(Path(table), COLUMNS):
@@ -125,5 +125,5 @@ def described(table: str) -> Iterator[str]:
             "none": f"left out, {row['reason']}",
         }
         groups.setdefault(([*uses].index(row["split"]), uses[row["split"]]), []).append(row["sequence"])
-    yield from (f"{len(names)} {use}: {some_names(names, most=3)}" for (_, use), names in sorted(groups.items()))
+    yield from (f"{len(names)} {use}: {format_names(names, most=3)}" for (_, use), names in sorted(groups.items()))
     yield f"you can change this in {table}"

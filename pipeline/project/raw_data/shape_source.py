@@ -10,19 +10,19 @@ from pipeline.clips.sources import shapes
 from pipeline.errors import InputError
 from pipeline.io import palettes
 from pipeline.io.annotations import shape_files
-from pipeline.io.images.files import images_among, subfolder
-from pipeline.io.palettes import of_tools
+from pipeline.io.images.files import filter_images, subfolder
+from pipeline.io.palettes import class_lists
 from pipeline.params import yaml_file
 from pipeline.progress import notice, track
-from pipeline.project.raw_data.folder_layout import FolderLayout, with_stars
+from pipeline.project.raw_data.folder_layout import FolderLayout, common_pattern
 
 
 def find(root: Path, files: list[str], chosen: FolderLayout) -> FolderLayout | None:
     """Returns the folders of the frames and their outlines, or None if no frame has any."""
-    frames = [file for file in images_among(files) if not chosen.frames or subfolder(file, chosen.frames) is not None]
+    frames = [file for file in filter_images(files) if not chosen.frames or subfolder(file, chosen.frames) is not None]
     others = [file for file in files if not chosen.labels or subfolder(file, chosen.labels) is not None]
     json_files = [file for file in others if file.lower().endswith(".json")]
-    if frames and json_files and (locations := shapes.in_coco_files(root, json_files, frames)):
+    if frames and json_files and (locations := shapes.find_in_coco_files(root, json_files, frames)):
         return FolderLayout(
             chosen.frames or _common_folder(locations),
             chosen.labels or _common_folder({location.file for location in locations.values()}),
@@ -41,7 +41,7 @@ def _find_yolo(root: Path, frames: list[str], all_files: set[str], chosen: Folde
     if len({*map(len, texts.values())}) == 1 and any(_has_outlines(root / text) for text in texts):
         if chosen.frames and chosen.labels:
             return FolderLayout(chosen.frames, chosen.labels, "yolo")
-        folder = PurePosixPath(*with_stars([*texts.values()]))
+        folder = PurePosixPath(*common_pattern([*texts.values()]))
         return FolderLayout(str(folder / "images"), str(folder / "labels"), "yolo")
     return None
 
@@ -61,14 +61,14 @@ def with_shapes(
     name: str, source: params.Frames, files: list[str], frames: list[list[str]], palette: str
 ) -> params.Frames:
     """Writes the palette of the data set, unless `palette` names one. `frames`: those of each sequence that is used."""
-    root, locations = Path(source.path), shapes.records(source, files)
+    root, locations = Path(source.path), shapes.find_locations(source, files)
     used = [frame for own in frames for frame in own if frame in locations]
     if source.shapes == "yolo" and shape_files.have_confidence_and_track(
         root / locations[frame].file for frame in used
     ):
         notice("The lines of the labels end with a confidence and a track id: see source.confidence_and_track.")
         source = source.model_copy(update={"confidence_and_track": True})
-        locations = shapes.records(source, files)
+        locations = shapes.find_locations(source, files)
     shapes_of = {frame: locations[frame].read(root) for frame in track(used, "reading the labels", len(used))}
     all_shapes = [shape for own in shapes_of.values() for shape in own]
     if boxes := sum(not shape.outline for shape in all_shapes):
@@ -79,9 +79,9 @@ def with_shapes(
             classes = _coco_classes(root, locations.values())
         else:
             classes = _yolo_classes(root, files, {*map(int, categories)})
-        palettes.save(of_tools.of_objects(classes, str(root / str(source.labels))), paths.palette(name))
+        palettes.save(class_lists.palette_from_objects(classes, str(root / str(source.labels))), paths.palette(name))
         palette = paths.palette(name).as_posix()
-    if (background := of_tools.background_of(palettes.load(palette))) is None:
+    if (background := class_lists.background_id(palettes.load(palette))) is None:
         raise InputError(
             f"--palette {palette}: outlines need a class named background: add one, or leave the option out"
         )

@@ -47,7 +47,7 @@ class _SequenceReader:
 
     def frame(self, t: int) -> UInt8[np.ndarray, "h w 3"]:
         if self.sequence.parameters.get("cut_bars"):
-            return next(trimming.cropped([self._uncropped_frame(t)], self._picture))
+            return next(trimming.crop_frames([self._uncropped_frame(t)], self._picture))
         return self._uncropped_frame(t)
 
     def _uncropped_frame(self, t: int) -> UInt8[np.ndarray, "h w 3"]:

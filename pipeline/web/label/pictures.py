@@ -30,15 +30,15 @@ class Pictures:
     classes: tuple[Class, ...]
 
 
-def found(clips: Path, segmentation_model: Path) -> Pictures:
+def choose_and_label(clips: Path, segmentation_model: Path) -> Pictures:
     """Chooses frames that differ, and labels them."""
     segmenter = Segmenter.load(segmentation_model / "network.safetensors", "cpu")
-    rgb = _shrink(different(_candidate_frames(clips)))
+    rgb = _shrink(choose_different(_candidate_frames(clips)))
     labels = np.concatenate([segmenter.predict(frame[None]) for frame in rgb])
     return Pictures(rgb, labels, segmenter.palette.classes)
 
 
-def saved(folder: Path) -> Pictures:
+def load(folder: Path) -> Pictures:
     pictures, palette = labelled_pictures(folder)
     rgb = np.stack([picture.rgb() for picture in pictures])
     labels = np.stack([picture.label() for picture in pictures])
@@ -74,7 +74,7 @@ def _candidate_frames(clips: Path) -> UInt8[np.ndarray, "n h w 3"]:
     return np.stack([arrays.reading(clips / clip / "frames.zip")["rgb"][t] for clip, t in chosen])
 
 
-def different(rgb: UInt8[np.ndarray, "n h w 3"]) -> UInt8[np.ndarray, "m h w 3"]:
+def choose_different(rgb: UInt8[np.ndarray, "n h w 3"]) -> UInt8[np.ndarray, "m h w 3"]:
     """Returns COUNT frames: the one in the middle, and then always the one that differs most from those chosen."""
     thumbnails = [cv2.resize(frame, (16, 16), interpolation=cv2.INTER_AREA).ravel() for frame in rgb]
     small = np.stack(thumbnails).astype(np.float32)

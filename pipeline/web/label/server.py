@@ -15,12 +15,12 @@ from starlette.routing import Mount, Route
 from starlette.staticfiles import StaticFiles
 
 from pipeline.io import palettes
-from pipeline.io.images.pixels import as_png
-from pipeline.io.palettes import VOID, Class, colours, of_tools
-from pipeline.web.label.follow import LabelPropagator
+from pipeline.io.images.pixels import encode_png
+from pipeline.io.palettes import VOID, Class, class_lists, colours
 from pipeline.web.label.footage import FootageFrames
 from pipeline.web.label.pictures import Pictures
-from pipeline.web.local_page import guarded, reading_request
+from pipeline.web.label.propagation import LabelPropagator
+from pipeline.web.local_page import guarded_application, reading_request
 
 MOST_CLASSES = 60
 
@@ -42,13 +42,13 @@ def application(
     things = (
         {name for name, thing in known.items() if thing}
         | {c.name for c in pictures.classes if c.thing}
-        | of_tools.THINGS
+        | class_lists.THINGS
     )
 
     def describe(_request: Request) -> Response:
         taken = {c.id: c.colour for c in pictures.classes}
         ids = [id_ for id_ in range(VOID) if id_ not in taken][: MOST_CLASSES - len(taken)]
-        free = zip(ids, colours.distinct(len(ids), list(taken.values())), strict=True)
+        free = zip(ids, colours.distinct_colours(len(ids), list(taken.values())), strict=True)
         answer = {
             "name": name,
             "width": width,
@@ -111,11 +111,11 @@ def application(
         Route("/save", store, methods=["POST"]),
         Mount("/", StaticFiles(packages=[("pipeline.web.label", "static"), ("pipeline.web", "static")], html=True)),
     ]
-    return guarded(routes)
+    return guarded_application(routes)
 
 
 def _png_response(rgb: UInt8[np.ndarray, "h w 3"]) -> Response:
-    return Response(as_png(rgb), media_type="image/png")
+    return Response(encode_png(rgb), media_type="image/png")
 
 
 def _class_as_json(id_: int, colour: colours.Colour, **more: str) -> dict[str, Any]:

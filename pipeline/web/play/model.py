@@ -9,7 +9,7 @@ from typing import Any
 
 import numpy as np
 
-from pipeline import fingerprint, params, paths, weights
+from pipeline import fingerprint, hashing, params, paths, weights
 from pipeline.conditions.condition import Camera, Condition
 from pipeline.conditions.edges import EdgeCondition
 from pipeline.conditions.extra import ExtraMapCondition
@@ -73,7 +73,7 @@ class TrainedModel:
     def _example(self) -> ExampleMaps:
         if self.entry:
             self.folder.require_same_classes(self.kind)
-            return examples.of_dataset(self.name, self.kind)
+            return examples.from_dataset(self.name, self.kind)
         return self.shared or examples.without_dataset(self.kind, *self.size)
 
     def _description(self) -> dict[str, Any]:
@@ -101,11 +101,11 @@ class TrainedModel:
             f"{self.name} does not say how its {only.title} are found, so a camera uses {only.finder}: "
             "export it again to change that"
         )
-        defaults = load_or_released().shared(params.SECTIONS[only.stage]).model_dump()
+        defaults = load_or_released().default_section(params.SECTIONS[only.stage]).model_dump()
         section = defaults | {"backend": only.finder, "options": {}}
         return Preprocessing(width=width, height=height, face_crop=None, stages={only.stage: section})
 
-    def exported(self) -> Path | None:
+    def find_export(self) -> Path | None:
         """Returns the folder with the exported model.
 
         Returns None if the model, its size or the code that exports it has changed since.
@@ -129,8 +129,8 @@ class TrainedModel:
             for module in fingerprint.reached_modules("pipeline.trained.onnx.export")
         }
         used = ("generator.json", "generator.safetensors", *([examples.FILE] if self.shared else []))
-        files = {name: fingerprint.file_sha256(self.networks / name) for name in used}
-        return fingerprint.key_of({**code, **files, "size": self.size, "about": self._description()})
+        files = {name: hashing.file_sha256(self.networks / name) for name in used}
+        return hashing.key_of({**code, **files, "size": self.size, "about": self._description()})
 
     def backdrop(self) -> Callable[[np.ndarray], np.ndarray] | None:
         """Returns `Model.backdrop` for the size at which the model is played."""

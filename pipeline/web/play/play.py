@@ -1,4 +1,4 @@
-"""`vid2vid play` and `vid2vid export`."""
+"""`vid2vid play`: runs a trained model behind a local web page."""
 
 import logging
 import os
@@ -8,15 +8,12 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from threading import Thread
 
-from pipeline import applications, launch
+from pipeline import applications
 from pipeline.errors import InputError
 from pipeline.io import outputs
-from pipeline.report import model_card
-from pipeline.synthesis import pretrained
-from pipeline.trained.folder import ModelFolder
+from pipeline.runtime import subprocesses
 from pipeline.trained.onnx.run_model import Model
 from pipeline.web import local_page
-from pipeline.web.play import page
 from pipeline.web.play.model import TrainedModel, parse_size
 from pipeline.web.play.server import Player, application
 
@@ -31,11 +28,11 @@ def play(model: str, size: str | None, port: int | None, browser: bool) -> None:
             raise InputError(f"--size: {model} is an exported model of one size: export it again with another --size")
         return local_page.serve(application(folder, None), listener, does, browser)
     trained = TrainedModel(model, parse_size(size))
-    if own_page := applications.function(trained.folder.application(trained.task), "page"):
+    if own_page := applications.load_hook(trained.folder.application(trained.task), "page"):
         with TemporaryDirectory() as described:
             return local_page.serve(own_page(trained.model, Path(described)), listener, does, browser)
     place = trained.model if trained.model.full_size else None
-    if exported := trained.exported():
+    if exported := trained.find_export():
         player = Player(Model(exported), trained.backdrop())
         return local_page.serve(application(exported, trained.camera(exported), player, place), listener, does, browser)
     with TemporaryDirectory() as described:
@@ -60,38 +57,12 @@ def _convert(player: Player, model: str, size: tuple[int, int] | None) -> None:
     writing.start()
     writing.join()
     player.model.about["converting"] = False  # also if the process was killed
-    if writing.exitcode == 0 and (exported := TrainedModel(model, size).exported()):
+    if writing.exitcode == 0 and (exported := TrainedModel(model, size).find_export()):
         player.model = Model(exported)
 
 
-@outputs.cleaning_up()
+@outputs.clean_up_on_signals()
 def _export_in_background(model: str, size: tuple[int, int] | None, parent: int) -> None:
-    launch.terminate_when(lambda: os.getppid() != parent)
+    subprocesses.terminate_when(lambda: os.getppid() != parent)
     logging.disable(logging.WARNING)  # ONNX Runtime's advice about quantization is not for the user
     TrainedModel(model, size).export()
-
-
-@outputs.cleaning_up()
-def export(model: str, folder: Path, onnx: bool, size: str | None, licence: str | None = None) -> None:
-    """Copies a trained model to a new folder, with a model card. With `onnx`, converts it and adds a web page."""
-    if onnx:
-        return _export_onnx(model, folder, size, licence)
-    if size:
-        raise InputError("--size needs --onnx")
-    source = ModelFolder.find(model)
-    pretrained.export(model, folder)
-    if source.entry:
-        write_card = applications.function(source.application(source.task()), "card") or model_card.write
-        write_card(source.name, folder, licence)
-
-
-def _export_onnx(model: str, folder: Path, size: str | None, licence: str | None) -> None:
-    if licence:
-        raise InputError("--licence is for the model card, which --onnx does not write")
-    outputs.require_new_folder("FOLDER", folder)
-    trained = TrainedModel(model, parse_size(size), "onnx")
-    print("converting the model to ONNX takes about a minute", flush=True)
-    with outputs.replacing(folder) as unfinished:
-        trained.write(unfinished)
-        page.write(unfinished)
-    print(f"{folder} is ready. Try it: python -m http.server --directory {folder}, then open http://localhost:8000")

@@ -20,7 +20,7 @@ from pipeline.errors import InputError
 from pipeline.io.video.encoding import encoding
 from pipeline.trained import model as trained
 from pipeline.trained.onnx.run_model import Model
-from pipeline.web.local_page import guarded, reading_request
+from pipeline.web.local_page import guarded_application, reading_request
 
 FILM_CRF = 18
 KEPT_VIDEOS = 8
@@ -54,7 +54,7 @@ class Player:
         return (self.finish(rgb) if self.finish else rgb).tobytes()
 
 
-def rendered(place: trained.Model, maps: np.ndarray, frames_per_second: float, seed: int) -> Iterator[bytes]:
+def render_film(place: trained.Model, maps: np.ndarray, frames_per_second: float, seed: int) -> Iterator[bytes]:
     """Yields a byte when a frame is finished, and then an mp4 of all frames, at the size of the footage."""
     frames = place.generate(
         {condition.name: maps[condition.name] for condition in place.kind}, seed=seed, full_size=True
@@ -112,7 +112,7 @@ def application(
         return Response(generated + drawing.tobytes())
 
     async def film(request: Request) -> Response:
-        """Takes the maps of all frames, one after the other. Returns what `rendered` yields."""
+        """Takes the maps of all frames, one after the other. Returns what `render_film` yields."""
         if not place:
             raise InputError(
                 "this model holds no real frames, so it has no film at the size of its footage: see clips.full_size"
@@ -123,7 +123,8 @@ def application(
         if not len(maps):
             raise InputError("the film has no frames: reload the page")
         return StreamingResponse(
-            rendered(place, maps, player.model.about["frames_per_second"], look), media_type="application/octet-stream"
+            render_film(place, maps, player.model.about["frames_per_second"], look),
+            media_type="application/octet-stream",
         )
 
     answers = [
@@ -133,4 +134,4 @@ def application(
     files = StaticFiles(
         directory=folder, packages=[("pipeline.web.play", "static"), ("pipeline.web", "static")], html=True
     )
-    return guarded([*answers, Mount("/", files)])
+    return guarded_application([*answers, Mount("/", files)])

@@ -5,8 +5,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from pipeline import params
-from pipeline.clips.clip_count import limits
-from pipeline.clips.clips import plan_cuts
+from pipeline.clips.clip_count import max_clips_per_split
+from pipeline.clips.clips import plan_clips
 from pipeline.clips.sources import Footage
 from pipeline.errors import BadFootage
 
@@ -24,10 +24,12 @@ def clips(**values):
 )
 def test_no_cuts_give_more_clips_than_the_limit(train, test, cuts, p):
     with suppress(BadFootage):
-        planned = plan_cuts(Footage(iter(()), train + test, "1/1", shots=tuple(sorted(cuts))), test, p, "a")
-        assert Counter(split for split, _ in planned) <= Counter(limits(train, test, p, may_have_cuts=True))
+        planned = plan_clips(Footage(iter(()), train + test, "1/1", shots=tuple(sorted(cuts))), test, p, "a")
+        assert Counter(split for split, _ in planned) <= Counter(
+            max_clips_per_split(train, test, p, may_have_cuts=True)
+        )
 
 
 def test_the_limit_is_exact_for_a_snippet_of_cityscapes():
-    assert limits(30, 0, clips(frames=30), may_have_cuts=True) == {"train": 1, "test": 0}
-    assert limits(0, 30, clips(frames=30), may_have_cuts=True) == {"train": 0, "test": 1}
+    assert max_clips_per_split(30, 0, clips(frames=30), may_have_cuts=True) == {"train": 1, "test": 0}
+    assert max_clips_per_split(0, 30, clips(frames=30), may_have_cuts=True) == {"train": 0, "test": 1}

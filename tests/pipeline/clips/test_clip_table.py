@@ -28,7 +28,7 @@ def test_clip_table(mine):
 
 
 def test_describe(mine):
-    found = clip_table.per_split(manifest.table(paths.clip_list("mine")))
+    found = clip_table.totals_per_split(manifest.read_table(paths.clip_list("mine")))
     assert found.loc["train"].tolist() == [2, 60, 4.0, "160x90", 2]
     assert found.loc["test"].tolist() == [1, 3000, 100.1, "320x90", 1]
     folder = paths.stage("mine", "dataset")
@@ -37,10 +37,10 @@ def test_describe(mine):
         pd.DataFrame({"class": ["NA", "007", "void"], "share": shares}).to_csv(
             folder / f"{split}_classes.csv", index=False
         )
-    lines = clip_table.described("mine").splitlines()
+    lines = clip_table.describe("mine").splitlines()
     assert [line.split() for line in lines[-2:]] == [["007", "0.7500", "0.5000"], ["NA", "0.2500", "0.5000"]]
 
 
 def test_describe_without_clips_raises(project):
     with pytest.raises(InputError, match=r"data/mine\.clips\.csv is missing: `dvc repro clips@mine` makes it"):
-        clip_table.described("mine")
+        clip_table.describe("mine")

@@ -5,7 +5,7 @@ import pytest
 
 from pipeline import params, paths, progress, sample_world
 from pipeline.clips import clip_files
-from pipeline.clips.clips import plan_cuts, run_sequence
+from pipeline.clips.clips import plan_clips, run_sequence
 from pipeline.clips.fit import fit
 from pipeline.clips.sources import Footage, SourceFrame, SourceSequence, find_sequences
 from pipeline.errors import InputError
@@ -32,7 +32,7 @@ def clips(frames: int, **values: object) -> params.Clips:
     ],
 )
 def test_sequences_are_cut_into_clips(num_frames, test_frames, shots, stride, train, test):
-    cuts = plan_cuts(Footage(iter(()), num_frames, "15/1", shots=shots), test_frames, clips(8, stride=stride), "a")
+    cuts = plan_clips(Footage(iter(()), num_frames, "15/1", shots=shots), test_frames, clips(8, stride=stride), "a")
     assert cuts == [*(("train", range(*cut)) for cut in train), *(("test", range(*cut)) for cut in test)]
 
 
@@ -46,7 +46,7 @@ def test_sequences_are_cut_into_clips(num_frames, test_frames, shots, stride, tr
 )
 def test_too_short_sequence_raises(num_frames, test_frames, shots, problem):
     with pytest.raises(InputError, match=problem):
-        plan_cuts(Footage(iter(()), num_frames, "15/1", shots=shots), test_frames, clips(8), "a")
+        plan_clips(Footage(iter(()), num_frames, "15/1", shots=shots), test_frames, clips(8), "a")
 
 
 @pytest.mark.parametrize(
@@ -125,8 +125,8 @@ def test_clip_that_cannot_be_cropped_is_left_out_and_listed(run, tmp_path):
         return [Box(t, 0, 16, 16) for t in frames]
 
     run(clips(2, width=16, height=16), crop)
-    assert [row["clip"] for row in manifest.table(paths.clips_table(tmp_path))] == ["a_000000", "a_000004"]
-    assert manifest.table(paths.clips_left_out(tmp_path)) == [
+    assert [row["clip"] for row in manifest.read_table(paths.clips_table(tmp_path))] == ["a_000000", "a_000004"]
+    assert manifest.read_table(paths.clips_left_out(tmp_path)) == [
         {"clip": "a_000002", "split": "train", "num_frames": 2, "reason": "frames 2 to 3: nothing to see"}
     ]
     stored = arrays.reading(tmp_path / "a_000004" / "frames.zip")["rgb"]

@@ -1,6 +1,6 @@
 import pytest
 
-from pipeline.clips.control_videos import among
+from pipeline.clips.control_videos import find_controls
 
 
 @pytest.mark.parametrize(
@@ -16,4 +16,4 @@ from pipeline.clips.control_videos import among
     ],
 )
 def test_a_control_has_the_name_of_a_map_and_of_its_footage(footage, controls):
-    assert among([*footage, *controls], ())[0] == controls
+    assert find_controls([*footage, *controls], ())[0] == controls

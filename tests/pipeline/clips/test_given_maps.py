@@ -42,12 +42,12 @@ def test_a_map_belongs_only_to_its_own_footage(footage, depth):
     sequences = {name: footage.format(name) for name in "abc"}
     maps = {name: sorted({depth.format(name).replace("0", t) for t in "01"}) for name in "ab"}
     files = [*sequences.values(), *maps["a"], *maps["b"]]
-    assert finding.words_in(files) == ["depth"]
-    assert finding.files_of("depth", sequences, files) == maps
+    assert finding.find_map_names(files) == ["depth"]
+    assert finding.find_by_name("depth", sequences, files) == maps
 
 
 def test_a_map_that_suits_two_videos_belongs_to_neither():
-    assert finding.files_of("depth", {"a": "train/1.mp4", "b": "test/1.mp4"}, ["depth/1.mp4"]) == {}
+    assert finding.find_by_name("depth", {"a": "train/1.mp4", "b": "test/1.mp4"}, ["depth/1.mp4"]) == {}
 
 
 @pytest.mark.parametrize(
@@ -60,7 +60,7 @@ def test_a_map_that_suits_two_videos_belongs_to_neither():
     ],
 )
 def test_stray_files_are_not_taken_for_a_map(footage, others, found):
-    assert finding.files_of("depth", {"x": footage}, [footage, *others]).get("x") == found
+    assert finding.find_by_name("depth", {"x": footage}, [footage, *others]).get("x") == found
 
 
 def millimetres(count):

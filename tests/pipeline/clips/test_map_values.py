@@ -126,13 +126,16 @@ def test_a_frame_gets_the_map_that_is_nearest_in_time(form, unit):
     ],
 )
 def test_the_ground_tells_which_end_is_near(depth, meaning, is_clear, capsys):
-    assert map_meaning.of_depth("depth", [depth], is_picture=False) == meaning
+    assert map_meaning.guess_for_depth("depth", [depth], is_picture=False) == meaning
     assert ("cannot tell which end" not in capsys.readouterr().err) == is_clear
 
 
 @pytest.mark.parametrize(("thickness", "meaning"), [(-1, "mask"), (1, "picture")])
 def test_areas_are_a_mask_but_lines_are_not(thickness, meaning):
-    assert map_meaning.of_other([cv2.circle(np.zeros((48, 48, 1), np.uint8), (24, 24), 15, 1, thickness)]) == meaning
+    assert (
+        map_meaning.guess_for_other_map([cv2.circle(np.zeros((48, 48, 1), np.uint8), (24, 24), 15, 1, thickness)])
+        == meaning
+    )
 
 
 def exported(name="depth", **settings):

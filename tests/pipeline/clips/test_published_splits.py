@@ -1,7 +1,7 @@
 import pytest
 
-from pipeline.clips.published_splits import of_files, of_sequences
-from pipeline.clips.published_splits.names import of_names
+from pipeline.clips.published_splits import splits_of_files, splits_of_sequences
+from pipeline.clips.published_splits.names import splits_of_names
 
 
 @pytest.mark.parametrize(
@@ -14,11 +14,11 @@ from pipeline.clips.published_splits.names import of_names
     ],
 )
 def test_spellings(split, names):
-    assert {name: of_names([name]).get(name) for name in names.split()} == dict.fromkeys(names.split(), split)
+    assert {name: splits_of_names([name]).get(name) for name in names.split()} == dict.fromkeys(names.split(), split)
 
 
 def test_other_words_count_beside_their_training_split():
-    assert of_names(["day_train", "day_test", "crash_test"]) == {"day_train": "train", "day_test": "test"}
+    assert splits_of_names(["day_train", "day_test", "crash_test"]) == {"day_train": "train", "day_test": "test"}
 
 
 @pytest.mark.parametrize(
@@ -35,23 +35,23 @@ def test_other_words_count_beside_their_training_split():
 def test_lists(tmp_path, name, text, encoding):
     (tmp_path / name).write_text(text, encoding=encoding)
     videos = ["videos/Straße.mp4", "videos/Straße 2.mp4"]
-    assert [*of_files(tmp_path, [name, *videos], videos).values()] == ["", "val"]
+    assert [*splits_of_files(tmp_path, [name, *videos], videos).values()] == ["", "val"]
 
 
 def test_the_number_of_a_sequence_is_not_taken_for_that_of_a_frame(tmp_path):
     (tmp_path / "val.txt").write_text("0001\n")
     sequences = {name: [f"images/{name}/000{t}.png" for t in range(3)] for name in ("0000", "0001")}
-    assert of_sequences(tmp_path, ["val.txt"], sequences) == {"0000": "", "0001": "val"}
+    assert splits_of_sequences(tmp_path, ["val.txt"], sequences) == {"0000": "", "0001": "val"}
 
 
 def test_a_caption_is_no_list(tmp_path):
     (tmp_path / "test.txt").write_text("a car")
-    assert of_files(tmp_path, ["a.mp4", "test.mp4", "test.txt"], ["a.mp4"]) == {"a.mp4": ""}
+    assert splits_of_files(tmp_path, ["a.mp4", "test.mp4", "test.txt"], ["a.mp4"]) == {"a.mp4": ""}
 
 
 def test_folders_beside_train(tmp_path):
     expected = {"test/train/a.mp4": "train", "test/dev/train/a.mp4": "val", "test/test_hard/a.mp4": "test"}
-    assert of_files(tmp_path, [*expected], [*expected]) == expected
+    assert splits_of_files(tmp_path, [*expected], [*expected]) == expected
 
 
 def test_the_first_fold_counts(tmp_path):
@@ -63,10 +63,10 @@ def test_the_first_fold_counts(tmp_path):
     }
     for name, text in lists.items():
         (tmp_path / name).write_text(text)
-    assert of_files(tmp_path, [*lists], ["a.avi", "b.avi"]) == {"a.avi": "test", "b.avi": "train"}
+    assert splits_of_files(tmp_path, [*lists], ["a.avi", "b.avi"]) == {"a.avi": "test", "b.avi": "train"}
 
 
 def test_a_list_of_missing_sequences_names_no_others(tmp_path, capsys):
     (tmp_path / "test.txt").write_text("c/rgb/0.png")
-    assert of_files(tmp_path, ["test.txt"], ["a/rgb/0.png"]) == {"a/rgb/0.png": ""}
+    assert splits_of_files(tmp_path, ["test.txt"], ["a/rgb/0.png"]) == {"a/rgb/0.png": ""}
     assert "test.txt names none of the footage" in capsys.readouterr().err

@@ -8,7 +8,7 @@ import pytest
 from pipeline import paths
 from pipeline.clips import raw_files
 from pipeline.errors import InputError
-from pipeline.fingerprint import file_sha256
+from pipeline.hashing import file_sha256
 from pipeline.io import manifest
 
 
@@ -106,7 +106,7 @@ def test_a_file_is_read_again_only_if_it_or_the_settings_change(project):
     file, calls = project / "a.txt", []
 
     def found(settings):
-        return raw_files.remembered(lambda: calls.append(1) or {"text": file.read_text()}, [file], settings)["text"]
+        return raw_files.read_cached(lambda: calls.append(1) or {"text": file.read_text()}, [file], settings)["text"]
 
     file.write_text("1")
     assert (found("a"), found("a"), len(calls)) == ("1", "1", 1)

@@ -134,7 +134,7 @@ def test_clips_have_neither_bars_nor_fades(edited, project):
     entry = load(paths.PARAMS).entry("mine")
     (project / "out").mkdir()
     run_sequence(*find_sequences(entry.source, ["film.mp4"]), project, project / "out", entry.clips, {})
-    rows = manifest.table(paths.clips_table(project / "out"))
+    rows = manifest.read_table(paths.clips_table(project / "out"))
     assert (rows[0]["first_frame"], rows[-1]["first_frame"] + rows[-1]["num_frames"]) == (10, 70)
     for row in rows:
         stored = arrays.reading(project / "out" / row["clip"] / "frames.zip")["rgb"][:]
@@ -168,7 +168,7 @@ def test_labels_are_cropped_and_left_out_with_their_frames(edited, project):
 def test_the_keys_of_an_edit_have_the_bars_and_are_in_no_fade(edited, project):
     video.write_mp4(project / "film.mp4", edited, "25/1", crf=10)
     new_edit.run("mine", project / "film.mp4", None, quick=True)
-    keys = {file.name: Image.open(file).size for file in paths.keys("mine").iterdir()}
+    keys = {file.name: Image.open(file).size for file in paths.keyframes("mine").iterdir()}
     assert keys == dict.fromkeys(["frame_0016.png", "frame_0040.png", "frame_0063.png"], (160, 72))
 
 

@@ -65,7 +65,7 @@ def test_a_missing_face_is_held(tmp_path):
     arrays.write(
         tmp_path / "edges.zip", {"missing": [0, 1, 4, 5]}, edge=np.arange(7, dtype=np.uint8).reshape(7, 1, 1, 1)
     )
-    assert [maps["edge"].item() for maps in Maps(edges=tmp_path).one_by_one(range(7))] == [2, 2, 2, 3, 3, 3, 6]
+    assert [maps["edge"].item() for maps in Maps(edges=tmp_path).read_each_frame(range(7))] == [2, 2, 2, 3, 3, 3, 6]
 
 
 def test_conditions_are_imported_without_torch():

@@ -6,7 +6,7 @@ from pipeline.conditions.face import FaceCondition
 from pipeline.conditions.maps import MapKind, Maps
 from pipeline.conditions.pose import PoseCondition
 from pipeline.conditions.tensors import (
-    foreground_of,
+    foreground_from_maps,
     frames_to_tensor,
     maps_as_tensors,
     maps_to_picture,
@@ -52,7 +52,7 @@ def test_the_channels_are_labels_instances_edges_and_poses(tmp_path):
     assert found[0, 11].tolist() == [[0, 1, 1, 0]]
     assert found[0, 12, 0].tolist() == pytest.approx([0.2, 1, 0, 0.8])
     assert found[0, 14, 0].tolist() == pytest.approx([0, 0.2, 0, 0])
-    assert foreground_of(found[0], maps.kind).tolist() == [[[1, 1, 0, 0]]]  # cars
+    assert foreground_from_maps(found[0], maps.kind).tolist() == [[[1, 1, 0, 0]]]  # cars
 
 
 def test_a_window_has_the_same_values_in_the_layout_of_the_first_layer(tmp_path):
@@ -72,8 +72,8 @@ def test_the_foreground_of_poses_is_the_area_around_the_body():
     margin = 5  # a tenth of the height
     expected = torch.zeros(1, 50, 60)
     expected[:, 20 - margin : 21 + margin, 30 - margin : 31 + margin] = 1
-    torch.testing.assert_close(foreground_of(maps, kind), expected)
-    assert foreground_of(maps, MapKind(FaceCondition())) is None
+    torch.testing.assert_close(foreground_from_maps(maps, kind), expected)
+    assert foreground_from_maps(maps, MapKind(FaceCondition())) is None
 
 
 def test_pictures_show_edges_above_poses_above_labels(tmp_path):

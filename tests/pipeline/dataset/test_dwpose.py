@@ -8,7 +8,7 @@ import numpy as np
 from PIL import Image
 
 from pipeline.dataset.export import dwpose
-from pipeline.io.keypoints import COCO_BODY, person
+from pipeline.io.keypoints import COCO_BODY, expand_keypoints
 
 HEIGHT, WIDTH = 256, 512
 WHOLE_BODY = (*COCO_BODY, *range(19, 93), *range(95, 137))
@@ -21,6 +21,6 @@ def whole_bodies(seed=0):
 
 
 def test_the_drawing_is_that_of_dwpose():
-    people = np.stack([person(points, WHOLE_BODY) for points in whole_bodies()])
+    people = np.stack([expand_keypoints(points, WHOLE_BODY) for points in whole_bodies()])
     with Image.open(Path(__file__).with_name("dwpose.png")) as expected:
         np.testing.assert_array_equal(dwpose.draw(people, HEIGHT, WIDTH), expected)

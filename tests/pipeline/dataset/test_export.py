@@ -10,7 +10,7 @@ import pytest
 
 from pipeline import paths
 from pipeline.__main__ import main
-from pipeline.engine import runner, store_admin
+from pipeline.engine import raw_scan, runner
 from pipeline.io import arrays, manifest, palettes
 from pipeline.io.annotations import keypoint_files
 from pipeline.project import new_dataset
@@ -27,7 +27,7 @@ SMALL = {
 def build(name: str, settings: dict) -> None:
     change_params(paths.PARAMS, {"datasets": {name: {"segmentation_model": {"architecture": None}, **settings}}})
     change_params(paths.PARAMS, {"machine": IN_PROCESS})
-    store_admin.scan(name)
+    raw_scan.scan(name)
     for stage in ("clips", "segmentation_model", "optical_flow", *MAPS, "extra_maps", "dataset"):
         summary = runner.run(stage, name)
         assert not summary.failed, summary.errors()
@@ -81,7 +81,7 @@ def person(split: str) -> tuple[str, dict]:
 @pytest.fixture
 def make(project, monkeypatch):
     paths.PARAMS.write_text(PARAMS_TEXT)
-    monkeypatch.setattr("pipeline.engine.preflight.check", lambda *_: None)  # it would download weights
+    monkeypatch.setattr("pipeline.engine.checks.preflight.check", lambda *_: None)  # it would download weights
 
     def make(kind) -> None:
         kind("train")

@@ -19,7 +19,7 @@ import vid2vid
 from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.dataset.export import dwpose
-from pipeline.engine import runner, store_admin
+from pipeline.engine import raw_scan, runner
 from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.io.annotations import keypoint_files
@@ -59,7 +59,7 @@ def test_wrong_arguments_and_stale_maps_are_refused(make):
         with pytest.raises(InputError, match=sentence):
             vid2vid.open_dataset("x", **options)
     write("raw/train_B/a/{}.png", lambda t: frame(t + 1), [3])
-    store_admin.scan("x")
+    raw_scan.scan("x")
     runner.run("clips", "x")
     with pytest.raises(InputError, match="out of date"):
         vid2vid.open_dataset("x")
@@ -161,9 +161,9 @@ def test_videos_with_captions_become_clips_for_diffusion_without_a_test(make, ca
     with pytest.raises(InputError, match="x has no test clips"):
         runner.run("synthesize", "x")
 
-    before = store_admin.scan("x"), paths.manifest(paths.stage("x", "clips")).read_text()
+    before = raw_scan.scan("x"), paths.manifest(paths.stage("x", "clips")).read_text()
     Path("raw/a.txt").write_text('- a "café",\r\nat night\r\n', encoding="utf-16")
-    assert store_admin.scan("x") != before[0] and runner.run("clips", "x").computed == 0
+    assert raw_scan.scan("x") != before[0] and runner.run("clips", "x").computed == 0
     assert paths.manifest(paths.stage("x", "clips")).read_text() == before[1]  # later stages depend only on this
     main(["export-dataset", "x", "out", "--for", "diffusion"])
     assert "--width 96 --height 48 --num_frames 9" in capsys.readouterr().out and not Path("out/test").exists()

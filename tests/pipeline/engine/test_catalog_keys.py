@@ -11,10 +11,11 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from pipeline import fingerprint, weights
+from pipeline import fingerprint, hashing, weights
 from pipeline.engine.job_kinds import SequenceJobs, Upstream
 from pipeline.engine.keys import StageKeys
-from pipeline.engine.stages import STAGES, is_unused
+from pipeline.engine.stages import STAGES
+from pipeline.engine.unused_stages import is_unused
 from pipeline.io.store import Store
 from pipeline.io.video import write_mp4
 from tests.pipeline.params.settings import changed
@@ -65,13 +66,13 @@ def keys_of_stages(name: str, project: Path) -> dict[str, str]:
         if not is_unused(stage.name, name, all_params):
             inputs = item_inputs if stage.name == "clips" else dict.fromkeys(stage.reads())
             stage_keys = StageKeys(stage, name, all_params, Store(project / "store"))
-            keys[stage.name] = fingerprint.key_of(stage_keys.parts(inputs))[:16]
+            keys[stage.name] = hashing.key_of(stage_keys.parts(inputs))[:16]
     return keys
 
 
 @pytest.mark.parametrize("name", ENTRIES)
 def test_an_entry_keeps_its_keys(name, project, monkeypatch):
-    monkeypatch.setattr(fingerprint, "edited", lambda modules: {})  # test_release_hashes.py covers edited code
+    monkeypatch.setattr(fingerprint, "edited_modules", lambda modules: {})  # test_release_hashes.py covers edited code
     monkeypatch.setattr(weights, "sha256_of", lambda value: f"hash of {Path(value).name}")  # nothing is downloaded
     monkeypatch.setattr("pipeline.params.file.Params.require", lambda self, name: None)
     with TABLE.open() as file:

@@ -6,9 +6,8 @@ import pytest
 from PIL import Image
 
 from pipeline import paths
-from pipeline.engine import check_data
 from pipeline.errors import InputError
-from pipeline.project import new_dataset
+from pipeline.project import check_data, new_dataset
 from tests.conftest import REPOSITORY
 
 

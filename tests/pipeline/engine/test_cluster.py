@@ -13,7 +13,7 @@ import pytest
 from pipeline import paths
 from pipeline.engine import runner
 from pipeline.errors import InputError
-from pipeline.fingerprint import file_sha256
+from pipeline.hashing import file_sha256
 from pipeline.io.store import Store
 from tests.clone import free_port
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params

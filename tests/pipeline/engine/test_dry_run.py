@@ -11,8 +11,8 @@ import pytest
 from flows import driver
 from flows.run import run
 from pipeline import paths
-from pipeline.engine import runner, store_admin
-from pipeline.engine.stages import Target
+from pipeline.engine import raw_scan, runner, store_admin
+from pipeline.engine.targets import Target
 from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.progress import notice
@@ -52,7 +52,7 @@ def outdated(table):
 
 def compute(stage="report"):
     """Runs the stages in this process. Returns how many results each has computed."""
-    store_admin.scan("drive")
+    raw_scan.scan("drive")
     summaries = [runner.run(*step.target) for step in driver.dry_run([Target(stage, "drive")])]
     assert not any(summary.failed for summary in summaries)
     return {summary.stage: summary.computed for summary in summaries if summary.computed}
@@ -121,7 +121,7 @@ def test_raw_files_are_named_also_after_a_scan_and_an_earlier_stage_also_after_i
     compute("dataset")
     write_video("second.mp4", "second.mp4")
     Path("footage/first.mp4").rename("footage/third.mp4")
-    store_admin.scan("drive")
+    raw_scan.scan("drive")
     assert dry()["clips"][1] == "third is new; first is gone; raw files of second have changed"
     compute("clips")
     assert dry()["edges"] == ("4 of 4 clips", "clips has new results")

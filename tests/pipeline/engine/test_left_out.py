@@ -10,12 +10,12 @@ import pytest
 from flows.driver import dry_run
 from pipeline import paths
 from pipeline.clips.sources import Footage
-from pipeline.engine import runner, store_admin
-from pipeline.engine.stages import Target
+from pipeline.engine import raw_scan, runner
+from pipeline.engine.targets import Target
 from pipeline.errors import BadFootage, InputError
 from pipeline.io import images, manifest, video
 from pipeline.project import new_from_footage
-from pipeline.project.clip_length import fitting_clips
+from pipeline.project.clip_length import choose_clips_and_test_frames
 from pipeline.project.recipes import QUICK
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
 from tests.pipeline.project.test_new_from_footage import CLIPS, write_video
@@ -31,7 +31,7 @@ def raw(project):
 
 
 def run_clips():
-    store_admin.scan("mine")
+    raw_scan.scan("mine")
     return runner.run("clips", "mine")
 
 
@@ -46,7 +46,7 @@ def test_all_bad_videos_are_named_and_left_out_up_to_the_share(raw, capsys):
         for words in ("3 of 4 sequences", "short: has 21 frames", "empty.mp4: is empty", "cut.mp4: is ")
     )
     assert "1 computed, 0 reused, 0 failed" in str(run_clips())
-    reasons = {row["clip"]: row["reason"] for row in manifest.left_out(paths.stage("mine", "clips"))}
+    reasons = {row["clip"]: row["reason"] for row in manifest.read_left_out(paths.stage("mine", "clips"))}
     assert set(reasons) == {"cut", "empty", "short"} and reasons["empty"] == "empty.mp4: is empty"
     assert [step.is_outdated for step in dry_run([Target("clips", "mine")])] == [False]
 
@@ -81,6 +81,6 @@ def test_a_file_that_the_machine_cannot_read_is_not_called_damaged(raw, monkeypa
 @pytest.mark.parametrize(("length", "shots"), [(1, ()), (15, ()), (22, ()), (150, tuple(range(12, 150, 12)))])
 def test_an_unusual_video_does_not_shorten_the_clips_of_others(length, shots):
     usual = {name: Footage(iter(()), 150, "25/1") for name in "abc"}
-    assert fitting_clips({**usual, "d": Footage(iter(()), length, "25/1", shots=shots)}, QUICK, CLIPS) == fitting_clips(
-        usual, QUICK, CLIPS
-    )
+    assert choose_clips_and_test_frames(
+        {**usual, "d": Footage(iter(()), length, "25/1", shots=shots)}, QUICK, CLIPS
+    ) == choose_clips_and_test_frames(usual, QUICK, CLIPS)

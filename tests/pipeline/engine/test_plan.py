@@ -134,8 +134,8 @@ def test_a_later_setting_leaves_keys_as_they_were():
         phases: list[Phase]
         new: int | None = None
 
-    assert Train(phases=[Phase(steps=1)]).counted() == {"phases": [{"steps": 1}]}
-    assert Train(phases=[Phase(steps=1, new=True)], new=3).counted() == {
+    assert Train(phases=[Phase(steps=1)]).key_fields() == {"phases": [{"steps": 1}]}
+    assert Train(phases=[Phase(steps=1, new=True)], new=3).key_fields() == {
         "phases": [{"steps": 1, "new": True}],
         "new": 3,
     }

@@ -10,7 +10,7 @@ from pipeline import paths
 from pipeline.engine import runner
 from pipeline.errors import InputError
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
-from tests.pipeline.test_launch import pretend_gpu
+from tests.pipeline.test_runtime import pretend_gpu
 
 pytestmark = pytest.mark.slow
 
@@ -78,7 +78,7 @@ def test_a_clip_that_makes_progress_may_take_longer_than_the_limit(run_edges):
 
 @pytest.mark.parametrize(("visible", "gpus"), [(None, "0011"), ("5,3,7", "3355")])
 def test_each_worker_gets_one_gpu(run_edges, monkeypatch, visible, gpus):
-    monkeypatch.setattr("pipeline.launch.require_gpus_for_others", lambda number: None)
+    monkeypatch.setattr("pipeline.runtime.gpu_checks.require_gpus_for_others", lambda number: None)
     monkeypatch.delenv("CUDA_VISIBLE_DEVICES", raising=False)
     if visible:
         monkeypatch.setenv("CUDA_VISIBLE_DEVICES", visible)

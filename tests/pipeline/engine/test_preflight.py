@@ -3,7 +3,8 @@ import re
 import pytest
 from huggingface_hub import constants
 
-from pipeline.engine import preflight
+from pipeline.engine import needed_weights
+from pipeline.engine.checks import parallel_training, preflight
 from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError
 from tests.pipeline.params.settings import changed
@@ -27,7 +28,7 @@ def test_poses_need_detr_or_get_a_notice(stage, setting, backend, capsys, monkey
     all_params = changed({"datasets.smoke.evaluate.metrics": ["pck"], f"datasets.smoke.{stage}.{setting}": backend})
     preflight.check_stages({stage}, "smoke", all_params)
     has_notice = f"datasets.smoke.{stage}.{setting} is mediapipe" in capsys.readouterr().err
-    needs_detr = "detr-resnet-50" in preflight.names_of_weights("smoke", all_params, [stage])
+    needs_detr = "detr-resnet-50" in needed_weights.names_of_weights("smoke", all_params, [stage])
     assert (has_notice, needs_detr) == (backend == "mediapipe", backend == "detr_mediapipe")
 
 
@@ -90,7 +91,7 @@ def test_missing_raw_files_are_listed():
 
 
 def test_names_of_weights():
-    found = preflight.names_of_weights("cityscapes", changed({}))
+    found = needed_weights.names_of_weights("cityscapes", changed({}))
     assert "ptlflow-flownet2-things" in found and "torchvision-vgg19-imagenet1k_v1" in found
     assert "mobilenet_v2-imagenet" not in found and "efficientnet_lite0-imagenet" not in found
 
@@ -109,7 +110,7 @@ def test_names_of_weights():
     ],
 )
 def test_names_of_weights_that_no_setting_names(dataset, changes, expected):
-    assert set(preflight.names_of_weights(dataset, changed(changes))) == expected
+    assert set(needed_weights.names_of_weights(dataset, changed(changes))) == expected
 
 
 def test_a_missing_connection_stops_a_run_at_its_start(tmp_path, monkeypatch):
@@ -150,7 +151,7 @@ def test_a_training_uses_as_many_devices_as_share_its_batch(devices, batch, proc
         "datasets.smoke.train.batch_size": batch,
         "datasets.smoke.train.earlier_phases": [],
     }
-    assert preflight.training_processes("train", "smoke", changed(changes)) == processes
+    assert parallel_training.training_processes("train", "smoke", changed(changes)) == processes
 
 
 def test_processes_of_torchrun_must_share_the_batch(monkeypatch):

@@ -2,7 +2,7 @@
 
 import pytest
 
-from pipeline import fingerprint, params, paths
+from pipeline import fingerprint, params, paths, source_code
 from pipeline.engine import release_hashes
 from pipeline.engine.plan import job_maker
 from pipeline.engine.stages import STAGES
@@ -18,8 +18,10 @@ HED = "pipeline.extraction.backends.edges.hed"
 
 
 def raise_version(monkeypatch):
-    read = fingerprint.constant
-    monkeypatch.setattr(fingerprint, "constant", lambda *asked: 2 if asked[:2] == (HED, "VERSION") else read(*asked))
+    read = source_code.read_constant
+    monkeypatch.setattr(
+        source_code, "read_constant", lambda *asked: 2 if asked[:2] == (HED, "VERSION") else read(*asked)
+    )
 
 
 def test_the_checked_back_ends_are_those_of_the_stored_projects():
@@ -32,7 +34,9 @@ def test_changed_code_of_an_unchecked_back_end_needs_an_answer(tmp_path, monkeyp
     before = f"module,hash,version\n{HED},0,1\n"
     (file := tmp_path / "released.csv").write_text(before)
     monkeypatch.setattr(fingerprint, "RELEASED", file)
-    monkeypatch.setattr(fingerprint, "edited", lambda modules: dict.fromkeys({"pipeline.weights.hed"} & modules, "new"))
+    monkeypatch.setattr(
+        fingerprint, "edited_modules", lambda modules: dict.fromkeys({"pipeline.weights.hed"} & modules, "new")
+    )
     with pytest.raises(SystemExit, match='SAME="edges_hed"'):
         release_hashes.main()
     assert file.read_text() == before

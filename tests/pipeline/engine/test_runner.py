@@ -7,8 +7,8 @@ from unittest.mock import Mock
 import pytest
 
 from pipeline import paths
-from pipeline.engine import runner, stage_outputs, store_admin
-from pipeline.engine.dispatch import Observer
+from pipeline.engine import raw_scan, runner, stage_outputs, store_admin
+from pipeline.engine.workers.dispatch import Observer
 from pipeline.errors import InputError
 from pipeline.io import manifest, video
 from pipeline.io.store import Store
@@ -23,7 +23,7 @@ CLIPS, EDGES = paths.stage("drive", "clips"), paths.stage("drive", "edges")
 def drive(project):
     open_copy(DRIVE)
     change_params(paths.PARAMS, {"machine": IN_PROCESS})
-    store_admin.scan("drive")
+    raw_scan.scan("drive")
 
 
 def change(**sections):
@@ -79,16 +79,16 @@ def test_other_settings_may_change_during_the_run():
 def test_a_video_that_changes_during_the_run_leaves_no_result():
     add_video("third.mp4")
     frames = add_video("fourth.mp4")
-    store_admin.scan("drive")
+    raw_scan.scan("drive")
     stored, before = set(Store(paths.store()).keys()), files(CLIPS)
     with pytest.raises(InputError, match="clips@drive is not recorded, because third.mp4 changed while it ran"):
         run_while("clips", lambda: add_video("third.mp4", frames))
     assert len(set(Store(paths.store()).keys()) - stored) == 1 and files(CLIPS) == before
 
-    store_admin.list_raw_files("drive", dry=True)
+    raw_scan.list_raw_files("drive", dry=True)
     with pytest.raises(InputError, match="third.mp4 changed after the last scan: run `vid2vid scan drive`"):
         runner.run("clips", "drive")
-    store_admin.scan("drive")
+    raw_scan.scan("drive")
     assert run_while("clips", lambda: add_video("fifth.mp4")).computed == 1
 
 
@@ -108,19 +108,19 @@ def test_clips_that_are_left_out_are_counted_and_listed_also_if_none_remains():
     still = add_video("still.mp4")[:1] * 20
     add_video("still.mp4", still)
     change(clips={"max_repeated": 0.5})
-    store_admin.scan("drive")
+    raw_scan.scan("drive")
     summary = runner.run("clips", "drive")
-    left_out = [row["clip"] for row in manifest.left_out(CLIPS)]
+    left_out = [row["clip"] for row in manifest.read_left_out(CLIPS)]
     assert summary.left_out == len(left_out) > 0 and all(clip.startswith("still") for clip in left_out)
 
     before = files(CLIPS)
     for name in ("first.mp4", "second.mp4"):
         add_video(name, still)
-    store_admin.scan("drive")
+    raw_scan.scan("drive")
     table = Path("runs/clips-drive.left_out.csv")
     with pytest.raises(InputError, match=rf"every clip is left out \(\d+: .*\); {table} lists them"):
         runner.run("clips", "drive")
-    assert {row["clip"].partition("_")[0] for row in manifest.table(table)} == {"first", "second", "still"}
+    assert {row["clip"].partition("_")[0] for row in manifest.read_table(table)} == {"first", "second", "still"}
     assert files(CLIPS) == before
 
 

@@ -11,12 +11,13 @@ import pytest
 from flows.driver import dry_run
 from pipeline import paths
 from pipeline.clips.sources import find_sequences
-from pipeline.engine import check_data, duplicates, runner, store_admin
-from pipeline.engine.stages import Target
+from pipeline.engine import raw_scan, runner
+from pipeline.engine.checks import duplicates
+from pipeline.engine.targets import Target
 from pipeline.io import captions, manifest, video, video_tables
 from pipeline.params.file import load
 from pipeline.progress import notice
-from pipeline.project import new_from_footage
+from pipeline.project import check_data, new_from_footage
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
 from tests.pipeline.project.test_new_from_footage import write_video
 
@@ -32,7 +33,7 @@ def captions_of(folder, table, starts=(0, 10, 20), rate=None):
     clips = [{"clip": f"a_{first}", "first_frame": first, **about} for first in starts]
     manifest.write(folder, clips)
     captions.write(folder, folder, videos={"a": "a.mp4"}, files=["a.mp4", name], frames_per_second=rate)
-    return [captions.of_clip(captions.read(folder), clip) for clip in clips]
+    return [captions.clip_caption(captions.read(folder), clip) for clip in clips]
 
 
 @pytest.mark.parametrize(
@@ -88,7 +89,7 @@ def raw(project):
 
 
 def run_clips():
-    store_admin.scan("mine")
+    raw_scan.scan("mine")
     assert not runner.run("clips", "mine").failed
     return {row["sequence"] for row in manifest.read(CLIPS)}
 
@@ -110,7 +111,9 @@ def test_copies_count_once_and_a_further_one_changes_no_key(raw, capsys):
     (raw / "c.txt").rename(raw / "a.txt")
     assert not any(step.missing for step in dry_run([Target("clips", "mine")]))
     assert run_clips() == {"c"} and manifest.keys(CLIPS) == keys
-    assert {row["clip"]: row["reason"] for row in manifest.left_out(CLIPS)} == dict.fromkeys("ab", "is a copy of c")
+    assert {row["clip"]: row["reason"] for row in manifest.read_left_out(CLIPS)} == dict.fromkeys(
+        "ab", "is a copy of c"
+    )
     assert check_data.run("mine") == 0
     assert "left out: a = c, b = c" in capsys.readouterr().out
 
@@ -120,7 +123,7 @@ def test_copies_count_once_and_a_further_one_changes_no_key(raw, capsys):
     assert run_clips() == {"b", "d"}
 
     change(source={"reading": 0})
-    assert run_clips() == {"a", "b", "c", "d"} and not manifest.left_out(CLIPS)
+    assert run_clips() == {"a", "b", "c", "d"} and not manifest.read_left_out(CLIPS)
     assert "are all used: a = b, c = b" in capsys.readouterr().err
 
 

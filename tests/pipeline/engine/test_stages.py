@@ -5,7 +5,8 @@ import pytest
 
 from flows import environment
 from pipeline import paths
-from pipeline.engine.stages import STAGES, is_unused
+from pipeline.engine.stages import STAGES
+from pipeline.engine.unused_stages import is_unused
 from pipeline.io import manifest
 from tests.conftest import REPOSITORY
 from tests.pipeline.params.settings import changed

@@ -8,7 +8,7 @@ import time
 import pytest
 
 from pipeline import paths
-from pipeline.engine import runner, store_admin
+from pipeline.engine import raw_scan, runner, store_admin
 from pipeline.errors import InputError
 from pipeline.io import manifest
 from pipeline.io.store import ALL_RESULTS, SIZES, Store
@@ -132,7 +132,7 @@ def test_prune(project, capsys):
 
 def test_prune_keeps_what_a_failed_stage_has_finished(footage):  # noqa: F811
     (footage / "frames/seq03/5.png").write_text("damaged")
-    store_admin.scan("mine")
+    raw_scan.scan("mine")
     change_params(paths.PARAMS, {"machine": IN_PROCESS, "datasets": {"mine": {"clips": {"max_left_out": 0.0}}}})
     first = runner.run("clips", "mine")
     store_admin.prune()
@@ -150,7 +150,7 @@ def test_results_from_dvc_pull_are_added_to_the_store(project):
         file.parent.mkdir(parents=True)
         file.write_text("result")
         manifest.write(paths.stage("smoke", stage), [{"clip": clip or manifest.WHOLE, "key": f"{stage[:2]}01"}])
-    store_admin.scan("smoke")
+    raw_scan.scan("smoke")
     assert {key: [file.name for file in store.path(key).glob("x*")] for key in ("se01", "ev01")} == {
         "se01": ["x.txt"],
         "ev01": ["x.txt"],
@@ -183,7 +183,7 @@ def test_only_whole_downloads_are_stored_and_as_real_files(project, recorded, is
     (project / "dvc.lock").write_text(
         f"stages: {{segmentation@smoke: {{outs: [{{path: {folder}, size: {recorded}}}]}}}}"
     )
-    store_admin.scan("smoke")
+    raw_scan.scan("smoke")
     cached.unlink()
     assert Store(paths.store()).has("se01") is is_stored
 
@@ -193,7 +193,7 @@ def test_links_in_an_older_store_become_files(project):
     (cached := project / "cached").write_text("result")
     (entry := Store(paths.store()).path("ab12")).mkdir(parents=True)
     (entry / "x.txt").symlink_to(cached)
-    store_admin.scan("smoke")
+    raw_scan.scan("smoke")
     cached.unlink()
     assert (entry / "x.txt").read_text() == "result"
 

@@ -9,10 +9,11 @@ from ruamel.yaml import YAML
 
 from pipeline import paths
 from pipeline.dataset import export
-from pipeline.dataset.finished import Finished
-from pipeline.engine import runner, stage_outputs, store_admin
+from pipeline.dataset.finished import FinishedDataset
+from pipeline.engine import raw_scan, runner, stage_outputs, store_admin
 from pipeline.engine.dry_run import DryRun
-from pipeline.engine.stages import STAGES, Target, with_upstream
+from pipeline.engine.stages import STAGES
+from pipeline.engine.targets import Target, with_upstream
 from pipeline.errors import InputError
 from pipeline.params import yaml_file
 from pipeline.params.file import load
@@ -33,7 +34,7 @@ def drive(project):
 
 
 def step_of(stage):
-    all_params, files = load(paths.PARAMS), {"drive": store_admin.list_raw_files("drive", dry=True)}
+    all_params, files = load(paths.PARAMS), {"drive": raw_scan.list_raw_files("drive", dry=True)}
     return DryRun(all_params, files).steps(with_upstream([Target(stage, "drive")], all_params))[-1]
 
 
@@ -50,7 +51,7 @@ def pulled_map():
     Path("heat.py").write_text("def build(gain=1):\n    return lambda rgb: rgb[..., :1] * gain\n")
     paths.DVC_YAML.unlink()  # it is older than the stage
     change(extra_maps={"heat": {"backend": "heat.py"}})
-    store_admin.scan("drive")
+    raw_scan.scan("drive")
     runner.run("extra_maps", "drive")
     read = (paths.files_table("drive"), paths.manifest(paths.stage("drive", "clips")))
     lock = yaml_file.read(LOCK)
@@ -79,7 +80,7 @@ def test_a_map_that_cannot_be_checked_stays_until_its_own_settings_change(pulled
 def test_a_map_that_cannot_be_checked_is_outdated_after_other_raw_files(pulled_map):
     Path("footage/first_heat.txt").write_text("new")
     assert step_of("extra_maps").is_outdated
-    store_admin.scan("drive")
+    raw_scan.scan("drive")
     assert step_of("extra_maps").is_outdated
 
 
@@ -105,15 +106,15 @@ def test_a_model_that_cannot_be_checked_is_outdated_if_an_earlier_run_has_change
 
 
 def test_opening_or_exporting_another_version_than_that_of_the_lock_warns(capsys):
-    Finished.open("drive")
+    FinishedDataset.open("drive")
     other_edges()
     assert "dvc.lock" not in capsys.readouterr().err
-    for use in (lambda: Finished.open(Path("data/drive").absolute()), lambda: export.run("drive", Path("out"))):
+    for use in (lambda: FinishedDataset.open(Path("data/drive").absolute()), lambda: export.run("drive", Path("out"))):
         use()
         assert WARNING in capsys.readouterr().err
         notice.cache_clear()
     LOCK.unlink()
-    Finished.open("drive")
+    FinishedDataset.open("drive")
     assert not capsys.readouterr().err
 
 

@@ -9,7 +9,8 @@ import pytest
 
 from pipeline import paths, weights
 from pipeline.__main__ import main
-from pipeline.engine import preflight, runner
+from pipeline.engine import needed_weights, runner
+from pipeline.engine.checks import preflight
 from pipeline.errors import InputError
 from pipeline.evaluation import map_scores, scoring
 from pipeline.io import video
@@ -53,7 +54,7 @@ def test_pck_forgives_other_colours_but_not_another_place(tmp_path, backend):
     real = np.stack([rgb[::2, ::2] for rgb in video.Video(weights.path_of("demo-person")).read(range(120, 124))])
     for fake, (low, high) in [(real // 10 * 9, (0.8, 1)), (np.roll(real, 40, axis=2), (0, 0.1))]:
         samples = np.array(map_scores.pck(replace(compared(tmp_path, real, fake), p=p))["fake"])
-        assert low <= map_scores.share(samples, samples) <= high
+        assert low <= map_scores.correct_share(samples, samples) <= high
 
 
 def test_missing_weights_and_wrong_names_are_named_before_a_video_is_opened(project, monkeypatch):
@@ -63,7 +64,7 @@ def test_missing_weights_and_wrong_names_are_named_before_a_video_is_opened(proj
         with pytest.raises(SystemExit, match=problem):
             main(["score", "no.mp4", "no.mp4", "--metrics", names])
     change_params(paths.PARAMS, {"datasets": {"smoke": {"evaluate": {"metrics": ["fvd"]}}}})
-    assert "i3d-kinetics400" in preflight.names_of_weights("smoke", load(paths.PARAMS))
+    assert "i3d-kinetics400" in needed_weights.names_of_weights("smoke", load(paths.PARAMS))
     with pytest.raises(InputError, match="i3d-kinetics400: vid2vid weights fetch"):
         preflight.require(["evaluate"], "smoke", load(paths.PARAMS))
 

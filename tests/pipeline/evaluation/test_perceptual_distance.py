@@ -24,7 +24,7 @@ CLIPS = {
 def test_the_features_of_a_cat_are_those_of_a_cat():
     """The classifier, which is left out, recognises it."""
     weights = load_file(path_of("resnet50.a1_in1k"))
-    features = torch.from_numpy(FrameFeatures("cpu").of_window(data.chelsea()[None, ::1, 75:375])).float()
+    features = torch.from_numpy(FrameFeatures("cpu").window_features(data.chelsea()[None, ::1, 75:375])).float()
     assert (weights["fc.weight"] @ features + weights["fc.bias"]).argmax() == CAT
 
 

@@ -39,7 +39,7 @@ def test_video_fid_compares_the_windows_of_all_clips(monkeypatch, tmp_path):
     class MeanColour:
         def __init__(self, p: params.VideoNetwork, device: str) -> None: ...
 
-        def of_window(self, window: np.ndarray) -> np.ndarray:
+        def window_features(self, window: np.ndarray) -> np.ndarray:
             return window.mean(axis=(0, 1, 2))
 
     monkeypatch.setattr(video_scores, "KineticsNetwork", MeanColour)
@@ -60,7 +60,7 @@ def test_video_fid_compares_the_windows_of_all_clips(monkeypatch, tmp_path):
         network = params.VideoNetwork(name="i3d", weights="", window_frames=window_frames, window_stride=2)
         p = EVALUATION.model_copy(update={"video_network": network})
         return score(
-            lambda clip: {"real": clip.rgb, "fake": clip.synthesized(clips.folder("synthesize"))}, test, p, "cpu"
+            lambda clip: {"real": clip.rgb, "fake": clip.open_synthesized(clips.folder("synthesize"))}, test, p, "cpu"
         )
 
     found = scores(4)
@@ -90,4 +90,6 @@ def test_features_are_the_inputs_of_the_last_layer(name, build, head, tmp_path):
     with torch.inference_mode():
         whole(preprocess(name, torch.from_numpy(frames).movedim(-1, 1))[None])
     p = params.VideoNetwork(name=name, weights=str(tmp_path / "w.pth"), window_frames=10, window_stride=10)
-    np.testing.assert_allclose(KineticsNetwork(p, "cpu").of_window(frames), inputs[0].flatten(), rtol=1e-4, atol=1e-5)
+    np.testing.assert_allclose(
+        KineticsNetwork(p, "cpu").window_features(frames), inputs[0].flatten(), rtol=1e-4, atol=1e-5
+    )

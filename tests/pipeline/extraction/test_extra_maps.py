@@ -16,7 +16,7 @@ from pipeline.conditions.maps import MapKind
 from pipeline.conditions.tensors import network_input, window_input
 from pipeline.engine import runner
 from pipeline.engine.dry_run import table
-from pipeline.engine.stages import Target
+from pipeline.engine.targets import Target
 from pipeline.errors import InputError
 from pipeline.params.file import load
 from tests.conftest import change_params

@@ -11,7 +11,7 @@ from pipeline import params
 from pipeline.errors import InputError
 from pipeline.extraction.backends.optical_flow import opencv_dis, ptlflow, torchvision_raft
 from pipeline.extraction.backends.optical_flow._network import measure_with
-from pipeline.extraction.optical_flow import confidence, measured, run_clip
+from pipeline.extraction.optical_flow import confidence, measure_motions, run_clip
 from pipeline.io import arrays
 from pipeline.vision.warping import sampled
 
@@ -76,7 +76,7 @@ def test_without_a_round_trip_flow_is_measured_once_and_only_colours_count():
         pairs.append(len(source))
         return np.full((*source.shape[:3], 2), 50, np.float32)
 
-    _, second = measured(far_away, iter(np.zeros((2, 8, 8, 3), np.uint8)), [1], round_trip=False)
+    _, second = measure_motions(far_away, iter(np.zeros((2, 8, 8, 3), np.uint8)), [1], round_trip=False)
     assert pairs == [1] and second[1].confidence.min() == 255
 
 

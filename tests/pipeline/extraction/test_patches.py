@@ -5,7 +5,7 @@ from torch.nn import functional as F
 
 from pipeline.errors import InputError
 from pipeline.extraction.segmenter.network import PatchSegmenter, Segmenter
-from pipeline.extraction.segmenter.patches import FEATURES, PatchFeatures, fitted, scale_to_patches, sharpened
+from pipeline.extraction.segmenter.patches import FEATURES, PatchFeatures, fit_classifier, scale_to_patches, sharpen
 from pipeline.io import palettes
 
 
@@ -21,16 +21,16 @@ def examples(seed: int) -> tuple[torch.Tensor, torch.Tensor]:
 
 def test_the_layer_labels_each_cell_of_new_patches():
     (features, shares), (new, truth) = examples(0), examples(1)
-    layer = fitted([features], [shares], balance=0.5)
+    layer = fit_classifier([features], [shares], balance=0.5)
     assert (layer(new[None]).argmax(dim=1) == truth[1]).float().mean() > 0.96
 
 
 def test_patches_without_a_class_do_not_count():
     features, shares = examples(0)
-    with_unknown = fitted([features, examples(1)[0]], [shares, 0 * shares], balance=0.5)
-    assert torch.equal(with_unknown.weight, fitted([features], [shares], balance=0.5).weight)
+    with_unknown = fit_classifier([features, examples(1)[0]], [shares, 0 * shares], balance=0.5)
+    assert torch.equal(with_unknown.weight, fit_classifier([features], [shares], balance=0.5).weight)
     with pytest.raises(InputError, match="no pixel"):
-        fitted([features], [0 * shares], balance=0.5)
+        fit_classifier([features], [0 * shares], balance=0.5)
 
 
 @pytest.mark.slow
@@ -42,7 +42,7 @@ def test_a_checkpoint_with_one_score_for_each_patch_opens(tmp_path):
     )
     older.save(tmp_path / "network.safetensors")
     rgb = np.random.default_rng(0).integers(0, 255, (1, 32, 48, 3), np.uint8)
-    expected = sharpened(
+    expected = sharpen(
         layer(older.network.backbone(older.images(rgb))["out"]), torch.from_numpy(rgb).movedim(-1, 1) / 255
     )
     torch.testing.assert_close(Segmenter.load(tmp_path / "network.safetensors", "cpu").logits(rgb), expected)
@@ -56,7 +56,7 @@ def test_outlines_follow_the_picture():
     share = F.interpolate(torch.from_numpy(truth)[None, None].float(), (8, 12), mode="area")
     scores = torch.cat([1 - share, share], dim=1)
     plain = F.interpolate(scores, (128, 192), mode="bicubic").argmax(dim=1)[0].numpy()
-    found = sharpened(scores, image).argmax(dim=1)[0].numpy()
+    found = sharpen(scores, image).argmax(dim=1)[0].numpy()
     assert (found != truth).sum() < 0.6 * (plain != truth).sum()
     assert (found != truth)[abs(columns - 60 - rows / 2) > 8].sum() == 0
 
@@ -79,6 +79,6 @@ def test_small_things_keep_their_outlines(enlarged: int):
     large = torch.from_numpy(label.repeat(enlarged, 0).repeat(enlarged, 1)).float()
     noise = torch.from_numpy(np.random.default_rng(0).uniform(0, 0.1, (1, 3, *large.shape)).astype(np.float32))
     share = F.interpolate(large[None, None], [21, 28], mode="area")
-    found = sharpened(torch.cat([1 - share, share], dim=1), 0.3 + 0.4 * large + noise).argmax(dim=1)[0]
+    found = sharpen(torch.cat([1 - share, share], dim=1), 0.3 + 0.4 * large + noise).argmax(dim=1)[0]
     assert (found == large).float().mean() > 0.99
     assert ((found == 1) & (large == 1)).sum() > 0.9 * large.sum()

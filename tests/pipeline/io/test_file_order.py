@@ -3,7 +3,13 @@ from random import Random
 
 import pytest
 
-from pipeline.io.file_order import gaps, in_order, recordings, same_numbers, two_for_one_number
+from pipeline.io.file_order import (
+    find_interleaved_pair,
+    frames_after_gaps,
+    pair_by_number,
+    recording_starts,
+    sort_by_number,
+)
 
 TIMES = [datetime(2024, 5, 1, 12, 58, 50) + timedelta(milliseconds=66.7 * t) for t in range(300)]
 
@@ -43,9 +49,9 @@ TIMES = [datetime(2024, 5, 1, 12, 58, 50) + timedelta(milliseconds=66.7 * t) for
 )
 def test_frames_of_one_recording(names):
     files = [f"images/{name}.png" for name in names]
-    assert in_order(Random(0).sample(files, len(files))) == files
-    assert recordings(files) == []
-    assert two_for_one_number(files) is None
+    assert sort_by_number(Random(0).sample(files, len(files))) == files
+    assert recording_starts(files) == []
+    assert find_interleaved_pair(files) is None
 
 
 @pytest.mark.parametrize(
@@ -61,8 +67,8 @@ def test_frames_of_one_recording(names):
 )
 def test_recordings_with_numbers(name, lengths):
     files = [f"{name.format(n, t)}.png" for n, length in enumerate(lengths, start=1) for t in range(length)]
-    assert in_order(Random(0).sample(files, len(files))) == files
-    assert recordings(files) == [sum(lengths[:n]) for n in range(1, len(lengths))]
+    assert sort_by_number(Random(0).sample(files, len(files))) == files
+    assert recording_starts(files) == [sum(lengths[:n]) for n in range(1, len(lengths))]
 
 
 @pytest.mark.parametrize("length", [9, 24, 25, 30, 60, 100])
@@ -70,7 +76,7 @@ def test_recordings_with_numbers(name, lengths):
 def test_letters_before_a_number_name_a_recording(name, length):
     """Even if each recording has as many frames as a minute has seconds."""
     files = [f"{name.format(n, t)}.png" for n in (1, 2, 3) for t in range(1, length + 1)]
-    assert recordings(in_order(files)) == [length, 2 * length]
+    assert recording_starts(sort_by_number(files)) == [length, 2 * length]
 
 
 def test_recordings_with_names_as_in_camvid():
@@ -79,13 +85,13 @@ def test_recordings_with_names_as_in_camvid():
         *(f"0016E5_{t:05d}" for t in (390, 420)),
         "Seq05VD_f00000",
     ]
-    assert in_order(reversed(files)) == files
-    assert recordings(files) == [11, 13]
+    assert sort_by_number(reversed(files)) == files
+    assert recording_starts(files) == [11, 13]
 
 
 def test_two_cameras_in_one_folder():
     files = [f"{t:04d}_{side}.png" for t in range(9) for side in ("left", "right")]
-    assert two_for_one_number(files) == ("0000_left.png", "0000_right.png")
+    assert find_interleaved_pair(files) == ("0000_left.png", "0000_right.png")
 
 
 @pytest.mark.parametrize(
@@ -100,9 +106,9 @@ def test_two_cameras_in_one_folder():
     ],
 )
 def test_gaps(names, found):
-    assert gaps([f"{name}.png" for name in names.split()]) == found
+    assert frames_after_gaps([f"{name}.png" for name in names.split()]) == found
 
 
 def test_numbers_that_all_names_share_do_not_pair_them():
     frames, labels = [f"ulm_7_{t}_leftImg8bit.png" for t in (7, 8, 9)], [f"cam9_{t:03d}_gt.png" for t in (8, 9, 10)]
-    assert same_numbers(frames, labels) == {frames[1]: labels[0], frames[2]: labels[1]}
+    assert pair_by_number(frames, labels) == {frames[1]: labels[0], frames[2]: labels[1]}

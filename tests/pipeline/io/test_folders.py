@@ -26,7 +26,7 @@ def mac(tmp_path):
 
 
 def test_hidden_files_are_left_out(mac):
-    assert folders.files(mac) == ["a.mp4", "b/10.png", "b/2.png"]
+    assert folders.list_files(mac) == ["a.mp4", "b/10.png", "b/2.png"]
     assert find_videos(mac, (".mp4",)) == {"a": mac / "a.mp4"}
     assert sorted_files(mac / "b", (".png",)) == [mac / "b/2.png", mac / "b/10.png"]
 
@@ -34,7 +34,7 @@ def test_hidden_files_are_left_out(mac):
 def test_too_many_files_are_refused(mac, monkeypatch):
     monkeypatch.setattr(folders, "MOST_FILES", 2)
     with pytest.raises(InputError, match="has more than 2 files"):
-        folders.files(mac)
+        folders.list_files(mac)
 
 
 def test_links_are_followed_once_and_circles_end(tmp_path):
@@ -52,4 +52,4 @@ def test_links_are_followed_once_and_circles_end(tmp_path):
         (folder / link).symlink_to(target)
     (tmp_path / "elsewhere/back").symlink_to("../footage")
     own = ["day1/a.png", "day1/next/b.png", "day2/b.png", "day2/before/a.png", "latest/b.png"]
-    assert folders.files(folder) == [*own, "out/back/day1/a.png", "out/back/day2/b.png", "out/c.png"]
+    assert folders.list_files(folder) == [*own, "out/back/day1/a.png", "out/back/day2/b.png", "out/c.png"]

@@ -63,7 +63,7 @@ def test_a_stopped_command_leaves_nothing_behind(old, number, default_signals):
     before = sorted(Path().rglob("*"))
     with (
         pytest.raises((SystemExit, KeyboardInterrupt)),
-        outputs.cleaning_up(),
+        outputs.clean_up_on_signals(),
         outputs.replacing(old) as file,
         outputs.replacing(Path("results")) as folder,
     ):

@@ -56,9 +56,9 @@ def test_a_table_that_could_be_misread_raises(tmp_path, raw, problem):
 @settings(derandomize=True, max_examples=200)
 @given(st.text("='+-@\t\ra,"))
 def test_formulas_become_text_and_are_read_unchanged(name):
-    cell = tables.safe(name)
+    cell = tables.escape_formula(name)
     assert not cell.startswith(("=", "+", "-", "@", "\t", "\r"))
-    assert tables.plain(cell) == name
+    assert tables.unescape_formula(cell) == name
 
 
 @settings(derandomize=True, max_examples=200)
@@ -69,7 +69,7 @@ def test_formulas_become_text_and_are_read_unchanged(name):
 def test_any_text_comes_back(tmp_path_factory, names, delimiter):
     file = io.StringIO()
     csv.writer(file, delimiter=delimiter).writerows(
-        [["name", "n"], *([tables.safe(name), n] for n, name in enumerate(names))]
+        [["name", "n"], *([tables.escape_formula(name), n] for n, name in enumerate(names))]
     )
     path = tmp_path_factory.getbasetemp() / "any.csv"
     path.write_text(file.getvalue(), encoding="utf-8")

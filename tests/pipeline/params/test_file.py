@@ -21,7 +21,7 @@ def test_all_entries_of_params_yaml_are_valid():
 
 def test_data_set_overrides_single_settings():
     all_params = load(PATH)
-    smoke, shared = all_params.entry("smoke").train, all_params.shared(params.Train)
+    smoke, shared = all_params.entry("smoke").train, all_params.default_section(params.Train)
     assert (smoke.generator.width, smoke.steps) == (4, 4)
     assert (smoke.generator.past_frames, smoke.weights) == (shared.generator.past_frames, shared.weights)
 

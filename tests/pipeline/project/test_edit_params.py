@@ -8,7 +8,7 @@ from ruamel.yaml import YAML
 
 from pipeline import paths
 from pipeline.errors import InputError
-from pipeline.project.edit_params import copy_of, edit, put
+from pipeline.project.edit_params import copy_entry, edit, put
 
 NEW = YAML().load("{steps: 5, crop: null, sizes: [1, 2]}")
 
@@ -82,7 +82,7 @@ g:
   # about w
   w: 1
 """
-    copy = copy_of(text, ["a", "none", "g"], "x")
+    copy = copy_entry(text, ["a", "none", "g"], "x")
     assert copy == {"k": 1, "y": {"k": 1}, "z": [1, None]}
     assert (
         put("g:\n", "g", "new", copy)

@@ -11,7 +11,8 @@ from pipeline import params, paths
 from pipeline.__main__ import main
 from pipeline.clips import raw_files
 from pipeline.clips.sources import find_sequences
-from pipeline.engine import extra_maps, file_roles
+from pipeline.engine import extra_maps
+from pipeline.engine.checks import file_roles
 from pipeline.errors import InputError
 from pipeline.io import path_forms, patterns
 from pipeline.params.file import load
@@ -35,7 +36,7 @@ def videos(*names):
 def paired(entry):
     """Returns the first file of each sequence, and the first of each of its maps."""
     files = raw_files.names(Path("raw"))
-    given = extra_maps.given(entry, files)
+    given = extra_maps.find_given_maps(entry, files)
     return {
         sequence.files[0]: {name: one.files[0] for (name, owner), one in given.items() if owner == sequence.name}
         for sequence in find_sequences(entry.source, files)
@@ -57,7 +58,7 @@ def paired(entry):
     ],
 )
 def test_what_a_pattern_matches(pattern, file, name):
-    assert patterns.footage_among([file], [pattern]).get(file) == name
+    assert patterns.match_footage([file], [pattern]).get(file) == name
 
 
 def test_the_pattern_with_more_fixed_text_decides_between_footage_and_map():
@@ -66,8 +67,8 @@ def test_the_pattern_with_more_fixed_text_decides_between_footage_and_map():
         ("{name}.mp4", "{name}_x.mp4", files),
         ("{name}_x.mp4", "{name}.mp4", files[::-1]),
     ):
-        assert patterns.footage_among(files, [footage], {"depth": [depth]}) == {expected[0]: "a"}
-        assert patterns.maps_among(files, [depth], [footage]) == {expected[1]: "a"}
+        assert patterns.match_footage(files, [footage], {"depth": [depth]}) == {expected[0]: "a"}
+        assert patterns.match_maps(files, [depth], [footage]) == {expected[1]: "a"}
 
 
 @pytest.mark.parametrize("seed", range(3))
@@ -95,12 +96,14 @@ def test_guessed_patterns_also_pair_files_that_are_added_later(footage, depth, s
     known = [file for word in words[1:] for form in (footage, depth) for file in files_of(form, word)]
     sequences = [files_of(footage, word) for word in words[1:]]
     if "#" in footage:
-        guess = file_patterns.of_images(known, sequences, Choices())
+        guess = file_patterns.settings_for_images(known, sequences, Choices())
     else:
-        guess = file_patterns.of_videos(Path(), known, [file for file in known if file.endswith("mp4")], Choices())
+        guess = file_patterns.settings_for_videos(
+            Path(), known, [file for file in known if file.endswith("mp4")], Choices()
+        )
     added = files_of(footage, words[0]), files_of(depth, words[0])
-    of_footage = patterns.footage_among([*added[0], *added[1]], guess["footage"], guess["maps"])
-    of_depth = patterns.maps_among([*added[0], *added[1]], guess["maps"]["depth"], guess["footage"])
+    of_footage = patterns.match_footage([*added[0], *added[1]], guess["footage"], guess["maps"])
+    of_depth = patterns.match_maps([*added[0], *added[1]], guess["maps"]["depth"], guess["footage"])
     assert ([*of_footage], [*of_depth]) == added
     assert len({*of_footage.values(), *of_depth.values()}) == 1
 
@@ -118,14 +121,14 @@ def test_guessed_patterns_also_pair_files_that_are_added_later(footage, depth, s
     ],
 )
 def test_groups_with_the_same_names(paths_, groups):
-    assert sorted(path_forms.twins(paths_.split())) == groups
+    assert sorted(path_forms.find_parallel_groups(paths_.split())) == groups
 
 
 def test_many_forms_become_few_lines_and_no_file_is_lost():
     files = [f"{folder}/{name}.{ending}" for folder in "abc" for name in "xyz" for ending in ("log", "ini", "cfg")]
-    groups = path_forms.at_most(path_forms.forms(files, []), 3)
+    groups = path_forms.limit_groups(path_forms.group_by_pattern(files, []), 3)
     assert {pattern: len(own) for pattern, own in groups.items()} == {"*.log": 9, "*.ini": 9, "*.cfg": 9}
-    assert sum(map(len, path_forms.at_most(path_forms.forms(files, []), 2).values())) == len(files)
+    assert sum(map(len, path_forms.limit_groups(path_forms.group_by_pattern(files, []), 2).values())) == len(files)
 
 
 def test_the_outputs_of_video_depth_anything(capsys):

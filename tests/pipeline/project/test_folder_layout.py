@@ -25,7 +25,7 @@ ALL = range(20)
 def empty_project(project, monkeypatch):
     shutil.copy(REPOSITORY / "params.yaml", paths.PARAMS)
     monkeypatch.setattr("pipeline.project.machine.count_gpus", lambda: 0)
-    monkeypatch.setattr("pipeline.engine.preflight.check", lambda *_: None)  # it would download weights
+    monkeypatch.setattr("pipeline.engine.checks.preflight.check", lambda *_: None)  # it would download weights
     notice.cache_clear()
 
 

@@ -118,7 +118,7 @@ def test_a_gap_ends_a_shot_and_a_frozen_clip_is_listed(capsys):
     windows = vid2vid.open_dataset("x", frames=9)
     assert windows.clips["clip"].tolist() == ["stall_000000", "stall_000041"]
     np.testing.assert_array_equal(np.concatenate([one["rgb"] for one in windows]), [frame(t) for t in range(18)])
-    assert [row["clip"] for row in manifest.left_out(paths.stage("x", "clips"))] == ["still_000000"]
+    assert [row["clip"] for row in manifest.read_left_out(paths.stage("x", "clips"))] == ["still_000000"]
 
     build("x", {"clips": {"max_repeated": None}})
     main(["export-dataset", "x", "out", "--for", "diffusion"])

@@ -15,11 +15,11 @@ from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.clips import raw_files
 from pipeline.engine import runner
-from pipeline.engine.disk_space import folder_bytes
+from pipeline.engine.checks.disk_space import folder_bytes
 from pipeline.errors import InputError
 from pipeline.io import arrays, manifest, video
 from pipeline.io.store import Store
-from pipeline.io.video import stored
+from pipeline.io.video import decoding, stored
 from pipeline.params.file import load
 from pipeline.project import frame_bytes
 from tests.conftest import IN_PROCESS, change_params
@@ -47,14 +47,14 @@ def cut(name="x"):
 @pytest.fixture
 def decoded(monkeypatch):
     """Counts how often each frame is decoded."""
-    counts, decode = Counter(), video._decode
+    counts, decode = Counter(), decoding.decode
 
     def counting(*arguments):
         for frame in decode(*arguments):
             counts[round(frame.time * 16)] += 1
             yield frame
 
-    monkeypatch.setattr(video, "_decode", counting)
+    monkeypatch.setattr(decoding, "decode", counting)
     return counts
 
 
@@ -77,7 +77,7 @@ def test_one_pass_finds_bars_black_frames_and_cuts_and_lists_short_shots():
     new(SMALL)
     assert cut() == ["a_000003", "a_000018"]
     assert cv2.PSNR(arrays.reading(CLIPS / "a_000018/frames.zip")["rgb"][:].ravel(), shots[3].ravel()) > 33
-    left_out = {row["clip"]: row["num_frames"] for row in manifest.left_out(CLIPS)}
+    left_out = {row["clip"]: row["num_frames"] for row in manifest.read_left_out(CLIPS)}
     assert left_out == {"a_000012": 6} | {f"{name}_{t:06d}": 6 for name in "bcd" for t in (0, 6)}
 
 
@@ -97,7 +97,7 @@ def test_the_printed_command_makes_a_data_set_of_the_other_videos(capsys):
     new(SMALL)
     main(shlex.split(re.search(r"  vid2vid (new .*)", capsys.readouterr().out)[1]))
     assert (cut(), cut("x-upright")) == (["wide_000000"], ["tall_000000"])
-    assert "--size 48x96" in manifest.left_out(CLIPS)[0]["reason"]
+    assert "--size 48x96" in manifest.read_left_out(CLIPS)[0]["reason"]
 
 
 @pytest.mark.parametrize("reading", [0, 1])

@@ -11,9 +11,9 @@ from PIL import Image
 from pipeline import paths
 from pipeline.clips import raw_files
 from pipeline.clips.sources import find_sequences, open_sequence
-from pipeline.engine import store_admin
+from pipeline.engine import raw_scan
 from pipeline.errors import InputError
-from pipeline.io.palettes.colours import of_voc
+from pipeline.io.palettes.colours import voc_colour
 from pipeline.params.file import load
 from pipeline.progress import notice
 from pipeline.project import new_from_footage
@@ -39,7 +39,7 @@ def save(pixels: np.ndarray | Image.Image, path: Path) -> None:
 
 def indexed(ids: np.ndarray) -> Image.Image:
     image = Image.fromarray(ids)
-    image.putpalette([value for index in range(256) for value in of_voc(index)])
+    image.putpalette([value for index in range(256) for value in voc_colour(index)])
     return image
 
 
@@ -97,9 +97,9 @@ def test_an_export_of_labelme(raw, folder):
 
 def test_dvc_sees_an_edit_of_the_palette(raw):
     test_an_export_of_labelme(raw, "SegmentationClass")
-    before = store_admin.scan("mine")
+    before = raw_scan.scan("mine")
     paths.palette("mine").write_text(paths.palette("mine").read_text().replace("race-car", "car"))
-    assert [row["path"] for row in store_admin.scan("mine") if row not in before] == ["/palette/mine.palette.yaml"]
+    assert [row["path"] for row in raw_scan.scan("mine") if row not in before] == ["/palette/mine.palette.yaml"]
 
 
 @pytest.mark.parametrize(("folder", "as_image"), [("SegmentationClass", indexed), ("labels", np.asarray)])

@@ -6,7 +6,7 @@ import pytest
 
 from pipeline import paths
 from pipeline.cli.new import new as new_command
-from pipeline.engine import preflight
+from pipeline.engine.checks import parallel_training
 from pipeline.params.file import load
 from pipeline.project import create, machine
 
@@ -51,11 +51,11 @@ def test_the_entries_of_the_paper_see_as_many_windows_on_more_gpus(project, monk
     (project / "raw").mkdir()
     new_command("mine", project / "raw", None, like, False, None)
     all_params = load(paths.PARAMS)
-    assert preflight.training_processes("train", "mine", all_params) == gpus
+    assert parallel_training.training_processes("train", "mine", all_params) == gpus
     for new, old in zip(all_params.entry("mine").train.phases(), all_params.example(like).train.phases(), strict=True):
         assert (new.batch_size, new.learning_rate) == (batch_size, old.learning_rate)
         assert 0 <= new.steps * batch_size - old.steps * old.batch_size < batch_size
-    assert preflight.training_processes("train_image_generator", "mine", all_params) == gpus
+    assert parallel_training.training_processes("train_image_generator", "mine", all_params) == gpus
 
 
 @pytest.mark.parametrize(("gpus", "steps", "share"), [(0, "589,050", "0.01"), (5, "117,810", "0.002")])

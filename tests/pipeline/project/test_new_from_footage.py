@@ -8,19 +8,19 @@ import pytest
 from PIL import Image
 
 from pipeline import __main__, params, paths
-from pipeline.clips.clips import plan_cuts
+from pipeline.clips.clips import plan_clips
 from pipeline.clips.sources import Footage
 from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.params import yaml_file
 from pipeline.params.file import load
 from pipeline.project import new_from_footage
-from pipeline.project.clip_length import fitting_clips
+from pipeline.project.clip_length import choose_clips_and_test_frames
 from pipeline.project.new_from_footage import frame_size
 from pipeline.project.recipes import GOOD, ON_GPU, QUICK
 from tests.conftest import REPOSITORY
 
-CLIPS = load(REPOSITORY / "params.yaml").shared(params.Clips)
+CLIPS = load(REPOSITORY / "params.yaml").default_section(params.Clips)
 
 
 @pytest.fixture
@@ -66,8 +66,8 @@ def test_a_single_video_can_be_used_without_further_edits(raw, monkeypatch, caps
 )
 def test_every_video_has_clips_for_training_and_testing(lengths, shots, recipe):
     footage = {str(n): Footage(iter(()), length, "25/1", shots=shots) for n, length in enumerate(lengths)}
-    clips, test_frames = fitting_clips(footage, recipe, CLIPS)
-    cuts = [plan_cuts(one, test_frames, clips, name) for name, one in footage.items()]
+    clips, test_frames = choose_clips_and_test_frames(footage, recipe, CLIPS)
+    cuts = [plan_clips(one, test_frames, clips, name) for name, one in footage.items()]
     assert all({split for split, _ in of_video} == {"train", "test"} for of_video in cuts)
     training = sum(len(frames) for of_video in cuts for split, frames in of_video if split == "train")
     assert 0.4 * min(sum(lengths), recipe.train_frames) < training <= 1.1 * recipe.train_frames
@@ -89,7 +89,7 @@ def test_every_video_has_clips_for_training_and_testing(lengths, shots, recipe):
 def test_clips_of_ordinary_footage_stay_the_same(lengths, shots, recipe, chosen):
     """Results are stored under keys that depend on these settings, so adding footage again must find them."""
     footage = {str(n): Footage(iter(()), length, "25/1", shots=shots) for n, length in enumerate(lengths)}
-    clips, test_frames = fitting_clips(footage, recipe, CLIPS)
+    clips, test_frames = choose_clips_and_test_frames(footage, recipe, CLIPS)
     assert (clips.frames, clips.stride, test_frames) == chosen
 
 
@@ -125,18 +125,18 @@ def test_short_footage_is_mostly_for_training(num_frames, shots, clip, test_fram
     """At most a fifth is for testing, or the shortest test clip: 10 frames, or as long as the training clips if there
     are cuts.
     """
-    chosen = fitting_clips({"": Footage(iter(()), num_frames, "25/1", shots=shots)}, QUICK, CLIPS)
+    chosen = choose_clips_and_test_frames({"": Footage(iter(()), num_frames, "25/1", shots=shots)}, QUICK, CLIPS)
     assert (chosen[0].frames, chosen[1]) == (clip, test_frames)
 
 
 def test_long_footage_without_a_usable_shot_is_refused_quickly(monkeypatch):
     planned = []
     monkeypatch.setattr(
-        "pipeline.project.clip_length.plan_cuts", lambda *arguments: planned.append(arguments) or plan_cuts(*arguments)
+        "pipeline.project.clip_length.plan_cuts", lambda *arguments: planned.append(arguments) or plan_clips(*arguments)
     )
     an_hour = Footage(iter(()), 90_000, "25/1", shots=tuple(range(9, 90_000, 9)))
     with pytest.raises(InputError, match="has 90000 frames, and no room for a training clip"):
-        fitting_clips({"film": an_hour}, GOOD, CLIPS)
+        choose_clips_and_test_frames({"film": an_hour}, GOOD, CLIPS)
     assert len(planned) <= 31  # once for each length of clips
 
 

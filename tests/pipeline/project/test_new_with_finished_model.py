@@ -8,7 +8,7 @@ import numpy as np
 import pytest
 
 from pipeline import paths
-from pipeline.engine import preflight
+from pipeline.engine import needed_weights
 from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.params.file import load
@@ -38,7 +38,7 @@ def test_a_model_of_the_hub_is_pinned(model, monkeypatch, capsys):
     for name in ("drive", "other"):
         entry, pinned = load(paths.PARAMS).entry(name), f"some/segformer@{local_hub.COMMIT}"
         assert (entry.segmentation_model.pretrained_weights, entry.segmentation.weights_from) == (pinned, name)
-        used = preflight.names_of_weights(name, load(paths.PARAMS))
+        used = needed_weights.names_of_weights(name, load(paths.PARAMS))
         assert pinned in used and "efficientnet_lite0-imagenet" not in used
     assert "labels    the classes of some/segformer that occur\n" in capsys.readouterr().out
 

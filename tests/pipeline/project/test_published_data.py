@@ -19,7 +19,7 @@ from pipeline.clips import raw_files
 from pipeline.clips.sources import find_sequences
 from pipeline.io import arrays, manifest, palettes
 from pipeline.io.annotations import shape_files
-from pipeline.io.palettes.colours import of_voc
+from pipeline.io.palettes.colours import voc_colour
 from pipeline.params.file import load
 from pipeline.project.raw_data import known_datasets
 from tests.conftest import IN_PROCESS, REPOSITORY, change_params
@@ -234,7 +234,7 @@ def test_packings_of_other_data_sets(draw, names, numbers):
 def with_colour_table(files):
     for file in files:
         with Image.open(file) as image:
-            image.putpalette([level for index in range(256) for level in of_voc(index)])
+            image.putpalette([level for index in range(256) for level in voc_colour(index)])
             image.save(file)
 
 
@@ -403,7 +403,7 @@ def test_quick_neither_reads_nor_hashes_the_sequences_that_it_leaves_out(monkeyp
     assert {file[0] for file, sha256 in raw_files.read(paths.files_table("x")).items() if sha256} == {*"247/"}
     change_params(paths.PARAMS, {"machine": IN_PROCESS})
     main(["stage", "clips", "--dataset", "x"])
-    assert [(row["split"], row["num_frames"]) for row in manifest.table(paths.clip_list("x"))] == [
+    assert [(row["split"], row["num_frames"]) for row in manifest.read_table(paths.clip_list("x"))] == [
         ("train", 20),
         ("test", 60),
         ("train", 20),

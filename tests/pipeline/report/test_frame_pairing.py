@@ -21,7 +21,7 @@ from pipeline.evaluation.video_fid import frechet_distance
 from pipeline.io import video
 from pipeline.report import scored_files
 from pipeline.report.frame_pairing import Pair, Pairing
-from pipeline.report.pairing_check import Chosen, checked_pairing
+from pipeline.report.pairing_check import PairingOptions, checked_pairing
 from pipeline.report.scored_files import ScoredVideo
 
 PHOTO = cv2.resize(data.astronaut(), (192, 192), interpolation=cv2.INTER_AREA)
@@ -49,11 +49,11 @@ def pair_of(real, fake, rates=(30, 30)):
 def following_the_advice(pair):
     """Returns the pairing that `score` uses, after the user has added the options that it names."""
     try:
-        return checked_pairing(pair, Chosen())
+        return checked_pairing(pair, PairingOptions())
     except InputError as stop:
         options = dict(re.findall(r"--([a-z-]+) (\S+)", str(stop).partition(" (")[0]))
     offset = float(options["offset"]) if "offset" in options else None
-    return checked_pairing(pair, Chosen(options.get("pair-by"), offset, options.get("fit")))
+    return checked_pairing(pair, PairingOptions(options.get("pair-by"), offset, options.get("fit")))
 
 
 @pytest.mark.parametrize("seed", range(40))
@@ -82,18 +82,18 @@ def test_a_changed_copy_is_paired_rightly_or_after_a_stop(seed):
 def test_a_poor_likeness_is_scored_as_it_is(damage):
     real = shot(40)
     fake = np.uint8(np.clip(DAMAGES[damage](real.astype(np.float32), np.random.default_rng(0)), 0, 255))
-    assert checked_pairing(pair_of(real, fake), Chosen()) == Pairing("number")
+    assert checked_pairing(pair_of(real, fake), PairingOptions()) == Pairing("number")
 
 
 def test_a_choice_is_not_questioned_and_another_shape_needs_one():
     late = pair_of(shot(20), shot(20)[2:])
     with pytest.raises(InputError, match=r"better with --offset 2 \(fake frames 0 to 17 of 18 .* or else --offset 0$"):
-        checked_pairing(late, Chosen())
-    assert checked_pairing(late, Chosen(offset=0)) == Pairing("number")
+        checked_pairing(late, PairingOptions())
+    assert checked_pairing(late, PairingOptions(offset=0)) == Pairing("number")
     square = pair_of(shot(5), np.ascontiguousarray(shot(5)[:, :, 16:80]))
     with pytest.raises(InputError, match="is 64x64, the real one 96x64: .* --fit crop"):
-        checked_pairing(square, Chosen())
-    pairing = checked_pairing(square, Chosen(fit="crop"))
+        checked_pairing(square, PairingOptions())
+    pairing = checked_pairing(square, PairingOptions(fit="crop"))
     np.testing.assert_array_equal(list(square.real_frames(pairing)), list(square.fake_frames(pairing)))
 
 
@@ -118,7 +118,7 @@ def test_by_time_takes_the_frames_of_a_conversion_to_the_lower_rate(tmp_path, ra
     ],
 )
 def test_partners_have_the_same_name_but_for_a_prefix_or_suffix(real, fake, expected):
-    assert scored_files.partners(real.split(), fake.split()) == dict(pair.split("=") for pair in expected.split())
+    assert scored_files.match_names(real.split(), fake.split()) == dict(pair.split("=") for pair in expected.split())
 
 
 def save(path, frames):

@@ -13,8 +13,8 @@ from PIL import Image
 from pipeline import paths, weights
 from pipeline.errors import InputError
 from pipeline.trained import examples
-from pipeline.trained.folder import networks_in
-from pipeline.web.play import play
+from pipeline.trained.folder import find_networks
+from pipeline.web import export_model
 from pipeline.web.play.model import TrainedModel
 from tests.conftest import REPOSITORY
 from tests.pipeline.dataset.mapped_clips import HEIGHT, WIDTH, MappedClips
@@ -30,12 +30,12 @@ def shared(project) -> Path:
     clips = MappedClips(paths.stage("smoke", "clips").parent, {"labels"})
     clips.add("learned", "train", 30)
     clips.add("drive", "test", 4)
-    save_untrained(paths.stage("smoke", "train"), clips.maps().of("drive").kind)
+    save_untrained(paths.stage("smoke", "train"), clips.maps().for_clip("drive").kind)
     clips.write("drive", "synthesize", "frames", {}, [{"rgb": np.full((HEIGHT, WIDTH, 3), 200, np.uint8)}] * 4)
     pd.DataFrame([{"clip": "drive", "start": 0, "num_frames": 4}]).to_parquet(clips.folder("dataset") / "test.parquet")
     (clips.folder("evaluate") / "metrics.json").write_text(json.dumps(SCORES))
     shutil.copy(REPOSITORY / "params.yaml", paths.PARAMS)
-    play.export("smoke", Path("shared"), onnx=False, size=None, licence="cc-by-4.0")
+    export_model.export("smoke", Path("shared"), onnx=False, size=None, licence="cc-by-4.0")
     return Path("shared")
 
 
@@ -58,13 +58,13 @@ def test_the_card_says_what_the_model_saw_and_may_be_used_for(shared):
     ("licence", "on_hub"), [("Apache-2.0", "apache-2.0"), ("OpenRAIL++", "openrail++"), ("Copyright: me", "other")]
 )
 def test_the_hub_can_read_the_licence(shared, licence, on_hub):
-    play.export("smoke", Path("licensed"), onnx=False, size=None, licence=licence)
+    export_model.export("smoke", Path("licensed"), onnx=False, size=None, licence=licence)
     card = ModelCard.load("licensed/README.md")
     assert card.data.license == on_hub and f"| licence | {licence} |" in card.text
 
 
 def test_a_model_is_played_from_the_hub_and_later_without_it(shared, monkeypatch, capsys):
-    example = examples.of_dataset("smoke", TrainedModel("smoke", None).kind)
+    example = examples.from_dataset("smoke", TrainedModel("smoke", None).kind)
     with local_hub.serving({"somebody/street": shared}) as (address, _):
         local_hub.use(address, Path.cwd(), monkeypatch)
         model = TrainedModel("hf:somebody/street", None)
@@ -84,6 +84,8 @@ def test_a_model_is_played_from_the_hub_and_later_without_it(shared, monkeypatch
     for name, values in example.maps.items():
         np.testing.assert_array_equal(model.shared.maps[name], values)
     assert (
-        networks_in("hf:somebody/street") == model.networks == weights.path_of(f"hf:somebody/street@{local_hub.COMMIT}")
+        find_networks("hf:somebody/street")
+        == model.networks
+        == weights.path_of(f"hf:somebody/street@{local_hub.COMMIT}")
     )
     assert "which was downloaded earlier, is used" in capsys.readouterr().err

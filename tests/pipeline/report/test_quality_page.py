@@ -90,7 +90,7 @@ def test_copies_are_found_although_they_are_changed_and_the_test_clip_stays():
     clips = [
         {"clip": str(n), "sequence": 10 if n == 11 else n, "split": "test" if n == 7 else "train"} for n in range(40)
     ]
-    assert {copy: row["clip"] for copy, row in lookalikes.originals(clips, list(shots)).items()} == {
+    assert {copy: row["clip"] for copy, row in lookalikes.find_originals(clips, list(shots)).items()} == {
         "3": "7",
         "21": "20",
     }
@@ -165,7 +165,7 @@ def test_at_most_half_of_the_clips_of_a_split_are_suggested_to_be_left_out(above
         for split, clips in above.items()
         for i, bad in enumerate(clips)
     ]
-    assert quality_page.to_exclude(pd.DataFrame(rows)) == excluded
+    assert quality_page.clips_to_exclude(pd.DataFrame(rows)) == excluded
 
 
 @pytest.mark.browser

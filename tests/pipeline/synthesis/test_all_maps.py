@@ -44,7 +44,7 @@ def run_all(clips: MappedClips) -> None:
     for clip in ("whole", "cut"):
         synthesize.run_clip(
             read["clips"] / clip,
-            maps.of(clip),
+            maps.for_clip(clip),
             train=clips.folder("train"),
             train_image_generator=clips.folder("none"),
             out=clips.folder(f"synthesize/{clip}"),
@@ -81,7 +81,7 @@ def test_all_stages_use_the_part_of_a_clip_that_shows_a_face_or_person(has, tmp_
     clips.add("cut", "test", 12, missing=[2, 9])  # 3 to 8 are used
     run_all(clips)
 
-    cut = clips.maps().of("cut")
+    cut = clips.maps().for_clip("cut")
     assert TrainedGenerator(paths.networks(tmp_path / "train"), "cpu").kind == cut.kind
     made = arrays.reading(tmp_path / "synthesize/cut" / "frames.zip")
     assert made["rgb"].shape == (6, 32, 48, 3) and made.attributes["first_frame"] == 100 + 3

@@ -102,7 +102,7 @@ def test_things_look_different_in_each_video_and_the_same_in_all_of_its_frames(s
         synthesize(paths.networks(Path("data/mine/train")), list(labels), list(instances), seed=9), videos[2]
     )
 
-    looks = Appearances.sample(street.generator().mixtures, zip(labels, instances, strict=True), 9).of(
+    looks = Appearances.sample(street.generator().mixtures, zip(labels, instances, strict=True), 9).at_pixels(
         labels, instances
     )
     assert len(np.unique(np.moveaxis(looks, 1, -1)[labels == CAR], axis=0)) == 1

@@ -26,7 +26,7 @@ class Street:
     def __init__(self, root: Path, num_frames: int) -> None:
         self.root, clips = root, MappedClips(root, {"labels"})
         clips.add("drive", "test", num_frames)
-        self.maps = clips.maps().of("drive")
+        self.maps = clips.maps().for_clip("drive")
         self.kind = self.maps.kind
         self.real = frames_in(root / "clips" / "drive")
         save_untrained(root / "train", self.kind)

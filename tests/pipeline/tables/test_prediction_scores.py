@@ -16,7 +16,7 @@ def test_maps_that_move_as_the_street_does_are_better_than_copies(tmp_path):
     """Everything in the clips moves one pixel to the left with each frame."""
     clips = MappedClips(tmp_path, {"labels"})
     clips.add("drive", "test", 13)
-    kind = clips.maps().of("drive").kind
+    kind = clips.maps().for_clip("drive").kind
     arguments = {"map_channels": kind.channels, "past_frames": 3, "width": 4, "downsamplings": 1}
     predictor = MapPredictor(**arguments)
     for layer, bias in (

@@ -9,8 +9,8 @@ import vid2vid
 from flows import driver
 from pipeline import paths
 from pipeline.conditions.maps import Maps
-from pipeline.engine import runner, store_admin
-from pipeline.engine.stages import Target, with_upstream
+from pipeline.engine import raw_scan, runner
+from pipeline.engine.targets import Target, with_upstream
 from pipeline.errors import InputError
 from pipeline.io import arrays
 from pipeline.params.file import load
@@ -37,7 +37,7 @@ def change(settings):
 
 def trainings_up_to(*stages):
     """Runs the stages, and returns the names of the trainings."""
-    store_admin.scan("mine")
+    raw_scan.scan("mine")
     with mock.patch.object(train, "run", wraps=train.run) as trained:
         for target in with_upstream([Target(stage, "mine") for stage in stages], load(paths.PARAMS)):
             assert not runner.run(*target).failed

@@ -10,9 +10,9 @@ from models.baselines.covst import Covst
 from pipeline import paths
 from pipeline.conditions.face import FaceCondition
 from pipeline.conditions.maps import MapKind
-from pipeline.conditions.tensors import foreground_of, frames_to_tensor, maps_to_tensor, tensor_to_frames
+from pipeline.conditions.tensors import foreground_from_maps, frames_to_tensor, maps_to_tensor, tensor_to_frames
 from pipeline.errors import InputError
-from pipeline.trained.generate import generate, generate_first_frames, read_one_by_one
+from pipeline.trained.generate import generate, generate_first_frames, read_frame_maps
 from pipeline.trained.generator import TrainedImageGenerator, save_generator
 from tests.pipeline.synthesis.untrained import Street, enlarge_weights, save_untrained, save_untrained_image_generator
 
@@ -30,7 +30,7 @@ def frames_of(
     generator = street.generator()
     return list(
         generate(
-            generator, read_one_by_one(street.maps, range(num_frames), generator), "cpu", first_frames, optical_flow
+            generator, read_frame_maps(street.maps, range(num_frames), generator), "cpu", first_frames, optical_flow
         )
     )
 
@@ -41,7 +41,7 @@ def forward(street: Street, past: np.ndarray | None = None) -> np.ndarray:
     shown = [*([0] * PAST if past is None else []), *range(FRAMES)]
     maps = maps_to_tensor(street.maps, shown)[None]
     before = None if past is None else frames_to_tensor(past)[None]
-    return tensor_to_frames(street.generator().network(maps, foreground_of(maps, street.kind), before).image[0])
+    return tensor_to_frames(street.generator().network(maps, foreground_from_maps(maps, street.kind), before).image[0])
 
 
 @pytest.mark.parametrize("given", [False, True])

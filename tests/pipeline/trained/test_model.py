@@ -77,7 +77,7 @@ def test_the_command_keeps_the_shape_and_all_frames_of_a_video(project, size, ex
 def test_an_exported_model_finds_labels(project):
     clips = MappedClips(project / "clips", {"labels"})
     clips.add("a", "train", 2)
-    add(clips.maps().of("a").kind, segmentation={"weights_from": "mine"}, instances={})
+    add(clips.maps().for_clip("a").kind, segmentation={"weights_from": "mine"}, instances={})
     with pytest.raises(InputError, match="mine has no segmentation model to label a video"):
         next(vid2vid.load("mine").translate(FRAMES))
     paths.stage("mine", "segmentation_model").mkdir()

@@ -4,7 +4,7 @@ import pytest
 import torch
 
 from pipeline import paths
-from pipeline.conditions.appearance_ids import classes
+from pipeline.conditions.appearance_ids import appearance_classes
 from pipeline.trained.generator import TrainedGenerator
 from pipeline.training import appearance, setup
 from pipeline.training.devices import Devices
@@ -40,7 +40,7 @@ def test_an_instance_has_its_most_frequent_label_and_other_pixels_have_an_instan
     expected = pd.DataFrame(
         {"label": [1, 2, 4, 4], "pixels": [1, 1, 1, 3]}, index=pd.Index([1, 2, 4, 9 + 256], name="id")
     )
-    pd.testing.assert_frame_equal(classes(frames), expected)
+    pd.testing.assert_frame_equal(appearance_classes(frames), expected)
 
 
 def test_the_encoder_is_trained_and_each_class_gets_a_mixture(folder):
@@ -53,7 +53,7 @@ def test_the_encoder_is_trained_and_each_class_gets_a_mixture(folder):
     }
     trained = TrainedGenerator(paths.networks(folder.train("looks", **settings)), "cpu")
     assert trained.mixtures.keys() == {str(SKY), str(ROAD), str(CAR)}
-    untrained = setup.vid2vid(section(**settings), folder.kind, Devices("cpu")).generator.encoder.state_dict()
+    untrained = setup.vid2vid_trainer(section(**settings), folder.kind, Devices("cpu")).generator.encoder.state_dict()
     assert all(
         (weight != untrained[name]).any()
         for name, weight in trained.network.encoder.state_dict().items()
@@ -63,10 +63,10 @@ def test_the_encoder_is_trained_and_each_class_gets_a_mixture(folder):
 
 def test_a_generator_with_an_encoder_can_start_from_the_weights_of_one_without(folder, tmp_path):
     """At first, it makes the same frames as the other, whatever the features are."""
-    plain = setup.vid2vid(section(), folder.kind, Devices("cpu"))
+    plain = setup.vid2vid_trainer(section(), folder.kind, Devices("cpu"))
     plain.save(tmp_path)
     settings = section(appearance=ENCODER, initial_weights=str(tmp_path / "generator.safetensors"))
-    with_encoder = setup.vid2vid(settings, folder.kind, Devices("cpu")).generator
+    with_encoder = setup.vid2vid_trainer(settings, folder.kind, Devices("cpu")).generator
     maps, foreground, past = (
         torch.rand(1, 4, folder.kind.channels, 32, 48),
         torch.rand(1, 4, 1, 32, 48),

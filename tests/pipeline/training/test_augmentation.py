@@ -86,7 +86,7 @@ def test_maps_and_points_are_transformed_like_the_image(transform):
     ids=["flipped", "enlarged"],
 )
 def test_a_transformed_sketch_is_the_sketch_of_the_transformed_face(transform, x, y, size):
-    transformed = FaceCondition().augmented(face_sketch.draw(GREY, face(200, 230, 100))[None], transform)[0]
+    transformed = FaceCondition().augment(face_sketch.draw(GREY, face(200, 230, 100))[None], transform)[0]
     expected = face_sketch.draw(GREY, face(x, y, size))
     near = np.ones((5, 5), np.uint8)
     for one, other in ((transformed, expected), (expected, transformed)):

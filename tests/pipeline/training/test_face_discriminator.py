@@ -8,7 +8,8 @@ from models.discriminator import square_crops
 from pipeline.training import setup
 from pipeline.training.batch import Batch, StepInput, start_of_sequence
 from pipeline.training.devices import Devices
-from pipeline.training.losses import FACE, generate, loss_components, patch_input
+from pipeline.training.discriminator_scores import FACE, patch_input
+from pipeline.training.losses import generate, loss_components
 from pipeline.training.windows import Windows
 from tests.pipeline.training.tiny_trainings import TINY, Folder, section, terms, weights
 
@@ -51,9 +52,9 @@ def test_face_positions_are_those_of_the_heads_in_the_maps(folder, change):
 
 def test_the_discriminator_sees_only_frames_with_a_face(folder):
     data, devices = windows(folder), Devices("cpu")
-    batch = Batch.of(data[1], data.schedule[1], folder.kind, devices.device, data.p)
+    batch = Batch.from_window(data[1], data.schedule[1], folder.kind, devices.device, data.p)
     step_input = StepInput(data.schedule[1], batch, None)
-    trainer = setup.vid2vid(data.p, folder.kind, devices)
+    trainer = setup.vid2vid_trainer(data.p, folder.kind, devices)
     seen = patch_input(FACE, step_input, generate(trainer.generator, step_input, data.p), data.p)
     real, side = torch.cat([batch.maps[:, 2:], batch.real], dim=2).flatten(0, 1), 8
     assert seen.weight == len(batch.faces) / len(real)
@@ -72,7 +73,7 @@ def test_it_can_wait_for_the_second_scale_and_see_only_blended_frames(folder):
     face = {**FACES["face_discriminator"], "sees_raw": False, "from_scales": 2}
     generator, devices = {**NO_FOREGROUND["generator"], "scales": 2}, Devices("cpu")
     p = section(face_discriminator=face, generator=generator, earlier_phases=[{"scales": 1, "steps": 1}])
-    trainer, versions = setup.vid2vid(p, folder.kind, devices), []
+    trainer, versions = setup.vid2vid_trainer(p, folder.kind, devices), []
     for number in (1, 2):
         step_input = start_of_sequence(folder.windows(p), number, devices)
         parts = loss_components(trainer.discriminators, None, step_input, generate(trainer.generator, step_input, p), p)

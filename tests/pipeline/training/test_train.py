@@ -157,14 +157,16 @@ def test_the_result_is_the_moving_average_of_the_weights(folder):
 def test_a_training_can_start_from_the_weights_of_another(folder, tmp_path):
     """The other one may lack finer scales."""
     devices, path = Devices("cpu"), str(tmp_path / "generator.safetensors")
-    coarse = setup.vid2vid(section(seed=1), folder.kind, devices)
+    coarse = setup.vid2vid_trainer(section(seed=1), folder.kind, devices)
     coarse.save(tmp_path)
-    finer = setup.vid2vid(
+    finer = setup.vid2vid_trainer(
         section(generator=PHASES["generator"], initial_weights=str(tmp_path)), folder.kind, devices
     ).generator.state_dict()
     assert all(torch.equal(finer[name], weight) for name, weight in coarse.generator.state_dict().items())
     with pytest.raises(InputError, match="train.initial_weights: .* does not fit train.generator"):
-        setup.vid2vid(section(generator=TINY["generator"] | {"width": 8}, initial_weights=path), folder.kind, devices)
+        setup.vid2vid_trainer(
+            section(generator=TINY["generator"] | {"width": 8}, initial_weights=path), folder.kind, devices
+        )
 
 
 @pytest.mark.slow

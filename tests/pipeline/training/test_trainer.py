@@ -32,7 +32,7 @@ def test_one_discriminator_pass_gives_the_gradients_of_two(folder, see, monkeypa
         discriminators_ahead=0,
     )
     devices = Devices("cpu")
-    trainer = setup.vid2vid(p, folder.kind, devices)
+    trainer = setup.vid2vid_trainer(p, folder.kind, devices)
     trainer.discriminators.eval()  # in training, spectral norm changes a little with each pass
     step, batch = next(batches(folder.windows(p), [1], devices))
     step_input, weights = StepInput(step, batch, None), p.weights.model_dump()
@@ -65,7 +65,7 @@ def test_a_first_frame_has_the_same_terms_without_computing_those_of_motion(fold
     p, devices = section(window_frames=1, sequence_frames=1, start_from_nothing=1.0), Devices("cpu")
     step_input = StepInput(*next(batches(folder.windows(p), [1], devices)), None)
     assert step_input.is_only_first_frame(p.generator.past_frames)
-    fake = generate(setup.vid2vid(p, folder.kind, devices).generator, step_input, p)
+    fake = generate(setup.vid2vid_trainer(p, folder.kind, devices).generator, step_input, p)
     short = colours_and_motion(step_input, fake, p).generator
     monkeypatch.setattr(StepInput, "is_only_first_frame", lambda *_: False)
     full = colours_and_motion(step_input, fake, p).generator

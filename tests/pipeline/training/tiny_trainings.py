@@ -67,7 +67,7 @@ class Folder:
         for split in ("train", "test"):
             dataset.run_split(split, **self.stages, out=out, p=params.Dataset(exclude=[], min_frames=6))
         self.stages["dataset"] = out
-        self.index, self.kind = read_index(out, "train"), clips.maps().of("a").kind
+        self.index, self.kind = read_index(out, "train"), clips.maps().for_clip("a").kind
 
     def windows(self, p: params.Train) -> Windows:
         return Windows(

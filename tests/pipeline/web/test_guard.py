@@ -28,7 +28,7 @@ print(connection.getresponse().status)
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can become another user")
 def test_another_user_is_refused(serve):
-    address = serve(local_page.guarded([Route("/", lambda _: PlainTextResponse("the footage"))]))
+    address = serve(local_page.guarded_application([Route("/", lambda _: PlainTextResponse("the footage"))]))
     assert httpx.get(address, trust_env=False).text == "the footage"
     assert (
         subprocess.check_output([sys.executable, "-c", AS_NOBODY, address.removeprefix("http://")], text=True)

@@ -99,4 +99,4 @@ def test_the_earlier_download_is_used_if_the_hub_does_not_answer(tmp_path, monke
 def test_unusable_folders_are_refused(tmp_path, config, files, problem):
     folder = write(tmp_path / "model", config, *files)
     with pytest.raises(InputError, match=f"^{re.escape(str(folder))}{problem}"):
-        hub.architecture_of(folder)
+        hub.read_architecture(folder)

@@ -11,7 +11,7 @@ import numpy as np
 from jaxtyping import Float32, UInt8
 
 from pipeline.apps.edit.keyframes.keyframe import texture
-from pipeline.io.images.pixels import Picture, as_levels, fitting_size, resized
+from pipeline.io.images.pixels import Picture, fitting_size, resized, round_to_uint8
 
 COMPARED_SIDE = 480
 """Pictures are compared at this size."""
@@ -83,7 +83,7 @@ class Misalignment:
         left, top = np.ceil(-self.shift / self.scale).clip(0).astype(int)
         right, bottom = np.minimum(np.floor((size - 1 - self.shift) / self.scale) + 1, size).astype(int)
         change = (self._warped(saved).astype(np.float32) - frame)[top:bottom, left:right]
-        return as_levels(
+        return round_to_uint8(
             frame + np.pad(change, ((top, size[1] - bottom), (left, size[0] - right), (0, 0)), mode="edge")
         )
 

@@ -1,6 +1,6 @@
 """Reads keyframes as people save them: in any size, format and colour profile, and with any numbers in their names."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -17,8 +17,8 @@ from pipeline.errors import InputError
 from pipeline.io import images
 from pipeline.io.annotations.mask_files import MOST_STRETCHED
 from pipeline.io.file_order import likeliest_numbers
-from pipeline.io.images.pixels import Picture, as_levels, resized
-from pipeline.io.recording import Recording, frame_at
+from pipeline.io.images.pixels import Picture, resized, round_to_uint8
+from pipeline.io.recording import Recording, read_frame
 from pipeline.io.video import Video
 from pipeline.progress import track
 
@@ -96,7 +96,7 @@ def read_keyframe(path: Path, recording: Recording, t: int) -> KeyframeFile:
     """The file may have another size than the frame, may be a little shifted or stretched, and may be a transparent
     layer over it.
     """
-    source = frame_at(recording, t)
+    source = read_frame(recording, t)
     size = source.shape[1::-1]
     rgb, alpha = _read_nearest(path, source)
     has_stored_size = isinstance(recording, Video) and rgb.shape[:2] == (
@@ -107,17 +107,17 @@ def read_keyframe(path: Path, recording: Recording, t: int) -> KeyframeFile:
     is_anamorphic = has_stored_size and rgb.shape[0] == source.shape[0]
     notices = [] if is_anamorphic else _about_shape(path, rgb.shape[1::-1], size)
     if alpha is not None and alpha.min() < 255:
-        if not recording.format.has_alpha or not _shows_frame(images.on_black(rgb, alpha), alpha, source):
+        if not recording.format.has_alpha or not _shows_frame(images.composite_on_black(rgb, alpha), alpha, source):
             edited = _laid_over(source, rgb, alpha)
             return KeyframeFile(
                 path, t, Keyframe(source, edited, with_margin((edited != source).any(axis=-1))), notices
             )
-        rgb = images.on_black(rgb, alpha)
+        rgb = images.composite_on_black(rgb, alpha)
 
     # Of a smaller keyframe, only the change is enlarged, so that the frame keeps its detail.
     compared = rgb.shape[1::-1] if rgb.shape[1] < size[0] else size
     saved, small_source = resized(rgb, compared), resized(source, compared)
-    others = [resized(frame_at(recording.with_other_reader(), t), compared)] if isinstance(recording, Video) else []
+    others = [resized(read_frame(recording.with_other_reader(), t), compared)] if isinstance(recording, Video) else []
     is_resampled = rgb.shape != source.shape or images.has_profile(path)
     is_exact = any(equal_share(saved, reading) > 0.5 for reading in (small_source, *others))
     if not is_exact and (misalignment := Misalignment.find(saved, small_source)):
@@ -164,7 +164,7 @@ def _shows_frame(on_black: Picture, alpha: np.ndarray, source: Picture) -> bool:
 
 def _laid_over(source: Picture, rgb: Picture, alpha: np.ndarray) -> Picture:
     size, opacity = source.shape[1::-1], alpha[..., None] / np.float32(255)
-    return as_levels(resized(rgb * opacity, size) + source * resized(1 - opacity, size)[..., None])
+    return round_to_uint8(resized(rgb * opacity, size) + source * resized(1 - opacity, size)[..., None])
 
 
 def _edges_of_keyframe(path: Path, frame: Picture) -> np.ndarray:
@@ -181,7 +181,7 @@ def _frame_of(path: Path, recording: Recording) -> int | None:
     frames = [recording.numbers.index(number) for number in numbers if number in recording.numbers]
     if len(numbers) == 1 or not frames:
         return frames[0] if frames else None
-    pictures = {t: frame_at(recording, t) for t in frames}
+    pictures = {t: read_frame(recording, t) for t in frames}
     fits = {t: likeness(_edges_of_keyframe(path, rgb), edges(rgb)) for t, rgb in pictures.items()}
     likeliest, best = frames[0], max(frames, key=lambda t: fits[t])
     if numbers[0] not in recording.numbers:
@@ -248,7 +248,7 @@ def _likeness_margin(fit: float) -> float:
     return TIE + min(0.4 * (1 - fit), 0.01 + 0.08 * fit)
 
 
-def with_settings(keyframe: Keyframe, t: int, settings: dict[str, Any], recording: Recording) -> Keyframe:
+def with_settings(keyframe: Keyframe, t: int, settings: Mapping[str, Any], recording: Recording) -> Keyframe:
     """Applies `carry`, `carry_at` and `places` to the keyframe at frame t."""
     number, limits = recording.numbers[t], []
     for limit in settings.get("places", ()):

@@ -14,7 +14,7 @@ import numpy as np
 from jaxtyping import Bool, Float32, UInt8
 
 from pipeline.apps.edit.keyframes.strokes import Strokes
-from pipeline.io.images.pixels import Picture, as_levels, painted_share, resized, strength, with_change
+from pipeline.io.images.pixels import Picture, change_strength, painted_share, resized, round_to_uint8, with_change
 
 NOISE = 9.0
 """In levels of 255. Compression and scaling change single pixels of a plain surface by less."""
@@ -112,7 +112,7 @@ class Keyframe:
         near = with_margin(changed)
         if changed.mean() > GLOBAL_EDIT_SHARE or not _is_explained(difference, source, near == 0, how):
             return as_saved
-        return cls(source, np.where(near[..., None] > 0, as_levels(source + difference), source), near)
+        return cls(source, np.where(near[..., None] > 0, round_to_uint8(source + difference), source), near)
 
     def transferred_to(self, frame: Picture) -> "Keyframe":
         """Returns the same change of a copy of `source`, which may be compressed, scaled, or read more accurately."""
@@ -122,7 +122,11 @@ class Keyframe:
         change = resized(self.edited.astype(np.float32) - self.source, size)
         strokes = None if self.strokes is None else resized(self.strokes, size)
         return replace(
-            self, source=frame, edited=as_levels(frame + change), changed=resized(self.changed, size), strokes=strokes
+            self,
+            source=frame,
+            edited=round_to_uint8(frame + change),
+            changed=resized(self.changed, size),
+            strokes=strokes,
         )
 
 
@@ -189,7 +193,7 @@ def from_arrays(stored: Mapping[str, np.ndarray]) -> dict[int, Keyframe]:
 def transfer_change(frame: Picture, before: Picture, after: Picture) -> Picture:
     """Adds the change from `before` to `after` to another reading of the same frame."""
     frame, before, after = (rgb.astype(np.float32) for rgb in (frame, before, after))
-    return as_levels(with_change(frame, before, after, painted_share(after - before)[..., None], READER_ERROR))
+    return round_to_uint8(with_change(frame, before, after, painted_share(after - before)[..., None], READER_ERROR))
 
 
 def equal_share(one: Picture, other: Picture) -> float:
@@ -204,8 +208,8 @@ def with_margin(changed: Bool[np.ndarray, "h w"]) -> UInt8[np.ndarray, "h w"]:
 
 def texture(rgb: Picture, blur: float) -> Float32[np.ndarray, "h w"]:
     """Returns how much the colours change from pixel to pixel, in levels, smoothed by a Gaussian of `blur` pixels."""
-    along_x = strength(cv2.Sobel(rgb, cv2.CV_32F, 1, 0))
-    along_y = strength(cv2.Sobel(rgb, cv2.CV_32F, 0, 1))
+    along_x = change_strength(cv2.Sobel(rgb, cv2.CV_32F, 1, 0))
+    along_y = change_strength(cv2.Sobel(rgb, cv2.CV_32F, 0, 1))
     return cv2.GaussianBlur(np.hypot(along_y, along_x) / 4, (0, 0), blur)
 
 
@@ -240,8 +244,8 @@ def _sample(image: np.ndarray) -> Float32[np.ndarray, "n 3"]:
 
 def above_noise(difference: Float32[np.ndarray, "h w 3"], source: Picture) -> Float32[np.ndarray, "h w"]:
     """Returns the difference as a multiple of what compression can cause."""
-    of_pixels = cv2.GaussianBlur(strength(difference), (0, 0), PIXEL_BLUR)
-    of_areas = strength(cv2.GaussianBlur(difference, (0, 0), AREA_BLUR))
+    of_pixels = cv2.GaussianBlur(change_strength(difference), (0, 0), PIXEL_BLUR)
+    of_areas = change_strength(cv2.GaussianBlur(difference, (0, 0), AREA_BLUR))
     pixel_limit = NOISE + PIXEL_TEXTURE * texture(source, PIXEL_BLUR)
     area_limit = TINT + AREA_TEXTURE * texture(source, AREA_BLUR)
     return np.maximum(of_pixels / pixel_limit, of_areas / area_limit)
@@ -263,10 +267,10 @@ def _is_explained(
     graded = colours @ np.linalg.lstsq(colours, _sample(difference))[0]
     if np.abs(graded).max(axis=1).mean() > limit:
         return False
-    tint = strength(cv2.GaussianBlur(difference, (0, 0), AREA_BLUR)) - AREA_TEXTURE * texture(source, AREA_BLUR)
+    tint = change_strength(cv2.GaussianBlur(difference, (0, 0), AREA_BLUR)) - AREA_TEXTURE * texture(source, AREA_BLUR)
     if how is SavedAs.RESAMPLED:
         return bool((tint > limit).mean() < OUTLIERS)
     # Programs interpolate colours in their own ways, which also changes the brightness a little where the colour
     # changes.
-    brightness = np.abs(cv2.cvtColor(difference, cv2.COLOR_RGB2GRAY)) - strength(difference) / 4
+    brightness = np.abs(cv2.cvtColor(difference, cv2.COLOR_RGB2GRAY)) - change_strength(difference) / 4
     return bool((np.maximum(tint, brightness) > limit).mean() < OUTLIERS)

@@ -9,7 +9,7 @@ from jaxtyping import Bool, Float32
 
 from pipeline.apps.edit.grade import LUT
 from pipeline.apps.edit.keyframes.keyframe import GLOBAL_EDIT_SHARE, Keyframe, above_noise, with_margin
-from pipeline.io.images.pixels import Picture, as_levels, strength
+from pipeline.io.images.pixels import Picture, change_strength, round_to_uint8
 from pipeline.vision.masks import Mask
 
 SAMPLES, REFINING_SAMPLES = 4000, 120_000
@@ -83,11 +83,11 @@ def _on_grade(keyframe: Keyframe) -> SplitKeyframe:
     is_unpainted = np.ones(keyframe.changed.shape, bool)
     for _ in range(2):  # the second fit leaves out the paint that the first one has found
         lut = fit_lut([(keyframe, is_unpainted)])
-        graded = as_levels(lut(keyframe.source))
+        graded = round_to_uint8(lut(keyframe.source))
         residual = keyframe.edited.astype(np.float32) - graded
         excess = above_noise(residual, graded)
         is_fine = _fine_paint(residual, keyframe.source)
-        changed = ((excess > 1) | (with_margin(is_fine) > 0)) & (strength(residual) > LUT_ERROR)
+        changed = ((excess > 1) | (with_margin(is_fine) > 0)) & (change_strength(residual) > LUT_ERROR)
         regions = regions_in(changed, is_clear=(excess > CLEAR_ON_GRADE) | is_fine)
         is_unpainted = outside(regions, keyframe)
         if not regions or not _are_local(regions):
@@ -106,7 +106,7 @@ def _fine_paint(residual: Float32[np.ndarray, "h w 3"], source: Picture) -> Bool
     if np.quantile(error[::2, ::2], 0.9) >= NO_NOISE:
         return np.zeros(error.shape, bool)
     colour = np.ravel_multi_index(tuple(np.moveaxis(source // COLOUR_STEP, -1, 0)), (256 // COLOUR_STEP,) * 3)
-    is_right = strength(residual) <= LUT_ERROR
+    is_right = change_strength(residual) <= LUT_ERROR
     share_right = np.bincount(colour.ravel(), is_right.ravel()) / (np.bincount(colour.ravel()) + 1)
     return (error > FINE_PAINT) & (share_right[colour] > 0.8)
 

@@ -11,8 +11,8 @@ from jaxtyping import UInt8
 
 from pipeline.errors import InputError
 from pipeline.io import images
-from pipeline.io.images.pixels import Picture, as_levels, resized
-from pipeline.io.recording import Recording, numbers_in
+from pipeline.io.images.pixels import Picture, resized, round_to_uint8
+from pipeline.io.recording import Recording, numbers_in_name
 
 Strokes = UInt8[np.ndarray, "_ _ 4"]
 """RGBA, not multiplied by alpha."""
@@ -28,7 +28,7 @@ def find_strokes(folder: Path, names: Sequence[str], recording: Recording) -> di
     """Returns the files of strokes among those of a folder of keyframes, by their frame."""
     found, numbers = dict[int, Path](), recording.numbers
     for name in filter(are_strokes, names):
-        number = next(reversed(numbers_in(PurePosixPath(name).stem)), -1)
+        number = next(reversed(numbers_in_name(PurePosixPath(name).stem)), -1)
         if number not in numbers or numbers.index(number) in found:
             raise InputError(
                 f"{folder / name} needs a frame number from {numbers[0]} to {numbers[-1]} that no other strokes have: "
@@ -52,5 +52,5 @@ def with_strokes(rgb: Picture, strokes: Strokes) -> Picture:
     result, painted = rgb.copy(), strokes[..., 3] > 0
     colours, opacity = strokes[painted][:, :3], strokes[painted][:, 3:] / np.float32(255)
     if painted.any():
-        result[painted] = as_levels(colours * opacity + rgb[painted] * (1 - opacity))
+        result[painted] = round_to_uint8(colours * opacity + rgb[painted] * (1 - opacity))
     return result

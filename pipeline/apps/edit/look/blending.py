@@ -15,7 +15,7 @@ from jaxtyping import Float32, Int16
 
 from pipeline.apps.edit.keyframes.keyframe import Keyframe
 from pipeline.apps.edit.look.motion import Correspondence, unstretched
-from pipeline.io.images.pixels import Picture, as_levels, resized, strength
+from pipeline.io.images.pixels import Picture, change_strength, resized, round_to_uint8
 from pipeline.vision.masks import Weight
 from pipeline.vision.warping import small_grey, warped
 
@@ -79,7 +79,7 @@ def blend(rgb: Picture, change: Change, keyframes: list[FollowedKeyframe]) -> tu
     """
     size = rgb.shape[1::-1]
     if not keyframes:
-        return as_levels(rgb + resized(change, size)), 0.0
+        return round_to_uint8(rgb + resized(change, size)), 0.0
     trust = np.minimum(TRUST_GAIN * np.max([keyframe.found.trust for keyframe in keyframes], axis=0), 1)
     weights = list(zip(_coarse_weights(keyframes), keyframes, strict=True))
 
@@ -93,8 +93,8 @@ def blend(rgb: Picture, change: Change, keyframes: list[FollowedKeyframe]) -> tu
         if weight.max() > LEAST_WEIGHT:
             result += weighted(keyframe.warped(keyframe.residual.fine, cv2.INTER_CUBIC), weight)
 
-    changes = np.minimum(resized(strength(smooth_change), trust.shape[::-1]) / VISIBLE_CHANGE, 1)
-    return as_levels(result), float(np.average(trust, weights=changes + UNCHANGED_WEIGHT))
+    changes = np.minimum(resized(change_strength(smooth_change), trust.shape[::-1]) / VISIBLE_CHANGE, 1)
+    return round_to_uint8(result), float(np.average(trust, weights=changes + UNCHANGED_WEIGHT))
 
 
 def _coarse_weights(keyframes: list[FollowedKeyframe]) -> Float32[np.ndarray, "keyframes h w"]:

@@ -8,7 +8,7 @@ import torch
 
 from models.edit_network import EditNetwork
 from pipeline.apps.edit.look.blending import Change, weighted
-from pipeline.io.images.pixels import Picture, fitting_size, resized, strength
+from pipeline.io.images.pixels import Picture, change_strength, fitting_size, resized
 
 LEAST_CHANGE = 0.75
 """In levels of 255. Smaller changes are dropped, so that the footage around a local edit stays as it is.
@@ -28,5 +28,5 @@ class LookNetwork:
         image = (small.movedim(-1, 0).float() / 127.5 - 1)[None].to(next(self.network.parameters()).device)
         edited = (image + self.network.change(image)).clamp(-1, 1)
         change = (127.5 * (edited - image))[0].movedim(0, -1).contiguous().cpu().numpy()
-        kept = np.clip(cv2.blur(strength(change), (5, 5)) / LEAST_CHANGE - 1, 0, 1)
+        kept = np.clip(cv2.blur(change_strength(change), (5, 5)) / LEAST_CHANGE - 1, 0, 1)
         return weighted(change, kept)

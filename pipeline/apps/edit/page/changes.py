@@ -32,8 +32,8 @@ from pipeline.apps.edit.paint.decal import Decal, Region
 from pipeline.errors import InputError
 from pipeline.io import folders, images
 from pipeline.io.file_order import likeliest_numbers
-from pipeline.io.images.files import images_among
-from pipeline.io.images.pixels import as_png
+from pipeline.io.images.files import filter_images
+from pipeline.io.images.pixels import encode_png
 from pipeline.vision.masks import Mask, deepest_point
 
 Path2D = Annotated[list[Point], Field(min_length=1)]
@@ -143,7 +143,7 @@ class Changes:
     def set_thing(self, thing: str, settings: params.Thing) -> None:
         self._require_thing(thing)
         with self._files.changing() as step:
-            step.things[thing] = settings.counted()
+            step.things[thing] = settings.key_fields()
 
     def rename_thing(self, thing: str, name: str) -> None:
         self._require_thing(thing)
@@ -193,13 +193,13 @@ class Changes:
         files.keyframes_folder.mkdir(parents=True, exist_ok=True)
         note_draft(files.keyframes_folder, drawn.rgb)
         with files.changing() as step:
-            step.files = dict.fromkeys(files.of_frame(files.keyframes_folder, t)) | {file: as_png(drawn.rgb)}
+            step.files = dict.fromkeys(files.of_frame(files.keyframes_folder, t)) | {file: encode_png(drawn.rgb)}
         return {"path": str(file.absolute())}
 
     def add_keyframe(self, t: int, name: str, content: Base64Bytes) -> dict[str, int]:
         """It is the keyframe of the frame in a name such as frame_0010.png, or else of frame t."""
         files, ending = self._files, Path(name).suffix.lower()
-        if not images_among([name]):
+        if not filter_images([name]):
             raise InputError(f"{name} cannot be a keyframe: save it as PNG, TIFF or JPEG")
         named = likeliest_numbers(name)[:1] if "frame" in name.lower() else []
         t = self._numbers.index(named[0]) if named and named[0] in self._numbers else t
@@ -256,7 +256,7 @@ class Changes:
 
     def _put_strokes(self, step: FileChanges, t: int, strokes: Strokes) -> None:
         file = self._files.stroke_files().get(t) or self._files.new_file(self._files.keyframes_folder, t, ENDING)
-        step.files[file] = as_png(strokes) if strokes[..., 3].any() else None
+        step.files[file] = encode_png(strokes) if strokes[..., 3].any() else None
         if step.files[file] is None and self._logo_file(t).is_file():
             step.files[self._logo_file(t)] = None
 
@@ -291,7 +291,7 @@ class Changes:
                 step.things[thing] = {"do": "mask"}
             folder = files.things_folder / thing
             step.files = dict.fromkeys(files.of_frame(folder, t))  # None deletes the older masks of this frame
-            step.files[files.new_file(folder, t)] = as_png(mask)
+            step.files[files.new_file(folder, t)] = encode_png(mask)
         return {"thing": thing, "outline": drawing.outline(mask)}
 
     def _region(self, name: str) -> Region:

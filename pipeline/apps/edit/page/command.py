@@ -30,7 +30,7 @@ from pipeline.io import arrays, manifest, outputs
 from pipeline.io.images.pixels import resized
 from pipeline.io.recording import FrameFolder
 from pipeline.io.store import Store
-from pipeline.io.video.writing import lost_in_picture
+from pipeline.io.video.writing import describe_picture_losses
 from pipeline.params.file import load, parse
 from pipeline.progress import notice_all
 from pipeline.project import demos, edit_params
@@ -38,7 +38,7 @@ from pipeline.project.create import create_if_missing
 from pipeline.web import local_page
 
 
-@outputs.cleaning_up()
+@outputs.clean_up_on_signals()
 def run(footage: str, port: int | None, browser: bool) -> None:
     """`footage`: a video, a folder of frames, or the name of a data set."""
     listener = local_page.listen(port)
@@ -71,7 +71,7 @@ def find_or_add(footage: str) -> str:
     name = next(
         name
         for name in names
-        if name not in taken and not paths.keys(name).exists() and not paths.things(name).exists()
+        if name not in taken and not paths.keyframes(name).exists() and not paths.things(name).exists()
     )
     new_edit.add_empty(name, path)
     print(f"{paths.PARAMS} has {name} now. To go on with it later: vid2vid edit {name}")
@@ -85,7 +85,7 @@ def application(dataset: str, folder: Path) -> Starlette:
     if not isinstance(source, params.Edit) or not source.keys:
         raise InputError(f"{dataset} is not an edit with keyframes: to edit its footage, run `vid2vid edit VIDEO`")
     recording = new_edit.open_footage(Path(source.path).expanduser(), accurate=source.accurate_colours)
-    notice_all(lost_in_picture(recording, is_prores=False))
+    notice_all(describe_picture_losses(recording, is_prores=False))
     footage, train = CachedFootage(recording, machine.device), all_params.entry(dataset).train
     about = {
         "name": dataset,

@@ -11,7 +11,7 @@ from jaxtyping import Float32
 
 from pipeline.apps.edit.keyframes.strokes import Strokes
 from pipeline.errors import InputError
-from pipeline.io.images.pixels import as_levels, resized
+from pipeline.io.images.pixels import resized, round_to_uint8
 from pipeline.vision.masks import Mask
 
 Point = tuple[float, float]
@@ -81,4 +81,4 @@ def _premultiplied(rgba: Strokes) -> Float32[np.ndarray, "h w 4"]:
 
 def _straight(premultiplied: Float32[np.ndarray, "h w 4"]) -> Strokes:
     alpha = premultiplied[..., 3:]
-    return as_levels(np.concatenate([premultiplied[..., :3] * 255 / np.maximum(alpha, 1e-3), alpha], axis=-1))
+    return round_to_uint8(np.concatenate([premultiplied[..., :3] * 255 / np.maximum(alpha, 1e-3), alpha], axis=-1))

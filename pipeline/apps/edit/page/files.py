@@ -15,7 +15,7 @@ from pipeline.apps.edit.things.thing import MarkedThing
 from pipeline.errors import InputError
 from pipeline.io import folders, outputs
 from pipeline.io.file_order import likeliest_numbers
-from pipeline.io.images.files import images_among
+from pipeline.io.images.files import filter_images
 from pipeline.io.recording import Recording
 from pipeline.params.file import load
 
@@ -66,7 +66,7 @@ class Files:
 
     def source(self) -> params.Edit:
         source = self._cached(
-            "source", folders.version_of(paths.PARAMS), lambda: load(paths.PARAMS).entry(self.dataset).source
+            "source", folders.file_version(paths.PARAMS), lambda: load(paths.PARAMS).entry(self.dataset).source
         )
         if not isinstance(source, params.Edit) or not source.keys:
             raise InputError(
@@ -78,7 +78,7 @@ class Files:
         found = {}
         for file in (paths.PARAMS, *_images_in(self.keyframes_folder), *_images_in(self.things_folder)):
             with suppress(FileNotFoundError):  # another program is replacing it
-                found[file] = folders.version_of(file)
+                found[file] = folders.file_version(file)
         return found
 
     def read(self) -> SavedEdit:
@@ -105,7 +105,7 @@ class Files:
 
     def strokes(self, file: Path) -> Strokes:
         strokes: Strokes = self._cached(
-            str(file), folders.version_of(file), lambda: read_strokes(file, self.recording.size)
+            str(file), folders.file_version(file), lambda: read_strokes(file, self.recording.size)
         )
         return strokes
 
@@ -197,4 +197,4 @@ def setting(source: params.Edit, name: str) -> Any:
 
 
 def _images_in(folder: Path) -> list[Path]:
-    return [folder / name for name in images_among(folders.files(folder))] if folder.is_dir() else []
+    return [folder / name for name in filter_images(folders.list_files(folder))] if folder.is_dir() else []

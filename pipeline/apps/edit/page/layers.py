@@ -29,7 +29,7 @@ from pipeline.apps.edit.things.effects import Mattes
 from pipeline.apps.edit.things.thing import FollowedThing, MarkedThing
 from pipeline.apps.vision.shots import Shot, Track, pixel_hash
 from pipeline.apps.vision.tracking.mask_track import MaskTrack
-from pipeline.io.images.pixels import as_png
+from pipeline.io.images.pixels import encode_png
 from pipeline.io.recording import Recording
 from pipeline.vision.masks import distance_to
 
@@ -256,7 +256,9 @@ class ShotLayers:
             up_to_look = [layer for layer in layers[: layers.index(look) + 1] if not isinstance(layer, Mattes)]
             drawn = render(up_to_look, shot, shot.frames)
             for t, frame in zip(shot.frames, job.checking(drawn, len(shot.frames)), strict=True):
-                (folder / "next.png").write_bytes(as_png(frame.rgb))  # without a loss, because drafts are made of it
+                (folder / "next.png").write_bytes(
+                    encode_png(frame.rgb)
+                )  # without a loss, because drafts are made of it
                 (folder / "next.png").rename(folder / f"{t}.png")
             return folder
 

@@ -14,7 +14,7 @@ from pydantic import Base64Bytes, BaseModel, Field, TypeAdapter, ValidationError
 from pipeline.apps.edit.keyframes.strokes import Strokes
 from pipeline.apps.edit.page import drawing
 from pipeline.apps.edit.page.drawing import Point
-from pipeline.io.images.pixels import as_levels, as_png
+from pipeline.io.images.pixels import encode_png, round_to_uint8
 from pipeline.vision.boxes import Box
 from pipeline.vision.masks import Mask
 
@@ -33,14 +33,14 @@ class Logo(BaseModel, frozen=True):
 
     @classmethod
     def of(cls, picture: Strokes, corners: Corners, opacity: float = 1.0) -> "Logo":
-        return cls.model_construct(png=as_png(picture), corners=corners, opacity=opacity)
+        return cls.model_construct(png=encode_png(picture), corners=corners, opacity=opacity)
 
     def placed(self, size: tuple[int, int]) -> Strokes:
         picture = cv2.cvtColor(
             np.asarray(cv2.imdecode(np.frombuffer(self.png, np.uint8), cv2.IMREAD_UNCHANGED)), cv2.COLOR_BGRA2RGBA
         )
         strokes = drawing.placed(picture, self.corners, size)
-        strokes[..., 3] = as_levels(strokes[..., 3] * self.opacity)
+        strokes[..., 3] = round_to_uint8(strokes[..., 3] * self.opacity)
         return strokes
 
 
@@ -66,7 +66,7 @@ def logo_at(region: Mask, strokes: Strokes, logos: Sequence[Logo]) -> tuple[Logo
         inside = placed[..., 3] > 0
         if region[inside].any() and np.abs(placed[inside].astype(int) - strokes[inside]).max() <= 1:
             return logo, inside * np.uint8(255)
-    box = Box.of(region)
+    box = Box.of_mask(region)
     left, top, right, bottom = box.left - 0.5, box.top - 0.5, box.left + box.width - 0.5, box.top + box.height - 0.5
     return Logo.of(
         drawing.erased(strokes, ~region)[box.slices], ((left, top), (right, top), (right, bottom), (left, bottom))

@@ -30,7 +30,7 @@ from pipeline.apps.edit.things.pixels import on_chessboard
 from pipeline.errors import InputError
 from pipeline.io import manifest
 from pipeline.io.images.pixels import Picture, fitting_size, resized
-from pipeline.io.video.writing import lost_in_picture
+from pipeline.io.video.writing import describe_picture_losses
 
 SIDE, QUALITY = 1280, 88
 """Of the JPEG files that the browser gets."""
@@ -68,7 +68,7 @@ class EditPreview:
         self.versions: Versions = {}
         self._compared_until = 0.0
         self._training = ""
-        self._losses = [*lost_in_picture(footage.recording, is_prores=False)]
+        self._losses = [*describe_picture_losses(footage.recording, is_prores=False)]
         self._problem, self._jobs_seen, self._last_stamp = "", -1, 0
         self._lock, self._stopped, self._changed = Lock(), Event(), Event()
         self._thread = Thread(target=self._work, daemon=True)

@@ -6,11 +6,12 @@ SAM 2 is fetched and loaded in the background, and looks at a frame before it is
 from threading import Lock, Thread
 from typing import TYPE_CHECKING
 
-from pipeline import launch, params, weights
+from pipeline import params, weights
 from pipeline.apps.edit.page.drawing import Point
 from pipeline.apps.edit.page.footage import CachedFootage
 from pipeline.apps.vision.tracking.mask_track import WEIGHTS
 from pipeline.errors import InputError, one_line
+from pipeline.runtime import determinism, gpu_checks
 from pipeline.vision.masks import Mask
 from pipeline.weights import downloads
 
@@ -56,7 +57,7 @@ class ClickSelection:
         entry = weights.table()[WEIGHTS]
         if entry.file.is_file():
             return "Loading SAM 2", None
-        return f"Fetching SAM 2, {entry.size}", downloads.arrived_from_hub(entry.url) / int(entry.bytes)
+        return f"Fetching SAM 2, {entry.size}", downloads.bytes_from_hub(entry.url) / int(entry.bytes)
 
     def prepare(self, t: int) -> None:
         """Does nothing if another frame has been asked for in the meantime."""
@@ -87,8 +88,8 @@ class ClickSelection:
         try:
             weights.path_of(WEIGHTS)
             if self._machine.device == "cuda":
-                launch.require_gpus(1)
-            launch.make_reproducible(self._machine.device, self._machine.threads)
+                gpu_checks.require_gpus(1)
+            determinism.make_reproducible(self._machine.device, self._machine.threads)
             from pipeline.apps.vision.tracking import memory_bank  # imports torch, which takes seconds
 
             memory_bank.load(self._machine.device)

@@ -22,7 +22,7 @@ from pipeline.apps.edit.page.preview import REST, EditPreview
 from pipeline.apps.edit.page.runs import PipelineRun
 from pipeline.apps.edit.page.selection import ClickSelection
 from pipeline.errors import InputError
-from pipeline.web.local_page import guarded, reading_request
+from pipeline.web.local_page import guarded_application, reading_request
 
 QUIET_SECONDS = {"click": 1.5, "smaller": 1.5, "mend": 1.5}
 """After these changes, following waits for the next one."""
@@ -56,7 +56,7 @@ class Page:
                 StaticFiles(packages=[("pipeline.apps.edit.page", "static"), ("pipeline.web", "static")], html=True),
             ),
         ]
-        return guarded(routes, lifespan=self._lifespan)
+        return guarded_application(routes, lifespan=self._lifespan)
 
     @asynccontextmanager
     async def _lifespan(self, _application: Starlette) -> AsyncIterator[None]:

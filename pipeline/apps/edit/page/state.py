@@ -16,7 +16,7 @@ from pipeline.apps.edit.page.preview import EditPreview
 from pipeline.apps.edit.page.runs import STAGES, PipelineRun
 from pipeline.apps.edit.page.selection import ClickSelection
 from pipeline.apps.vision.shots import LOST
-from pipeline.frame_lists import runs
+from pipeline.frame_lists import consecutive_ranges
 from pipeline.vision.boxes import Box
 
 RESULTS = {
@@ -79,7 +79,7 @@ def _things(preview: EditPreview, shots: list[ShotLayers]) -> Iterator[dict[str,
 def _regions(layers: ShotLayers) -> Iterator[dict[str, Any]]:
     for region in (region for region in layers.edit.regions if region.frames):
         known, track = layers.paint[region.name].result or (range(0), {"coverage": []})
-        box = Box.of(region.mask)
+        box = Box.of_mask(region.mask)
         painted = region.edited[box.slices][region.mask[box.slices] > 0]
         yield {
             "kind": "paint",
@@ -150,4 +150,4 @@ def _limits(frames: range, length: int) -> tuple[int, int] | None:
 
 
 def _ranges(frames: Iterable[int]) -> list[tuple[int, int]]:
-    return [(run[0], run[-1]) for run in runs(frames)]
+    return [(run[0], run[-1]) for run in consecutive_ranges(frames)]

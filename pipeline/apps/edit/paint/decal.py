@@ -230,7 +230,7 @@ class Decal:
         """The names of the things whose mattes hide it."""
         self.region, self.track, self.first = region, track, first
         self.patch = Patch.around(region.mask)
-        left, top, width, height = Box.of(region.mask)
+        left, top, width, height = Box.of_mask(region.mask)
         self.box = Box.of_points(
             np.array([[left, top], [left + width, top + height]]), region.mask.shape, BORDER
         ).slices

@@ -15,7 +15,7 @@ from pipeline.apps.edit.paint.decal import Decal, Region, grey, pixels_of, ramp
 from pipeline.apps.edit.paint.mesh import Mesh, Warp, blurred
 from pipeline.apps.edit.things.thing import FollowedThing
 from pipeline.apps.vision.shots import Shot, Track
-from pipeline.io.images.pixels import Picture, as_levels
+from pipeline.io.images.pixels import Picture, round_to_uint8
 from pipeline.vision.boxes import Box
 from pipeline.vision.masks import Weight
 from pipeline.vision.warping import is_inside, sampled
@@ -169,7 +169,7 @@ def _add_stroke(frame: Drawn, t: int, decal: Decal) -> None:
     region = decal.region
     frame.coverage[region.name] = float(decal.at("coverage", t)) if t in region.frames else 1.0
     if t == region.t and t in region.frames:
-        frame.rgb[decal.box] = as_levels(decal.over(frame.rgb[decal.box]))
+        frame.rgb[decal.box] = round_to_uint8(decal.over(frame.rgb[decal.box]))
     elif t in region.frames:
         _add_paint(frame.rgb, frame, t, decal=decal, warp=decal.warp(t), weight=np.ones_like(decal.mask))
 
@@ -179,4 +179,6 @@ def _add_paint(rgb: Picture, frame: Drawn, t: int, *, decal: Decal, warp: Warp, 
     if min(rgb[box].shape[:2]) > 1 and weight.any() and decal.at("opacity", t) > 0:
         points = warp.to_keyframe(pixels_of(box))
         change = decal.change_in(frame, t, box=box, points=points, scale=warp.scales[1])
-        rgb[box] = as_levels(rgb[box] + change * decal.taken(weight, points, border=cv2.BORDER_REPLICATE)[..., None])
+        rgb[box] = round_to_uint8(
+            rgb[box] + change * decal.taken(weight, points, border=cv2.BORDER_REPLICATE)[..., None]
+        )

@@ -61,7 +61,7 @@ class Patch:
 
     @classmethod
     def around(cls, mask: UInt8[np.ndarray, "h w"]) -> "Patch":
-        left, top, width, height = Box.of(mask)
+        left, top, width, height = Box.of_mask(mask)
         margin = max(LEAST_MARGIN, round(MARGIN * max(width, height)))
         step = max(1.0, (max(width, height) + 2 * margin) / PATCH_SIDE)
         columns, rows = (BLOCK * round((side + 2 * margin) / step / BLOCK) for side in (width, height))

@@ -298,7 +298,7 @@ class SurfaceTracker:
     def _searched(self, frame: SurfaceFrame, guess: Warp) -> Iterator[Warp]:
         """Yields where the surface may be: first by its appearance near the guess, then by its features anywhere."""
         patch = self.patch
-        left, top, width, height = Box.of(dilated(self.painted, 12))
+        left, top, width, height = Box.of_mask(dilated(self.painted, 12))
         wider = grid(
             np.arange(-patch.width, 2 * patch.width, 2) + 0.5, np.arange(-patch.height, 2 * patch.height, 2) + 0.5
         )

@@ -19,8 +19,8 @@ from pipeline.apps.edit.paint.decal import Decal, Region, edges, log_grey, ramp
 from pipeline.apps.edit.paint.surface import MATCH, SurfaceFrame, SurfaceTracker, correlation
 from pipeline.apps.vision.camera import camera_motion
 from pipeline.apps.vision.shots import CHUNK, Shot, Track, code_of, load_arrays, pixel_hash, save_arrays
-from pipeline.fingerprint import key_of
-from pipeline.prefetch import ahead
+from pipeline.hashing import key_of
+from pipeline.prefetch import read_ahead
 from pipeline.vision.masks import dilated
 from pipeline.vision.warping import grid, is_inside, sampled
 
@@ -130,7 +130,9 @@ class _TrackingPass:
 
     def advance(self, number: int, title: str) -> None:
         frames, self.frames = self.frames[:number], self.frames[number:]
-        for frame in progress.track(ahead(map(SurfaceFrame, frames, self._shot.in_order(frames))), title, len(frames)):
+        for frame in progress.track(
+            read_ahead(map(SurfaceFrame, frames, self._shot.in_order(frames))), title, len(frames)
+        ):
             camera = np.eye(3) if self._before is None else camera_motion(self._before.small, frame.small, frame.scale)
             for keyframe, follower, record in zip(self._keyframes, self._followers, self._records, strict=True):
                 if (frame.t - keyframe) * frames.step > 0:

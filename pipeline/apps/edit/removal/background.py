@@ -26,7 +26,7 @@ from pipeline.apps.edit.removal.filling import FilledHole, Filling
 from pipeline.apps.edit.removal.patches import Margins, Window
 from pipeline.apps.edit.removal.source_search import SourceSearch
 from pipeline.apps.vision.shots import Shot, code_of, pixel_hash
-from pipeline.fingerprint import key_of
+from pipeline.hashing import key_of
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.io.outputs import link_or_copy
 from pipeline.progress import track

@@ -19,7 +19,7 @@ from jaxtyping import Float32
 from pipeline.apps.edit.removal.background_motion import background_motion
 from pipeline.apps.edit.removal.scratch import PerFrame
 from pipeline.apps.vision.shadows import darkening, touching
-from pipeline.io.images.pixels import Picture, as_levels, fitting_size, resized
+from pipeline.io.images.pixels import Picture, fitting_size, resized, round_to_uint8
 from pipeline.vision.boxes import Box
 from pipeline.vision.masks import Area, Weight, dilated, distance_to, eroded, grown
 from pipeline.vision.warping import Flow, inverse, pixel_grid, sampled, stays_inside
@@ -132,7 +132,7 @@ class CastShadows:
         around = [self._moved(grown(self._dark[other], SWAY), other, t, n) for other in others if other in self._dark]
         keeps_place = dark & (np.sum(around, axis=0) >= len(others) / 2)
         count, labels = cv2.connectedComponents(dark.astype(np.uint8))
-        box = Box.of(body)
+        box = Box.of_mask(body)
         is_low = np.arange(len(body))[:, None] >= box.top + (1 - HIGHEST) * box.height
         areas, kept, low = (np.bincount(labels[where], minlength=count) for where in (dark, keeps_place, dark & is_low))
         is_whole = (kept > areas / 2) & (areas <= LARGEST * body.sum())
@@ -149,7 +149,7 @@ class CastShadows:
 
         It also stays at its height, as the shadow of a jump does.
         """
-        before, after = (Box.of(self._at(t).casting[n]) for t in (start, end))
+        before, after = (Box.of_mask(self._at(t).casting[n]) for t in (start, end))
         if not (before.width and after.width):
             return np.zeros_like(area)
         scale = float(np.clip(np.sqrt(after.size.prod() / before.size.prod()), 0.5, 2))
@@ -204,5 +204,5 @@ def _usual(dark: Weight) -> Weight:
     It is no shadow, but the dark corners of a lens, or a background that cannot be aligned.
     """
     size = dark.shape[::-1]
-    levels = as_levels(255 * dark)[::2, ::2]
+    levels = round_to_uint8(255 * dark)[::2, ::2]
     return resized(cv2.medianBlur(np.ascontiguousarray(levels), WIDE), size) / np.float32(255)

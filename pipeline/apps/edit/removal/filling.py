@@ -15,7 +15,7 @@ from pipeline.apps.edit.removal.scratch import Crops, PerFrame
 from pipeline.apps.edit.removal.source_map import SourceMap
 from pipeline.apps.edit.removal.source_search import AROUND_HOLE, SourceSearch
 from pipeline.apps.vision.inpainting import textured_fill
-from pipeline.io.images.pixels import Picture, as_levels
+from pipeline.io.images.pixels import Picture, round_to_uint8
 from pipeline.vision.boxes import Box
 from pipeline.vision.masks import Area, Colours, grown, mixed
 
@@ -72,7 +72,7 @@ class Filling:
         if missing.any():
             background = _with_invention(context, window, background=background, missing=missing)
             view = self._search.views[t]
-            self._invented.add(t, as_levels(background), box=window.box, light=view.light)
+            self._invented.add(t, round_to_uint8(background), box=window.box, light=view.light)
             new = grown(view.hole, AROUND_HOLE) & ~inventions.found
             inventions = inventions.with_source(t, new, doubtful=np.zeros_like(new))
         background = self._with_mover(t, window, background)

@@ -10,7 +10,7 @@ from jaxtyping import Float32
 from pipeline.apps.edit.removal.scratch import Crops
 from pipeline.apps.edit.removal.source_map import DIFFERENT, NOWHERE, SourceMap
 from pipeline.apps.vision.inpainting import smooth_fill
-from pipeline.io.images.pixels import Picture, as_levels, resized, strength
+from pipeline.io.images.pixels import Picture, change_strength, resized, round_to_uint8
 from pipeline.vision.boxes import Box
 from pipeline.vision.masks import Area, Colours, Weight, distance_to, mixed
 from pipeline.vision.warping import pixel_grid, sampled
@@ -58,7 +58,7 @@ class Window:
     """Here, `rgb` has the pixels of a plate."""
 
     def around_mask(self, margin: int) -> "Window":
-        box = Box.of(self.mask, margin)
+        box = Box.of_mask(self.mask, margin)
         rgb, mask, others, painted = (
             one[box.slices].copy() for one in (self.rgb, self.mask, self.others, self.painted)
         )
@@ -119,7 +119,7 @@ def _doubt_of_later(earlier: BackgroundEstimate, later: BackgroundEstimate, blur
     difference = cv2.blur(
         cv2.subtract(earlier.colours, later.colours, np.zeros_like(later.colours), both), (blur, blur)
     )
-    disagreement = np.clip(strength(difference) / DIFFERENT - 0.5, 0, 1)
+    disagreement = np.clip(change_strength(difference) / DIFFERENT - 0.5, 0, 1)
     later_is_darker = np.clip(difference[..., 1] / DIFFERENT, -1, 1)
     only_later = later.doubtful.astype(np.float32) - earlier.doubtful
     return disagreement * np.where(earlier.doubtful & later.doubtful, later_is_darker, only_later)
@@ -153,11 +153,11 @@ def blended(window: Window, background: Colours) -> Picture:
     colours = window.rgb.astype(np.float32)
     ring = (distance > margins.solid) & (distance <= margins.ring) & ~window.others
     difference = colours - background
-    weight = ring * np.exp(-np.square(strength(difference) / np.float32(OTHER_LIGHT)))
+    weight = ring * np.exp(-np.square(change_strength(difference) / np.float32(OTHER_LIGHT)))
     background = background + _smooth_correction(difference, weight, margins)
     opacity = np.clip((margins.patch - distance) / (margins.patch - margins.solid), 0, 1)
     opacity[window.painted | (window.others & (distance > MIN_WIDTH))] = 0
-    return as_levels(mixed(colours, background, opacity))
+    return round_to_uint8(mixed(colours, background, opacity))
 
 
 def _smooth_correction(difference: Colours, weight: Weight, margins: Margins) -> Colours:

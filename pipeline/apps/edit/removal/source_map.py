@@ -10,7 +10,7 @@ import cv2
 import numpy as np
 from jaxtyping import Float32
 
-from pipeline.io.images.pixels import Picture, strength
+from pipeline.io.images.pixels import Picture, change_strength
 from pipeline.vision.masks import Area, Colours, distance_to, grown
 from pipeline.vision.warping import Flow, pixel_grid, sampled, stays_inside, warped
 
@@ -156,7 +156,7 @@ def _judge(view: SmallFrame, known: Colours, sources: SourceMap) -> tuple[Area, 
     colours = view.rgb.astype(np.float32)
     darkest, brightest = cv2.erode(known, np.ones((3, 3))), cv2.dilate(known, np.ones((3, 3)))
     differs = sources.found & (
-        strength(cv2.blur(colours - cv2.min(cv2.max(colours, darkest), brightest), (3, 3))) > DIFFERENT
+        change_strength(cv2.blur(colours - cv2.min(cv2.max(colours, darkest), brightest), (3, 3))) > DIFFERENT
     )
     near = _shadow_zone(view.hole)
     shadow = near & sources.found & ~view.hidden & (cv2.blur(colours[..., 1], (3, 3)) < SHADOW * darkest[..., 1] - 2)

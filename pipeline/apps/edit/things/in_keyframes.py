@@ -17,7 +17,7 @@ from pipeline.apps.edit.removal.background import Hole
 from pipeline.apps.edit.things.pixels import blurred_inside, blurred_outside, tint, with_lut
 from pipeline.apps.edit.things.thing import FollowedThing, union
 from pipeline.errors import InputError
-from pipeline.io.images.pixels import LUMA, Picture, as_levels
+from pipeline.io.images.pixels import LUMA, Picture, round_to_uint8
 from pipeline.vision.masks import Area, Mask, within_distance
 
 REACH = 0.02
@@ -99,7 +99,7 @@ class Things:
             return keyframe
         near = {thing: within_distance(area, REACH * max(area.shape)) > 0 for thing, area in areas.items()}
         grade = _grade_outside(keyframe, np.any([*near.values()], axis=0))
-        graded_keyframe = replace(keyframe, source=as_levels(grade(keyframe.source))) if grade else keyframe
+        graded_keyframe = replace(keyframe, source=round_to_uint8(grade(keyframe.source))) if grade else keyframe
         explained = np.zeros(keyframe.changed.shape, bool)
         for thing, area in areas.items():
             if thing.settings.do == "remove":

@@ -110,7 +110,7 @@ def to_json(things: Sequence[MarkedThing]) -> list[dict[str, Any]]:
     return [
         {
             "name": one.name,
-            "settings": one.settings.counted(),
+            "settings": one.settings.key_fields(),
             "masks": [*one.masks],
             "frames": [one.frames.start, one.frames.stop],
         }

@@ -18,7 +18,7 @@ from pipeline.errors import InputError
 from pipeline.frame_lists import format_frames
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.io.keypoints import POINTS
-from pipeline.prefetch import ahead
+from pipeline.prefetch import read_ahead
 from pipeline.progress import notice, track
 from pipeline.vision.masks import Area
 from pipeline.vision.warping import Homography, transformed
@@ -160,7 +160,7 @@ class CutOut:
         )
 
     def read(self, frames: Sequence[int], title: str = "") -> Iterator[tuple[int, Picture]]:
-        return zip(frames, track(ahead(self.footage.pictures_at(frames)), title, len(frames)), strict=True)
+        return zip(frames, track(read_ahead(self.footage.pictures_at(frames)), title, len(frames)), strict=True)
 
     @cached_property
     def scene(self) -> screen.Backdrop:

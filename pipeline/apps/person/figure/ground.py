@@ -10,7 +10,7 @@ from jaxtyping import Float, UInt8
 from pipeline.apps.person.figure.skeleton import FEET, Skeleton, pixels_of
 from pipeline.apps.vision import shadows
 from pipeline.apps.vision.inpainting import smooth_fill
-from pipeline.io.images.pixels import Picture, as_levels
+from pipeline.io.images.pixels import Picture, round_to_uint8
 from pipeline.vision.masks import Area, Weight, grown
 
 Shadow = UInt8[np.ndarray, "_ _"]
@@ -38,7 +38,7 @@ def shadow(rgb: Picture, background: Picture, person_area: Area, person: Skeleto
     filled = smooth_fill(np.dstack([dark * own] * 2), ~grown(hidden, 1))[..., 0]
     from_border = cv2.distanceTransform(np.pad(np.ones((SIZE[1] - 2, SIZE[0] - 2), np.uint8), 1), cv2.DIST_L2, 3)
     below_knees = ((pixels_of(dark.shape).imag - SIZE[1] / 2) / HEIGHT + 0.3).clip(0, 0.1) * 10
-    return as_levels(255 * filled * np.minimum(from_border / FADING, 1) * np.where(hidden & ~own, below_knees, 1))
+    return round_to_uint8(255 * filled * np.minimum(from_border / FADING, 1) * np.where(hidden & ~own, below_knees, 1))
 
 
 def at_feet(dark: Area, person: Skeleton) -> Area:

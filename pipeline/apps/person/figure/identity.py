@@ -14,15 +14,15 @@ from jaxtyping import Float, Float32
 
 from pipeline.apps.person.figure import skeleton
 from pipeline.apps.person.figure.skeleton import END, NEEDED, RADIUS, START, Skeleton
-from pipeline.clips import tracking
-from pipeline.clips.body_tracking import MIN_SCORE, People
 from pipeline.clips.sources import Footage
 from pipeline.errors import InputError
-from pipeline.frame_lists import runs
+from pipeline.frame_lists import consecutive_ranges
 from pipeline.io.images.pixels import Picture
 from pipeline.io.keypoints import MIDDLE_OF_HIPS, NECK
-from pipeline.prefetch import ahead
+from pipeline.prefetch import read_ahead
 from pipeline.progress import track
+from pipeline.vision import tracking
+from pipeline.vision.body_tracking import MIN_SCORE, People
 from pipeline.vision.masks import Mask
 
 SURVEYED = 30
@@ -88,7 +88,7 @@ Track = dict[int, Sighting]
 def sightings(footage: Footage, frames: Sequence[int], title: str) -> Iterator[tuple[int, Picture, list[Sighting]]]:
     """Yields each of these frames with its picture and everybody in it."""
     people = People(guess_outside=True)
-    for t, rgb in zip(frames, track(ahead(footage.pictures_at(frames)), title, len(frames)), strict=True):
+    for t, rgb in zip(frames, track(read_ahead(footage.pictures_at(frames)), title, len(frames)), strict=True):
         yield t, rgb, [Sighting.of(keypoints, rgb) for keypoints, _ in people.find(rgb)]
 
 
@@ -144,7 +144,7 @@ def _without_outliers(person: Track) -> Track:
 
 def _tracks(found: Mapping[int, Sequence[Sighting]], *, is_alone: bool) -> list[Track]:
     """A track ends at a gap, and where the clothes change at once. Somebody else may be there after that."""
-    linked = (one for frames in runs(found) for one in tracking.track({t: found[t] for t in frames}))
+    linked = (one for frames in consecutive_ranges(found) for one in tracking.track({t: found[t] for t in frames}))
     tracks = list[Track]()
     for one in linked:
         for t, now in one.items():

@@ -8,10 +8,10 @@ import numpy as np
 from pipeline.apps.person.figure import boxes
 from pipeline.apps.person.figure.cut_out import EVERY, LARGEST, CutOut
 from pipeline.apps.vision.camera import Stabilizer, stabilized
-from pipeline.clips.body_tracking import People
 from pipeline.io.keypoints import BODY, POINTS
-from pipeline.prefetch import ahead
+from pipeline.prefetch import read_ahead
 from pipeline.progress import track
+from pipeline.vision.body_tracking import People
 from pipeline.vision.warping import Homography
 
 
@@ -26,7 +26,9 @@ class NearestPerson(CutOut):
     def _find(self) -> tuple[dict[int, np.ndarray], dict[int, Homography | None]]:
         stabilizer = Stabilizer(next(self.footage.pictures_at([self.train_frames // 2])))
         poses, people, sway = People(), list[np.ndarray](), {}
-        for t, rgb in enumerate(track(ahead(self.footage.pictures()), "finding the person", self.footage.num_frames)):
+        for t, rgb in enumerate(
+            track(read_ahead(self.footage.pictures()), "finding the person", self.footage.num_frames)
+        ):
             before = next((one for one in reversed(people[-30:]) if one.any()), None)
             people.append(_main_person(poses.find(rgb), before))
             if t % EVERY == 0:

@@ -17,7 +17,7 @@ from pipeline.apps.person.figure import boxes
 from pipeline.clips.fit import with_bars
 from pipeline.clips.sources import Bars
 from pipeline.io import arrays, manifest
-from pipeline.io.images.pixels import Picture, as_levels
+from pipeline.io.images.pixels import Picture, round_to_uint8
 from pipeline.vision.boxes import Box
 
 Colour = UInt8[np.ndarray, "3"]
@@ -83,7 +83,7 @@ def _unmixed(rgb: Picture, screen: Colour) -> tuple[Picture, Float32[np.ndarray,
     colours, high = (rgb - share * screen) / (1 - share), screen == screen.max()
     near_outline = 1 - cv2.erode(cover, np.ones((max(3, len(rgb) // 80 | 1),) * 2, np.uint8))
     spill = near_outline * _spill(screen, colours)
-    return as_levels(colours - spill[..., None] * high.astype(np.float32)), cover
+    return round_to_uint8(colours - spill[..., None] * high.astype(np.float32)), cover
 
 
 def laid_over(background: Picture, rgb: Picture, box: boxes.PersonBox, screen: Colour) -> Picture:

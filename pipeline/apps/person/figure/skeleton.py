@@ -11,8 +11,8 @@ import numpy as np
 import scipy  # loads ndimage on first use, which is slow
 from jaxtyping import Complex64, Float32, UInt8
 
-from pipeline.clips.body_tracking import MIN_SCORE
 from pipeline.io.keypoints import BODY, EARS, EYES, MIDDLE_OF_HIPS, NECK, NOSE
+from pipeline.vision.body_tracking import MIN_SCORE
 from pipeline.vision.masks import Area
 from pipeline.vision.warping import sampled
 

@@ -30,7 +30,7 @@ from pipeline.apps.vision.tracking.coarse_mask import CoarseMask
 from pipeline.apps.vision.tracking.matte import matte
 from pipeline.errors import InputError
 from pipeline.io import arrays
-from pipeline.io.images.pixels import Picture, as_levels
+from pipeline.io.images.pixels import Picture, round_to_uint8
 from pipeline.progress import notice, track
 from pipeline.vision.boxes import Box
 from pipeline.vision.masks import Area, Mask, distance_to
@@ -177,7 +177,7 @@ class TrackedCutOut:
         ]
         background, is_known = median(without_shadows(frames, [self._skeletons[t] for t in masks]))
         if not is_known.all():
-            background = as_levels(textured_fill(background.astype(np.float32), ~is_known, is_known))
+            background = round_to_uint8(textured_fill(background.astype(np.float32), ~is_known, is_known))
         return screen.Backdrop(background, screen.screen_for(colours), self._person.boxes, self._person.footage.bars)
 
     def _read(self, chosen: set[int], title: str) -> Iterator[tuple[int, Picture]]:

@@ -25,7 +25,7 @@ from pipeline.apps.place.detail.guides import (
 from pipeline.apps.place.detail.patches import PatchSearch
 from pipeline.apps.place.detail.pieces import PieceSearch
 from pipeline.apps.place.detail.references import PlaceReferences
-from pipeline.io.images.pixels import Picture, as_levels, resized
+from pipeline.io.images.pixels import Picture, resized, round_to_uint8
 from pipeline.vision.boxes import Box
 from pipeline.vision.masks import Area, Colours, Weight, grown, mixed
 from pipeline.vision.warping import Flow, is_inside, sampled, stays_inside, warped
@@ -111,7 +111,7 @@ class Compositor:
         wrong = resized(blurred(wrong_class(shown, wanted, visible).astype(np.float32), 0.8), self.references.size)
         picture = mixed(picture, enlarged(layout.rgb, self.references.size), wrong)
         unknown = self._may_fall_back and is_unknown(shown, wanted, visible, was_unknown=bool(last and last.is_unknown))
-        return BackgroundKeyframe(as_levels(picture), layout, shown, warp_blur, unknown)
+        return BackgroundKeyframe(round_to_uint8(picture), layout, shown, warp_blur, unknown)
 
     def patched(self, picture: Colours, layout: GuideLayout, opacity: Weight) -> Colours:
         """Lays patches over a large frame. Where they do not fit, it is the enlarged frame."""
@@ -147,7 +147,7 @@ class Compositor:
         for candidate, small in zip(candidates, weights, strict=True):
             if small.any():
                 weight = resized(small, self.references.size)
-                box = Box.of(weight > 0)
+                box = Box.of_mask(weight > 0)
                 picture[box.slices] += candidate.large(box) * weight[box.slices][..., None]
         return picture
 

@@ -19,7 +19,7 @@ from pipeline.apps.place.detail.background import BackgroundKeyframe, Compositor
 from pipeline.apps.place.detail.guides import GuideLayout, SmallFrame, blurred, enlarged, ramp, squared_difference
 from pipeline.apps.place.detail.objects import ObjectPainter
 from pipeline.apps.place.detail.references import PlaceReferences
-from pipeline.io.images.pixels import Picture, as_levels, resized
+from pipeline.io.images.pixels import Picture, resized, round_to_uint8
 from pipeline.progress import notice
 from pipeline.vision.masks import Colours, Weight, grown, mixed
 from pipeline.vision.warping import Flow, inverse, stays_inside, warped
@@ -69,7 +69,7 @@ def film(references: PlaceReferences, frames: Iterable[SmallFrame]) -> Iterator[
         fresh = np.maximum(background.occlusion * ~step.layout.near_objects, without_view)
         picture = compositor.patched(background.picture, step.layout, fresh)
         objects.draw(picture)
-        return as_levels(picture)
+        return round_to_uint8(picture)
 
     last = compositor.keyframe(first.layout)
     waiting = [first]  # it falls back together with the frames after it, or a single sharp frame would flash
@@ -144,11 +144,11 @@ def _thin(layout: GuideLayout) -> Float32[np.ndarray, "h w"]:
 
     That is 0 at the border of a large area.
     """
-    grey = as_levels(layout.rgb.mean(axis=-1))
+    grey = round_to_uint8(layout.rgb.mean(axis=-1))
     return grey.astype(np.float32) - cv2.medianBlur(grey, 7)
 
 
 def _texture(layout: GuideLayout) -> Float32[np.ndarray, "h w"]:
     """In levels: the median of the fine detail around each pixel. A single line does not raise it."""
     grey = layout.rgb.mean(axis=-1)
-    return cv2.medianBlur(as_levels(4 * np.abs(grey - blurred(grey, 1))), 21) / np.float32(4)
+    return cv2.medianBlur(round_to_uint8(4 * np.abs(grey - blurred(grey, 1))), 21) / np.float32(4)

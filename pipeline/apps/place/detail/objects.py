@@ -67,7 +67,7 @@ class Outline:
 
     @classmethod
     def of(cls, label: int, area: Area, rgb: Colours) -> "Outline":
-        box = Box.of(area)
+        box = Box.of_mask(area)
         shape, colours = (
             cv2.resize(one[box.slices], (THUMBNAIL,) * 2, interpolation=cv2.INTER_AREA)
             for one in (area.astype(np.float32), rgb)

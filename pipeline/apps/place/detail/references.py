@@ -12,8 +12,8 @@ from jaxtyping import Float32, UInt8
 from pipeline.apps.place.detail import motion
 from pipeline.apps.place.detail.guides import SIDE, GuideLayout, SmallFrame, squared_difference
 from pipeline.apps.place.detail.motion import MeanFlow
-from pipeline.errors import unreadable
-from pipeline.io.images.pixels import Picture, decoded, encoded, fitting_size, resized
+from pipeline.errors import as_input_error
+from pipeline.io.images.pixels import Picture, decode_jpeg, encode_jpeg, fitting_size, resized
 
 
 @dataclass(frozen=True)
@@ -99,13 +99,13 @@ class PlaceReferences:
             "moving_classes": self.motion.classes,
             "usual_flows": self.motion.flows.astype(np.float16),
         }
-        values |= {f"jpeg_{n}": encoded(picture) for n, picture in enumerate(self.pictures)}
+        values |= {f"jpeg_{n}": encode_jpeg(picture) for n, picture in enumerate(self.pictures)}
         np.savez_compressed(file, **values)
 
     @classmethod
     def load(cls, file: Path) -> "PlaceReferences":
-        with unreadable(f"{file} is damaged: train or export the model again"), np.load(file) as stored:
+        with as_input_error(f"{file} is damaged: train or export the model again"), np.load(file) as stored:
             frames = list(map(SmallFrame, stored["generated"], stored["label"], stored["instance"]))
-            pictures = [decoded(stored[f"jpeg_{n}"]) for n in range(len(frames))]
+            pictures = [decode_jpeg(stored[f"jpeg_{n}"]) for n in range(len(frames))]
             mean_flow = MeanFlow(stored["moving_classes"], stored["usual_flows"].astype(np.float32))
             return cls(pictures, frames, stored["object_classes"].tolist(), mean_flow)

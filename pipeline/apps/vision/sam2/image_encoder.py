@@ -113,7 +113,7 @@ def _partition(x: Float[Tensor, "h w c"], rows: int, columns: int) -> Float[Tens
 
 
 @lru_cache(maxsize=2)
-def _position_embedding(of_image: Tensor, of_window: Tensor, size: tuple[int, int]) -> Float[Tensor, "h w 96"]:
+def _position_embedding(of_image: Tensor, window_features: Tensor, size: tuple[int, int]) -> Float[Tensor, "h w 96"]:
     stretched = F.interpolate(of_image, size, mode="bicubic")
-    tiled = of_window.tile(size[0] // 8, size[1] // 8)
+    tiled = window_features.tile(size[0] // 8, size[1] // 8)
     return rearrange(stretched + tiled, "1 c h w -> h w c").contiguous()

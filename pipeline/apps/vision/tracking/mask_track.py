@@ -18,7 +18,7 @@ from pipeline import weights
 from pipeline.apps.vision.shots import CHUNK, LOST, Shot, code_of, load_arrays, pixel_hash, save_arrays
 from pipeline.apps.vision.tracking.coarse_mask import CoarseMask, packed, unpacked
 from pipeline.apps.vision.tracking.matte import matte
-from pipeline.fingerprint import key_of
+from pipeline.hashing import key_of
 from pipeline.io.images.pixels import Picture
 from pipeline.vision.masks import Mask
 

@@ -14,7 +14,7 @@ import cv2
 import numpy as np
 
 from pipeline.apps.vision.shots import Shot
-from pipeline.io.images.pixels import Picture, as_levels
+from pipeline.io.images.pixels import Picture, round_to_uint8
 from pipeline.vision.boxes import Box
 from pipeline.vision.masks import Mask
 
@@ -61,7 +61,7 @@ def _averaged(rgb: Picture, matte: Mask, others: Sequence[tuple[Picture, Mask]])
     result, shift = matte.copy(), max(round(MOST_SHIFT * max(matte.shape)), 1)
     if not matte.any():
         return result
-    box = Box.of(matte, 2 * shift).slices
+    box = Box.of_mask(matte, 2 * shift).slices
     total, weights = matte[box].astype(np.float32), np.ones(matte[box].shape, np.float32)
     for other_rgb, other_matte in others:
         difference = cv2.absdiff(rgb[box], other_rgb[box]).astype(np.float32)
@@ -70,5 +70,7 @@ def _averaged(rgb: Picture, matte: Mask, others: Sequence[tuple[Picture, Mask]])
         total += weight * other_matte[box]
         weights += weight
     square = np.ones((2 * shift + 1, 2 * shift + 1), np.uint8)
-    result[box] = np.clip(as_levels(total / weights), cv2.erode(matte[box], square), cv2.dilate(matte[box], square))
+    result[box] = np.clip(
+        round_to_uint8(total / weights), cv2.erode(matte[box], square), cv2.dilate(matte[box], square)
+    )
     return result

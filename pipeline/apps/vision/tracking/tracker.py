@@ -89,7 +89,7 @@ class MaskTracker:
     def __init__(self, rgb: Picture, pixels: Bool[np.ndarray, "h w"], device: str) -> None:
         self._shape = pixels.shape
         self._frame = Box(0, 0, pixels.shape[1], pixels.shape[0])
-        box = Box.of(pixels)
+        box = Box.of_mask(pixels)
         window = window_around(box, self._shape)
         memory = memory_bank.MemoryBank(rgb[window.slices], pixels[window.slices], device)
         self._state = TrackerState(memory, box, window, np.zeros(2), box.size)

@@ -3,9 +3,9 @@
 import numpy as np
 from jaxtyping import Float32
 
-from pipeline.clips import face_mesh, face_tracking
 from pipeline.extraction.backends.edges import Frames, LandmarkDetector
-from pipeline.prefetch import ahead
+from pipeline.prefetch import read_ahead
+from pipeline.vision import face_mesh, face_tracking
 
 WEIGHTS = ("mediapipe-*",)
 
@@ -21,10 +21,10 @@ def build() -> LandmarkDetector:
 
 
 def _locate(frames: Frames) -> Float32[np.ndarray, "t 68 2"]:
-    faces = face_tracking.detect_faces(ahead(frames), every=1)
+    faces = face_tracking.detect_faces(read_ahead(frames), every=1)
     boxes = face_tracking.smooth_track(face_tracking.main_track(faces), range(len(faces)), MAX_GAP, BOX_SMOOTHING)
     points = np.full((len(faces), 68, 2), np.nan, np.float32)
-    for t, rgb in enumerate(ahead(frames)):
+    for t, rgb in enumerate(read_ahead(frames)):
         if t in boxes and (landmarks := face_mesh.landmarks(rgb, boxes[t])) is not None:
             points[t] = landmarks
     return points

@@ -6,10 +6,10 @@ import dlib
 import numpy as np
 from jaxtyping import Float32
 
-from pipeline.clips import face_tracking
-from pipeline.errors import InputError, unreadable
+from pipeline.errors import InputError, as_input_error
 from pipeline.extraction.backends.edges import Frames, LandmarkDetector
-from pipeline.prefetch import ahead
+from pipeline.prefetch import read_ahead
+from pipeline.vision import face_tracking
 from pipeline.weights import path_of
 
 
@@ -21,15 +21,15 @@ def build(predictor_weights: str, enlarge: Literal[0, 1, 2, 3] = 0) -> LandmarkD
     `enlarge`: how many times frames are doubled in size, to find faces smaller than 80 pixels.
     """
     path = path_of(predictor_weights)
-    with unreadable(f"{path} is not a dlib shape predictor (.dat)"):
+    with as_input_error(f"{path} is not a dlib shape predictor (.dat)"):
         predictor = dlib.shape_predictor(str(path))
     detector = dlib.get_frontal_face_detector()
 
     def locate(frames: Frames) -> Float32[np.ndarray, "t 68 2"]:
-        seen = {t: [_face(box) for box in detector(rgb, enlarge)] for t, rgb in enumerate(ahead(frames))}
+        seen = {t: [_face(box) for box in detector(rgb, enlarge)] for t, rgb in enumerate(read_ahead(frames))}
         track = face_tracking.main_track(seen)
         points = np.full((len(seen), 68, 2), np.nan, np.float32)
-        for t, rgb in enumerate(ahead(frames)):
+        for t, rgb in enumerate(read_ahead(frames)):
             if t in track:
                 shape = predictor(rgb, dlib.rectangle(*map(round, track[t].points.ravel().tolist())))
                 if shape.num_parts != 68:

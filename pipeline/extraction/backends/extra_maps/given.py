@@ -16,7 +16,7 @@ def build(clips: Path, given: GivenMap, named: str | None = None, smooth: bool =
     `smooth`: average pixels when scaling, which keeps thin lines. Otherwise, no new value is invented.
     """
     try:
-        return given.of_clip(arrays.reading(clips / "frames.zip"), smooth=smooth)
+        return given.read_for_clip(arrays.reading(clips / "frames.zip"), smooth=smooth)
     except InputError as error:
         advice = f"to go on without it, move this map and its footage away, or remove extra_maps.{given.name}"
         raise InputError(f"{error}; {advice}") from None

@@ -9,7 +9,7 @@ from detectron2 import model_zoo
 from detectron2.engine import DefaultPredictor
 from jaxtyping import UInt8
 
-from pipeline.errors import InputError, unreadable
+from pipeline.errors import InputError, as_input_error
 from pipeline.extraction.backends import _detectron2
 from pipeline.extraction.backends.instances import Find, Objects
 from pipeline.extraction.instance_masks import Mask, combine
@@ -54,7 +54,7 @@ def _masks(predictor: DefaultPredictor, rgb: UInt8[np.ndarray, "h w 3"]) -> list
 
 
 def _load(file: Path, config: str, score: float, shortest_side: int | None, device: str) -> DefaultPredictor:
-    with unreadable(f"instances.options.config: detectron2 has no {config}"):
+    with as_input_error(f"instances.options.config: detectron2 has no {config}"):
         settings = model_zoo.get_config(config)
     if not settings.MODEL.MASK_ON:
         raise InputError(

@@ -12,7 +12,7 @@ from typing import Any, Literal
 import torch
 from torch import Tensor, nn
 
-from pipeline.errors import unreadable
+from pipeline.errors import as_input_error
 from pipeline.extraction.backends.optical_flow import Measure
 from pipeline.extraction.backends.optical_flow._network import measure_with
 from pipeline.io.torch_files import load_weights
@@ -39,7 +39,7 @@ def build(model: str, device: str, weights: str, precision: Literal["float32", "
 
 def _load(file: Path, model: str, device: str) -> nn.Module:
     ptlflow = import_ptlflow()
-    with unreadable(f"optical_flow.options.model: ptlflow has no {model}"):
+    with as_input_error(f"optical_flow.options.model: ptlflow has no {model}"):
         network: nn.Module = ptlflow.get_model(model)
     load_weights(network, file)
     return network.to(device).eval().requires_grad_(False)

@@ -15,8 +15,8 @@ from jaxtyping import Bool, Float, Float32, UInt8
 from scipy.optimize import linear_sum_assignment
 from scipy.special import expit
 
-from pipeline.clips.body_tracking import BODY_MARGIN, CIRCLE, DETECTOR, HEAD, HIPS, MIN_SCORE, all_keypoints
 from pipeline.extraction.backends.pose import Person
+from pipeline.vision.body_tracking import BODY_MARGIN, CIRCLE, DETECTOR, HEAD, HIPS, MIN_SCORE, all_keypoints
 from pipeline.weights.mediapipe import Square, network
 
 Frame = UInt8[np.ndarray, "h w 3"]
@@ -74,7 +74,10 @@ class Body:
     @property
     def region(self) -> Square:
         """Where to search in a neighbouring frame."""
-        old, new = self.found_in, Square.between(self.points[HIPS, :2], self.points[CIRCLE, :2], BODY_MARGIN)
+        old, new = (
+            self.found_in,
+            Square.from_centre_and_edge(self.points[HIPS, :2], self.points[CIRCLE, :2], BODY_MARGIN),
+        )
         changes = hypot(new.x - old.x, new.y - old.y), (new.side - old.side) / 2, (new.roll - old.roll) * old.side / 2
         return old if max(map(abs, changes)) < STILL * old.side else new
 
@@ -190,7 +193,7 @@ def _first_regions(rgb: Frame, box: Corners) -> Iterator[Square]:
     detections = DETECTOR.detect(crop) if crop.size else []
     if len(detections):
         _, _, hips, circle, *_ = detections[0]
-        yield Square.between(hips + offset, circle + offset, BODY_MARGIN)
+        yield Square.from_centre_and_edge(hips + offset, circle + offset, BODY_MARGIN)
 
 
 def _distinct_tracks(tracks: list[BoxTrack], t: int) -> list[BoxTrack]:

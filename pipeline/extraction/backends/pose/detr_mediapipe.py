@@ -16,7 +16,7 @@ from pipeline.clips import scene_cuts
 from pipeline.extraction.backends.pose import Person, Poses, mediapipe
 from pipeline.extraction.backends.pose._box_tracking import follow_people
 from pipeline.extraction.segmenter import outlines
-from pipeline.extraction.segmenter.network import normalised
+from pipeline.extraction.segmenter.network import normalise_frames
 from pipeline.io import arrays
 from pipeline.weights import cached_network
 
@@ -34,7 +34,7 @@ def build(device: str, clips: Path | None = None) -> Poses:
         return mediapipe.build()
     frames = arrays.reading(clips / "frames.zip")
     rgb = frames["rgb"]
-    people = chain.from_iterable(in_shot((rgb[t] for t in shot), device) for shot in scene_cuts.of_clip(frames))
+    people = chain.from_iterable(in_shot((rgb[t] for t in shot), device) for shot in scene_cuts.shots_of_clip(frames))
     return Poses(lambda batch: [next(people) for _ in batch], keypoints=True, surface=False)
 
 
@@ -49,7 +49,7 @@ def person_boxes(rgb: UInt8[np.ndarray, "h w 3"], device: str) -> Float32[np.nda
     height, width = rgb.shape[:2]
     scale = sqrt(DETR_PIXELS / (height * width))
     size = round(height * scale), round(width * scale)
-    detected = _detr(device)(F.interpolate(normalised(rgb[None], device), size, mode="bicubic", antialias=True))
+    detected = _detr(device)(F.interpolate(normalise_frames(rgb[None], device), size, mode="bicubic", antialias=True))
     corners = box_convert(detected.pred_boxes[0], "cxcywh", "xyxy").cpu().numpy()
     scores = detected.logits[0].softmax(dim=-1)[:, outlines.NAMES.index("person")].cpu().numpy()
     return np.column_stack([corners * np.array([width, height] * 2, np.float32), scores])

@@ -5,8 +5,8 @@ from collections.abc import Iterable, Iterator
 import numpy as np
 from jaxtyping import UInt8
 
-from pipeline.clips.body_tracking import People
 from pipeline.extraction.backends.pose import Person, Poses
+from pipeline.vision.body_tracking import People
 
 WEIGHTS = ("mediapipe-*",)
 

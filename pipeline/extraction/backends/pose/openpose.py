@@ -7,7 +7,7 @@ import numpy as np
 import pyopenpose
 from jaxtyping import Float32, UInt8
 
-from pipeline.errors import unreadable
+from pipeline.errors import as_input_error
 from pipeline.extraction.backends.pose import Person, Poses
 from pipeline.io.keypoints import BODY, FACE, LEFT_HAND, POINTS, RIGHT_HAND
 from pipeline.weights import load_once, path_of
@@ -62,6 +62,6 @@ def _start(models: Path, net_resolution: str, face: bool, hands: bool) -> Any:
             "hand": hands,
         }
     )
-    with unreadable(f"OpenPose does not start with {models}"):
+    with as_input_error(f"OpenPose does not start with {models}"):
         wrapper.start()
     return wrapper

@@ -6,7 +6,7 @@ from torch import Tensor
 
 from pipeline.extraction.backends import _torchvision
 from pipeline.extraction.backends.pose import Person, Poses
-from pipeline.io.keypoints import COCO_BODY, person
+from pipeline.io.keypoints import COCO_BODY, expand_keypoints
 from pipeline.params import Fraction, Pixels
 from pipeline.weights import load_once, path_of
 
@@ -36,6 +36,6 @@ def _people(detections: dict[str, Tensor], min_point_score: float) -> list[Perso
     # Pixel centres are whole numbers here, but end in .5 in torchvision.
     points = np.concatenate([position - 0.5, score[..., None]], axis=-1).astype(np.float32)
     return [
-        Person(person(person_points, COCO_BODY), None, total)
+        Person(expand_keypoints(person_points, COCO_BODY), None, total)
         for person_points, total in zip(points, detections["scores"].tolist(), strict=True)
     ]

@@ -10,7 +10,7 @@ from pipeline.apps.edit.edit import ShotEdit
 from pipeline.apps.edit.keyframes.keyframe import Keyframe
 from pipeline.apps.edit.paint import tracks
 from pipeline.apps.vision.shots import Shot
-from pipeline.io.images.pixels import as_levels
+from pipeline.io.images.pixels import round_to_uint8
 from pipeline.io.store import Store
 from tests.pipeline.apps.edit.scene import painted, passing, wall
 
@@ -21,7 +21,7 @@ SHOT = Shot(range(LENGTH), lambda span: FILMED[span.start : span.stop])
 
 
 def graded(rgb: np.ndarray) -> np.ndarray:
-    return as_levels(255 * (rgb / 255) ** np.array([0.8, 1.0, 1.2]))
+    return round_to_uint8(255 * (rgb / 255) ** np.array([0.8, 1.0, 1.2]))
 
 
 def with_dot(rgb: np.ndarray) -> np.ndarray:
@@ -33,7 +33,7 @@ def with_ring(rgb: np.ndarray) -> np.ndarray:
 
 
 def vignetted(rgb: np.ndarray) -> np.ndarray:
-    return as_levels(rgb * np.linspace(0.5, 1, rgb.shape[1])[:, None])
+    return round_to_uint8(rgb * np.linspace(0.5, 1, rgb.shape[1])[:, None])
 
 
 def edit_of(pictures: dict[int, np.ndarray], carry: str = "auto", shot: Shot = SHOT) -> ShotEdit:
@@ -75,7 +75,9 @@ def test_paint_and_grades_need_no_network(keyframes, true, found):
     assert edit.described(1) == found and min(map(cv2.PSNR, made, passing(true, LENGTH))) > 38
 
 
-@pytest.mark.parametrize("change", [vignetted, lambda rgb: as_levels(2.0 * rgb - cv2.GaussianBlur(rgb, (0, 0), 2))])
+@pytest.mark.parametrize(
+    "change", [vignetted, lambda rgb: round_to_uint8(2.0 * rgb - cv2.GaussianBlur(rgb, (0, 0), 2))]
+)
 def test_what_no_lut_does_is_a_look_and_takes_the_grades_of_other_keyframes_along(change):
     edit = edit_of({1: change(WALL), 4: graded(WALL)})
     assert edit.is_only_look and [*edit.look_keyframes] == [1, 4]

@@ -11,7 +11,7 @@ from PIL import Image
 import vid2vid
 from pipeline import paths
 from pipeline.__main__ import main
-from pipeline.engine import store_admin
+from pipeline.engine import raw_scan
 from pipeline.io import arrays, manifest, video
 from tests.conftest import IN_PROCESS, change_params
 from tests.gpu_cases import in_order, run
@@ -40,12 +40,14 @@ def test_one_keyframe_edits_its_shot_and_no_other(project, capsys):
     video.write_mp4(Path("shot.mp4"), FIRST + SECOND, "60/1", 10)
     filmed = list(video.Video("shot.mp4"))
     new("shot.mp4")
-    assert sorted(file.name for file in paths.keys("shot").iterdir()) == [f"frame_{t:04d}.png" for t in (2, 10, 17, 22)]
+    assert sorted(file.name for file in paths.keyframes("shot").iterdir()) == [
+        f"frame_{t:04d}.png" for t in (2, 10, 17, 22)
+    ]
     with pytest.raises(AssertionError, match="shot.keys has no edited frame yet"):
         run("shot", "clips")
 
     keyframe = np.where((TRUE[10] != FIRST[10]).any(axis=-1, keepdims=True), TRUE[10], filmed[10])
-    Image.fromarray(keyframe).save(paths.keys("shot") / "frame_0010.png")
+    Image.fromarray(keyframe).save(paths.keyframes("shot") / "frame_0010.png")
     made = result()
     np.testing.assert_array_equal(made[10], keyframe)
     np.testing.assert_array_equal(made[20:], filmed[20:])
@@ -70,9 +72,9 @@ def test_one_keyframe_edits_its_shot_and_no_other(project, capsys):
     said = capsys.readouterr().err
     assert "keyframes that are used: 1 of 1, in frames 3" in said and "the network alone applies the look" in said
 
-    before = {file: file.read_bytes() for file in paths.keys("shot").iterdir()}
+    before = {file: file.read_bytes() for file in paths.keyframes("shot").iterdir()}
     main(["keys", "shot", "--add", "2", "--frame", "10"])
-    added = {*paths.keys("shot").glob("*.png")} - before.keys()
+    added = {*paths.keyframes("shot").glob("*.png")} - before.keys()
     assert (
         len(added) == 2
         and max(added).name > "frame_0019.png"
@@ -101,7 +103,7 @@ def test_paint_on_a_grade_trains_nothing_and_is_corrected_in_a_draft(project, ca
     assert cv2.PSNR(next(vid2vid.load("model").translate([other_take])), graded(other_take)) > 45
 
     main(["keys", "shot", "--frame", "6"])
-    draft = paths.keys("shot") / "frame_0006.png"
+    draft = paths.keyframes("shot") / "frame_0006.png"
     np.testing.assert_array_equal(Image.open(draft), made[6])
     Image.fromarray(made[6]).save(draft, compress_level=1)
     run("shot", "clips")
@@ -115,7 +117,7 @@ def test_new_paint_does_not_train_the_look_again(project):
     new(str(save(Path("plate"), FIRST[:6])), "--edited", str(save(Path("keys"), {1: look})), carry="auto")
     run("shot", *in_order(["train"]))
     before = manifest.keys(paths.stage("shot", "train"))
-    save(paths.keys("shot"), {4: TRUE[4]})
+    save(paths.keyframes("shot"), {4: TRUE[4]})
     np.testing.assert_allclose(result()[2, 40, 86], (230, 20, 20), atol=8)
     assert manifest.keys(paths.stage("shot", "train")) == before
 
@@ -147,10 +149,10 @@ def test_a_changed_keyframe_changes_the_table_that_dvc_watches(project):
     save(Path("frames"), FIRST, first=1)
     # only one of them is edited
     new("frames", "--edited", str(save(Path("all"), [*FIRST[:4], TRUE[4], *FIRST[5:]], first=1)))
-    assert [file.name for file in paths.keys("shot").iterdir()] == ["take2_0005.png"]
+    assert [file.name for file in paths.keyframes("shot").iterdir()] == ["take2_0005.png"]
     before = paths.files_table("shot").read_text()
-    save(paths.keys("shot"), {5: 255 - TRUE[4]})
-    store_admin.scan("shot")
+    save(paths.keyframes("shot"), {5: 255 - TRUE[4]})
+    raw_scan.scan("shot")
     assert paths.files_table("shot").read_text() != before
 
 
@@ -169,4 +171,4 @@ def test_bad_input_adds_no_data_set(project, arguments, problem):
     save(Path("same"), {3: list(video.Video("shot.mp4"))[3]})
     with pytest.raises(SystemExit, match=problem):
         new(*arguments)
-    assert "shot:" not in paths.PARAMS.read_text() and not paths.keys("shot").exists()
+    assert "shot:" not in paths.PARAMS.read_text() and not paths.keyframes("shot").exists()

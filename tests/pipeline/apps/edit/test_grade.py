@@ -7,7 +7,7 @@ import pytest
 from pipeline.apps.edit.grade import LUT, NODES, SIZE, Grade, at_full_depth
 from pipeline.apps.edit.layers import render
 from pipeline.apps.vision.shots import Shot
-from pipeline.io.images.pixels import as_levels
+from pipeline.io.images.pixels import round_to_uint8
 
 SEEN = np.random.default_rng(0).uniform(40, 200, (1500, 3)).round()
 ALL = np.random.default_rng(1).uniform(20, 230, (30, 30, 3)).astype(np.float32)
@@ -29,7 +29,7 @@ def gamma() -> LUT:
 
 @pytest.mark.parametrize("name", GRADES)
 def test_a_lut_gives_the_grade_of_unseen_colours(name):
-    assert cv2.PSNR(as_levels(fitted(GRADES[name])(ALL)), as_levels(GRADES[name](ALL))) > 45
+    assert cv2.PSNR(round_to_uint8(fitted(GRADES[name])(ALL)), round_to_uint8(GRADES[name](ALL))) > 45
 
 
 def test_a_cube_file_lists_the_entries_with_red_changing_fastest(gamma):
@@ -42,7 +42,7 @@ def test_a_cube_file_lists_the_entries_with_red_changing_fastest(gamma):
 
 def test_a_grade_of_deep_footage_has_no_steps(gamma):
     ramp = np.broadcast_to(np.linspace(60, 70, 200, dtype=np.float32)[:, None], (2, 200, 3))
-    filmed = as_levels(ramp)
+    filmed = round_to_uint8(ramp)
     (drawn,) = render([Grade({0: gamma})], Shot(range(1), lambda _: [filmed]), range(1))
     written = ramp + at_full_depth(drawn, ramp.copy()) - filmed  # the footage plus the change
     assert np.abs(written - GRADES["gamma"](ramp)).max() < 0.2 and np.abs(drawn.rgb - GRADES["gamma"](ramp)).max() > 0.6

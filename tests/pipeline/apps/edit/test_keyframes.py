@@ -12,8 +12,8 @@ from pipeline.apps.edit.keyframes.keyframe import TO_709, Keyframe
 from pipeline.apps.edit.look.parts import parts_of, worst_covered
 from pipeline.errors import InputError
 from pipeline.io import folders, video
-from pipeline.io.images.pixels import as_levels
-from pipeline.io.recording import frame_at, read_video
+from pipeline.io.images.pixels import round_to_uint8
+from pipeline.io.recording import read_frame, read_video
 from tests.pipeline.apps.edit.scene import HEIGHT, RED, WIDTH, painted, passing, save, wall
 from tests.pipeline.io.images.linear_light import save_linear
 
@@ -37,7 +37,7 @@ WAYS = {
     "deep.tif": lambda path, rgb: cv2.imwrite(str(path), rgb[..., ::-1].astype(np.uint16) * 257),
     "larger.png": lambda path, rgb: Image.fromarray(rgb).resize((2 * WIDTH, 2 * HEIGHT)).save(path),
     "smaller.png": lambda path, rgb: Image.fromarray(rgb).resize((WIDTH // 2, HEIGHT // 2)).save(path),
-    "other colours.png": lambda path, rgb: Image.fromarray(as_levels(rgb @ TO_709.T + 1)).save(path),
+    "other colours.png": lambda path, rgb: Image.fromarray(round_to_uint8(rgb @ TO_709.T + 1)).save(path),
     "layer.png": as_layer,
     "linear.png": save_linear,
     "stretched.png": lambda path, rgb: Image.fromarray(rgb).resize((WIDTH + 12, HEIGHT + 4)).save(path),
@@ -74,13 +74,13 @@ def shot(tmp_path) -> video.Video:
 
 @pytest.mark.parametrize("edit", GENTLE)
 def test_a_lossless_keyframe_is_used_as_it_is_however_gentle(tmp_path, shot, edit):
-    saved = as_levels(GENTLE[edit](frame_at(shot, 0).astype(np.float32)))
+    saved = round_to_uint8(GENTLE[edit](read_frame(shot, 0).astype(np.float32)))
     Image.fromarray(saved).save(tmp_path / "0.png")
     np.testing.assert_array_equal(read_keyframe(tmp_path / "0.png", shot, 0).keyframe.edited, saved)
 
 
 def test_a_keyframe_of_the_inaccurate_reader_does_not_darken_the_frame(tmp_path, shot):
-    frame, dark = frame_at(shot, 0), frame_at(shot.with_other_reader(), 0)
+    frame, dark = read_frame(shot, 0), read_frame(shot.with_other_reader(), 0)
     Image.fromarray(dark).save(tmp_path / "0.png")
     assert not read_keyframe(tmp_path / "0.png", shot, 0).keyframe.changed.any()
     Image.fromarray(painted(dark)).save(tmp_path / "0.png")
@@ -106,7 +106,7 @@ def test_a_keyframe_beside_its_frame_is_aligned(tmp_path, scale, shift, said, ps
 
 @pytest.mark.parametrize("name", ["frame_0005_v2.png", "0005 (1).png", "shot_5_00001_.png", "v2_0005.png"])
 def test_of_several_numbers_the_content_decides(tmp_path, shot, name):
-    Image.fromarray(painted(frame_at(shot, 5))).save(tmp_path / name)
+    Image.fromarray(painted(read_frame(shot, 5))).save(tmp_path / name)
     assert find_keyframes(tmp_path, [name], shot) == ({5: tmp_path / name}, [])
 
 
@@ -123,7 +123,7 @@ def test_a_dark_grey_keyframe_of_16_bits_stays_dark(tmp_path):
 
 def keyframes_of(root: Path, keyframes: dict[int, np.ndarray], first: int = 0) -> tuple[list[int], str]:
     recording = read_video(save(root / "shot", FRAMES, first))
-    found, notices = find_keyframes(root / "keys", folders.files(save(root / "keys", keyframes)), recording)
+    found, notices = find_keyframes(root / "keys", folders.list_files(save(root / "keys", keyframes)), recording)
     return sorted(found), " | ".join(notices)
 
 

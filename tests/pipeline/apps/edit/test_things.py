@@ -38,7 +38,7 @@ def new(option: str, frames: list[np.ndarray] = FILMED, marked=range(LENGTH)) ->
 
 def test_a_removed_thing_leaves_the_wall_behind_it(project):
     filmed = new("--remove")
-    assert not paths.keys("shot").exists()
+    assert not paths.keyframes("shot").exists()
     made = result()
     assert min(map(cv2.PSNR, made, EMPTY)) > 34 and max(map(cv2.PSNR, filmed, EMPTY)) < 25
     np.testing.assert_array_equal(made[:, :10], np.array(filmed)[:, :10])
@@ -93,7 +93,7 @@ def test_one_mask_is_followed_once_whatever_is_done_with_it(project, monkeypatch
     assert min(map(cv2.PSNR, result(), EMPTY)) > 32
     monkeypatch.setattr(mask_track, "start_tracker", None)
     change_params(paths.PARAMS, {"datasets": {"shot": {"source": {"things": {"square": "#2060ff"}}}}})
-    save(paths.keys("shot"), {1: cv2.circle(list(video.Video("shot.mp4"))[1], (140, 12), 6, (250, 250, 0), -1)})
+    save(paths.keyframes("shot"), {1: cv2.circle(list(video.Video("shot.mp4"))[1], (140, 12), 6, (250, 250, 0), -1)})
     made = result()
     np.testing.assert_allclose(np.median(made[7][MASKS[7] > 0], axis=0), (32, 96, 255), atol=15)
     np.testing.assert_allclose(made[7, 12, 128], (250, 250, 0), atol=15)

@@ -18,11 +18,11 @@ from pipeline import paths, weights
 from pipeline.__main__ import main
 from pipeline.apps.person.figure import tracked
 from pipeline.apps.person.figure.screen import Backdrop, share_of
-from pipeline.clips.body_tracking import People
 from pipeline.clips.fit import with_bars
-from pipeline.engine import check_data
 from pipeline.io import arrays, manifest, video
 from pipeline.params.file import load
+from pipeline.project import check_data
+from pipeline.vision.body_tracking import People
 from pipeline.web import local_page
 from pipeline.web.play import play
 from pipeline.weights.mediapipe import Network

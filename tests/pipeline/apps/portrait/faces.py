@@ -26,7 +26,7 @@ def face(x=0.0, roll=0.0, turn=0.0, gap=0.0, eyes=1.0, size=0.4, long=1.0) -> np
     )
     both_eyes = [ring((side * 0.42, -0.25), (0.17, 0.07 * eyes), 6) for side in (-1, 1)]
     lips = ring((0, 0.55 + gap / 2), (0.35, 0.1 + gap / 2), 12), ring((0, 0.55 + gap / 2), (0.28, gap / 2), 8)
-    return face_shape.placed(
+    return face_shape.apply_placement(
         np.concatenate([jaw, brows, nose, *both_eyes, *lips]) * (1, long), np.array([x, 0, np.log(size), roll])
     )
 

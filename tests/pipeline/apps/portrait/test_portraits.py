@@ -21,7 +21,7 @@ from pipeline.conditions.preprocessing import FaceCrop
 from pipeline.engine import runner
 from pipeline.errors import InputError
 from pipeline.io import arrays, manifest, video
-from pipeline.trained.face_crops import cropped_to_face
+from pipeline.trained.face_crops import crop_to_face
 from pipeline.web import local_page
 from tests.conftest import IN_PROCESS, change_params
 from tests.gpu_cases import in_order, run
@@ -35,11 +35,13 @@ def faces(frames: range) -> list[np.ndarray]:
 
 
 def width_of_face(rgb: np.ndarray) -> float:
-    return float(np.ptp(Landmarks.of_largest_face(rgb)[:, 0]) / len(rgb))
+    return float(np.ptp(Landmarks.find_in_largest_face(rgb)[:, 0]) / len(rgb))
 
 
 def test_a_hand_before_the_face_is_seen():
-    assert [_has_hand(rgb, Landmarks.of_largest_face(rgb)) for t in (180, 280) for rgb in faces(range(t, t + 1))] == [
+    assert [
+        _has_hand(rgb, Landmarks.find_in_largest_face(rgb)) for t in (180, 280) for rgb in faces(range(t, t + 1))
+    ] == [
         True,
         False,
     ]
@@ -51,7 +53,7 @@ def test_a_cut_to_a_closer_view_keeps_the_size_of_the_face():
         for rgb in faces(range(280, 286))
     ]
     near = [cv2.resize(rgb[90:450, 160:800], (960, 540)) for rgb in far]
-    cropped, cuts = cropped_to_face([*[0 * far[0]] * 6, *far, *near], CROP, None)
+    cropped, cuts = crop_to_face([*[0 * far[0]] * 6, *far, *near], CROP, None)
     cropped = list(cropped)
     assert (
         cuts == (6, 12)
@@ -66,11 +68,11 @@ def test_one_of_two_faces_is_chosen_and_named(capsys, face, number):
     both = np.hstack(
         [cv2.resize(np.pad(rgb, ((40, 40), (70, 70), (0, 0))), rgb.shape[1::-1]) * np.uint8([1, 1, 0]), rgb]
     )
-    crop = next(cropped_to_face([both] * 3, CROP, face)[0])
+    crop = next(crop_to_face([both] * 3, CROP, face)[0])
     assert f"shows 2 faces; number {number} from the left is followed" in capsys.readouterr().err
     assert crop[len(crop) // 2, len(crop) // 2, 2].any() == (number == 2)  # the left one has no blue
     with pytest.raises(InputError, match="--face is 3, but the video shows 2 faces"):
-        cropped_to_face([both], CROP, 3)
+        crop_to_face([both], CROP, 3)
 
 
 @pytest.fixture(scope="module")

@@ -44,7 +44,7 @@ def write_openpose(path: Path, keypoints: np.ndarray) -> None:
 
 
 def sizes(root: Path) -> dict[str, int]:
-    return {name: (root / name).stat().st_size for name in folders.files(root)}
+    return {name: (root / name).stat().st_size for name in folders.list_files(root)}
 
 
 def sequences_by_name(source: params.Source, root: Path) -> dict[str, SourceSequence]:

@@ -3,11 +3,11 @@ import pytest
 
 from pipeline import params, paths
 from pipeline.clips.clips import run_sequence
-from pipeline.clips.face_tracking import FaceBox
 from pipeline.clips.sources import find_sequences
 from pipeline.clips.sources.faceforensics import is_for_testing, person
 from pipeline.errors import InputError
 from pipeline.io import arrays, manifest, video
+from pipeline.vision.face_tracking import FaceBox
 from tests.pipeline.clips.sources.raw_folder import sequences_by_name, write
 
 FOLDER = "original_sequences/youtube/c23/videos"
@@ -82,11 +82,11 @@ def test_clips_are_cropped_to_the_face(tmp_path, monkeypatch, follow):
     for t, frame in enumerate(frames):
         frame[40:60, 20 + 3 * t : 40 + 3 * t] = 250
     seen = {t: [FaceBox(20.0 + 3 * t, 40.0, 40.0 + 3 * t, 60.0)] if t < 25 else [] for t in range(0, 30, 5)}
-    monkeypatch.setattr("pipeline.clips.face_tracking.detect_faces", lambda frames, every: seen)
+    monkeypatch.setattr("pipeline.vision.face_tracking.detect_faces", lambda frames, every: seen)
     video.write_mp4(tmp_path / "000.mp4", frames, "30/1", crf=10)
     (sequence,) = sequences_by_name(source(folders=["."], face_follow=follow), tmp_path).values()
     run_sequence(sequence, tmp_path, tmp_path, params.Clips(width=50, height=50, crop=None, frames=15, stride=None), {})
-    (left_out,) = manifest.table(paths.clips_left_out(tmp_path))
+    (left_out,) = manifest.read_table(paths.clips_left_out(tmp_path))
     assert (left_out["clip"], left_out["reason"]) == (
         "000_000015",
         "frames 15 to 29: a face was found in 2 of 3 searched frames, but source.face_lost is 0",

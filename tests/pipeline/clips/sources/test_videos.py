@@ -11,7 +11,7 @@ import pytest
 from pipeline import params
 from pipeline.clips.sources import SourceSequence, find_sequences, open_sequence
 from pipeline.clips.sources.videos import rate_to_use
-from pipeline.engine import preflight
+from pipeline.engine.checks import sequence_checks
 from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.params.file import load
@@ -194,7 +194,9 @@ def test_videos_with_equal_clip_names_get_the_hash_of_their_path():
 
 def test_sequences_that_still_have_equal_names_raise():
     with pytest.raises(InputError, match="2 sequences would be called a_b"):
-        preflight.check_sequences(find_sequences(source(), ["a_b.mp4"]) * 2, "smoke", load(REPOSITORY / "params.yaml"))
+        sequence_checks.check_sequences(
+            find_sequences(source(), ["a_b.mp4"]) * 2, "smoke", load(REPOSITORY / "params.yaml")
+        )
 
 
 def test_names_that_fit_into_a_report_stay():

@@ -7,9 +7,9 @@ import pytest
 from PIL import Image
 
 from pipeline import paths
-from pipeline.engine import check_data, runner
+from pipeline.engine import runner
 from pipeline.io import palettes
-from pipeline.project import new_dataset
+from pipeline.project import check_data, new_dataset
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
 from tests.pipeline.project.streets import frame, label, write
 

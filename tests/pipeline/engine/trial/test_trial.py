@@ -13,7 +13,8 @@ import torch
 from models.i3d import i3d
 from pipeline import paths, sample_world
 from pipeline.clips.sources.cityscapes import ANNOTATED, SNIPPET, TRAIN, VAL
-from pipeline.engine import disk_space, runner, store_admin
+from pipeline.engine import raw_scan, runner
+from pipeline.engine.checks import disk_space
 from pipeline.engine.trial import command
 from pipeline.errors import InputError
 from pipeline.io import video
@@ -95,7 +96,7 @@ def test_a_trial_decodes_only_its_sample_and_leaves_only_its_page(project, monke
 def test_the_disk_space_is_that_of_the_run(project):
     add_video(street(88))
     estimates = {name: result.estimate.disk for name, result in results_of(command.run("x", ["dataset"])).items()}
-    store_admin.scan("x")
+    raw_scan.scan("x")
     for stage in ("clips", "optical_flow", "edges"):
         runner.run(stage, "x")
         assert estimates[stage] == pytest.approx(disk_space.folder_bytes(paths.stage("x", stage)), rel=0.2)

@@ -11,7 +11,8 @@ import vid2vid
 from flows.driver import dry_run
 from pipeline import params, paths
 from pipeline.engine import runner
-from pipeline.engine.stages import Target, is_unused
+from pipeline.engine.targets import Target
+from pipeline.engine.unused_stages import is_unused
 from pipeline.errors import InputError
 from pipeline.extraction import backends
 from pipeline.io import arrays

@@ -19,7 +19,9 @@ FEATURES = torch.eye(dinov2.WIDTH)[torch.from_numpy(OBJECTS)].movedim(-1, 0).rep
 def test_names_of_one_thing_are_joined(bottles, name):
     names = ["bottle"] * bottles + ["cup"] * (6 - bottles)
     outlines = [Outlines([Segment(one, 0.9, OBJECTS == 2), Segment("person", 0.9, OBJECTS == 3)], []) for one in names]
-    assert [[thing.name for thing in one.objects] for one in kinds.joined(outlines, FEATURES)] == [[name, "person"]] * 6
+    assert [[thing.name for thing in one.objects] for one in kinds.join_similar_kinds(outlines, FEATURES)] == [
+        [name, "person"]
+    ] * 6
 
 
 def test_a_thing_that_was_missed_is_no_part_of_its_own():

@@ -10,7 +10,7 @@ import torchvision
 from torchvision.models import segmentation
 
 from pipeline.errors import InputError
-from pipeline.extraction.segmenter.network import Segmenter, normalised
+from pipeline.extraction.segmenter.network import Segmenter, normalise_frames
 from tests.pipeline.extraction.test_segmentation_model import PALETTE
 
 GAPPED = replace(PALETTE, classes=(PALETTE.classes[0], replace(PALETTE.classes[1], learned=False), PALETTE.classes[2]))
@@ -33,7 +33,7 @@ def test_predictions_equal_torchvision_before_and_after_saving(tmp_path):
     with torch.no_grad():
         expected = np.array([0, 2])[segmenter.network(image)["out"].argmax(dim=1).numpy()]
     assert (segmenter.predict(rgb) == expected).mean() > 0.999
-    assert segmenter.channels_of(np.array([[0, 1, 2, 255]], np.uint8)).tolist() == [[0, 255, 1, 255]]
+    assert segmenter.labels_to_channels(np.array([[0, 1, 2, 255]], np.uint8)).tolist() == [[0, 255, 1, 255]]
     segmenter.save(tmp_path / "a")
     again = Segmenter.load(tmp_path / "a", "cpu")
     np.testing.assert_array_equal(again.predict(rgb), segmenter.predict(rgb))
@@ -86,6 +86,6 @@ def test_read_only_frames_give_no_warning():
     torch.set_warn_always(True)
     try:
         with warnings.catch_warnings(action="error"):
-            assert normalised(rgb, "cpu").abs().max() < 0.4
+            assert normalise_frames(rgb, "cpu").abs().max() < 0.4
     finally:
         torch.set_warn_always(False)

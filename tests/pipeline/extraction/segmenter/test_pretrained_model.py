@@ -21,7 +21,7 @@ from tests.pipeline.weights.local_hub import NAMES, save_dpt, save_mask2former, 
 
 pytestmark = pytest.mark.slow
 
-DEFAULTS = load(REPOSITORY / "params.yaml").shared(params.SegmentationModel)
+DEFAULTS = load(REPOSITORY / "params.yaml").default_section(params.SegmentationModel)
 
 
 def frames(count: int, size: tuple[int, int] = (128, 64)) -> np.ndarray:

@@ -8,7 +8,8 @@ from PIL import Image
 
 from pipeline.errors import InputError
 from pipeline.io import palettes
-from pipeline.io.annotations.label_files import LabelImages, read_conversion
+from pipeline.io.annotations.label_files import LabelImages
+from pipeline.older_releases.conversions import label_conversion
 
 CITYSCAPES, CAMVID = palettes.load("cityscapes"), palettes.load("camvid")
 LABELS = np.random.default_rng(0).choice([0, 7, 11, 23, 26, 255], (3, 12, 16)).astype(np.uint8)
@@ -130,5 +131,5 @@ def test_the_key_depends_on_the_whole_sequence(tmp_path):
     np.testing.assert_array_equal(
         read(tmp_path, [with_table(label, table, renumber=False) for label in labels]), labels
     )
-    assert read_conversion([tmp_path / f"{n}.png" for n in range(4)], CITYSCAPES) == {}
-    assert read_conversion([tmp_path / "0.png"], CITYSCAPES) == {"label": "colour"}
+    assert label_conversion([tmp_path / f"{n}.png" for n in range(4)], CITYSCAPES) == {}
+    assert label_conversion([tmp_path / "0.png"], CITYSCAPES) == {"label": "colour"}

@@ -2,7 +2,7 @@
 
 import pytest
 
-from pipeline.io.video.files import videos_among
+from pipeline.io.video.files import filter_videos
 
 PACKETS = b"".join(b"G" + bytes(187) for _ in range(9))
 TYPESCRIPT = "import { Graph, Grid } from './geometry';\n" * 99
@@ -21,7 +21,7 @@ def test_videos_of_cameras_are_found_and_texts_are_not(tmp_path, capsys):
     }
     for name, content in contents.items():
         (tmp_path / name).write_bytes(content)
-    assert videos_among(tmp_path, [*contents, "elsewhere.ts"]) == [
+    assert filter_videos(tmp_path, [*contents, "elsewhere.ts"]) == [
         "00001.MTS",
         "dashcam.TS",
         "MOV001.MOD",
@@ -43,5 +43,5 @@ def test_videos_of_cameras_are_found_and_texts_are_not(tmp_path, capsys):
 )
 def test_a_notice_names_footage_that_is_left_out(tmp_path, capsys, files, videos, notice):
     (tmp_path / "empty.TS").touch()
-    assert videos_among(tmp_path, files) == videos
+    assert filter_videos(tmp_path, files) == videos
     assert capsys.readouterr().err == (f"{tmp_path}: {notice}\n" if notice else "")

@@ -9,6 +9,7 @@ import numpy as np
 import pytest
 
 from pipeline.io import video
+from pipeline.older_releases import conversions
 from tests.conftest import SHARED
 
 SAMPLE = SHARED / "inputs" / "interlaced" / "camcorder.mp4"
@@ -45,8 +46,8 @@ def test_each_frame_shows_one_moment(tmp_path, num_frames, pix_fmt):
 
 
 def test_only_interlaced_videos_get_a_new_key(tmp_path):
-    assert video.read_conversion(write(tmp_path / "a.mp4", 1)) == {"interlaced": True}
-    assert video.read_conversion(write(tmp_path / "b.mp4", 1, interlaced=False)) == {}
+    assert conversions.video_conversion(write(tmp_path / "a.mp4", 1)) == {"interlaced": True}
+    assert conversions.video_conversion(write(tmp_path / "b.mp4", 1, interlaced=False)) == {}
 
 
 @pytest.mark.skipif(not SAMPLE.is_file(), reason="needs a sample")

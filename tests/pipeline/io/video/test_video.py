@@ -8,7 +8,7 @@ import pytest
 
 from pipeline.errors import InputError
 from pipeline.io import video
-from pipeline.io.images.pixels import hidden_in, with_hidden
+from pipeline.io.images.pixels import hidden_mask, with_hidden
 from pipeline.io.video import decoding
 
 HEIGHT, WIDTH = 33, 47
@@ -147,4 +147,4 @@ def test_a_video_can_be_pickled_while_it_is_read(tmp_path):
 def test_a_frame_that_hides_something_computes_like_any_array():
     hidden = np.eye(4, dtype=bool)
     frame = with_hidden(np.full((4, 4, 3), 7, np.uint8), hidden)
-    assert json.dumps(frame.mean()) == "7.0" and hidden_in(frame // 2) is hidden and hidden_in(frame[:2]) is None
+    assert json.dumps(frame.mean()) == "7.0" and hidden_mask(frame // 2) is hidden and hidden_mask(frame[:2]) is None

@@ -12,7 +12,7 @@ import torch
 from pipeline import paths
 from pipeline.trained.appearances import appearance_tables
 from pipeline.trained.examples import ExampleMaps
-from pipeline.trained.generate import generate, read_one_by_one
+from pipeline.trained.generate import generate, read_frame_maps
 from pipeline.trained.generator import TrainedGenerator
 from pipeline.trained.onnx import export
 from pipeline.trained.onnx.run_model import Model
@@ -29,7 +29,7 @@ class Trained:
     def __init__(self, root: Path, has: set[str], **changed: object) -> None:
         clips = MappedClips(root, has)
         clips.add("drive", "test", FRAMES)
-        self.clip = clips.maps().of("drive")
+        self.clip = clips.maps().for_clip("drive")
         kind = self.clip.kind
         (save_untrained_with_looks if changed.pop("looks", False) else save_untrained)(root / "train", kind, **changed)
         self.generator = TrainedGenerator(paths.networks(root / "train"), "cpu")
@@ -37,7 +37,7 @@ class Trained:
 
     def frames(self) -> np.ndarray:
         return np.stack(
-            list(generate(self.generator, read_one_by_one(self.clip, range(FRAMES), self.generator), "cpu"))
+            list(generate(self.generator, read_frame_maps(self.clip, range(FRAMES), self.generator), "cpu"))
         )
 
 

@@ -15,7 +15,7 @@ from models.perceptual import vgg19
 from pipeline import params
 from pipeline.io import palettes
 from pipeline.training import setup
-from pipeline.training.batch import StepInput, batches, carry
+from pipeline.training.batch import StepInput, batches, carry_over
 from pipeline.training.devices import Devices
 from pipeline.training.windows import Windows
 from tests.pipeline.dataset.mapped_clips import MappedClips
@@ -116,14 +116,14 @@ def steps(windows: Windows) -> Iterator[tuple[dict[str, float], dict[str, torch.
     p, devices, carried = windows.p, Devices("cpu"), None
     perceptual = vgg19(narrow_vgg19(), imagenet_norm=p.vgg_imagenet_norm, checkpointing=p.checkpointing)
     with mock.patch.object(setup, "_perceptual", return_value=perceptual):
-        trainer = setup.vid2vid(p, windows.kind, devices)
+        trainer = setup.vid2vid_trainer(p, windows.kind, devices)
     weights = trainer.generator.state_dict() | trainer.discriminators.state_dict()
     for name, weight in weights.items():
         weight.copy_(first_weight(name, weight))
     for step, batch in batches(windows, range(1, windows.schedule.steps + 1), devices):
         step_input = StepInput(step, batch, None if step.starts_sequence else carried)
         fake, read_terms = trainer.step(step_input, p, devices)
-        carried = carry(fake, step_input.carried, p.group_strides)
+        carried = carry_over(fake, step_input.carried, p.group_strides)
         terms = {name: value * getattr(p.weights, name.split("/")[0], 0) for name, value in read_terms().items()}
         yield {name: value for name, value in terms.items() if value}, weights
 

@@ -49,7 +49,7 @@ def test_each_epoch_has_the_steps_frames_and_rate_of_its_script(name, scripts, s
 def test_the_model_for_first_frames_has_the_schedule_of_pix2pixhd():
     """Its train_512p.sh has 100 + 100 epochs. train_1024p_24G.sh has 50 + 50, the first 10 for the enhancer alone."""
     entry, done = CATALOG.entry("cityscapes"), 0
-    p = entry.train_image_generator.of(entry.train)
+    p = entry.train_image_generator.apply_to(entry.train)
     schedule = Schedule(p.phases(), 30)
     for scales, half in ((1, 100), (2, 50)):
         for epoch in range(2 * half):
@@ -65,7 +65,7 @@ def test_a_coarser_phase_scales_frames_and_maps_as_pillow_does(folder, start_fro
     p = section(**PHASES, downscaling="paper", start_from_nothing=start_from_nothing)
     windows = folder.windows(p)
     window = windows[1]
-    batch = Batch.of(window, windows.schedule[1], folder.kind, torch.device("cpu"), p)
+    batch = Batch.from_window(window, windows.schedule[1], folder.kind, torch.device("cpu"), p)
 
     def halved(name, method):
         return np.stack([Image.fromarray(frame).resize((24, 16), method) for frame in window[name][0].numpy()])
@@ -79,7 +79,7 @@ def test_a_coarser_phase_scales_frames_and_maps_as_pillow_does(folder, start_fro
 
 def test_the_first_weights_have_the_distributions_of_the_reference(folder):
     p = section(generator={**TINY["generator"], "width": 16, "norm": "paper"}, initialization="paper")
-    trainer = setup.vid2vid(p, folder.kind, Devices("cpu"))
+    trainer = setup.vid2vid_trainer(p, folder.kind, Devices("cpu"))
     layers = [*trainer.generator.modules(), *trainer.discriminators.modules()]
     for layer in (one for one in layers if isinstance(one, torch.nn.Conv2d)):
         assert layer.weight.std().item() == pytest.approx(0.02, rel=0.15)
@@ -92,7 +92,7 @@ def test_when_the_scales_are_joined_only_the_optimizer_of_the_generator_is_new(f
     phases = [{"scales": 1}, {"scales": 1}, {"only_finest": True}]
     p = section(generator=PHASES["generator"], steps=1, earlier_phases=phases, reset_optimizers="new_scale")
     devices, ages = Devices("cpu"), []
-    trainer = setup.vid2vid(p, folder.kind, devices)
+    trainer = setup.vid2vid_trainer(p, folder.kind, devices)
     for step, batch in batches(folder.windows(p), range(1, 5), devices):
         trainer.step(StepInput(step, batch, None), p, devices)
         ages.append([max(int(state["step"]) for state in one.state.values()) for one in trainer.optimizers.values()])

@@ -3,7 +3,7 @@ import pytest
 from scipy.ndimage import binary_dilation, binary_erosion
 
 from pipeline.sample_world import render
-from pipeline.web.label.follow import LabelPropagator
+from pipeline.web.label.propagation import LabelPropagator
 
 SKY, CAR, NEW = 10, 12, 99
 

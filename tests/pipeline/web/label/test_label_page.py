@@ -90,7 +90,7 @@ def test_a_part_is_named_corrected_and_saved(street, given, serve, chromium: "Br
     page.get_by_text("Saved.").wait_for()
     assert not errors
 
-    saved = pictures.saved(tmp_path / "mine.labels")
+    saved = pictures.load(tmp_path / "mine.labels")
     ids = {one.name: one.id for one in saved.classes}
     assert ids.keys() == {"sky", "road", "<b>house</b>"}
     for frame, label in zip(street, saved.label, strict=True):
@@ -111,7 +111,7 @@ def test_any_frame_can_be_added_and_gets_the_classes_of_the_page(
     )
     frames = FootageFrames(
         source.model_copy(update={"test_sequences": []}),
-        shared.shared(params.Clips).model_copy(update={"width": 208, "height": 104}),
+        shared.default_section(params.Clips).model_copy(update={"width": 208, "height": 104}),
     )
     two = replace(given, rgb=given.rgb[:2], label=given.label[:2])
     page = chromium.new_page(viewport={"width": 1280, "height": 900})

@@ -13,7 +13,7 @@ def test_pictures_that_differ_are_chosen():
     frames = np.zeros((55, 12, 20, 3), np.uint8)
     for scene in range(5):
         frames[11 * scene, :, :, scene % 3] = 50 * (scene + 1)
-    chosen = pictures.different(frames)
+    chosen = pictures.choose_different(frames)
     assert sorted(chosen[:, 0, 0].sum(axis=1)) == [0, 50, 100, 150, 200, 250]
 
 
@@ -31,7 +31,7 @@ def test_saved_labels_can_be_opened_again(tmp_path):
     )
     for _ in range(2):  # the second time, it replaces the first
         pictures.save(given, tmp_path / "drive.labels")
-    opened = pictures.saved(tmp_path / "drive.labels")
+    opened = pictures.load(tmp_path / "drive.labels")
     assert np.array_equal(opened.rgb, given.rgb)
     for number, (new, old) in enumerate(zip(opened.classes, classes, strict=True)):
         assert new == dataclasses.replace(old, id=number)  # ids follow one another

@@ -341,7 +341,7 @@ def test_a_saved_map_keeps_its_edges_for_the_page_and_for_synthesize(chromium, s
     seen = np.frombuffer(request.value.post_data_buffer[-WIDTH * HEIGHT :], np.uint8).reshape(HEIGHT, WIDTH)
     for _ in range(2):
         file = saved(page, "Save the map")
-        (edges,) = saved_maps.unpacked([str(file)], PALETTE, tmp_path)["edges"]
+        (edges,) = saved_maps.unpack([str(file)], PALETTE, tmp_path)["edges"]
         assert seen.any() and np.array_equal(Image.open(edges), seen)
         page.locator("#map-file").set_input_files(file)
         page.wait_for_timeout(300)

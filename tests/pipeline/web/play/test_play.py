@@ -15,7 +15,7 @@ from pipeline.conditions.maps import MapKind
 from pipeline.errors import InputError
 from pipeline.trained import examples
 from pipeline.trained.onnx import export
-from pipeline.web import local_page
+from pipeline.web import export_model, local_page
 from pipeline.web.play import page, play
 from pipeline.web.play.model import TrainedModel
 from tests.conftest import REPOSITORY
@@ -69,7 +69,7 @@ def test_a_model_that_cannot_be_quantized_is_exported_all_the_same(tmp_path, mon
     monkeypatch.setattr(export, "write_steps", lambda *_: None)  # so there is no file to quantize
     Trained(tmp_path, {"labels"})
     started("train", "64x32")
-    assert TrainedModel("train", (64, 32)).exported()
+    assert TrainedModel("train", (64, 32)).find_export()
     assert "the model stays in float32" in capsys.readouterr().err
 
 
@@ -77,7 +77,7 @@ def test_wrong_arguments_are_explained(started):
     with pytest.raises(InputError, match="nothing is neither a data set nor the folder of a model"):
         started("nothing", "64x32")
     with pytest.raises(InputError, match="WIDTHxHEIGHT, such as 256x128"):
-        play.export("nothing", Path("out"), onnx=True, size="256")
+        export_model.export("nothing", Path("out"), onnx=True, size="256")
     Path("exported").mkdir()
     Path("exported/model.json").touch()
     with pytest.raises(InputError, match="exported is an exported model of one size"):
@@ -94,7 +94,7 @@ def test_each_training_of_a_data_set_is_exported(project):
     kind = MapKind(EdgeCondition())
     shutil.copy(REPOSITORY / "params.yaml", paths.PARAMS)
     with pytest.raises(InputError, match="smoke has no trained model yet: `vid2vid run smoke` trains one"):
-        play.export("smoke", Path("0"), onnx=False, size=None)
+        export_model.export("smoke", Path("0"), onnx=False, size=None)
     save_untrained(paths.stage("smoke", "train"), kind)
     save_untrained_image_generator(paths.stage("smoke", "train_image_generator"), kind)
     names = {
@@ -103,7 +103,7 @@ def test_each_training_of_a_data_set_is_exported(project):
         "data/smoke/train_image_generator": "image_generator",
     }
     for number, (model, name) in enumerate(names.items()):
-        play.export(model, Path(f"{number}"), onnx=False, size=None)
+        export_model.export(model, Path(f"{number}"), onnx=False, size=None)
         assert sorted(path.name for path in Path(f"{number}").iterdir()) == [f"{name}.json", f"{name}.safetensors"]
 
 

@@ -22,7 +22,7 @@ from pipeline.apps.edit.page import state
 from pipeline.apps.edit.page.jobs import Jobs, PageJob, Priority
 from pipeline.apps.edit.removal import background
 from pipeline.io import manifest
-from pipeline.io.images.pixels import as_png
+from pipeline.io.images.pixels import encode_png
 from pipeline.params.file import load
 from pipeline.web import guard
 from tests.conftest import IN_PROCESS, change_params
@@ -68,7 +68,7 @@ def contents(folder: str | Path) -> dict[Path, bytes]:
 
 
 def test_a_stroke_is_a_file_until_it_is_erased(client):
-    file = paths.keys("shot") / "frame_0002.strokes.png"
+    file = paths.keyframes("shot") / "frame_0002.strokes.png"
     change(client, "stroke", **STROKE)
     assert np.asarray(Image.open(file))[20, 40].tolist() == [0, 255, 0, 255]
     change(client, "erase", t=2, points=STROKE["points"], width=30)
@@ -95,8 +95,8 @@ def test_only_things_of_the_data_set_can_be_changed(client, method, thing):
 
 def test_a_keyframe_that_is_a_link_to_the_footage_is_not_written_through(client):
     before = contents("shot")
-    (keyframe := paths.keys("shot") / "frame_0002.png").symlink_to(Path("shot/a/take2_0002.png").absolute())
-    content = base64.b64encode(as_png(painted(EMPTY[2]))).decode()
+    (keyframe := paths.keyframes("shot") / "frame_0002.png").symlink_to(Path("shot/a/take2_0002.png").absolute())
+    content = base64.b64encode(encode_png(painted(EMPTY[2]))).decode()
     assert change(client, "add_keyframe", t=2, name="../mine.png", content=content).json()["t"] == 2
     assert contents("shot") == before and tuple(np.asarray(Image.open(keyframe))[40, 90]) == RED
     assert not contents("temporary")
@@ -119,7 +119,7 @@ def test_bad_requests_get_a_sentence(client, monkeypatch):
     assert client.post("/changes/stroke", content=iter([b"{}"])).status_code == 411
     monkeypatch.setattr(guard, "MOST_BYTES", 10)
     assert change(client, "stroke", **STROKE).status_code == 413
-    assert not contents(paths.keys("shot"))
+    assert not contents(paths.keyframes("shot"))
 
 
 def test_other_sites_can_neither_change_files_nor_frame_the_page(client):
@@ -199,7 +199,7 @@ def with_look(client, monkeypatch):
     preview.context = replace(preview.context, trained_look=lambda _: network if is_trained() else None)
     change(client, "delete_thing", thing="stamp")
     change_params(paths.PARAMS, {"datasets": {"shot": {"source": {"carry": "look"}}}})
-    visualize.save(paths.keys("shot") / "frame_0000.png", painted(EMPTY[0]))
+    visualize.save(paths.keyframes("shot") / "frame_0000.png", painted(EMPTY[0]))
     state_when(client, lambda found: found["needsTraining"])
     # as a run in a terminal does
     manifest.write(paths.stage("shot", "train"), [{"clip": manifest.WHOLE, "key": "first"}])
@@ -241,11 +241,11 @@ def test_a_logo_is_moved_without_a_loss_and_keeps_its_range(client):
         return state_when(client, lambda found: found["revision"] >= revision)["layers"][1]["name"]
 
     file, picture = (
-        paths.keys("shot") / "frame_0002.strokes.png",
+        paths.keyframes("shot") / "frame_0002.strokes.png",
         np.random.default_rng(0).integers(0, 255, (20, 20, 3), np.uint8),
     )
     square = np.array([(0, 0), (1, 0), (1, 1), (0, 1)])
-    png = base64.b64encode(as_png(picture)).decode()
+    png = base64.b64encode(encode_png(picture)).decode()
     revision = change(client, "picture", t=2, png=png, corners=(9.5 + 8 * square).tolist(), opacity=0.4).json()[
         "revision"
     ]

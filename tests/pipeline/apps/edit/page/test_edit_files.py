@@ -20,7 +20,7 @@ from pipeline.apps.edit.survey import stored_survey
 from pipeline.apps.vision.shots import Shot
 from pipeline.errors import InputError
 from pipeline.io import video
-from pipeline.io.images.pixels import as_png
+from pipeline.io.images.pixels import encode_png
 from pipeline.params import yaml_file
 from pipeline.project.edit_params import put_nested
 from tests.conftest import IN_PROCESS, change_params
@@ -75,9 +75,9 @@ def test_one_setting_changes_and_the_comments_around_it_stay(source):
 
 def test_strokes_over_a_keyframe_reach_the_result_and_the_model_in_their_frames(project):
     name = edit_page.find_or_add(str(save(Path("shot"), EMPTY[:5])))
-    save(paths.keys(name), {2: painted(EMPTY[2])})
+    save(paths.keyframes(name), {2: painted(EMPTY[2])})
     strokes = drawing.in_colour(drawing.line([(90.0, 40.0), (130.0, 40.0)], 8.0, (160, 96)), "#00ff00")
-    (paths.keys(name) / "frame_0002.strokes.png").write_bytes(as_png(strokes))
+    (paths.keyframes(name) / "frame_0002.strokes.png").write_bytes(encode_png(strokes))
     limit = {"key": 2, "at": [90, 40], "frames": [1, 4], "strokes": True}
     change_params(paths.PARAMS, {"machine": IN_PROCESS, "datasets": {name: {"source": {"places": [limit]}}}})
     made = result()

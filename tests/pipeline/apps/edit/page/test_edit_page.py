@@ -152,11 +152,11 @@ def test_paint_follows_and_is_limited_erased_and_undone(editor):
     assert not is_yellow(editor.seen(2)[18, 100]) and is_yellow(editor.seen(2)[18, 125])
     page.reload()
     editor.changing(page.get_by_label("Delete Paint").click)
-    assert list(paths.keys("shot").iterdir()) == []
+    assert list(paths.keyframes("shot").iterdir()) == []
     editor.changing(page.keyboard.press, "Control+z")
     page.locator("#layers > *").first.click(position={"x": 60, "y": 10})
     editor.changing(page.keyboard.press, "Delete")
-    assert list(paths.keys("shot").iterdir()) == []
+    assert list(paths.keyframes("shot").iterdir()) == []
 
 
 def test_a_logo_is_placed_by_its_corners_in_a_picked_colour(editor, tmp_path):
@@ -167,7 +167,7 @@ def test_a_logo_is_placed_by_its_corners_in_a_picked_colour(editor, tmp_path):
     editor.drag((80, 48), (120, 20))  # it has 32x16 pixels
     editor.drag((136, 28), (150, 38))
     editor.changing(page.keyboard.press, "Enter")
-    alpha = np.asarray(Image.open(paths.keys("shot") / "frame_0000.strokes.png"))[..., 3]
+    alpha = np.asarray(Image.open(paths.keyframes("shot") / "frame_0000.strokes.png"))[..., 3]
     np.testing.assert_allclose(cv2.boundingRect((alpha > 127).astype(np.uint8)), (104, 12, 46, 26), atol=2)
     assert is_yellow(editor.seen(5)[20, 100])
 
@@ -178,7 +178,7 @@ def test_a_logo_is_placed_by_its_corners_in_a_picked_colour(editor, tmp_path):
     editor.drag((120, 20), (60, 20))
     page.fill("#opacity", "0.6")
     editor.changing(page.click, "#place")
-    alpha = np.asarray(Image.open(paths.keys("shot") / "frame_0000.strokes.png"))[..., 3]
+    alpha = np.asarray(Image.open(paths.keyframes("shot") / "frame_0000.strokes.png"))[..., 3]
     np.testing.assert_allclose(cv2.boundingRect((alpha > 76).astype(np.uint8)), (44, 12, 46, 26), atol=2)
     assert alpha.max() == 153
 
@@ -230,11 +230,11 @@ def test_a_thing_is_renamed_and_weakly_blurred(editor):
     expect(page.locator("#layers [aria-current=true] b")).to_have_text("Bob Pike")
     editor.changing(page.get_by_label("Strength").fill, "0.5")
     expect(page.locator("#layers")).to_contain_text("too weak to hide a face")
-    assert source().things["Bob Pike"].counted() == {"do": "blur", "still": True, "strength": 0.5}
+    assert source().things["Bob Pike"].key_fields() == {"do": "blur", "still": True, "strength": 0.5}
 
 
 def test_keyframes_of_other_programs_are_taken_up_and_never_lost(editor):
-    page, file = editor.page, paths.keys("shot") / "frame_0000.png"
+    page, file = editor.page, paths.keyframes("shot") / "frame_0000.png"
     editor.paint((120, 18), (130, 18))
     assert is_yellow(editor.seen(0)[18, 125])  # an unfinished frame is not written
     page.get_by_role("button", name="Other app").click()

@@ -5,10 +5,10 @@ from types import SimpleNamespace
 import numpy as np
 import pytest
 
-from pipeline.clips.body_tracking import CIRCLE, HIPS
 from pipeline.extraction.backends.pose import _box_tracking
 from pipeline.extraction.backends.pose._box_tracking import follow_people
 from pipeline.io.keypoints import POINTS
+from pipeline.vision.body_tracking import CIRCLE, HIPS
 
 TOP, BOTTOM = 20, 80
 

@@ -1,0 +1,199 @@
+"""Accounts for every raw file of a data set: `new` and `check` print a line for each form of path, with its role."""
+
+import re
+import shlex
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import chain
+from pathlib import Path, PurePosixPath
+
+from pipeline import params, paths
+from pipeline.clips import published_splits, raw_files
+from pipeline.clips.given_maps.files import find_all_maps
+from pipeline.clips.published_splits.lists import LISTS
+from pipeline.clips.published_splits.names import WORD
+from pipeline.clips.sources import VIDEOS, SourceSequence, frames
+from pipeline.clips.sources.videos import footage_files
+from pipeline.engine import extra_maps
+from pipeline.errors import format_names
+from pipeline.io import path_forms, patterns, video_tables
+from pipeline.io.images.files import IMAGES, subfolder
+from pipeline.io.palettes import class_lists
+from pipeline.io.path_forms import without_ending
+from pipeline.progress import notice_all
+
+FOOTAGE, LEFT_OUT, UNUSED = "footage", "footage that is left out", "not used"
+MOST_LINES = {FOOTAGE: 5, UNUSED: 6}
+"""Other roles have up to three lines."""
+
+TABLES = (*LISTS, ".tsv", ".parquet", ".xlsx", ".xls", ".ods", ".list", ".seqmap")
+PROSE = re.compile(r"readme|licen[cs]e|copying|changelog", re.IGNORECASE)
+SPLIT = re.compile(r"(?<![a-z])(split|fold|subset|partition)s?(?![a-z])", re.IGNORECASE)
+OPENED = 100
+"""Only so many files are searched for the words of a split. There may be one for each frame."""
+
+Source = params.Frames | params.Videos | params.FaceForensics
+Roles = dict[str, list[str]]
+"""Role -> its files."""
+
+
+def show(
+    entry: params.Entry, sequences: Sequence[SourceSequence], files: Sequence[str], *, with_options: bool = False
+) -> None:
+    """Prints the table and its warnings, unless the source is a single file or has a fixed layout.
+
+    `with_options`: also print the options of `new` that choose one of several groups of videos with the same names.
+    """
+    source = entry.source
+    if not isinstance(source, Source) or not paths.raw(source.path).is_dir():
+        return
+    files = [file for file in files if not file.startswith("/")]
+    roles = assign_roles(entry, source, sequences, files)
+    names = _names(source, [*roles.get(FOOTAGE, ()), *roles.get(LEFT_OUT, ())])
+    rows = []
+    for role, role_files in roles.items():
+        groups = path_forms.limit_groups(path_forms.group_by_pattern(role_files, names), MOST_LINES.get(role, 3))
+        for pattern, group in groups.items():
+            shows_file = len(group) == 1 and role in (LEFT_OUT, UNUSED)
+            rows.append((group[0] if shows_file else pattern, f"{len(group):,}", role))
+    widths = [max((len(row[column]) for row in rows), default=0) for column in (0, 1)]
+    print(f"The files in {source.path}:")
+    for pattern, count, role in rows:
+        print(f"  {pattern:{widths[0]}}  {count:>{widths[1]}}  {role}")
+    if with_options:
+        _show_twins(source, roles)
+    notice_all(_unread_splits(source, roles.get(UNUSED, []), files))
+
+
+def _show_twins(source: Source, roles: Roles) -> None:
+    left_out = roles.get(LEFT_OUT, []) if source.sequences else []  # --quick uses only a few of each group
+    footage = [file for file in (*roles.get(FOOTAGE, ()), *left_out) if file.lower().endswith(VIDEOS)]
+    unused = [file for file in roles.get(UNUSED, ()) if file.lower().endswith(VIDEOS)]
+    if options := _twin_options(footage):
+        print("warning: these groups of videos have the same names, and all of them are footage now.")
+    elif footage and (options := _twin_options(footage + unused)):
+        print("These groups of videos have the same names, and only one of them is footage.")
+    if options:
+        print("To choose one, run `new` with another --name and one of these lines, or edit source.footage:")
+        print(*(f"  {option}" for option in options.values()), sep="\n")
+
+
+def warnings(source: params.Source, sequences: Sequence[SourceSequence], files: Iterable[str]) -> Iterator[str]:
+    """Yields warnings for a run about videos that the patterns may not have foreseen."""
+    if not isinstance(source, params.VideoFiles) or not source.footage:
+        return
+    footage = [sequence.files[0] for sequence in sequences]
+    if source.footage == [f"{patterns.NAME}.*"] and (twins := _twin_options(footage)):
+        yield (
+            f"warning: {' and '.join(twins)} have the same names, and all are footage: "
+            "list the right ones in source.footage, and maps in source.maps"
+        )
+    videos = [file for file in files if file.lower().endswith(VIDEOS) and not file.startswith("/")]
+    known = [pattern.removeprefix("!") for pattern in chain(source.footage, *source.maps.values())]
+    others = sorted(set(videos) - patterns.match_maps(videos, known).keys())
+    if others:  # the twins of the footage were there when it was chosen
+        groups = path_forms.find_parallel_groups({without_ending(file) for file in (*footage, *others)})
+        others = [file for file in others if not any(without_ending(file) in group for group in groups.values())]
+    if others:
+        yield f"These videos are not used, because no pattern in source.footage has them: {format_names(others, 3)}"
+
+
+def assign_roles(entry: params.Entry, source: Source, sequences: Sequence[SourceSequence], files: list[str]) -> Roles:
+    """Gives each file its first role."""
+    remaining, roles = dict.fromkeys(files), Roles()
+    for role, role_files in chain(_files_by_role(entry, source, sequences, files), [(UNUSED, files)]):
+        for file in role_files:
+            if file in remaining:
+                del remaining[file]
+                roles.setdefault(role, []).append(file)
+    return roles
+
+
+def _files_by_role(
+    entry: params.Entry, source: Source, sequences: Sequence[SourceSequence], files: list[str]
+) -> Iterator[tuple[str, Iterable[str]]]:
+    root = raw_files.root(paths.raw(source.path))
+    yield FOOTAGE, (file for sequence in sequences for file in sequence.files)
+    for (name, _), given in extra_maps.find_given_maps(entry, files).items():
+        yield f"the map {name}", given.files
+    yield "labels", (file for sequence in sequences for file in sequence.all_files)
+    if isinstance(source, params.Frames) and source.labels:
+        yield "labels", (file for file in files if _has_classes(file, source))
+    yield LEFT_OUT, _all_footage(source, files)
+    if isinstance(source, params.VideoFiles):
+        stems = [without_ending(sequence.files[0]) for sequence in sequences]
+        yield "captions", (stem + ending for stem in stems for ending in (".txt", ".TXT"))
+        if source.caption_tables:
+            yield "captions", sorted(video_tables.read(root, files).tables)
+    yield "the split", [source.splits or ""]
+    if source.sequences:
+        media = [file for file in files if file.lower().endswith((*VIDEOS, *IMAGES))]
+        yield "the split", sorted(published_splits.used_lists(root, files, media))
+    for word, map_files in find_all_maps(source, sequences, root, files).items():
+        yield f"{word} maps, which are not used", chain.from_iterable(map_files.values())
+
+
+def _all_footage(source: Source, files: list[str]) -> Iterator[str]:
+    """Yields the footage, with copies and with the sequences whose split is `none`."""
+    if isinstance(source, params.Frames):
+        return chain.from_iterable(frames.group_by_sequence(source, files)[0].values())
+    return iter(footage_files(source, files))
+
+
+def _names(source: Source, footage: list[str]) -> set[str]:
+    """Returns what {name} stands for."""
+    videos = {without_ending(file) for file in footage if file.lower().endswith(VIDEOS)}
+    if groups := path_forms.find_parallel_groups(videos):
+        return set(patterns.match_footage(videos, list(groups)).values())
+    if source.footage:
+        return set(patterns.match_footage(footage, source.footage).values())
+    if isinstance(source, params.VideoFiles):
+        return videos
+    return {subfolder(folder, source.frames) or "" for folder in {file.rpartition("/")[0] for file in footage}}
+
+
+def _twin_options(videos: Iterable[str]) -> dict[str, str]:
+    """Finds groups of videos with the same names. Returns the pattern of each, and the options that choose it."""
+    file_of = {without_ending(video): video for video in videos}
+    groups = path_forms.find_parallel_groups(file_of)
+    if any(map(WORD.search, groups)):  # train/ and test/ may be numbered alike
+        return {}
+    example = {kind: file_of[next(iter(group))] for kind, group in groups.items()}
+    file_like = {kind + PurePosixPath(file).suffix.lower(): file for kind, file in example.items()}
+    options = {}
+    for pattern in file_like:
+        matched = [other for other, file in file_like.items() if patterns.match_maps([file], [pattern])]
+        chosen = [pattern, *(f"!{other}" for other in matched if other != pattern)]
+        options[pattern] = " ".join(f"--footage {shlex.quote(choice)}" for choice in chosen)
+    return options
+
+
+def _has_classes(file: str, source: params.Frames) -> bool:
+    """Returns whether classes or outlines are read from this kind of file."""
+    name = file.rpartition("/")[2].lower()
+    if source.shapes == "yolo":
+        return name.endswith((".yaml", ".yml")) or subfolder(file, str(source.labels)) is not None
+    return name in ("palette.yaml", *class_lists.LISTS) or (source.masks and name.endswith(".json"))
+
+
+def _unread_splits(source: Source, unused: list[str], files: list[str]) -> Iterator[str]:
+    root = raw_files.root(paths.raw(source.path))
+    tables = [file for file in unused if file.lower().endswith(TABLES) and not PROSE.match(file.rpartition("/")[2])]
+    tables.sort(key=lambda file: (file.count("/"), file))
+    splits = [file for file in tables[:OPENED] if _looks_like_split(root, file)]
+    if isinstance(source, params.VideoFiles) and source.caption_tables:
+        listed = video_tables.read(root, files)
+        read = published_splits.used_lists(root, files, files) if source.sequences and listed.with_splits else set()
+        splits += [f"a column of {file}" for file in sorted(listed.tables & listed.with_splits - read)]
+    if splits:
+        advice = f"check the split in {source.sequences}" if source.sequences else "set source.splits to keep it"
+        yield f"warning: this looks like a split, but is not used: {format_names(splits, 10)}; {advice}"
+
+
+def _looks_like_split(root: Path, file: str) -> bool:
+    if SPLIT.search(file) or WORD.search(PurePosixPath(file).name):
+        return True
+    with (root / file).open("rb") as opened:
+        start = opened.read(2**16).replace(b"\0", b"").decode(errors="ignore")  # UTF-16 has zero bytes
+    header = [cell.strip('" \r') for cell in re.split(r"[,;\t]", start.partition("\n")[0])]
+    words = {word.lastgroup for word in WORD.finditer(start)}
+    return any(map(SPLIT.fullmatch, header)) or ("train" in words and len(words) > 1)

@@ -1,0 +1,75 @@
+"""Lists the pretrained weights that the stages of a data set need."""
+
+import fnmatch
+from collections.abc import Collection, Iterator
+from typing import Any
+
+from pipeline import applications, params, weights
+from pipeline.clips.sources import module_name
+from pipeline.engine.stages import STAGES
+from pipeline.extraction import backends
+from pipeline.params.file import Params
+from pipeline.source_code import read_constant
+from pipeline.weights import hub
+
+TRAININGS = {"train", "train_image_generator", "methods"}
+
+
+def section_names(stages: Collection[str], entry: params.Entry) -> list[str]:
+    """Returns names for `Entry.section`."""
+    used = {cls for name in stages for cls in STAGES[name].sections().values()}
+    extra = list(entry.extra_maps) if "extra_maps" in stages else []
+    return [name for name, cls in params.SECTIONS.items() if cls in used] + extra
+
+
+def names_of_weights(dataset: str, all_params: Params, stages: Collection[str] = STAGES) -> list[str]:
+    """Returns the weights of these stages that `vid2vid weights fetch` can download."""
+    entry = all_params.entry(dataset)
+    names = [
+        name
+        for section in section_names(stages, entry)
+        for _, name in weight_settings(section, entry.section(section).model_dump())
+    ]
+    names += _unnamed_weights(dataset, all_params, set(stages))
+    return [name for name in dict.fromkeys(names) if name in weights.table() or hub.is_pinned(name)]
+
+
+def _unnamed_weights(dataset: str, all_params: Params, stages: set[str]) -> Iterator[str]:
+    """Yields the weights that a data set uses without a setting that names them."""
+    entry = all_params.entry(dataset)
+    labelled_by = all_params.entry(entry.segmentation.weights_from)
+    if entry.has_maps and stages & {"evaluate", "tables"}:
+        yield "resnet50.a1_in1k"
+    if entry.train.weights.perceptual and entry.train.vgg_weights is None and stages & TRAININGS:
+        yield "mobilenet_v2-imagenet"
+    model = labelled_by.segmentation_model
+    uses_model = "segmentation_model" in stages and backends.uses_segmentation_model(entry.segmentation)
+    architecture = model.architecture if uses_model and not model.pretrained_weights else None
+    if architecture == "efficientnet_lite0":
+        yield "efficientnet_lite0-imagenet"
+    if architecture == "dinov2":
+        yield "dinov2-small"
+        if not params.has_labels(labelled_by.source):
+            yield from ("detr-resnet-50", "sam2.1-hiera-tiny")
+    patterns: list[str] = []
+    if "clips" in stages:
+        patterns += applications.needs(entry.application, entry.source).weights
+        patterns += read_constant(module_name(entry.source.kind), "WEIGHTS", ())
+    for section in backends.chosen(entry):
+        if params.section_name(type(section)) in stages:
+            patterns += read_constant(backends.module_of(section), "WEIGHTS", ())
+    if stages & {"evaluate", "tables"}:
+        patterns += [metric.weights for metric in entry.evaluate.asked_metrics()]
+        if "pck" in entry.evaluate.metrics:
+            patterns += read_constant(backends.built_in()[f"pose_{entry.evaluate.pck_backend}"], "WEIGHTS", ())
+    for pattern in patterns:
+        yield from fnmatch.filter(weights.table(), pattern)
+
+
+def weight_settings(name: str, values: dict[str, Any]) -> Iterator[tuple[str, str]]:
+    """Yields all settings that end in `weights`, with their values."""
+    for key, value in values.items():
+        if isinstance(value, dict):
+            yield from weight_settings(f"{name}.{key}", value)
+        elif key.endswith("weights") and isinstance(value, str):
+            yield f"{name}.{key}", value

@@ -1,0 +1,48 @@
+"""A target is a stage of one data set, such as train@smoke. Finds the targets that it depends on."""
+
+from collections.abc import Iterable
+from pathlib import Path
+from typing import NamedTuple
+
+from pipeline import params, paths
+from pipeline.engine.stages import STAGES, Stage
+from pipeline.graphs import reachable
+from pipeline.older_releases.dvc_yaml import project_has_stage
+from pipeline.params.file import Params
+
+
+class Target(NamedTuple):
+    """A stage of a data set."""
+
+    stage: str
+    dataset: str
+
+    @property
+    def folder(self) -> Path:
+        return paths.stage(self.dataset, self.stage)
+
+    def reads(self, all_params: Params) -> list["Target"]:
+        """Returns the targets whose outputs it reads. The segmentation model may be that of another data set."""
+        stage, entry = STAGES[self.stage], all_params.entry(self.dataset)
+        owners = {"segmentation_model": entry.segmentation.weights_from}
+        names = [name for name in (*stage.reads(), *stage.models(entry)) if entry.extra_maps or project_has_stage(name)]
+        return [Target(name, owners.get(name, self.dataset)) for name in names]
+
+    def __str__(self) -> str:
+        return f"{self.stage}@{self.dataset}"
+
+
+def with_upstream(targets: Iterable[Target], all_params: Params) -> list[Target]:
+    """Returns the targets and all stages that they depend on, in an order in which they can run."""
+    needed = reachable(targets, lambda target: target.reads(all_params))
+    return sorted(needed, key=lambda target: ([*STAGES].index(target.stage), target.dataset))
+
+
+def input_folders(stage: Stage, dataset: str, all_params: Params) -> dict[str, Path]:
+    """Returns the output folder of each stage that this one reads, except for maps that the data set lacks."""
+    sections = (section for _, section in all_params.entry(dataset) if isinstance(section, params.OptionalBackend))
+    lacking = {params.section_name(type(section)) for section in sections if section.backend is None}
+    if not all_params.entry(dataset).extra_maps:
+        lacking.add("extra_maps")
+    read = Target(stage.name, dataset).reads(all_params)
+    return {target.stage: target.folder for target in read if target.stage not in lacking}

@@ -1,0 +1,96 @@
+"""Sends jobs to this machine's workers or to Dask, and shows their progress."""
+
+import os
+import re
+import time
+from collections.abc import Generator
+from contextlib import closing
+from pathlib import Path
+
+from pipeline import params, paths, progress
+from pipeline.engine.checks.disk_space import DiskForecast
+from pipeline.engine.plan import Job
+from pipeline.engine.workers import multi_gpu, pool
+from pipeline.engine.workers.worker import Outcome, SubjobsMissing
+from pipeline.runtime import gpu_checks, torchrun
+
+
+class Observer:
+    """Receives the events of a stage, and ignores them. flows/ has a subclass that shows them in the Prefect UI."""
+
+    def planned(self, jobs: list[Job]) -> None:
+        """Is called with the jobs that will be computed."""
+
+    def started(self, name: str) -> None:
+        """Is called before each attempt at a job, from any thread."""
+
+    def ended(self, outcome: Outcome) -> None:
+        """Is called after the last attempt at a job."""
+
+    def is_cancelled(self) -> bool:
+        """Returns whether the stage is to end without its remaining jobs."""
+        return False
+
+
+def compute(
+    title: str, jobs: list[Job], machine: params.Machine, observer: Observer, reused: int, out: Path | None = None
+) -> list[Outcome]:
+    """Computes the jobs, and first the subjobs that they ask for. Returns the outcomes, sorted by name.
+
+    `reused`: the number of further jobs, for the progress bar. `out`: where the results will be linked to.
+    """
+    while True:
+        try:
+            return _compute(title, jobs, machine, observer, reused, out)
+        except SubjobsMissing as missing:
+            outcomes = _compute(missing.title, missing.subjobs, machine, observer, 0, None)
+            if failed := [outcome for outcome in outcomes if outcome.state == "failed"]:
+                return [Outcome(jobs[0].name, "failed", "\n".join(map(str, failed)))]
+
+
+def _compute(
+    title: str, jobs: list[Job], machine: params.Machine, observer: Observer, reused: int, out: Path | None
+) -> list[Outcome]:
+    if not jobs:
+        return []
+    observer.planned(jobs)
+    forecast = DiskForecast(title, jobs, out) if out and jobs[0].stage.clip_by_clip else None
+    tracebacks = paths.RUNS / f"{time.strftime('%Y%m%d-%H%M%S')}-{re.sub('[@ ]', '-', title)}-{os.getpid()}"
+    outcomes = []
+    num_failed = num_bad = 0
+    with closing(start(jobs, machine, observer)) as running, progress.Bar(title, len(jobs)) as bar:
+        for outcome in running:
+            observer.ended(outcome)
+            outcomes.append(outcome)
+            if outcome.trace:
+                _write_traceback(tracebacks, outcome)
+            num_bad += outcome.is_bad_footage
+            num_failed += outcome.state == "failed" and not outcome.is_bad_footage
+            note = f"{reused} reused, {num_failed} failed"
+            bar.advance(f"{note}, {num_bad} unusable" if num_bad else note)
+            if forecast:
+                forecast.add(outcome.name)
+    return sorted(outcomes, key=lambda outcome: outcome.name)
+
+
+def start(jobs: list[Job], machine: params.Machine, observer: Observer) -> Generator[Outcome, None, None]:
+    """Hands the jobs to Dask or to the local pool, and yields the outcomes in the order in which the jobs end."""
+    if jobs[0].processes > 1:
+        jobs = [multi_gpu.wrap_in_torchrun(job) for job in jobs]
+    process = torchrun.this_process()
+    stays_here = jobs[0].key_fields or jobs[0].processes > 1 or process.world_size > 1
+    if machine.task_runner == "dask" and not stays_here:
+        from pipeline.engine.workers import cluster  # Dask is optional
+
+        return cluster.compute_all(jobs, machine, observer.started, observer.is_cancelled)
+    if jobs[0].uses_gpu and "torch" in jobs[0].libraries and not jobs[0].key_fields:
+        require = gpu_checks.require_gpus if pool.computes_here(jobs, machine) else gpu_checks.require_gpus_for_others
+        require(max(process.local_world_size, min(machine.devices, pool.num_workers(jobs, machine))))
+    if jobs[0].uses_gpu and machine.workers < min(machine.devices, len(jobs)):
+        progress.notice(f"only {machine.workers} of {machine.devices} GPUs have a worker: raise machine.workers")
+    return pool.compute_all(jobs, machine, observer.started, observer.is_cancelled)
+
+
+def _write_traceback(folder: Path, outcome: Outcome) -> None:
+    folder.mkdir(parents=True, exist_ok=True)
+    (folder / f"{Path(outcome.name).name.replace('*', 'all')}.traceback.txt").write_text(outcome.trace)

@@ -1,0 +1,60 @@
+"""Trains on several GPUs: torchrun computes the job in one process for each device."""
+
+import os
+import pickle
+import sys
+from dataclasses import replace
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from pipeline import paths, source_code
+from pipeline.engine.plan import Job
+from pipeline.engine.workers import worker
+from pipeline.errors import InputError
+from pipeline.runtime import gpu_checks, subprocesses, torchrun
+
+JOB_FILE = "job.pickle"
+
+
+def wrap_in_torchrun(job: Job) -> Job:
+    """Returns a job that has the same result, and starts the processes from a worker without a GPU."""
+    called = replace(job.stage, function=f"{__name__}:start_processes")
+    return replace(job, called=called, arguments={"job": job}, libraries={}, device="cpu")
+
+
+def start_processes(job: Job, out: Path, work: Path | None = None) -> None:
+    """Runs the job in torchrun's processes.
+
+    Raises InputError with the first error of any process.
+    """
+    with TemporaryDirectory(dir=out.parent) as folder:
+        (Path(folder) / JOB_FILE).write_bytes(pickle.dumps((job, out)))
+        # The project may have folders with the names of our packages.
+        os.environ["PYTHONSAFEPATH"] = "1"
+        os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [str(paths.CHECKOUT), os.environ.get("PYTHONPATH")]))
+        if not torchrun.launch(job.processes, job.threads, ["--log-dir", folder, "-m", __name__, folder]):
+            errors = sorted(Path(folder).glob("*.error"), key=lambda file: file.stat().st_mtime_ns)
+            raise InputError(errors[0].read_text() if errors else "one of its processes was killed (out of memory?)")
+
+
+def take_part(folder: Path) -> None:
+    """Runs in each process of torchrun. Only the first one writes the result."""
+    job, out = pickle.loads((folder / JOB_FILE).read_bytes())
+    process = torchrun.this_process()
+    source_code.remember_imported_code()
+    parent = os.getppid()  # it holds the lock of the checkpoints
+    subprocesses.terminate_when(lambda: os.getppid() != parent)
+    try:
+        if job.uses_gpu:
+            gpu_checks.require_gpus(process.local_world_size)
+        with TemporaryDirectory(dir=folder) as unused:
+            worker.call(job, out if process.rank == 0 else Path(unused))
+    except Exception as error:
+        outcome = worker.failure(job, error)
+        print(outcome.trace, end="", file=sys.stderr)
+        (folder / f"{process.rank}.error").write_text(outcome.problem)
+        sys.exit(1)
+
+
+if __name__ == "__main__":
+    take_part(Path(sys.argv[1]))

@@ -1,0 +1,73 @@
+"""Splits a stage for the whole data set, such as `evaluate`, into a subjob for each clip.
+
+The key of a subjob is that of the stage without the other clips. So one more test clip computes one more subjob.
+Their results are kept only in the store.
+"""
+
+import json
+import pickle
+from collections.abc import Callable, Mapping
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from pipeline import progress
+from pipeline.engine.plan import Job
+from pipeline.engine.stages import STAGES
+from pipeline.engine.workers import worker
+from pipeline.errors import InputError
+from pipeline.hashing import key_of
+from pipeline.io import manifest
+from pipeline.io.manifest import Row
+from pipeline.runtime import determinism
+
+FILE = "part.json"
+FEW_PIXELS = 50_000_000
+"""With fewer in all clips together, one worker computes all subjobs."""
+
+
+def with_subjobs(job: Job, dataset: str) -> Job:
+    """Adds the argument `for_clips`: see ForClips in pipeline/evaluation/scoring.py."""
+    planned = job.store.root / "planned" / f"{job.stage.name}@{dataset}.parts"
+    return replace(job, arguments={**job.arguments, "for_clips": partial(_for_clips, job, planned, [])})
+
+
+def _for_clips(
+    job: Job, planned: Path, rows: list[Row], title: str, calls: Mapping[str, Callable[[], Any]], pixels: int
+) -> list[Any]:
+    """Returns the result of each call. Raises SubjobsMissing if the workers have to compute some first.
+
+    `rows`: the subjobs of all calls so far. `store prune` keeps them, because they are written to `planned`.
+    """
+    subjobs = [_make_subjob(job, title, clip, call) for clip, call in calls.items()]
+    rows.extend({"clip": subjob.name, "key": subjob.key} for subjob in subjobs)
+    manifest.write(planned, rows)
+    missing = [subjob for subjob in subjobs if not subjob.is_stored()]
+    if missing and pixels >= FEW_PIXELS:
+        raise worker.SubjobsMissing(title, missing)
+    outcomes = [worker.compute(subjob) for subjob in progress.track(missing, title, len(missing))]
+    determinism.make_reproducible(job.device, job.threads)  # a subjob has set one thread
+    if failed := [outcome for outcome in outcomes if outcome.state == "failed"]:
+        raise InputError("\n".join(f"{outcome.name}: {outcome.problem}" for outcome in failed))
+    return [json.loads((job.store.path(subjob.key) / FILE).read_text()) for subjob in subjobs]
+
+
+def _make_subjob(job: Job, title: str, clip: str, call: Callable[[], Any]) -> Job:
+    assert job.key_fields
+    inputs = {}
+    for read, keys in job.key_fields["inputs"].items():
+        if STAGES[read].clip_by_clip:
+            inputs[read] = keys.get(clip)
+        else:  # the table of the test split changes with every new clip
+            inputs[read] = {name: key for name, key in keys.items() if name != "test"}
+    key = key_of({**job.key_fields, "threads": 1, "inputs": inputs, "part": title})
+    stage = replace(job.stage, function=f"{__name__}:write", per="clip", files=(FILE,))
+    device = getattr(call, "keywords", {}).get("device", "cpu")
+    arguments = {"call": pickle.dumps(call), "device": device}  # the driver passes it on, and must not import torch
+    return Job(stage, clip, key, job.store, stage, arguments, job.libraries, device, threads=1, code=job.code)
+
+
+def write(call: bytes, device: str, out: Path) -> None:
+    """Runs the pickled call and saves its result. `device` only tells the engine that it may use a GPU."""
+    (out / FILE).write_text(json.dumps(pickle.loads(call)()))

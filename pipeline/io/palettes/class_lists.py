@@ -1,0 +1,163 @@
+"""Makes a palette of the classes that a labelling tool or a data set lists.
+
+labelmap.txt       CVAT: a line `NAME:RED,GREEN,BLUE:PARTS:ACTIONS` for each class
+class_names.txt    labelme: a name on each line, which begin with id 0. Its label images have the colours of Pascal VOC.
+colors.txt         Virtual KITTI 2: a line `NAME RED GREEN BLUE` for each class. The name may also come last.
+*.json             VSPW: the id of each name
+"""
+
+import json
+import re
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+
+from pipeline.errors import InputError, as_input_error, short_repr
+from pipeline.io import palettes, tables
+from pipeline.io.palettes import VOID, Class, Palette, colours
+from pipeline.io.palettes.colours import Colour
+from pipeline.progress import notice
+
+LABELMAP, CLASS_NAMES = "labelmap.txt", "class_names.txt"
+COLOUR_LISTS = ("colors.txt", "label_colors.txt", "class_dict.csv")
+LISTS = (LABELMAP, CLASS_NAMES, *COLOUR_LISTS, "label_num_dic_final.json")
+"""The names of the files that are looked for."""
+RGB = r"(?P<red>\d+)[\s,;]+(?P<green>\d+)[\s,;]+(?P<blue>\d+)"
+COLOUR_LINES = re.compile(rf"(?P<name>.+?)[\s,;]+{RGB}"), re.compile(rf"{RGB}[\s,;]+(?P<name>.+)")
+LINE = re.compile(r"(.+?)\s*:\s*(?:(\d+)\s*,\s*(\d+)\s*,\s*(\d+))?\s*(?::.*)?")
+
+BACKGROUND, BLACK = "background", (0, 0, 0)
+THINGS = {"animal", "ball", "bike", "cup", "cyclist", "human", "van", "vehicle"}
+"""Classes with these names, and with those of the things in the built-in palettes, can be counted."""
+
+
+def read(path: Path, void: Sequence[int] = ()) -> Palette:
+    """Reads a list of classes in any of the formats above. `void`: the ids in a JSON file that mean no label."""
+    if path.suffix.lower() == ".json":
+        return _read_ids_of_names(path, void)
+    lines = [line for line in map(str.strip, tables.read_text(path).split("\n")) if line and not line.startswith("#")]
+    if path.name.lower() == LABELMAP:
+        return _parse_labelmap(lines, path)
+    if palette := _parse_colour_list(lines, path):
+        return palette
+    if path.suffix.lower() == ".csv":
+        raise InputError(f"{path}: a table of classes needs the columns name, red, green and blue")
+    return _parse_class_names(lines, path)
+
+
+def _read_ids_of_names(path: Path, void: Sequence[int]) -> Palette:
+    with as_input_error(f"{path}: does not have an id up to {VOID} for each name"):
+        name_of = {int(id_): name for name, id_ in json.loads(tables.read_text(path)).items()}
+        numbered = palette_from_ids(sorted(name_of), void)
+        things = _names_of_things()
+    classes = tuple(replace(c, name=name_of[c.id], thing=name_of[c.id] in things) for c in numbered.classes)
+    return replace(numbered, classes=classes)
+
+
+def _parse_labelmap(lines: list[str], path: Path) -> Palette:
+    classes = [_parse_labelmap_line(line, n, path) for n, line in enumerate(lines)]
+    if not any(name.lower() == BACKGROUND or colour == BLACK for name, colour in classes):
+        classes.insert(0, (BACKGROUND, BLACK))
+    return _make_palette(classes, str(path))
+
+
+def _parse_colour_list(lines: list[str], path: Path) -> Palette | None:
+    """Returns None unless the lines have a name and a colour each."""
+    for form in COLOUR_LINES:
+        rows = [row for line in lines if (row := form.fullmatch(line.replace('"', "")))]
+        if len(rows) >= max(2, len(lines) - 1):  # the first line may name the columns
+            with as_input_error(f"{path}: a colour or an id is above 255"):
+                classes = [(row["name"], (int(row["red"]), int(row["green"]), int(row["blue"]))) for row in rows]
+                return _use_ids_in_names(_make_palette(classes, str(path)))
+    return None
+
+
+def _parse_class_names(lines: list[str], path: Path) -> Palette:
+    names = [BACKGROUND if name == "_background_" else name for name in lines if name != "__ignore__"]
+    table = [colours.voc_colour(id_) for id_ in range(len(names))]
+    if names and names[0].lower() != BACKGROUND:  # black would look like no label
+        table[0] = colours.distinct_colours(1, table)[0]
+    return _make_palette(list(zip(names, table, strict=True)), str(path))
+
+
+def _use_ids_in_names(palette: Palette) -> Palette:
+    """Takes the ids out of the names, if each name begins with a different number."""
+    matches = [match for c in palette.classes if (match := re.fullmatch(r"(\d+)[\s,;]+(.+)", c.name))]
+    if len({int(match[1]) for match in matches}) < len(palette.classes):
+        return palette
+    things = _names_of_things()
+    classes = (
+        Class(int(match[1]), match[2], c.colour, thing=match[2].lower() in things)
+        for c, match in zip(palette.classes, matches, strict=True)
+        if int(match[1]) != VOID
+    )
+    return replace(palette, classes=tuple(classes))
+
+
+def palette_from_names(names: Sequence[str], where: str) -> Palette:
+    """Makes a palette for classes without ids and colours. Adds the background."""
+    background = next((name for name in names if name.lower() == BACKGROUND), BACKGROUND)
+    others = sorted({*names} - {background})
+    return _make_palette([(background, BLACK), *zip(others, colours.distinct_colours(len(others)), strict=True)], where)
+
+
+def palette_from_ids(ids: Sequence[int], void: Sequence[int] = ()) -> Palette:
+    """Makes a palette for classes without names and colours."""
+    classes = (Class(id_, f"class {id_}", colours.voc_colour(id_)) for id_ in ids if id_ not in (*void, VOID))
+    return Palette("own", tuple(classes), (*void, VOID))
+
+
+def palette_from_objects(id_of: dict[str, int], where: str) -> Palette:
+    """Makes a palette for the classes of outlines.
+
+    They keep their ids if these fit, and the background gets the first free one.
+    """
+    if len(id_of) >= VOID:
+        raise InputError(
+            f"{where}: has {len(id_of)} classes, but a palette has at most {VOID} with the background: join some"
+        )
+    if len({*id_of.values()} & {*range(VOID)}) < len(id_of):
+        notice(
+            f"{where}: the ids of the classes repeat or exceed {VOID - 1}, so they are counted anew. Their names stay."
+        )
+        id_of = {name: id_ for id_, name in enumerate(id_of, start=1)}
+    coloured = zip(id_of.items(), colours.distinct_colours(len(id_of)), strict=True)
+    classes = [Class(id_, name, colour, thing=name.lower() != BACKGROUND) for (name, id_), colour in coloured]
+    if all(c.thing for c in classes):
+        classes.append(Class(min({*range(VOID)} - {*id_of.values()}), BACKGROUND, BLACK))
+    return Palette("own", tuple(sorted(classes, key=lambda c: c.id)), (VOID,))
+
+
+def background_id(palette: Palette) -> int | None:
+    return next((c.id for c in palette.classes if c.name.lower() == BACKGROUND), None)
+
+
+def _parse_labelmap_line(line: str, number: int, path: Path) -> tuple[str, Colour]:
+    match = LINE.fullmatch(line)
+    if not match or any(int(value or 0) > 255 for value in match.groups()[1:]):
+        raise InputError(
+            f"{path}: the line {short_repr(line)} names no class: write NAME:RED,GREEN,BLUE:: with values up to 255"
+        )
+    return match[1], (int(match[2]), int(match[3]), int(match[4])) if match[2] else colours.voc_colour(number)
+
+
+def _make_palette(classes: list[tuple[str, Colour]], where: str) -> Palette:
+    if not 2 <= len(classes) <= VOID:
+        raise InputError(f"{where}: has {len(classes)} classes, but a palette needs 2 to {VOID}")
+    name_of: dict[Colour, str] = {}
+    for name, colour in classes:
+        if name_of.setdefault(colour, name) != name:
+            raise InputError(
+                f"{where}: {name_of[colour]} and {name} both have the colour {colour}: change one, and export again"
+            )
+    things = _names_of_things()
+    made = (
+        Class(id_, name, colour, thing=name.lower() in things, learned=name != "ignored")
+        for id_, (name, colour) in enumerate(classes)
+    )
+    return Palette("own", tuple(made), (VOID,))
+
+
+def _names_of_things() -> set[str]:
+    built_in = [palettes.load(name) for name in ("camvid", "cityscapes", "voc")]
+    return THINGS | {c.name for palette in built_in for c in palette.classes if c.thing}

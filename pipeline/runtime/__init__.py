@@ -1,0 +1,8 @@
+"""Sets up the process in which a stage runs. These files import torch only when it is needed: that takes seconds.
+
+torchrun.py       starts the processes that train together
+subprocesses.py   starts and ends child processes
+determinism.py    makes torch compute reproducibly
+gpu_checks.py     checks that the GPUs can be used
+allocator.py      tunes malloc and the garbage collector
+"""

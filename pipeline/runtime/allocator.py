@@ -1,0 +1,43 @@
+"""Tunes malloc and the garbage collector, which otherwise slow down trainings and imports."""
+
+import atexit
+import ctypes
+import gc
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+
+
+def keep_memory() -> None:
+    """Keeps freed memory for the next arrays.
+
+    Otherwise, Linux hands out the same pages again in each step, and fills them with zeros.
+    """
+    with suppress(AttributeError):  # only glibc has `mallopt`
+        for option in (-1, -3):  # M_TRIM_THRESHOLD and M_MMAP_THRESHOLD
+            ctypes.CDLL(None).mallopt(option, 2**30)
+
+
+def release_memory() -> None:
+    """Gives the memory that `keep_memory` has kept back to the system."""
+    gc.collect()
+    with suppress(AttributeError):
+        ctypes.CDLL(None).malloc_trim(0)
+
+
+@contextmanager
+def fast_imports() -> Iterator[None]:
+    """Keeps the garbage collector away from the objects of imported modules.
+
+    It would search them again and again: a second for torch.
+    """
+    num_modules, was_enabled = len(sys.modules), gc.isenabled()
+    gc.disable()
+    try:
+        yield
+    finally:
+        if len(sys.modules) > num_modules:  # frozen garbage is never freed, so this must not happen for each job
+            gc.freeze()
+            atexit.register(gc.unfreeze)  # triton warns about objects that are left at the exit
+        if was_enabled:
+            gc.enable()

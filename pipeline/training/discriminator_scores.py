@@ -1,0 +1,117 @@
+"""Runs the discriminators on the frames of a training step: what each one sees, and its scores."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from functools import partial
+
+import torch
+from torch import Tensor
+
+from models.discriminator import DiscriminatorFeatures, ImagePoint, MultiScaleDiscriminator, square_crops, video_input
+from models.feature_discriminator import FrameDiscriminator, MotionDiscriminator
+from models.video_generator import Generated
+from pipeline import params
+from pipeline.training.batch import StepInput, flatten_time, generated_frames
+
+# Names of discriminators. PatchGANs for videos are called `video/STRIDE`.
+IMAGE = "image"
+
+VIDEO = "video"
+
+FACE = "face"
+
+
+@dataclass(frozen=True)
+class DiscriminatorOutput:
+    """The features and scores that a discriminator gives to generated and to real frames."""
+
+    fakes: list[DiscriminatorFeatures]
+    """For one or two versions of the generated frames: see `generated_frames`."""
+    real: DiscriminatorFeatures
+    weight: float = 1.0
+    """Factor for all terms. For faces, the fraction of frames that show one.
+    With `discriminators_see: features`, 1 / number of layers."""
+
+
+@dataclass(frozen=True)
+class PerceptualFeatures:
+    """The output of each layer of the perceptual network."""
+
+    fakes: list[list[Tensor]]
+    """For each version of the generated frames: see `generated_frames`."""
+    real: list[Tensor]
+
+
+def patch_scores(
+    name: str, discriminator: MultiScaleDiscriminator, step_input: StepInput, fake: Generated, p: params.Train
+) -> DiscriminatorOutput:
+    """Runs a PatchGAN on the generated and the real frames."""
+    # If a phase leaves out the generator's finest scales, its frames are smaller, so the discriminator leaves out as
+    # many.
+    unused_scales = 0 if name == FACE else p.generator.scales - step_input.step.phase.scales
+    images = patch_input(name, step_input, fake, p)
+    score = partial(discriminator, without_finest=unused_scales)
+    if p.generator.norm == "paper":
+        score = partial(score, sequences=len(fake.image), groups=step_input.step.phase.norm_groups)
+    return DiscriminatorOutput([score(x) for x in images.fakes], score(images.real), images.weight)
+
+
+def feature_scores(
+    discriminators: Mapping[str, FrameDiscriminator | MotionDiscriminator],
+    features: PerceptualFeatures,
+    step_input: StepInput,
+    fake: Generated,
+) -> dict[str, DiscriminatorOutput]:
+    """Runs the discriminators that see `features`, and returns their outputs by name."""
+    outputs = {}
+    for name, discriminator in discriminators.items():
+        if isinstance(discriminator, FrameDiscriminator):
+            real = discriminator(features.real)
+            outputs[name] = DiscriminatorOutput(
+                [discriminator(layers) for layers in features.fakes], real, 1 / len(real)
+            )
+        elif fake.image.shape[1] > 1:
+            motion = {
+                "optical_flow": step_input.batch.optical_flow[:, 1:],
+                "confidence": step_input.batch.confidence[:, 1:],
+            }
+            real = discriminator(step_input.batch.real, features.real, **motion)
+            outputs[name] = DiscriminatorOutput(
+                [discriminator(fake.image, features.fakes[0], **motion)], real, 1 / len(real)
+            )
+    return outputs
+
+
+@dataclass(frozen=True)
+class PatchInput:
+    """The images that a PatchGAN scores. `DiscriminatorOutput` explains the fields."""
+
+    fakes: list[Tensor]
+    real: Tensor
+    weight: float = 1.0
+
+
+def patch_input(name: str, step_input: StepInput, fake: Generated, p: params.Train) -> PatchInput:
+    """Returns what the PatchGAN with this name sees.
+
+    That is single frames with their maps, groups of three frames with the real optical flow, or faces.
+    """
+    batch = step_input.batch
+    if name.startswith(VIDEO):
+        groups = batch.groups[int(name.removeprefix(f"{VIDEO}/"))]
+        fake_video = torch.cat([step_input.carried.frames, fake.image], dim=1) if step_input.carried else fake.image
+        videos = (fake_video, torch.cat([batch.before, batch.real], dim=1))
+        fake_groups, real_groups = (video_input(video, groups.frames, groups.optical_flow) for video in videos)
+        return PatchInput([fake_groups], real_groups)
+    maps, real = flatten_time(batch.maps[:, -batch.real.shape[1] :]), flatten_time(batch.real)
+    *fakes, real = (torch.cat([maps, frames], dim=1) for frames in (*generated_frames(step_input, fake, p), real))
+    if name == IMAGE:
+        return PatchInput(fakes, real)
+    assert p.face_discriminator is not None
+    if not p.face_discriminator.sees_raw:
+        fakes = fakes[:1]
+    # Without faces, use a corner with weight 0: all processes need gradients for the same parameters.
+    centers = batch.faces or [ImagePoint(0, 0, 0)]
+    side = p.face_discriminator.pixels(*real.shape[-2:])
+    *fake_faces, real_faces = (square_crops(x, centers, side) for x in (*fakes, real))
+    return PatchInput(fake_faces, real_faces, len(batch.faces) / len(real))
