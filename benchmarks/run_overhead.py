@@ -29,7 +29,7 @@ WORK = """
 import os, time
 from pipeline import paths
 from pipeline.engine import runner
-from pipeline.engine.stages import Target, with_upstream
+from pipeline.engine.targets import Target, with_upstream
 from pipeline.params.file import load
 
 for store in ("for imports", "measured"):

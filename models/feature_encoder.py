@@ -27,9 +27,8 @@ class FeatureEncoder(nn.Module):
     ) -> Float[Tensor, "b t features h w"]:
         """Returns the mean features of each instance, at all of its pixels in all frames of a video."""
         height, width = frames.shape[-2:]
-        features = self.layers(pad_to_multiple(frames, 2**self.downsamplings).flatten(0, 1))[
-            ..., :height, :width
-        ].float()
+        padded = pad_to_multiple(frames, 2**self.downsamplings).flatten(0, 1)
+        features = self.layers(padded)[..., :height, :width].float()
         return instance_means(features.unflatten(0, frames.shape[:2]), instance)
 
 

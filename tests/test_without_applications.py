@@ -14,8 +14,8 @@ from tests.conftest import IN_PROCESS, REPOSITORY, change_params
 
 ALL_STAGES = """
 from flows.driver import dry_run
-from pipeline.engine import runner, stages
-for step in dry_run([stages.Target("report", "smoke")]):
+from pipeline.engine import runner, targets
+for step in dry_run([targets.Target("report", "smoke")]):
     assert not runner.run(*step.target).failed
 """
 """One process imports torch only once."""

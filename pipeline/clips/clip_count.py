@@ -68,7 +68,7 @@ def _plan_sequence(sequence: SourceSequence, root: Path, entry: params.Entry) ->
 
 
 def most_clips(sequence: SourceSequence, root: Path, p: params.Clips, *, look: bool = True) -> dict[str, int]:
-    """Returns an upper limit of what `plan_cuts` gives for each split, wherever the cuts are.
+    """Returns an upper limit of what `plan_clips` gives for each split, wherever the cuts are.
 
     Without `look`, and for edits, no file is opened: each split that may have clips gets one.
     """

@@ -223,7 +223,7 @@ class ClipJobs(JobKind):
         clip_folders = {
             read: folder / name for read, folder in self.upstream.folders.items() if STAGES[read].clip_by_clip
         }
-        maps = {kind: self._shared_arguments[kind].of(name) for kind in ("maps", "all_maps")}
+        maps = {kind: self._shared_arguments[kind].for_clip(name) for kind in ("maps", "all_maps")}
         return self._shared_arguments | clip_folders | maps
 
     @staticmethod

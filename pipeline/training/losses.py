@@ -86,7 +86,7 @@ def loss_components(
 
     The components are: colours and motion, each PatchGAN, and all terms that use the perceptual network's features.
 
-    If several parts have a term of the same name, it is their sum.
+    If several components have a term of the same name, it is their sum.
     """
     phase = step_input.step.phase
     components: list[Callable[[], Losses]] = [partial(colours_and_motion, step_input, fake, p)]

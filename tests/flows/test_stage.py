@@ -29,7 +29,7 @@ def test_a_stage_runs_without_prefect_if_no_server_answers(project: Project) -> 
 STAGE = """
 import os, time
 from flows.stage import watch_dvc
-from pipeline.runtime.determinism import terminate_when
+from pipeline.runtime.subprocesses import terminate_when
 terminate_when(watch_dvc())
 print(os.getpid(), flush=True)
 time.sleep(100)

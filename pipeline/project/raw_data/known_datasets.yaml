@@ -1,4 +1,4 @@
-# How published data sets are read. The fields are those of `Known` in known_datasets.py. The first row that fits counts.
+# How published data sets are read. The fields are those of `KnownDataset` in known_datasets.py. The first row that fits counts.
 
 - name: KITTI-STEP
   document: github.com/google-research/deeplab2, g3doc/setup/kitti_step.md

@@ -1,9 +1,9 @@
 import numpy as np
 import pytest
-from tests.pipeline.clips.test_face_tracking import face
 
 from pipeline.clips.sources.faceforensics import crop_boxes
 from pipeline.vision.boxes import Box
+from tests.pipeline.vision.test_face_tracking import face
 
 
 @pytest.mark.parametrize(

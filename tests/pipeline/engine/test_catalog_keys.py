@@ -66,7 +66,7 @@ def keys_of_stages(name: str, project: Path) -> dict[str, str]:
         if not is_unused(stage.name, name, all_params):
             inputs = item_inputs if stage.name == "clips" else dict.fromkeys(stage.reads())
             stage_keys = StageKeys(stage, name, all_params, Store(project / "store"))
-            keys[stage.name] = hashing.key_of(stage_keys.parts(inputs))[:16]
+            keys[stage.name] = hashing.key_of(stage_keys.key_fields(inputs))[:16]
     return keys
 
 

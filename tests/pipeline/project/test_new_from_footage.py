@@ -132,7 +132,8 @@ def test_short_footage_is_mostly_for_training(num_frames, shots, clip, test_fram
 def test_long_footage_without_a_usable_shot_is_refused_quickly(monkeypatch):
     planned = []
     monkeypatch.setattr(
-        "pipeline.project.clip_length.plan_cuts", lambda *arguments: planned.append(arguments) or plan_clips(*arguments)
+        "pipeline.project.clip_length.plan_clips",
+        lambda *arguments: planned.append(arguments) or plan_clips(*arguments),
     )
     an_hour = Footage(iter(()), 90_000, "25/1", shots=tuple(range(9, 90_000, 9)))
     with pytest.raises(InputError, match="has 90000 frames, and no room for a training clip"):

@@ -78,7 +78,7 @@ class Folder:
         """Returns the folder of the result. Another call with the same name resumes the training."""
         p, image = section(**changes), None
         if stage == "train_image_generator":
-            p, image = IMAGE.of(p), IMAGE
+            p, image = IMAGE.apply_to(p), IMAGE
         out, work = self.root / name, self.work(name)
         for folder in (out, work):
             folder.mkdir(exist_ok=True)
