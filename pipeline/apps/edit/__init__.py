@@ -7,11 +7,3 @@
 These know no stage. new.py, clips.py, training.py, model.py, scores.py and report.py join them to the pipeline. page/
 is `vid2vid edit`.
 """
-
-from pipeline import params
-from pipeline.applications import Needs
-from pipeline.apps.vision.tracking.mask_track import TRACKER, WEIGHTS
-
-
-def needs(source: params.Edit) -> Needs:
-    return Needs([WEIGHTS], {"clips": TRACKER, "synthesize": TRACKER}) if source.things else Needs()

@@ -7,7 +7,7 @@ from pipeline.report.model_card import licence_id
 
 
 def write(dataset: str, folder: Path, licence: str | None) -> None:
-    """An edit has no maps or scores to show, so it only gets a card for its licence."""
+    """Writes a README.md with the licence, if there is one. An edit has no maps or scores to show."""
     about = (
         "An edit, made with vid2vid. It holds frames of the footage. "
         "Apply it with `vid2vid synthesize --model FOLDER --video VIDEO`."

@@ -1,10 +1,12 @@
-"""A video, or a folder of its frames, with edited keyframes and marked things, or with an edited copy of all frames.
+"""The stage `clips` of an edit: turns the footage, its keyframes and its marked things into clips.
+
+The footage is a video or a folder of frames. In place of keyframes, it may come with an edited copy of all frames.
 
 Each keyframe of a look is a training clip of one frame: frames.zip has the edit, and picture.zip the frame as it was
 filmed, both at the size of the clips. need.zip says where to train most. Paint and grades need no training, and so have
 no training clips.
 
-Test clips are shots, or the parts between the keyframes of a look (stored_parts.py).
+Test clips are shots, or the segments between the keyframes of a look (stored_segments.py).
 They have frames only if there is a truth.
 In settings and stored files, keyframes are called `keys`, and the limits of painted regions `places`.
 """
@@ -17,12 +19,12 @@ from typing import Any
 import numpy as np
 
 from pipeline import params, paths
-from pipeline.apps.edit import stored_parts
+from pipeline.apps.edit import stored_segments
 from pipeline.apps.edit.edit import ShotEdit
 from pipeline.apps.edit.keyframes.files import DRAFTS, find_keyframes, read_keyframe, with_settings
 from pipeline.apps.edit.keyframes.keyframe import Keyframe, SavedAs, equal_share
-from pipeline.apps.edit.keyframes.strokes import are_strokes, find_strokes, read_strokes
-from pipeline.apps.edit.look.parts import parts_of
+from pipeline.apps.edit.keyframes.strokes import find_strokes, is_strokes_file, read_strokes
+from pipeline.apps.edit.look.segments import split_into_segments
 from pipeline.apps.edit.look.training_need import NEIGHBOURS, training_need
 from pipeline.apps.edit.survey import stored_survey
 from pipeline.apps.edit.things.footage import MarkedFootage
@@ -43,50 +45,52 @@ from pipeline.progress import notice, notice_all, track
 
 
 def find_sequences(source: params.Edit, files: list[str]) -> list[SourceSequence]:
-    own = recording_files([file for file in files if not file.startswith("/")])
+    """Returns the footage as the only sequence, with the files of its keyframes, masks and truth."""
+    footage_files = recording_files([file for file in files if not file.startswith("/")])
     keyframes = filter_images([file.removeprefix("/keys/") for file in files if file.startswith("/keys/")])
     truth = recording_files([file.removeprefix("/truth/") for file in files if file.startswith("/truth/")])
     parameters = copy_settings(source, {"truth_keys", "frames_per_second", "scene_threshold"})
     parameters |= copy_settings(
         source, {"accurate_colours", "ignore_flashes", "carry", "carry_at", "places"}, omit_defaults=True
     )
-    parameters |= {"files": own, "keys": keyframes if source.keys else None, "truth": truth if source.truth else None}
+    parameters |= {
+        "files": footage_files,
+        "keys": keyframes if source.keys else None,
+        "truth": truth if source.truth else None,
+    }
     hashed = {
         "keys": dict(enumerate(f"/keys/{name}" for name in keyframes)),
         "truth": dict(enumerate(f"/truth/{name}" for name in truth)),
     }
-    hashed |= {"drafts": {0: f"/keys/{DRAFTS}"}} if f"/keys/{DRAFTS}" in files else {}
+    if f"/keys/{DRAFTS}" in files:
+        hashed["drafts"] = {0: f"/keys/{DRAFTS}"}
     if masks := filter_images([file.removeprefix("/things/") for file in files if file.startswith("/things/")]):
         parameters["masks"] = masks
         hashed["things"] = {n: f"/things/{name}" for n, name in enumerate(masks)}
     if source.things:
         parameters["things"] = [(name, thing.key_fields()) for name, thing in source.things.items()]
     roots = {setting: folders.root(path).absolute() for setting, path in params.other_paths(source).items()}
-    return (
-        [
-            SourceSequence(
-                sequence_name(Path(source.path).stem), source.kind, tuple(own), parameters, hashed, folders=roots
-            )
-        ]
-        if own
-        else []
-    )
+    if not footage_files:
+        return []
+    name = sequence_name(Path(source.path).stem)
+    return [SourceSequence(name, source.kind, tuple(footage_files), parameters, hashed, folders=roots)]
 
 
 def run_sequence(sequence: SourceSequence, root: Path, out: Path, p: params.Clips, made_by: dict[str, Any]) -> None:
-    """The stage `clips`."""
+    """Writes the training clips and test clips of the footage, and their table."""
     settings = sequence.parameters
     accurate, is_pair = settings.get("accurate_colours", False), settings["keys"] is None
-    recording, truth = open_recording(root, sequence.files, accurate=accurate), None
+    recording = open_recording(root, sequence.files, accurate=accurate)
+    truth = None
     if settings["truth"] is not None:
         truth = require_same_frames(
             open_recording(sequence.folders["truth"], settings["truth"], accurate=accurate), recording
         )
-    keyframe_times, read_keyframe_at, notices = _keyframes(sequence, recording, truth)
+    keyframe_times, read_keyframe_at, notices = _open_keyframes(sequence, recording, truth)
     masks: list[str] = settings.get("masks", [])
     actions = dict(settings.get("things", []))
-    things, about_things = read_things(sequence.folders.get("things", Path()), masks, actions, recording)
-    notice_all(about_things)
+    things, thing_notices = read_things(sequence.folders.get("things", Path()), masks, actions, recording)
+    notice_all(thing_notices)
     numbers = [recording.numbers[t] for t in keyframe_times]
     if unknown := sorted(settings.get("carry_at", {}).keys() - {*numbers}):
         raise InputError(
@@ -96,35 +100,35 @@ def run_sequence(sequence: SourceSequence, root: Path, out: Path, p: params.Clip
     survey = stored_survey(recording, settings["scene_threshold"], settings.get("ignore_flashes", False))
 
     shared = {"files": sequence.files, "side": max(p.width, p.height), "keys": keyframe_times, "is_pair": is_pair}
-    shared["notices"] = notices + about_things
-    shared |= {"accurate_colours": True} if accurate else {}
+    shared["notices"] = notices + thing_notices
+    if accurate:
+        shared["accurate_colours"] = True
     clips = _ClipWriter(sequence, out, p, made_by, recording=recording, truth=truth, shared=shared)
     clips.marked = MarkedFootage(things, survey.thumbnails, survey.shots) if things else None
     for shot in survey.shots:
-        own = [t for t in keyframe_times if t in shot]
+        times_in_shot = [t for t in keyframe_times if t in shot]
         if is_pair:  # only the end is edited: by the network alone, as it will edit other footage
-            clips.write_keyframes(own, read_keyframe_at, shot)
+            clips.write_keyframes(times_in_shot, read_keyframe_at, shot)
             if held_out := range(max(shot.start, _first_held_out(len(recording))), shot.stop):
-                clips.write_part(held_out, {})
-        elif things or (own and _has_layers(settings)):
-            keyframes = {t: with_settings(read_keyframe_at(t), t, settings, recording) for t in own}
+                clips.write_segment(held_out, {})
+        elif things or (times_in_shot and _has_layers(settings)):
+            keyframes = {t: with_settings(read_keyframe_at(t), t, settings, recording) for t in times_in_shot}
             clips.write_shot(
-                keyframes, stored_parts.shot_of(recording, shot, survey.content(shot), made_by.get("device", "cpu"))
+                keyframes,
+                stored_segments.make_shot(recording, shot, survey.content(shot), made_by.get("device", "cpu")),
             )
         else:
-            clips.write_look(own, read_keyframe_at, shot)
+            clips.write_look(times_in_shot, read_keyframe_at, shot)
     rows = sorted(clips.rows, key=lambda row: row["split"] == "test")
-    own_keys = (
-        ["key"] if any("key" in row for row in rows) else []
-    )  # others get a key that is derived from the sequence's
-    manifest.write_table(paths.clips_table(out), [{"key": "", **row} for row in rows], COLUMNS + own_keys)
+    # A clip without a key of its own gets one that is derived from the sequence's.
+    key_column = ["key"] if any("key" in row for row in rows) else []
+    manifest.write_table(paths.clips_table(out), [{"key": "", **row} for row in rows], COLUMNS + key_column)
 
 
 def _has_layers(settings: SequenceParameters) -> bool:
-    """Returns False for a data set that takes all its keyframes for a look."""
-    return bool(settings.keys() & {"carry", "carry_at", "things", "places"}) or any(
-        map(are_strokes, settings["keys"] or ())
-    )
+    """Returns whether the keyframes are split into layers. Otherwise, each is a look as a whole."""
+    has_layer_setting = bool(settings.keys() & {"carry", "carry_at", "things", "places"})
+    return has_layer_setting or any(map(is_strokes_file, settings["keys"] or ()))
 
 
 @dataclass
@@ -145,38 +149,42 @@ class _ClipWriter:
 
     def write_shot(self, keyframes: dict[int, Keyframe], shot: Shot) -> None:
         """Writes the test clip of a shot, and training clips for its look."""
-        edit = ShotEdit.of(
-            keyframes, shot, things=[FollowedThing(thing, shot) for thing in self.marked.things] if self.marked else ()
-        )
+        things = [FollowedThing(thing, shot) for thing in self.marked.things] if self.marked else ()
+        edit = ShotEdit.of(keyframes, shot, things=things)
         edit.things.require_colours()
-        found = [f"the keyframe at frame {shot.numbers[t]} has {edit.described(t)}" for t in keyframes]
-        notice_all(found)
+        descriptions = [f"the keyframe at frame {shot.numbers[t]} has {edit.describe_keyframe(t)}" for t in keyframes]
+        notice_all(descriptions)
         if edit.is_only_look:
-            return self.write_look([*edit.look_keyframes], edit.look_keyframes.__getitem__, shot.frames, found=found)
+            return self.write_look(
+                [*edit.look_keyframes], edit.look_keyframes.__getitem__, shot.frames, found=descriptions
+            )
         self.write_keyframes([*edit.look_keyframes], edit.look_keyframes.__getitem__, shot.frames)
-        self.write_part(shot.frames, keyframes, content=shot.content, found=found)
+        self.write_segment(shot.frames, keyframes, content=shot.content, found=descriptions)
 
     def write_look(
         self, keyframe_times: list[int], keyframe_at: Callable[[int], Keyframe], shot: range, **attributes: Any
     ) -> None:
+        """Writes a training clip for each keyframe of a look, and a test clip for each segment of its shot."""
         self.write_keyframes(keyframe_times, keyframe_at, shot)
-        for part in parts_of(shot, keyframe_times):
-            self.write_part(part.frames, {t: keyframe_at(t) for t in part.keyframes}, **attributes)
+        for segment in split_into_segments(shot, keyframe_times):
+            self.write_segment(segment.frames, {t: keyframe_at(t) for t in segment.keyframes}, **attributes)
 
     def write_keyframes(self, keyframe_times: list[int], keyframe_at: Callable[[int], Keyframe], shot: range) -> None:
+        """Writes a training clip of one frame for each keyframe."""
         size = self.p.width, self.p.height
         for t in track(keyframe_times, "keyframes", len(keyframe_times)):
             keyframe = keyframe_at(t)
             source, edited = resized(keyframe.source, size), resized(keyframe.edited, size)
-            need = training_need(source, edited, _neighbours(self.recording, shot, t))
-            folder, attributes = self._begin("train", range(t, t + 1), size)
+            need = training_need(source, edited, _read_neighbours(self.recording, shot, t))
+            folder, attributes = self._add_clip("train", range(t, t + 1), size)
             arrays.write(folder / "frames.zip", attributes, rgb=[edited])
             arrays.write(folder / "picture.zip", attributes, picture=[source])
             arrays.write(folder / "need.zip", attributes, need=[need])
             if _has_layers(self.sequence.parameters):  # so that other paint, or a thing, trains nothing
                 self.rows[-1]["key"] = key_of({"arrays": [pixel_hash(array) for array in (source, edited, need)]})
 
-    def write_part(self, frames: range, keyframes: dict[int, Keyframe], **more: Any) -> None:
+    def write_segment(self, frames: range, keyframes: dict[int, Keyframe], **more_attributes: Any) -> None:
+        """Writes a test clip, with the frames of the truth if there is one."""
         stays = not keyframes and not self.shared["is_pair"] and not self.marked
         if stays:
             first, last = self.recording.numbers[frames[0]], self.recording.numbers[frames[-1]]
@@ -184,16 +192,16 @@ class _ClipWriter:
                 f"frames {first} to {last} stay as they are, because their shot has no keyframe: "
                 "`vid2vid keys` writes one"
             )
-        folder, attributes = self._begin("test", frames, self.recording.size)
-        stored_parts.write(
-            folder, frames, keyframes, {**attributes, **self.shared, "stays": stays, **more}, self.marked
+        folder, attributes = self._add_clip("test", frames, self.recording.size)
+        stored_segments.write(
+            folder, frames, keyframes, {**attributes, **self.shared, "stays": stays, **more_attributes}, self.marked
         )
         if self.truth is not None:
             pictures = track(self.truth.read(frames), "storing the truth", len(frames))
             arrays.write(folder / "frames.zip", attributes, rgb=(resized(rgb, self.recording.size) for rgb in pictures))
 
-    def _begin(self, split: str, frames: range, size: tuple[int, int]) -> tuple[Path, dict[str, Any]]:
-        """Returns the folder of a new clip, and the attributes of its files."""
+    def _add_clip(self, split: str, frames: range, size: tuple[int, int]) -> tuple[Path, dict[str, Any]]:
+        """Adds the row and the folder of a new clip. Returns the folder, and the attributes of its files."""
         is_video = isinstance(self.recording, Video)
         own_rate = (
             str(self.recording.frames_per_second)
@@ -214,17 +222,18 @@ class _ClipWriter:
         return self.out / name, {**self.made_by, **row, "source_kind": self.sequence.kind}
 
 
-def _neighbours(recording: Recording, shot: range, t: int) -> list[Picture]:
+def _read_neighbours(recording: Recording, shot: range, t: int) -> list[Picture]:
     around = range(max(shot.start, t + NEIGHBOURS[0]), min(shot.stop, t + NEIGHBOURS[-1] + 1))
     return [rgb for other, rgb in zip(around, recording.read(around), strict=True) if other - t in NEIGHBOURS]
 
 
 def require_same_frames(truth: Recording, recording: Recording) -> Recording:
+    """Returns `truth`, or raises InputError if its length or shape is not that of the footage."""
     (width, height), name = recording.size, truth.path
     if len(truth) != len(recording) or abs(truth.size[0] * height / (truth.size[1] * width) - 1) > 0.01:
-        found = [f"{len(one)} frames of {one.size[0]}x{one.size[1]}" for one in (truth, recording)]
+        sizes = [f"{len(video)} frames of {video.size[0]}x{video.size[1]}" for video in (truth, recording)]
         raise InputError(
-            f"{name} has {found[0]}, but the footage has {found[1]}: save both with the same frames and shape"
+            f"{name} has {sizes[0]}, but the footage has {sizes[1]}: save both with the same frames and shape"
         )
     if len(truth) < 2:
         raise InputError(f"{name} has a single frame, but a pair of videos needs one to learn from and one to score")
@@ -235,7 +244,7 @@ def _first_held_out(num_frames: int) -> int:
     return num_frames * 4 // 5
 
 
-def _keyframes(
+def _open_keyframes(
     sequence: SourceSequence, recording: Recording, truth: Recording | None
 ) -> tuple[list[int], Callable[[int], Keyframe], list[str]]:
     """Returns the frames that have a keyframe, a function that reads one, and notices."""

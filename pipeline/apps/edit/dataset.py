@@ -11,11 +11,11 @@ from pipeline.io import manifest
 
 
 def run(split: str, clips: Path, out: Path, p: params.Dataset, **others: Any) -> None:
+    """Writes the table of a split. It is empty if the split has no clips."""
     if not manifest.clips(clips, split):
         pd.DataFrame({"clip": []}).to_parquet(out / f"{split}.parquet", index=False)
-    elif split == "test":  # the parts of an edit have no files to check
-        pd.DataFrame(included_clips(clips, split, p.exclude)).assign(start=0).to_parquet(
-            out / f"{split}.parquet", index=False
-        )
+    elif split == "test":  # the segments of an edit have no files to check
+        table = pd.DataFrame(included_clips(clips, split, p.exclude)).assign(start=0)
+        table.to_parquet(out / f"{split}.parquet", index=False)
     else:
         run_split(split, clips, out=out, p=p, **others)

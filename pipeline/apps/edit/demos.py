@@ -25,13 +25,13 @@ def _add_colouring(name: str, path: Path) -> None:
     coloured, grey = video.Video(path), path.with_suffix(".grey.mp4")
     frames = (cv2.cvtColor(cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY), cv2.COLOR_GRAY2RGB) for rgb in coloured)
     video.write_mp4(grey, frames, str(coloured.frames_per_second), crf=12)
-    for t in (round(share * (len(coloured) - 1)) for share in new.POSITIONS):
+    for t in (round(share * (len(coloured) - 1)) for share in new.KEYFRAME_POSITIONS):
         visualize.save(paths.keyframes(name) / f"frame_{t:04d}.png", next(coloured.read(range(t, t + 1))))
     new.run(name, grey, paths.keyframes(name), quick=True, truth=path)
 
 
 def _add_removal(name: str, path: Path) -> None:
-    """SAM 2 makes the one mask from a click."""
+    """Adds a data set that removes the woman from the video. SAM 2 makes her mask from one click."""
     from pipeline.apps.vision.tracking.selector import Selector  # imports torch
 
     mask = Selector(read_frame(video.Video(path), MARKED_FRAME))(*CLICK_ON_WOMAN)

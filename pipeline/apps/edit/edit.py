@@ -1,5 +1,5 @@
 """Builds the layers of a shot from its things and keyframes.
-Each part of a keyframe gets the simplest layer that reproduces it.
+Each change in a keyframe gets the simplest layer that reproduces it.
 
 A grade is a LUT. A local change is paint if it can be followed as a surface. Only the rest needs the look's network.
 """
@@ -12,7 +12,7 @@ import numpy as np
 
 from pipeline.apps.edit.grade import LUT, Grade
 from pipeline.apps.edit.keyframes.keyframe import GLOBAL_EDIT_SHARE, Keyframe, Keyframes, Limit, with_margin
-from pipeline.apps.edit.keyframes.splitting import SplitKeyframe, fit_lut, outside, regions_in, split
+from pipeline.apps.edit.keyframes.splitting import SplitKeyframe, find_regions, fit_lut, pixels_outside, split
 from pipeline.apps.edit.keyframes.strokes import with_strokes
 from pipeline.apps.edit.layers import Drawn, Layer, render
 from pipeline.apps.edit.look.layer import Look, Network
@@ -58,14 +58,14 @@ class ShotEdit:
     has_look: bool = False
     """Also true if the keyframes of the look are in frames that have been cut off."""
     incomplete: set[int] = field(default_factory=set)
-    """The keyframes of which a setting drops a part."""
+    """The keyframes of which a setting drops some changes."""
     things: Things = field(default_factory=Things)
 
     @classmethod
     def of(
         cls, keyframes: Keyframes, shot: Shot, cut_off: Sequence[Keyframe] = (), things: Sequence[FollowedThing] = ()
     ) -> "ShotEdit":
-        """Follows the local changes through the shot, to see which are paint.
+        """Splits keyframes into layers. Local changes are followed through the shot, to see which are paint.
 
         `cut_off`: keyframes of this shot whose frames are missing in a trimmed copy.
         Their grade and their look still apply.
@@ -79,20 +79,24 @@ class ShotEdit:
     def _without_strokes(
         cls, keyframes: Keyframes, shot: Shot, cut_off: Sequence[Keyframe], things: Things
     ) -> "ShotEdit":
-        keyframes = things.taken_from(keyframes)
-        splits, looks = _split_all(
-            {**{-1 - n: keyframe for n, keyframe in enumerate(cut_off) if keyframe.changed.any()}, **keyframes}
-        )
-        own = {t: one for t, one in splits.items() if t in keyframes}
-        edit = cls(shot, luts=_luts(own) or _luts(splits), things=things)
+        keyframes = things.extract_from(keyframes)
+        # Keyframes that are cut off have no frame here, so they get negative ones.
+        trimmed = {-1 - n: keyframe for n, keyframe in enumerate(cut_off) if keyframe.changed.any()}
+        splits, looks = _split_all({**trimmed, **keyframes})
+        own_splits = {t: split_keyframe for t, split_keyframe in splits.items() if t in keyframes}
+        edit = cls(shot, luts=_fit_luts(own_splits) or _fit_luts(splits), things=things)
         edit.look_keyframes = {t: keyframe for t, keyframe in looks.items() if t in keyframes}
         edit.incomplete = {
-            t for t, one in own.items() if not one.is_explained or (one.regions and one.keyframe.carry == "grade")
+            t
+            for t, split_keyframe in own_splits.items()
+            if not split_keyframe.is_explained or (split_keyframe.regions and split_keyframe.keyframe.carry == "grade")
         }
-        candidates = [region for t, one in own.items() for region in edit._candidates(t, one)]
+        candidates = [
+            region for t, split_keyframe in own_splits.items() for region in edit._paint_candidates(t, split_keyframe)
+        ]
         tracks = follow_regions(candidates, shot)
         for region in candidates:
-            ungraded = edit._ungraded(region)
+            ungraded = edit._colours_before_grade(region)
             if (
                 keyframes[region.t].carry == "paint"
                 or ungraded is None
@@ -116,22 +120,12 @@ class ShotEdit:
                 if self.luts and t not in self.luts:
                     below = round_to_uint8(Grade(self.luts).lut_at(t)(below))
                 edited = with_strokes(below, keyframe.strokes)
-                for mask in regions_in(keyframe.strokes[..., 3] > 0):
-                    name = _name(mask, t, self.shot, regions)
-                    regions.append(
-                        Region(
-                            name,
-                            t,
-                            keyframe.source,
-                            below,
-                            edited,
-                            mask,
-                            is_stroke=True,
-                            alpha=keyframe.strokes[..., 3],
-                        )
-                    )
+                for mask in find_regions(keyframe.strokes[..., 3] > 0):
+                    name = _region_name(mask, t, self.shot, regions)
+                    alpha = keyframe.strokes[..., 3]
+                    regions.append(Region(name, t, keyframe.source, below, edited, mask, is_stroke=True, alpha=alpha))
         limited = [
-            _limited(region, keyframes[region.t].limits) if region.t in keyframes else region for region in regions
+            _with_limit(region, keyframes[region.t].limits) if region.t in keyframes else region for region in regions
         ]
         return replace(self, regions=limited)
 
@@ -165,20 +159,20 @@ class ShotEdit:
             Grade(self.luts) if self.luts else None,
             Colour(self.things.luts),
             Paint([region for region in self.regions if region.name in tracks], tracks, self.shot, self.things.staying),
-            Blur(self.things.doing("blur")),
-            CutOutLayer(self.things.doing("cut_out")),
+            Blur(self.things.with_action("blur")),
+            CutOutLayer(self.things.with_action("cut_out")),
         ]
         return [layer for layer in layers if layer]
 
-    def described(self, t: int) -> str:
+    def describe_keyframe(self, t: int) -> str:
         """Says what was found in the keyframe at frame t."""
         count = sum(region.t == t for region in self.regions)
-        found = [*self.things.found.get(t, []), *(["a grade"] if t in self.luts else [])]
+        contents = [*self.things.findings.get(t, []), *(["a grade"] if t in self.luts else [])]
         if count:
-            found.append("paint in 1 region" if count == 1 else f"paint in {count} regions")
+            contents.append("paint in 1 region" if count == 1 else f"paint in {count} regions")
         if t in self.look_keyframes:
-            found.append("a look, which needs a training")
-        sentence = " and ".join(found) or "nothing to carry"
+            contents.append("a look, which needs a training")
+        sentence = " and ".join(contents) or "nothing to carry"
         if any(region.t == t and self.is_on_removed(region) for region in self.regions):
             return f"{sentence}; {ON_REMOVED}"
         if t in self.incomplete:
@@ -186,34 +180,33 @@ class ShotEdit:
         is_painted_without_look = (
             count and t not in self.look_keyframes and any(map(_is_global, self.look_keyframes.values()))
         )
-        return (
-            f"{sentence}, which keeps its own colours and does not get the look"
-            if is_painted_without_look
-            else sentence
-        )
+        if is_painted_without_look:
+            return f"{sentence}, which keeps its own colours and does not get the look"
+        return sentence
 
     def is_on_removed(self, region: Region) -> bool:
         overlaps = (cv2.countNonZero(thing.mask(region.t) & region.mask) for thing in self.things.removed)
         return max(overlaps, default=0) > OVERLAP * cv2.countNonZero(region.mask)
 
-    def _candidates(self, t: int, one: SplitKeyframe) -> list[Region]:
-        if one.keyframe.carry == "grade":
+    def _paint_candidates(self, t: int, split_keyframe: SplitKeyframe) -> list[Region]:
+        """Returns the local changes of a keyframe as regions. Each becomes paint, or joins the look."""
+        if split_keyframe.keyframe.carry == "grade":
             return []
-        source, edited, below = one.keyframe.source, one.keyframe.edited, one.graded
+        source, edited, below = split_keyframe.keyframe.source, split_keyframe.keyframe.edited, split_keyframe.graded
         if self.luts:
             lut = Grade(self.luts).lut_at(t)
             below = round_to_uint8(lut(source))
-            if not one.lut:  # this keyframe has no grade, so its paint gets that of the shot
+            if not split_keyframe.lut:  # this keyframe has no grade, so its paint gets that of the shot
                 edited = round_to_uint8(lut(edited))
         regions = list[Region]()
-        for mask in one.regions:
-            regions.append(Region(_name(mask, t, self.shot, regions), t, source, below, edited, mask))
+        for mask in split_keyframe.regions:
+            regions.append(Region(_region_name(mask, t, self.shot, regions), t, source, below, edited, mask))
         return regions
 
     def _without_paint(self, t: int, keyframe: Keyframe, tracks: Mapping[str, Track]) -> Keyframe:
-        """A corrected draft shows the paint of other keyframes.
+        """Returns a keyframe of the look without the paint of other keyframes, which a corrected draft shows.
 
-        The look must not learn it, so the look around it is continued there.
+        The look must not learn that paint, so the look around it is continued there.
         """
         others = [region for region in self.regions if region.t != t]
         if not others or not _is_global(keyframe):
@@ -226,7 +219,7 @@ class ShotEdit:
             return keyframe
         return replace(keyframe, edited=cv2.inpaint(keyframe.edited, with_margin(is_paint), 3, cv2.INPAINT_TELEA))
 
-    def _ungraded(self, region: Region) -> Picture | None:
+    def _colours_before_grade(self, region: Region) -> Picture | None:
         """Returns the colours that the grade turns into those of the region, or None if there are none."""
         if not self.luts:
             return region.edited
@@ -247,40 +240,51 @@ class ShotEdit:
 
 def lut_for_other_footage(keyframes: Keyframes) -> LUT | None:
     """Returns the first grade of these keyframes. Unlike paint, it needs no frame of theirs."""
-    return next(
-        iter(
-            _luts(_split_all({t: keyframe for t, keyframe in keyframes.items() if keyframe.changed.any()})[0]).values()
-        ),
-        None,
-    )
+    splits, _ = _split_all({t: keyframe for t, keyframe in keyframes.items() if keyframe.changed.any()})
+    return next(iter(_fit_luts(splits).values()), None)
 
 
 def _split_all(keyframes: Keyframes) -> tuple[dict[int, SplitKeyframe], dict[int, Keyframe]]:
     """Returns the keyframes that can be taken apart, and those that are a look as a whole."""
     splits = {t: split(keyframe) for t, keyframe in keyframes.items() if keyframe.carry != "look"}
-    splits = {t: one for t, one in splits.items() if one.is_explained or one.keyframe.carry != "auto"}
+    splits = {
+        t: split_keyframe
+        for t, split_keyframe in splits.items()
+        if split_keyframe.is_explained or split_keyframe.keyframe.carry != "auto"
+    }
     if any(_is_global(keyframe) for t, keyframe in keyframes.items() if t not in splits):
         # That look has its own colours, and a LUT on top of it would change them twice.
-        splits = {t: one for t, one in splits.items() if not one.lut or one.keyframe.carry != "auto"}
-    return splits, {
+        splits = {
+            t: split_keyframe
+            for t, split_keyframe in splits.items()
+            if not split_keyframe.lut or split_keyframe.keyframe.carry != "auto"
+        }
+    looks = {
         t: Keyframe(keyframe.source, keyframe.edited, keyframe.changed)
         for t, keyframe in keyframes.items()
         if t not in splits
     }
+    return splits, looks
 
 
 def _is_global(keyframe: Keyframe) -> bool:
     return bool((keyframe.changed > 0).mean() > GLOBAL_EDIT_SHARE)
 
 
-def _luts(splits: Mapping[int, SplitKeyframe]) -> dict[int, LUT]:
-    """Keyframes with the same grade get one LUT, which has seen the colours of all of them."""
-    graded = {t: one for t, one in splits.items() if one.lut or one.keyframe.carry == "grade"}
+def _fit_luts(splits: Mapping[int, SplitKeyframe]) -> dict[int, LUT]:
+    """Returns the LUT of each keyframe that has a grade.
+
+    Keyframes with the same grade get one LUT, which has seen the colours of all of them.
+    """
+    graded = {t: result for t, result in splits.items() if result.lut or result.keyframe.carry == "grade"}
     unpainted = {
-        t: (one.keyframe, outside(one.regions if one.lut and one.is_explained else [], one.keyframe))
-        for t, one in graded.items()
+        t: (
+            result.keyframe,
+            pixels_outside(result.regions if result.lut and result.is_explained else [], result.keyframe),
+        )
+        for t, result in graded.items()
     }
-    luts = {t: one.lut or fit_lut([unpainted[t]]) for t, one in graded.items()}
+    luts = {t: result.lut or fit_lut([unpainted[t]]) for t, result in graded.items()}
     if len(luts) < 2:
         return luts
     shared = fit_lut([*unpainted.values()])
@@ -289,24 +293,24 @@ def _luts(splits: Mapping[int, SplitKeyframe]) -> dict[int, LUT]:
         keyframe, where = unpainted[t]
         return float(np.abs(lut(keyframe.source) - keyframe.edited)[where].mean())
 
-    is_same = all(error(shared, t) < error(own, t) + SAME_GRADE for t, own in luts.items())
+    is_same = all(error(shared, t) < error(own_lut, t) + SAME_GRADE for t, own_lut in luts.items())
     return dict.fromkeys(luts, shared) if is_same else luts
 
 
-def _name(mask: Mask, t: int, shot: Shot, others: Sequence[Region]) -> str:
+def _region_name(mask: Mask, t: int, shot: Shot, others: Sequence[Region]) -> str:
     left, top, width, height = Box.of_mask(mask)
     name = f"paint at ({left + width // 2}, {top + height // 2}) in frame {shot.numbers[t] if shot.numbers else t}"
     return f"{name}, number {len(others) + 1}" if any(region.name == name for region in others) else name
 
 
 def has_paint_at(region: Region, x: int, y: int) -> bool:
-    return bool(
-        region.mask[max(y - LIMIT_REACH, 0) : y + LIMIT_REACH + 1, max(x - LIMIT_REACH, 0) : x + LIMIT_REACH + 1].any()
-    )
+    rows = slice(max(y - LIMIT_REACH, 0), y + LIMIT_REACH + 1)
+    columns = slice(max(x - LIMIT_REACH, 0), x + LIMIT_REACH + 1)
+    return bool(region.mask[rows, columns].any())
 
 
-def _limited(region: Region, limits: Sequence[Limit]) -> Region:
-    """A limit belongs to the region that has paint at its point."""
+def _with_limit(region: Region, limits: Sequence[Limit]) -> Region:
+    """Returns the region with the frames of the first limit at whose point it has paint."""
     height, width = region.mask.shape
     for limit in limits:
         if limit.is_stroke == region.is_stroke and has_paint_at(region, int(limit.x * width), int(limit.y * height)):

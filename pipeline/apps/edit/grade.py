@@ -33,7 +33,7 @@ FEW_SAMPLES = 1.0
 """An entry with this many samples is refined by half of their error."""
 ROUNDS = 6
 """The fit is repeated this often, each time with less tolerance for outliers."""
-TALLEST = 32_000
+MAX_WARP_ROWS = 32_000
 """OpenCV warps no image with more rows."""
 
 
@@ -50,7 +50,7 @@ class LUT:
 
         Curves go on straight and the grid fades out where there are no samples. So other colours get a similar change.
         """
-        terms, penalty = _terms(before), _penalty()
+        terms, penalty = _design_matrix(before), _penalty_matrix()
         target, weight = after.astype(np.float64), np.ones(len(before))
         for tolerance in np.geomspace(8 * OUTLIER, OUTLIER, ROUNDS):
             weighted = terms * weight[:, None].astype(np.float32)
@@ -59,7 +59,7 @@ class LUT:
             is_beyond = ((after < CLIPPED) & (predicted < after)) | ((after > 255 - CLIPPED) & (predicted > after))
             target = np.where(is_beyond, predicted, after)
             weight = 1 / (1 + (np.abs(target - predicted).max(axis=1) / tolerance) ** 2) ** 2
-        return cls(_tabulated(solution))
+        return cls(_lut_entries(solution))
 
     def refined(self, before: Float[np.ndarray, "n 3"], after: Float[np.ndarray, "n 3"]) -> "LUT":
         """Moves each entry by the mean error of the samples around it.
@@ -75,14 +75,13 @@ class LUT:
             entry = np.ravel_multi_index((lower + corner).T, (SIZE,) * 3)
             count += np.bincount(entry, weight, SIZE**3)
             total += np.column_stack([np.bincount(entry, weight * channel, SIZE**3) for channel in error.T])
-        return LUT(
-            self.entries + (total / (count[:, None] + FEW_SAMPLES)).reshape(self.entries.shape).astype(np.float32)
-        )
+        mean_error = total / (count[:, None] + FEW_SAMPLES)
+        return LUT(self.entries + mean_error.reshape(self.entries.shape).astype(np.float32))
 
     def __call__(self, colours: np.ndarray) -> Float32[np.ndarray, "h w 3"]:
         """Returns an image with the new colours, not rounded. It takes levels of 255, which may be floats."""
-        if len(colours) > TALLEST:
-            return np.concatenate([self(rows) for rows in np.array_split(colours, len(colours) // TALLEST + 1)])
+        if len(colours) > MAX_WARP_ROWS:
+            return np.concatenate([self(rows) for rows in np.array_split(colours, len(colours) // MAX_WARP_ROWS + 1)])
         red, green, blue = cv2.split(np.clip(colours, 0, 255).astype(np.float32) * np.float32((SIZE - 1) / 255))
         lower = np.minimum(np.floor(red), SIZE - 2)
         # OpenCV interpolates green and blue in the two slices around red.
@@ -151,41 +150,41 @@ def at_full_depth(drawn: Drawn, colours: Float32[np.ndarray, "h w 3"]) -> np.nda
     return exact if drawn.hidden is None else np.where(drawn.hidden[..., None], drawn.rgb, exact)
 
 
-def _terms(colours: Float[np.ndarray, "n 3"]) -> Float32[np.ndarray, "n terms"]:
+def _design_matrix(colours: Float[np.ndarray, "n 3"]) -> Float32[np.ndarray, "n terms"]:
     """Returns the weight of each parameter for each colour: of the matrix, of the four curves, and of the grid."""
     red, green, blue = (_knot_weights(signal, GRID_KNOTS) for signal in colours.T)
     grid = red[:, :, None, None] * green[:, None, :, None] * blue[:, None, None, :]
-    return np.column_stack([_terms_without_grid(colours), grid.reshape(len(colours), -1)])
+    return np.column_stack([_design_matrix_without_grid(colours), grid.reshape(len(colours), -1)])
 
 
-def _terms_without_grid(colours: Float[np.ndarray, "n 3"]) -> Float32[np.ndarray, "n terms"]:
+def _design_matrix_without_grid(colours: Float[np.ndarray, "n 3"]) -> Float32[np.ndarray, "n terms"]:
     curves = [_knot_weights(signal, CURVE_KNOTS) for signal in (*colours.T, colours @ LUMA)]
     return np.column_stack([colours / 255 - 0.5, np.ones(len(colours)), *curves]).astype(np.float32)
 
 
-def _tabulated(solution: Float[np.ndarray, "terms 3"]) -> Float32[np.ndarray, "red green blue 3"]:
+def _lut_entries(solution: Float[np.ndarray, "terms 3"]) -> Float32[np.ndarray, "red green blue 3"]:
     """Returns the entries of the LUT.
 
-    The grid is enlarged along one axis after the other, which is faster than `_terms`.
+    The grid is enlarged along one axis after the other, which is faster than `_design_matrix`.
     """
     others, grid = np.split(solution, [-(GRID_KNOTS**3)])
     weights = _knot_weights(NODES[:, 0, 0, 0], GRID_KNOTS)
     of_grid = np.einsum(
         "ri,gj,bk,ijkc->rgbc", weights, weights, weights, grid.reshape(*[GRID_KNOTS] * 3, 3), optimize=True
     )
-    of_others = _terms_without_grid(NODES.reshape(-1, 3)) @ others
+    of_others = _design_matrix_without_grid(NODES.reshape(-1, 3)) @ others
     return (NODES + of_grid + of_others.reshape(NODES.shape)).astype(np.float32)
 
 
 def _knot_weights(levels: Float[np.ndarray, " n"], knots: int) -> Float32[np.ndarray, "n knots"]:
-    """For linear interpolation between evenly spaced knots."""
+    """Returns the weights that interpolate linearly between evenly spaced knots."""
     return np.maximum(1 - np.abs(levels[:, None] * (knots - 1) / 255 - np.arange(knots)), 0).astype(np.float32)
 
 
-def _penalty() -> Float[np.ndarray, "terms terms"]:
-    """Returns the matrix P of the penalty x' P x for parameters x, in the order of `_terms`."""
-    curve = CURVE_STIFFNESS * _bending(CURVE_KNOTS)
-    bending, same = _bending(GRID_KNOTS), np.eye(GRID_KNOTS)
+def _penalty_matrix() -> Float[np.ndarray, "terms terms"]:
+    """Returns the matrix P of the penalty x' P x for parameters x, in the order of `_design_matrix`."""
+    curve = CURVE_STIFFNESS * _bending_matrix(CURVE_KNOTS)
+    bending, same = _bending_matrix(GRID_KNOTS), np.eye(GRID_KNOTS)
     along_axes = sum(
         np.kron(np.kron(*axes[:2]), axes[2])
         for axes in ((bending, same, same), (same, bending, same), (same, same, bending))
@@ -198,7 +197,7 @@ def _penalty() -> Float[np.ndarray, "terms terms"]:
     return penalty
 
 
-def _bending(knots: int) -> Int[np.ndarray, "knots knots"]:
+def _bending_matrix(knots: int) -> Int[np.ndarray, "knots knots"]:
     """Returns the matrix of the sum of squared second differences."""
     second = np.diff(np.eye(knots, dtype=int), n=2, axis=0)
     return second.T @ second

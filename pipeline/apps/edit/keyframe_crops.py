@@ -1,5 +1,6 @@
-"""Training windows of an edit: small crops of its keyframes, turned and scaled at random, so that few keyframes show
-many views.
+"""The training windows of an edit: small crops of its keyframes.
+
+They are turned and scaled at random, so that few keyframes show many views.
 """
 
 from functools import cached_property
@@ -11,7 +12,7 @@ import torch
 from pipeline.io import arrays
 from pipeline.training.windows import Window, Windows, single_frames
 
-NEEDED = 0.6
+NEEDED_SHARE = 0.6
 """This share of the crops is taken where the network is needed most. The others are anywhere."""
 DEGREES, ZOOM = 15.0, 1.22
 """The largest rotation, and the largest factor by which a crop is enlarged or shrunk."""
@@ -30,21 +31,20 @@ class KeyframeCrops(Windows):
 
     def __getitem__(self, number: int) -> Window:
         random = np.random.Generator(np.random.Philox(key=[self.p.seed, number]))
-        crops = [self._crop(random) for _ in range(self.schedule[number].phase.batch_size)]
+        crops = [self._random_crop(random) for _ in range(self.schedule[number].phase.batch_size)]
         picture, real = (
             torch.from_numpy(np.stack(images))[:, None] for images in zip(*self.own_share(crops), strict=True)
         )
         return single_frames({"picture": picture, "real": real})
 
-    def _crop(self, random: np.random.Generator) -> list[np.ndarray]:
+    def _random_crop(self, random: np.random.Generator) -> list[np.ndarray]:
         *images, need = self._keyframes[random.integers(len(self._keyframes))]
         size = np.array(images[0].shape[1::-1])
         crop = np.array(self.p.augmentation.crop or size)
         centre = random.uniform(crop / 4, size - crop / 4)
-        if random.random() < NEEDED:
-            row, column = divmod(
-                int(np.searchsorted(need.cumsum(dtype=np.float64), random.random() * need.sum())), need.shape[1]
-            )
+        if random.random() < NEEDED_SHARE:
+            cell = int(np.searchsorted(need.cumsum(dtype=np.float64), random.random() * need.sum()))
+            row, column = divmod(cell, need.shape[1])
             centre = (np.array([column, row]) + random.uniform(-1, 2, 2)) * size / need.shape[::-1]
         matrix = cv2.getRotationMatrix2D(
             centre.tolist(), random.uniform(-DEGREES, DEGREES), ZOOM ** random.uniform(-1, 1)
@@ -54,4 +54,4 @@ class KeyframeCrops(Windows):
             cv2.warpAffine(image, matrix, crop.tolist(), flags=cv2.INTER_CUBIC, borderMode=cv2.BORDER_REFLECT)
             for image in images
         ]
-        return [one[:, ::-1] for one in crops] if random.random() < self.p.augmentation.flip else crops
+        return [image[:, ::-1] for image in crops] if random.random() < self.p.augmentation.flip else crops

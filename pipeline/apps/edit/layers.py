@@ -1,4 +1,4 @@
-"""A result is the footage with layers over it. `Edit.layers` in edit.py builds them, and `render` draws them."""
+"""A result is the footage with layers over it. `ShotEdit.layers` in edit.py builds them, and `render` draws them."""
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field, replace

@@ -19,7 +19,7 @@ from pipeline.apps.edit.keyframes.recognition import KeyframeSearch
 from pipeline.apps.edit.layers import Drawn
 from pipeline.apps.edit.look.blending import Change
 from pipeline.apps.edit.look.layer import Network
-from pipeline.apps.edit.stored_parts import StoredPart
+from pipeline.apps.edit.stored_segments import StoredSegment
 from pipeline.apps.edit.survey import FootageSurvey
 from pipeline.apps.edit.things.effects import hidden_by
 from pipeline.apps.edit.things.footage import MarkedFootage
@@ -47,13 +47,14 @@ class EditModel(Model):
     shows_footage = True
 
     def write_clip(self, clip: StoredClip, out: Path, p: params.Synthesize, made_by: dict[str, Any]) -> None:
-        """Writes `frames.zip` at the size of the footage, with each thing's matte and the confidence, and a .cube file
-        for each grade.
+        """Writes `frames.zip` at the size of the footage, and a .cube file for each grade.
+
+        The file also has each thing's matte, and the confidence.
         """
-        part = StoredPart(clip.folder)
-        shot, network = part.shot(clip.root, self.device), self.network(part.attributes["side"])
-        edit = ShotEdit.of(part.keyframes(), shot, things=[FollowedThing(thing, shot) for thing in part.things()])
-        edit.has_look |= part.attributes["is_pair"]  # it has no keyframes: the network works alone
+        segment = StoredSegment(clip.folder)
+        shot, network = segment.shot(clip.root, self.device), self.network(segment.attributes["side"])
+        edit = ShotEdit.of(segment.keyframes(), shot, things=[FollowedThing(thing, shot) for thing in segment.things()])
+        edit.has_look |= segment.attributes["is_pair"]  # it has no keyframes: the network works alone
         coverage, invented = list[dict[str, float]](), list[float]()
         attributes = dict(made_by)
         warnings = Warnings(edit.things.followed)
@@ -61,7 +62,7 @@ class EditModel(Model):
             arrays.writing(out / "frames.zip", attributes, fast=True) as writer,
             background_writer(writer.append) as save,
         ):
-            for drawn in _rendered(edit, network, part.frames, warnings):
+            for drawn in _render_with_warnings(edit, network, segment.frames, warnings):
                 save("rgb", drawn.rgb)
                 for n, matte in enumerate(drawn.mattes.values()):
                     save(f"matte_{n}", matte)
@@ -75,22 +76,22 @@ class EditModel(Model):
             if edit.regions or edit.things.followed:
                 attributes["warnings"] = [*warnings]
                 attributes["coverage_of"] = {
-                    name: [one[name] for one in coverage] for name in coverage[0] if name != "grade"
+                    name: [by_layer[name] for by_layer in coverage] for name in coverage[0] if name != "grade"
                 }
         for t, lut in edit.luts.items():
             if not any(lut is other for earlier, other in edit.luts.items() if earlier < t):
                 (out / f"grade_{shot.numbers[t]:04d}.cube").write_text(lut.as_cube())
 
     def generate(self, maps: GivenMaps, *, seed: int = 0, full_size: bool = False) -> Iterator[Picture]:
-        """The maps of an edit are the frames themselves."""
-        return self.translate(one["picture"] for one in self._convert_maps(maps))
+        """Returns the edited frames. The maps of an edit are the frames themselves."""
+        return self.translate(frame_maps["picture"] for frame_maps in self._convert_maps(maps))
 
     def translate_for_writing(self, recording: Recording, options: Options) -> Iterator[np.ndarray]:
-        """Frames are RGBA if something is cut out."""
+        """Returns the edited frames with all their bits. They are RGBA if something is cut out."""
         if recording.bits <= 8 or recording.format.has_alpha:
-            results = ((drawn.rgb, drawn) for drawn in self._drawn(recording))
+            results = ((drawn.rgb, drawn) for drawn in self._draw_frames(recording))
         else:
-            both = zip(self._drawn(recording), recording.stored(), strict=True)
+            both = zip(self._draw_frames(recording), recording.stored(), strict=True)
             results = ((at_full_depth(drawn, image.colours()), drawn) for drawn, (_, image) in both)
         return (
             with_hidden(rgb if drawn.alpha is None else as_rgba(rgb, drawn.alpha), drawn.hidden)
@@ -98,13 +99,13 @@ class EditModel(Model):
         )
 
     def _translate(self, frames: Iterable[Picture], options: Options) -> Iterator[Picture]:
-        """What is cut out is shown on black."""
+        """Returns the edited frames. What is cut out is shown on black."""
         return (
-            with_hidden(one.rgb if one.alpha is None else composite_on_black(one.rgb, one.alpha), one.hidden)
-            for one in self._drawn(frames)
+            with_hidden(drawn.rgb if drawn.alpha is None else composite_on_black(drawn.rgb, drawn.alpha), drawn.hidden)
+            for drawn in self._draw_frames(frames)
         )
 
-    def _drawn(self, frames: Iterable[Picture]) -> Iterator[Drawn]:
+    def _draw_frames(self, frames: Iterable[Picture]) -> Iterator[Drawn]:
         """Yields each frame edited, at its own size."""
         settings = self.folder.preprocessing(self.kind)
         if not settings:
@@ -115,18 +116,19 @@ class EditModel(Model):
         keyframes, marked = from_arrays(stored), MarkedFootage.from_arrays(stored)
         network = self.network(max(settings.width, settings.height))
         with arrays.temporary_folder() as temporary:
-            shots, found, things = self._survey(rereadable(frames, temporary), keyframes, settings, marked)
-            if found:
-                notice(f"keyframes that are used: {len(found)} of {len(keyframes)}, in frames {format_frames(found)}")
-            elsewhere = None if found or things else self._for_other_footage(keyframes, shots[0])
+            shots, recognized, things = self._survey(rereadable(frames, temporary), keyframes, settings, marked)
+            if recognized:
+                frame_list = format_frames(recognized)
+                notice(f"keyframes that are used: {len(recognized)} of {len(keyframes)}, in frames {frame_list}")
+            fallback_edit = None if recognized or things else self._edit_for_other_footage(keyframes, shots[0])
             missing = [
-                keyframe for keyframe in keyframes.values() if not any(keyframe is one for one in found.values())
+                keyframe for keyframe in keyframes.values() if not any(keyframe is used for used in recognized.values())
             ]
             for shot in shots:
                 own_keyframes = {
-                    t: keyframe.transferred_to(shot.frame(t)) for t, keyframe in found.items() if t in shot.frames
+                    t: keyframe.transferred_to(shot.frame(t)) for t, keyframe in recognized.items() if t in shot.frames
                 }
-                if found and not own_keyframes and not things:
+                if recognized and not own_keyframes and not things:
                     notice(
                         f"frames {shot.frames[0]} to {shot.frames[-1]} stay as they are, "
                         "because their shot has no keyframe"
@@ -135,11 +137,12 @@ class EditModel(Model):
                 cut_off = [keyframe for keyframe in missing if keyframe.shot in original_shots]
                 followed = [FollowedThing(thing, shot) for thing in things]
                 edit = (
-                    replace(elsewhere, shot=shot) if elsewhere else ShotEdit.of(own_keyframes, shot, cut_off, followed)
+                    replace(fallback_edit, shot=shot)
+                    if fallback_edit
+                    else ShotEdit.of(own_keyframes, shot, cut_off, followed)
                 )
-                for t, drawn in zip(
-                    shot.frames, _rendered(edit, network, shot.frames, Warnings(followed)), strict=True
-                ):
+                rendered = _render_with_warnings(edit, network, shot.frames, Warnings(followed))
+                for t, drawn in zip(shot.frames, rendered, strict=True):
                     yield replace(drawn, hidden=hidden_by(things, drawn.mattes, t))
 
     def _survey(
@@ -151,10 +154,10 @@ class EditModel(Model):
         """
         search = KeyframeSearch(keyframes)
         shown = track(frames, "finding keyframes and cuts", len(frames) if isinstance(frames, Sized) else None)
-        survey = FootageSurvey.of(
+        survey = FootageSurvey.from_frames(
             search.comparing(checked_frames(shown)), settings.scene_threshold, settings.ignore_flashes
         )
-        read = _reader(frames)
+        read = _range_reader(frames)
         if marked:
             marked = marked.found_in(survey.thumbnails, next(iter(read(range(1)))).shape[1::-1], self.name)
         store = Store(paths.store()) if paths.store().is_dir() else None
@@ -163,9 +166,10 @@ class EditModel(Model):
             Shot(span, read, True, numbers, store, survey.content(span), self.device)
             for span in (marked or survey).shots
         ]
-        return shots, search.found(), marked.things if marked else ()
+        return shots, search.recognized_keyframes(), marked.things if marked else ()
 
-    def _for_other_footage(self, keyframes: Keyframes, shot: Shot) -> ShotEdit:
+    def _edit_for_other_footage(self, keyframes: Keyframes, shot: Shot) -> ShotEdit:
+        """Returns the look and the grade, which are all that applies to a video without the keyframes' frames."""
         edit, applied = ShotEdit(shot, has_look=self.folder.is_trained()), []
         if edit.has_look:
             applied.append("the network alone applies the look")
@@ -193,8 +197,8 @@ class EditModel(Model):
         return change
 
 
-def _rendered(edit: ShotEdit, network: Network, frames: range, warnings: Warnings) -> Iterator[Drawn]:
-    """Also shows the progress, and names the frames in which paint or a thing is lost."""
+def _render_with_warnings(edit: ShotEdit, network: Network, frames: range, warnings: Warnings) -> Iterator[Drawn]:
+    """Yields the frames, shows the progress, and names the frames in which paint or a thing is lost."""
     numbers = edit.shot.numbers or range(frames.stop)
     for t, drawn in zip(frames, track(edit.render(network, frames), "drawing", len(frames)), strict=True):
         warnings.check(drawn, t, numbers[t])
@@ -202,7 +206,7 @@ def _rendered(edit: ShotEdit, network: Network, frames: range, warnings: Warning
     notice_all(warnings)
 
 
-def _reader(frames: Iterable[Picture]) -> Callable[[range], Iterable[Picture]]:
+def _range_reader(frames: Iterable[Picture]) -> Callable[[range], Iterable[Picture]]:
     if isinstance(frames, Recording):
         return frames.read
     if hasattr(frames, "__getitem__"):

@@ -12,10 +12,10 @@ from typing import Any
 from pipeline import params, paths, visualize
 from pipeline.apps.edit import new_things, recipes
 from pipeline.apps.edit.clips import require_same_frames
-from pipeline.apps.edit.keyframes.files import find_keyframes, note_draft, read_keyframe
-from pipeline.apps.edit.keyframes.strokes import are_strokes
-from pipeline.apps.edit.look.parts import worst_covered
-from pipeline.apps.edit.stored_parts import StoredPart
+from pipeline.apps.edit.keyframes.files import find_keyframes, read_keyframe, record_draft
+from pipeline.apps.edit.keyframes.strokes import is_strokes_file
+from pipeline.apps.edit.look.segments import worst_covered_frames
+from pipeline.apps.edit.stored_segments import StoredSegment
 from pipeline.apps.edit.survey import stored_survey
 from pipeline.clips import raw_files, trimming
 from pipeline.errors import InputError
@@ -29,7 +29,7 @@ from pipeline.params.file import load
 from pipeline.progress import notice, notice_all, track
 from pipeline.project import machine, new_dataset
 
-POSITIONS = (0.1, 0.5, 0.9)
+KEYFRAME_POSITIONS = (0.1, 0.5, 0.9)
 """Where the keyframes of a shot are, as shares of its length."""
 SHORT_SHOT = 20
 """A shot with fewer frames gets one keyframe."""
@@ -45,7 +45,9 @@ def run(
     truth: Path | None = None,
     masks: Mapping[str, Sequence[Path]] | None = None,
 ) -> None:
-    """`edited`: a folder of keyframes, or all frames after the edit.
+    """Adds the data set of an edit to params.yaml, and prints what it has.
+
+    `edited`: a folder of keyframes, or all frames after the edit.
     `truth`: all frames after the edit, only to score the result.
 
     `masks`: the masks of things, by what is done with them.
@@ -53,16 +55,16 @@ def run(
     new_dataset.require_new(name, load(paths.PARAMS))
     path, edited = _footage_and_edit(path, edited)
     recording = open_footage(path)
-    things = new_things.find(masks or {}, recording)
+    things = new_things.find_things(masks or {}, recording)
     if things:
         outputs.require_new_folder("the folder for the masks", paths.things(name))
     notice_all(describe_losses(recording, is_prores=any(thing.do == "cut_out" for thing in things.values())))
 
     folder: Path | None = paths.keyframes(name)
     if edited is None and things:
-        about_keyframes = f"none; `vid2vid keys {name} --frame NUMBER` writes a frame to paint on"
+        keyframes_summary = f"none; `vid2vid keys {name} --frame NUMBER` writes a frame to paint on"
     elif edited is None:
-        about_keyframes = _choose_keyframes(paths.keyframes(name), recording)
+        keyframes_summary = _choose_keyframes(paths.keyframes(name), recording)
     elif edited.is_file() or _is_edited_throughout(open_footage(edited), recording):
         if things:
             raise InputError(
@@ -70,24 +72,24 @@ def run(
             )
         require_same_frames(open_footage(edited), recording)
         folder, truth = None, edited
-        about_keyframes = "the first four fifths of the pair are learned from, and the rest is scored"
+        keyframes_summary = "the first four fifths of the pair are learned from, and the rest is scored"
     else:
-        about_keyframes = _copy_keyframes(edited, paths.keyframes(name), recording)
+        keyframes_summary = _copy_keyframes(edited, paths.keyframes(name), recording)
 
     recipe = recipes.QUICK_EDIT if quick else recipes.GOOD_EDIT
-    source = _source(path, folder, truth, recipe) | (
-        {"things": {name: thing.settings for name, thing in things.items()}} if things else {}
-    )
-    about_things = new_things.copy(things, paths.things(name), recording) if things else ""
-    new_dataset.add(name, _settings(name, source, recipe, fitting_size(recording.size, recipe.side)))
+    source = _source_settings(path, folder, truth, recipe)
+    if things:
+        source["things"] = {thing_name: thing.settings for thing_name, thing in things.items()}
+    things_summary = new_things.copy_masks(things, paths.things(name), recording) if things else ""
+    new_dataset.add(name, _dataset_settings(name, source, recipe, fitting_size(recording.size, recipe.side)))
     if not quick:
         machine.use_gpus()
     rate = f"; its rate is source.frames_per_second, now {DEFAULT_RATE}" if isinstance(recording, FrameFolder) else ""
     print(f"{paths.PARAMS} has {name} now:")
     print(f"  footage   {len(recording)} frames of {recording.width}x{recording.height}{rate}")
-    print(f"  keyframes {about_keyframes}")
+    print(f"  keyframes {keyframes_summary}")
     if things:
-        return print(f"  things    {about_things}")
+        return print(f"  things    {things_summary}")
     time = recipes.expected_edit_time(recipe.train, len(recording), recording.size)
     print(
         f"  time      {time}" + (" for a look, such as colouring; paint and grades need no training" if folder else "")
@@ -97,12 +99,8 @@ def run(
 def add_empty(name: str, path: Path) -> None:
     """Adds a data set without keyframes or things, and reads only the first frame. `vid2vid edit` fills it."""
     recording, recipe = open_footage(path), recipes.QUICK_EDIT
-    new_dataset.add(
-        name,
-        _settings(
-            name, _source(path, paths.keyframes(name), None, recipe), recipe, fitting_size(recording.size, recipe.side)
-        ),
-    )
+    source = _source_settings(path, paths.keyframes(name), None, recipe)
+    new_dataset.add(name, _dataset_settings(name, source, recipe, fitting_size(recording.size, recipe.side)))
     paths.keyframes(name).mkdir(parents=True, exist_ok=True)
 
 
@@ -118,7 +116,9 @@ def _footage_and_edit(path: Path, edited: Path | None) -> tuple[Path, Path | Non
     return path / "train_A", path / "train_B"
 
 
-def _source(path: Path, keyframes: Path | None, truth: Path | None, recipe: recipes.EditRecipe) -> dict[str, Any]:
+def _source_settings(
+    path: Path, keyframes: Path | None, truth: Path | None, recipe: recipes.EditRecipe
+) -> dict[str, Any]:
     return {
         "kind": "edit",
         "path": str(path),
@@ -133,7 +133,9 @@ def _source(path: Path, keyframes: Path | None, truth: Path | None, recipe: reci
     }
 
 
-def _settings(name: str, source: dict[str, Any], recipe: recipes.EditRecipe, size: tuple[int, int]) -> dict[str, Any]:
+def _dataset_settings(
+    name: str, source: dict[str, Any], recipe: recipes.EditRecipe, size: tuple[int, int]
+) -> dict[str, Any]:
     return {
         "source": source,
         "clips": {"width": size[0], "height": size[1]},
@@ -153,20 +155,21 @@ def open_footage(path: Path, *, accurate: bool = True) -> Recording:
 
 
 def _is_edited_throughout(edited: Recording, recording: Recording) -> bool:
-    """A folder with all frames may also have only a few edited ones."""
+    """Returns whether most frames of `edited` differ from the footage.
+
+    A folder with all frames may also have only a few edited ones.
+    """
     if not isinstance(edited, FrameFolder):
         return True
-    if len(edited) != len(recording) or len(edited) <= len(POSITIONS):
+    if len(edited) != len(recording) or len(edited) <= len(KEYFRAME_POSITIONS):
         return False
-    some = [round(share * (len(edited) - 1)) for share in (0.13, 0.37, 0.61, 0.83, 0.94)]
-    return (
-        sum(bool(read_keyframe(edited.path / edited.files[t], recording, t).keyframe.changed.any()) for t in some)
-        > len(some) / 2
-    )
+    samples = [round(share * (len(edited) - 1)) for share in (0.13, 0.37, 0.61, 0.83, 0.94)]
+    keyframes = (read_keyframe(edited.path / edited.files[t], recording, t).keyframe for t in samples)
+    return sum(bool(keyframe.changed.any()) for keyframe in keyframes) > len(samples) / 2
 
 
 def _choose_keyframes(folder: Path, recording: Recording) -> str:
-    """No keyframe is an empty frame or one of a fade."""
+    """Writes frames of each shot to edit, but no empty frame and none of a fade. Returns a sentence about them."""
     is_clear = trimming.find(track(recording, "finding fades", len(recording))).kept
     if not is_clear.any():
         is_clear = ~is_clear
@@ -178,14 +181,15 @@ def _choose_keyframes(folder: Path, recording: Recording) -> str:
     chosen = [
         shot[round(share * (len(shot) - 1))]
         for shot in shots
-        for share in (POSITIONS if len(shot) >= SHORT_SHOT else [0.5])
+        for share in (KEYFRAME_POSITIONS if len(shot) >= SHORT_SHOT else [0.5])
     ]
-    names = [_write_frame(folder, recording, t).name for t in chosen]
+    names = [write_frame(folder, recording, t).name for t in chosen]
     listed = ", ".join(names) if len(names) <= 6 else f"{len(names)} frames of {len(shots)} shots"
     return f"{folder}/ has {listed}: edit one or more in any program, and save them there"
 
 
 def _copy_keyframes(edited: Path, folder: Path, recording: Recording) -> str:
+    """Copies the edited frames into the project. Returns a sentence about them."""
     files, notices = find_keyframes(edited, recording_files(raw_files.names(edited)), recording)
     notice_all(notices)
     if not files:
@@ -201,33 +205,32 @@ def _copy_keyframes(edited: Path, folder: Path, recording: Recording) -> str:
     return f"{len(files)}, copied to {folder}/: make further changes there"
 
 
-def _write_frame(folder: Path, recording: Recording, t: int, result: Picture | None = None) -> Path:
+def write_frame(folder: Path, recording: Recording, t: int, result: Picture | None = None) -> Path:
     """Writes the `result` so far, or else the frame as it was filmed. Never replaces a file."""
     file = folder / f"frame_{recording.numbers[t]:04d}.png"
     if not file.exists():
         if result is not None:
             folder.mkdir(parents=True, exist_ok=True)
-            note_draft(folder, result)
+            record_draft(folder, result)
         with outputs.replacing(file) as unfinished:
             visualize.save(unfinished, read_frame(recording, t) if result is None else result)
     return file
 
 
-def _parts(dataset: str) -> list[StoredPart]:
+def _segments_of_last_result(dataset: str) -> list[StoredSegment]:
     """Returns the test clips of the last run, if it has got as far as a result."""
-    clips, made = paths.stage(dataset, "clips"), paths.stage(dataset, "synthesize")
-    if not (paths.manifest(clips).is_file() and paths.manifest(made).is_file()):
+    clips, synthesized = paths.stage(dataset, "clips"), paths.stage(dataset, "synthesize")
+    if not (paths.manifest(clips).is_file() and paths.manifest(synthesized).is_file()):
         return []
-    parts = [StoredPart(clips / row["clip"]) for row in manifest.clips(clips, "test")]
-    return parts if [part.folder.name for part in parts] == [*manifest.keys(made)] else []
+    segments = [StoredSegment(clips / row["clip"]) for row in manifest.clips(clips, "test")]
+    return segments if [segment.folder.name for segment in segments] == [*manifest.keys(synthesized)] else []
 
 
 def _result_at(dataset: str, t: int) -> Picture | None:
-    for part in _parts(dataset):
-        if t in part.frames:
-            return arrays.reading(paths.stage(dataset, "synthesize") / part.folder.name / "frames.zip")["rgb"][
-                t - part.frames.start
-            ]
+    for segment in _segments_of_last_result(dataset):
+        if t in segment.frames:
+            file = paths.stage(dataset, "synthesize") / segment.folder.name / "frames.zip"
+            return arrays.reading(file)["rgb"][t - segment.frames.start]
     return None
 
 
@@ -240,14 +243,10 @@ def keys(dataset: str, add: int, frames: list[int]) -> None:
     source = load(paths.PARAMS).entry(dataset).source
     if not isinstance(source, params.Edit) or not source.keys:
         raise InputError(f"{dataset} has no keyframes: `vid2vid new VIDEO --task edit` makes a data set with some")
-    folder, recording = (
-        Path(source.keys).expanduser(),
-        open_footage(Path(source.path).expanduser(), accurate=source.accurate_colours),
-    )
-    numbers, names = (
-        recording.numbers,
-        [name for name in filter_images(raw_files.names(folder)) if not are_strokes(name)],
-    )
+    folder = Path(source.keys).expanduser()
+    recording = open_footage(Path(source.path).expanduser(), accurate=source.accurate_colours)
+    numbers = recording.numbers
+    names = [name for name in filter_images(raw_files.names(folder)) if not is_strokes_file(name)]
     if add < 0 or not all(number in numbers for number in frames):
         raise InputError(f"--add must be 0 or more, and --frame one of {numbers[0]} to {numbers[-1]}")
     taken = [numbers.index(number) for name in names for number in likeliest_numbers(name)[:1] if number in numbers]
@@ -260,18 +259,20 @@ def keys(dataset: str, add: int, frames: list[int]) -> None:
                 f"first `vid2vid run {dataset}`, or use --frame"
             )
         coverage = dict(json.loads(metrics.read_text())["coverage"])
-        keyframe_times = (parts[0].attributes["keys"] if (parts := _parts(dataset)) else taken) or [0]
+        keyframe_times = (
+            segments[0].attributes["keys"] if (segments := _segments_of_last_result(dataset)) else taken
+        ) or [0]
         waiting = {*taken, *chosen}  # some of them may not be edited yet
-        chosen += [t for t in worst_covered(coverage, keyframe_times, add + len(waiting)) if t not in waiting][:add]
-    used = {numbers[t] for part in _parts(dataset)[:1] for t in part.attributes["keys"]}
+        worst = worst_covered_frames(coverage, keyframe_times, add + len(waiting))
+        chosen += [t for t in worst if t not in waiting][:add]
+    used = {numbers[t] for segment in _segments_of_last_result(dataset)[:1] for t in segment.attributes["keys"]}
     for name in names:
         state = "a keyframe" if used & {*likeliest_numbers(name)} else "no keyframe"
         print(f"{folder / name}: {state} in the last run" if used else folder / name)
     for t in chosen:
         result = _result_at(dataset, t)
         advice = "" if result is None else "; delete it first to get the result so far"
-        print(
-            f"{_write_frame(folder, recording, t, result)}: {f'it is there already{advice}' if t in taken else 'new'}"
-        )
+        state = f"it is there already{advice}" if t in taken else "new"
+        print(f"{write_frame(folder, recording, t, result)}: {state}")
     if chosen:
         print(f"Edit the new frames, then: vid2vid run {dataset}")

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from pipeline.apps.edit.things.mask_files import by_frame, too_large
+from pipeline.apps.edit.things.mask_files import files_by_frame, oversize_notices
 from pipeline.clips.sources import sequence_name
 from pipeline.errors import InputError
 from pipeline.io import folders, outputs
@@ -16,8 +16,8 @@ from pipeline.io.images.files import filter_images
 from pipeline.io.recording import Recording
 from pipeline.progress import notice, notice_all
 
-DONE = {"remove": "removed", "cut_out": "cut out", "blur": "blurred"}
-NEWER = {"remove": "shadow", "cut_out": "steady"}
+PAST_PARTICIPLES = {"remove": "removed", "cut_out": "cut out", "blur": "blurred"}
+NEWER_SETTINGS = {"remove": "shadow", "cut_out": "steady"}
 """Settings that are off by default, so that older edits keep their results."""
 
 
@@ -28,11 +28,13 @@ class NewThing:
 
     @property
     def settings(self) -> str | dict[str, object]:
-        return {"do": self.do, NEWER[self.do]: True} if self.do in NEWER else self.do
+        return {"do": self.do, NEWER_SETTINGS[self.do]: True} if self.do in NEWER_SETTINGS else self.do
 
 
-def find(given: Mapping[str, Sequence[Path]], recording: Recording) -> dict[str, NewThing]:
-    """`given`: the masks or folders of masks for each action.
+def find_things(given: Mapping[str, Sequence[Path]], recording: Recording) -> dict[str, NewThing]:
+    """Returns the things that these masks mark, by their name.
+
+    `given`: the masks or folders of masks for each action.
 
     Files of one folder that differ only in number are one thing.
     """
@@ -48,7 +50,7 @@ def find(given: Mapping[str, Sequence[Path]], recording: Recording) -> dict[str,
         )
         if not filter_images([file.name for file in files]):
             raise InputError(f"{option} {path} needs a mask as an image, such as a PNG file, or a folder of them")
-        name = _name_of(path)
+        name = _thing_name(path)
         thing = things.setdefault(name, NewThing(do, []))
         if thing.do != do or any(file.parent != files[0].parent for file in thing.files):
             raise InputError(
@@ -56,8 +58,8 @@ def find(given: Mapping[str, Sequence[Path]], recording: Recording) -> dict[str,
             )
         things[name].files.extend(files)
     for name, thing in things.items():
-        masks = read_masks(by_frame(thing.files, recording, may_shift=True), recording.size)
-        notice_all(too_large(masks, name))
+        masks = read_masks(files_by_frame(thing.files, recording, may_shift=True), recording.size)
+        notice_all(oversize_notices(masks, name))
         if not any(mask.any() for mask in masks.values()):
             raise InputError(
                 f"{thing.files[0]} is empty: make {name} white and all else black, or all else transparent"
@@ -65,12 +67,15 @@ def find(given: Mapping[str, Sequence[Path]], recording: Recording) -> dict[str,
     return things
 
 
-def copy(things: Mapping[str, NewThing], folder: Path, recording: Recording) -> str:
-    """Returns a sentence about them. A copy gets a new name if its number is not that of its frame."""
+def copy_masks(things: Mapping[str, NewThing], folder: Path, recording: Recording) -> str:
+    """Copies the masks into the folder, and returns a sentence about the things.
+
+    A copy gets a new name if its number is not that of its frame.
+    """
     with outputs.replacing(folder) as unfinished:
         for name, thing in things.items():
             (unfinished / name).mkdir(parents=True)
-            for t, file in by_frame(thing.files, recording, may_shift=True).items():
+            for t, file in files_by_frame(thing.files, recording, may_shift=True).items():
                 number, kept = recording.numbers[t], file.name
                 if likeliest_numbers(file.name)[0] != number:
                     notice(
@@ -79,20 +84,18 @@ def copy(things: Mapping[str, NewThing], folder: Path, recording: Recording) -> 
                     )
                     kept = f"frame_{number:04d}{file.suffix}"
                 shutil.copyfile(file, unfinished / name / kept)
-    listed = ", ".join(f"{name} is {DONE[thing.do]}" for name, thing in things.items())
+    listed = ", ".join(f"{name} is {PAST_PARTICIPLES[thing.do]}" for name, thing in things.items())
     return f"{listed}; the masks are copied to {folder}/: add further ones there"
 
 
-def _name_of(path: Path) -> str:
-    """horse_0010.png -> horse, and face2_0010.png -> face2"""
+def _thing_name(path: Path) -> str:
+    """Returns the name without its frame number: horse_0010.png -> horse, and face2_0010.png -> face2."""
     if path.is_dir():
         return sequence_name(path.resolve().name) or "thing"
     longest = max(
         reversed([*re.finditer(r"[ _.-]*(?:frame[ _.-]?)?(\d+)", path.stem)]),
-        key=lambda found: len(found[1]),
+        key=lambda match: len(match[1]),
         default=None,
     )
-    return (
-        sequence_name(path.stem[: longest.start()] + path.stem[longest.end() :] if longest else path.stem).strip("_")
-        or "thing"
-    )
+    without_number = path.stem[: longest.start()] + path.stem[longest.end() :] if longest else path.stem
+    return sequence_name(without_number).strip("_") or "thing"

@@ -8,6 +8,8 @@ from pipeline.project.recipes import describe_time_on_two_cores
 
 @dataclass(frozen=True)
 class EditRecipe:
+    """The settings with which `vid2vid new` adds an edit."""
+
     side: int
     """The network sees frames whose longer side has at most this many pixels."""
     truth_keys: int
@@ -36,7 +38,9 @@ GOOD_EDIT = EditRecipe(side=1280, truth_keys=32, train=_edit_training(1500, 700)
 
 
 def expected_edit_time(train: dict[str, Any], num_frames: int, size: tuple[int, int]) -> str:
-    """Two cores take 0.06 seconds for a plain step, and 0.2 with the perceptual loss.
+    """Returns in words how long the training and the drawing of a look take.
+
+    Two cores take 0.06 seconds for a plain step, and 0.2 with the perceptual loss.
 
     Starting the stages takes 40 seconds.
     """

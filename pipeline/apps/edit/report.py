@@ -1,6 +1,4 @@
-"""The report of an edit: the whole result, a slider between before and after, and the frames that need a
-keyframe most.
-"""
+"""The report of an edit: the result, a slider between before and after, and the frames that need a keyframe most."""
 
 import shutil
 from collections.abc import Mapping
@@ -14,7 +12,7 @@ from PIL import Image
 
 from pipeline import params, paths
 from pipeline.apps.edit.layers import Drawn
-from pipeline.apps.edit.look.parts import worst_covered
+from pipeline.apps.edit.look.segments import worst_covered_frames
 from pipeline.apps.edit.result import EditResult
 from pipeline.apps.edit.things import warnings
 from pipeline.apps.vision.shots import LOST
@@ -30,7 +28,7 @@ from pipeline.vision.masks import Mask
 
 SHOWN_SIDE = 1280
 """The footage before the edit and the single frames are shrunk to this size. The result keeps its own."""
-WORST, WELL_COVERED = 4, 0.99
+SHOWN_WORST_FRAMES, WELL_COVERED = 4, 0.99
 """The page shows this many frames that need a keyframe most, unless they are covered this well."""
 OUTLINE_COLOURS = (255, 214, 10), (10, 214, 255), (255, 90, 200), (120, 255, 90)
 
@@ -45,11 +43,11 @@ def run(
     dataset_name: str,
     **others: Any,
 ) -> None:
-    """The stage `report`."""
-    parts = [clips / name for name in read_index(dataset, "test")["clip"]]
+    """Writes the result and the page of the report. This is the stage `report`."""
+    segments = [clips / name for name in read_index(dataset, "test")["clip"]]
     values = score_values(others["evaluate"], "truth")
-    values |= write_media(parts, synthesize, root, values["scores"], out, p.crf, dataset_name)
-    values |= training_values(others["train"], others["training"], synthesize / parts[0].name, out / "media")
+    values |= write_media(segments, synthesize, root, values["scores"], out, p.crf, dataset_name)
+    values |= training_values(others["train"], others["training"], synthesize / segments[0].name, out / "media")
     page.write(out, "apps/edit/report.html.j2", values | {"name": dataset_name, "key": others["made_by"]["key"]})
 
 
@@ -58,53 +56,58 @@ def write_media(
 ) -> dict[str, Any]:
     """Writes the result, the masks and the folder `media`. Returns the values for report.html.j2.
 
-    `clips` are the folders of the parts, and `name` is that of the data set.
+    `clips` are the folders of the segments, and `name` is that of the data set.
     """
     result = EditResult(clips, synthesize, root)
-    parts, recording, frames = result.parts, result.recording, result.frames
-    attributes, numbers, coverage = parts[0].attributes, recording.numbers, dict(scores["coverage"])
-    of_things = _about_things(result, name)
-    marked = {*attributes["keys"], *(t for thing in of_things["things"] for t in thing["marked"])}
-    worst = [] if attributes["is_pair"] else worst_covered(coverage, marked, WORST)
+    segments, recording, frames = result.segments, result.recording, result.frames
+    attributes, numbers, coverage = segments[0].attributes, recording.numbers, dict(scores["coverage"])
+    thing_values = _thing_values(result, name)
+    marked = {*attributes["keys"], *(t for thing in thing_values["things"] for t in thing["marked"])}
+    worst = [] if attributes["is_pair"] else worst_covered_frames(coverage, marked, SHOWN_WORST_FRAMES)
     worst = [t for t in worst if coverage[t] < (WELL_COVERED if attributes["keys"] else LOST)]
     _write_videos(result, out, crf=crf, stills={frames[0], *worst})
     if isinstance(recording, Video) and recording.display.curve:
-        of_things["warnings"].append(next(describe_picture_losses(recording, is_prores=False)))
-    if of_things["warnings"]:
-        paths.warnings(out).write_text("".join(f"{line}\n" for line in of_things["warnings"]), encoding="utf-8")
+        thing_values["warnings"].append(next(describe_picture_losses(recording, is_prores=False)))
+    if thing_values["warnings"]:
+        paths.warnings(out).write_text("".join(f"{line}\n" for line in thing_values["warnings"]), encoding="utf-8")
 
-    def x_of(t: int) -> float:
+    def x_position(t: int) -> float:
         """Returns the place of a frame in a curve, from 0 to 100."""
         return round(100 * (t - frames[0]) / max(1, len(frames) - 1), 2)
 
     def curve(name: str, values: list[Any]) -> dict[str, Any]:
-        """`values`: pairs of a frame and its coverage."""
+        """Returns what the page shows of a layer's coverage. `values` are pairs of a frame and its coverage."""
         lost = [numbers[t] for t, value in values if value < LOST]
-        points = " ".join(f"{x_of(t):.2f},{100 * (1 - value):.1f}" for t, value in values)
-        own = next((thing["marked"] for thing in of_things["things"] if warnings.title(thing["name"]) == name), None)
-        marks = [{"number": numbers[t], "x": x_of(t)} for t in (attributes["keys"] if own is None else own)]
-        said = format_frames(lost, most=6) if name not in ("", "look") else ""
+        points = " ".join(f"{x_position(t):.2f},{100 * (1 - value):.1f}" for t, value in values)
+        mask_frames = next(
+            (thing["marked"] for thing in thing_values["things"] if warnings.coverage_name(thing["name"]) == name), None
+        )
+        marks = [
+            {"number": numbers[t], "x": x_position(t)}
+            for t in (attributes["keys"] if mask_frames is None else mask_frames)
+        ]
+        lost_frames = format_frames(lost, most=6) if name not in ("", "look") else ""
         return {
             "name": name,
             "points": points,
-            "lost": said,
+            "lost": lost_frames,
             "marks": marks,
-            "marked_by": "keys" if own is None else "masks",
+            "marked_by": "keys" if mask_frames is None else "masks",
         }
 
-    unedited = [part.frames for part in parts if part.attributes["stays"]]
+    unedited = [segment.frames for segment in segments if segment.attributes["stays"]]
     return {
-        **of_things,
+        **thing_values,
         "has_alpha": result.has_alpha,
         "size": recording.size,
         "first": frames[0],
         "ends": [numbers[frames[0]], numbers[frames[-1]]],
         "is_pair": attributes["is_pair"],
-        "keys": [{"number": numbers[t], "x": x_of(t)} for t in attributes["keys"]],
+        "keys": [{"number": numbers[t], "x": x_position(t)} for t in attributes["keys"]],
         "notices": attributes["notices"],
         "unedited": [f"{numbers[span[0]]} to {numbers[span[-1]]}" for span in unedited],
         "edited_frames": len(frames) - sum(map(len, unedited)),
-        "found": list(dict.fromkeys(line for part in parts for line in part.attributes.get("found", []))),
+        "found": list(dict.fromkeys(line for segment in segments for line in segment.attributes.get("found", []))),
         "grades": _copy_grades(synthesize, out),
         "coverages": [
             curve(name, values) for name, values in scores.get("coverage_of", {"": scores["coverage"]}).items()
@@ -114,14 +117,12 @@ def write_media(
 
 
 def _write_videos(result: EditResult, out: Path, *, crf: int, stills: set[int]) -> None:
-    """Writes the result, a smaller copy of the footage with outlines, and pictures of both for the frames
-    in `stills`.
-    """
+    """Writes the result, a smaller copy of the footage with outlines, and pictures of both for the `stills`."""
     media, size = out / "media", fitting_size(result.recording.size, SHOWN_SIDE)
     media.mkdir(exist_ok=True)
 
     def write_before(t: int, frame: Drawn) -> None:
-        before = _outlined(resized(frame.filmed, size), frame.mattes)
+        before = _with_outlines(resized(frame.filmed, size), frame.mattes)
         append(before)
         if t in stills:
             Image.fromarray(before).save(media / f"{t}.before.jpg", quality=90)
@@ -134,10 +135,10 @@ def _write_videos(result: EditResult, out: Path, *, crf: int, stills: set[int]) 
         result.write(out, crf, on_frame)
 
 
-def _outlined(rgb: Picture, found: Mapping[str, Mask]) -> Picture:
-    """The picture may be smaller than the mattes."""
-    rgb = rgb.copy() if found else rgb
-    for matte, colour in zip(found.values(), cycle(OUTLINE_COLOURS), strict=False):
+def _with_outlines(rgb: Picture, mattes: Mapping[str, Mask]) -> Picture:
+    """Returns the picture with the outline of each matte. The picture may be smaller than the mattes."""
+    rgb = rgb.copy() if mattes else rgb
+    for matte, colour in zip(mattes.values(), cycle(OUTLINE_COLOURS), strict=False):
         inside = (resized(matte, rgb.shape[1::-1]) > 127).astype(np.uint8)
         cv2.drawContours(
             rgb, cv2.findContours(inside, cv2.RETR_LIST, cv2.CHAIN_APPROX_SIMPLE)[0], -1, colour, 2, cv2.LINE_AA
@@ -145,12 +146,16 @@ def _outlined(rgb: Picture, found: Mapping[str, Mask]) -> Picture:
     return rgb
 
 
-def _about_things(result: EditResult, dataset: str) -> dict[str, Any]:
+def _thing_values(result: EditResult, dataset: str) -> dict[str, Any]:
     things, numbers = [], result.recording.numbers
-    for n, of_parts in enumerate(zip(*(part.attributes.get("things", []) for part in result.parts), strict=True)):
+    for n, in_segments in enumerate(
+        zip(*(segment.attributes.get("things", []) for segment in result.segments), strict=True)
+    ):
         colour = "#{:02x}{:02x}{:02x}".format(*OUTLINE_COLOURS[n % len(OUTLINE_COLOURS)])
-        marked = [t for one in of_parts for t in one["masks"]]
-        things.append({"name": of_parts[0]["name"], **of_parts[0]["settings"], "colour": colour, "marked": marked})
+        marked = [t for entry in in_segments for t in entry["masks"]]
+        things.append(
+            {"name": in_segments[0]["name"], **in_segments[0]["settings"], "colour": colour, "marked": marked}
+        )
     lines = [line for file in result.files for line in file.attributes.get("warnings", [])]
     if any(thing["do"] == "blur" for thing in things):
         lines.append(warnings.ORIGINALS.format(dataset=dataset))

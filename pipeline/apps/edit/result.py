@@ -1,6 +1,4 @@
-"""The result of an edit: joins the parts that the stage `synthesize` has drawn, and writes them as a video like the
-footage.
-"""
+"""Joins the segments of an edit that the stage `synthesize` has drawn, and writes them as a video like the footage."""
 
 from collections.abc import Callable, Iterator
 from contextlib import nullcontext
@@ -12,7 +10,7 @@ import numpy as np
 
 from pipeline.apps.edit.keyframes.keyframe import transfer_change
 from pipeline.apps.edit.layers import Drawn
-from pipeline.apps.edit.stored_parts import StoredPart
+from pipeline.apps.edit.stored_segments import StoredSegment
 from pipeline.apps.edit.things.effects import hidden_by
 from pipeline.apps.edit.things.pixels import on_chessboard
 from pipeline.apps.vision.cut_outs import as_rgba
@@ -26,11 +24,11 @@ from pipeline.progress import track
 
 class EditResult:
     def __init__(self, clips: list[Path], synthesize: Path, root: Path) -> None:
-        """`clips` are the folders of the parts, in order. `root` is the folder of the raw files."""
-        self.parts = [StoredPart(clip) for clip in clips]
+        """Opens the result. `clips` are the folders of the segments, in order, and `root` is that of the raw files."""
+        self.segments = [StoredSegment(clip) for clip in clips]
         self.files = [arrays.reading(synthesize / clip.name / "frames.zip") for clip in clips]
-        self.frames = range(self.parts[0].frames.start, self.parts[-1].frames.stop)
-        self.recording = self.parts[0].recording(root)
+        self.frames = range(self.segments[0].frames.start, self.segments[-1].frames.stop)
+        self.recording = self.segments[0].recording(root)
         """With the reader that the stages have used."""
         self._accurate = self.recording
         """With the accurate reader. That of older data sets is too dark."""
@@ -40,7 +38,7 @@ class EditResult:
 
     def __iter__(self) -> Iterator[Drawn]:
         """Yields each frame as the stage has stored it."""
-        names = [thing["name"] for thing in self.parts[0].attributes.get("things", [])]
+        names = [thing["name"] for thing in self.segments[0].attributes.get("things", [])]
         stored = ((file, n) for file in self.files for n in range(len(file["rgb"])))
         for filmed, (file, n) in zip(read_ahead(self.recording.read(self.frames)), stored, strict=True):
             mattes = {name: file[f"matte_{number}"][n] for number, name in enumerate(names)}
@@ -52,18 +50,16 @@ class EditResult:
         Of a pair of videos, only the end is edited, so it cannot have their sound.
         """
         is_whole_video = isinstance(self._accurate, Video) and len(self.frames) == len(self._accurate)
-        return (
-            {"like": self._accurate}
-            if is_whole_video
-            else {"frames_per_second": self.parts[0].attributes["frames_per_second"]}
-        )
+        if is_whole_video:
+            return {"like": self._accurate}
+        return {"frames_per_second": self.segments[0].attributes["frames_per_second"]}
 
     def write(self, out: Path, crf: int, on_frame: Callable[[int, Drawn], None]) -> None:
         """Writes result.mp4, result.mov if something is cut out, and the masks.
 
         `on_frame` gets each frame of result.mp4.
         """
-        has_look = bool(manifest.clips(self.parts[0].folder.parent, "train"))
+        has_look = bool(manifest.clips(self.segments[0].folder.parent, "train"))
         options = {**self.timing(), "crf": crf, "generated": has_look, "edited": True}
         with (
             writing_video(out / "result.mp4", **options) as append,
@@ -72,7 +68,7 @@ class EditResult:
             else nullcontext() as append_cut_out,
         ):
             for t, frame in zip(
-                track(self.frames, "result.mp4", len(self.frames)), read_ahead(self._for_writing()), strict=True
+                track(self.frames, "result.mp4", len(self.frames)), read_ahead(self._frames_for_writing()), strict=True
             ):
                 if append_cut_out and frame.alpha is not None:
                     rgba = as_rgba(frame.rgb, frame.alpha)
@@ -82,12 +78,12 @@ class EditResult:
                 _save_masks(out / "masks", self._accurate.numbers[t], frame)
                 on_frame(t, frame)
 
-    def _for_writing(self) -> Iterator[Drawn]:
-        """Sets `hidden`, the pixels that are blurred, removed or cut away.
+    def _frames_for_writing(self) -> Iterator[Drawn]:
+        """Yields the frames with `hidden` set: the pixels that are blurred, removed or cut away.
 
         Also corrects frames that were read too dark.
         """
-        things = self.parts[0].things()
+        things = self.segments[0].things()
         accurate = None if self._accurate is self.recording else self._accurate.read(self.frames)
         for t, frame in zip(self.frames, self, strict=True):
             filmed, rgb, hidden = frame.filmed, frame.rgb, hidden_by(things, frame.mattes, t)

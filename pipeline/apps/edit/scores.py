@@ -1,6 +1,4 @@
-"""Scores an edit: how much it flickers, how well the keyframes cover each frame, and how near it is to the truth, if
-there is one.
-"""
+"""Scores an edit: its flicker, how well the keyframes cover each frame, and how near it is to the truth, if any."""
 
 import json
 from collections import defaultdict
@@ -27,22 +25,22 @@ NEAR_KEYFRAME = 3
 
 
 def run(clips: Path, dataset: Path, synthesize: Path, root: Path, out: Path) -> None:
-    """The stage `evaluate`."""
-    parts = [clips / name for name in read_index(dataset, "test")["clip"]]
-    (out / "metrics.json").write_text(json.dumps(score(parts, synthesize, root)) + "\n")
+    """Writes metrics.json. This is the stage `evaluate`."""
+    segments = [clips / name for name in read_index(dataset, "test")["clip"]]
+    (out / "metrics.json").write_text(json.dumps(score(segments, synthesize, root)) + "\n")
 
 
 def score(clips: list[Path], synthesize: Path, root: Path) -> dict[str, Any]:
-    """Returns the content of metrics.json. `clips` are the folders of the parts, and `root` that of the raw files."""
+    """Returns the content of metrics.json. `clips` are the segments' folders, and `root` that of the raw files."""
     result = EditResult(clips, synthesize, root)
-    parts = result.parts
-    keyframes = parts[0].attributes["keys"]
+    segments = result.segments
+    keyframes = segments[0].attributes["keys"]
     coverage = dict(
         zip(result.frames, (value for file in result.files for value in file.attributes["coverage"]), strict=True)
     )
     measured = defaultdict[tuple[str, str], list[float]](list)  # by method and name
     before: dict[str, Picture] = {}
-    for t, videos in track(read_ahead(_frames(result)), "scores", len(coverage)):
+    for t, videos in track(read_ahead(_frames_by_method(result)), "scores", len(coverage)):
         if REAL in videos and all(abs(t - keyframe) > NEAR_KEYFRAME for keyframe in keyframes):
             for method, rgb in videos.items():
                 measured[method, "squared_error"].append(
@@ -59,28 +57,29 @@ def score(clips: list[Path], synthesize: Path, root: Path) -> dict[str, Any]:
     for (method, metric), values in measured.items():
         mean = float(np.mean(values))
         scores[method] |= {"psnr": psnr(mean)} if metric == "squared_error" else {metric: mean}
-    if not parts[0].attributes["is_pair"]:
+    if not segments[0].attributes["is_pair"]:
         scores["vid2vid"]["coverage"] = float(np.mean([*coverage.values()]))
     test = {"clips": len(clips), "frames": len(coverage), "given_frames": sum(t in coverage for t in keyframes)}
     of_layers = defaultdict[str, list[tuple[int, float]]](list)
-    for part, file in zip(parts, result.files, strict=True):
+    for segment, file in zip(segments, result.files, strict=True):
         for name, values in file.attributes.get("coverage_of", {}).items():
-            of_layers[name] += zip(part.frames, values, strict=True)
+            of_layers[name] += zip(segment.frames, values, strict=True)
     by_frame = {"coverage": [*coverage.items()], **({"coverage_of": of_layers} if of_layers else {})}
     return {**{method: round_scores(values) for method, values in scores.items()}, "test": test, **by_frame}
 
 
-def _frames(result: EditResult) -> Iterator[tuple[int, dict[str, Picture]]]:
+def _frames_by_method(result: EditResult) -> Iterator[tuple[int, dict[str, Picture]]]:
     """Yields the number of each frame, and its picture in the result, the footage and the truth, if there is one."""
-    files = [part.folder / "frames.zip" for part in result.parts]
+    files = [segment.folder / "frames.zip" for segment in result.segments]
     truth = (rgb for file in files if file.is_file() for rgb in arrays.reading(file)["rgb"])
     for t, frame, real in zip_longest(result.frames, result, truth):
         yield t, {"vid2vid": frame.rgb, UNEDITED: frame.filmed, **({} if real is None else {REAL: real})}
 
 
 def flicker(now: dict[str, Picture], before: dict[str, Picture]) -> dict[tuple[str, str], float]:
-    """Compares two successive frames of each method along the motion of the unedited ones, where that
-    motion is right.
+    """Returns the warping error and the flicker of the change between two successive frames of each method.
+
+    The frames are compared along the motion of the unedited ones, where that motion is right.
     """
     grey, earlier = warping.small_grey(now[UNEDITED]), warping.small_grey(before[UNEDITED])
     back = warping.optical_flow(grey, earlier)
@@ -88,6 +87,6 @@ def flicker(now: dict[str, Picture], before: dict[str, Picture]) -> dict[tuple[s
     steps = {method: now[method] - warping.warped(before[method].astype(np.float32), back) for method in now}
     # a faster step[right]
     steps = {method: step.reshape(-1, 3).compress(right.ravel(), axis=0) / 255 for method, step in steps.items()}
-    found = {(method, "warping_error"): step for method, step in steps.items()}
-    found |= {(method, "change_flicker"): step - steps[UNEDITED] for method, step in steps.items()}
-    return {keyframe: float(np.square(step).mean()) for keyframe, step in found.items() if step.size}
+    errors = {(method, "warping_error"): step for method, step in steps.items()}
+    errors |= {(method, "change_flicker"): step - steps[UNEDITED] for method, step in steps.items()}
+    return {name: float(np.square(step).mean()) for name, step in errors.items() if step.size}

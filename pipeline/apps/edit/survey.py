@@ -35,19 +35,19 @@ class FootageSurvey:
     """One hash and one thumbnail for each frame."""
 
     @classmethod
-    def of(
+    def from_frames(
         cls, frames: Iterable[Picture], threshold: float | None, ignore_flashes: bool, known_cuts: Iterable[int] = ()
     ) -> "FootageSurvey":
         hashes, thumbnails = [], []
 
-        def noted() -> Iterator[Picture]:
+        def recorded_frames() -> Iterator[Picture]:
             for rgb in frames:
                 hashes.append(pixel_hash(rgb))
                 thumbnails.append(resized(rgb, THUMBNAIL))
                 yield rgb
 
-        found = scene_cuts.find_cuts(read_ahead(noted()), threshold or np.inf, ignore_flashes=ignore_flashes)
-        return cls(np.array(sorted({*found, *known_cuts}), int), np.array(hashes), np.stack(thumbnails))
+        cuts = scene_cuts.find_cuts(read_ahead(recorded_frames()), threshold or np.inf, ignore_flashes=ignore_flashes)
+        return cls(np.array(sorted({*cuts, *known_cuts}), int), np.array(hashes), np.stack(thumbnails))
 
     @property
     def shots(self) -> list[range]:
@@ -72,18 +72,18 @@ def stored_survey(
     if stored := load_arrays(store, key):
         return FootageSurvey(**stored)
     frames = progress(recording, len(recording)) if progress else track(recording, "finding cuts", len(recording))
-    survey = FootageSurvey.of(frames, threshold, ignore_flashes, new_folders)
+    survey = FootageSurvey.from_frames(frames, threshold, ignore_flashes, new_folders)
     save_arrays(store, key, vars(survey))  # if a file has changed meanwhile, this key is never asked for again
     return survey
 
 
-def files_in(recording: Recording) -> list[Path]:
-    return (
-        [recording.path / name for name in recording.files] if isinstance(recording, FrameFolder) else [recording.path]
-    )
+def footage_files(recording: Recording) -> list[Path]:
+    if isinstance(recording, FrameFolder):
+        return [recording.path / name for name in recording.files]
+    return [recording.path]
 
 
 def _cache_key(recording: Recording, settings: object) -> str:
-    files = [(str(file.resolve()), file_version(file)) for file in files_in(recording) if file.exists()]
+    files = [(str(file.resolve()), file_version(file)) for file in footage_files(recording) if file.exists()]
     libraries = fingerprint.library_versions(fingerprint.reached_modules(__name__))
     return hashing.key_of({"survey": VERSION, "files": files, "settings": settings, **libraries, **code_of(__name__)})

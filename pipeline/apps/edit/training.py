@@ -14,6 +14,7 @@ from pipeline.runtime import allocator
 
 
 def run(clips: Path, out: Path, p: params.Train, **others: Any) -> None:
+    """Trains the network of the look, or writes an untrained one if there is no look."""
     if not manifest.clips(clips, "train"):
         return _write_untrained(out, p)
     with allocator.fast_imports():  # torch takes seconds

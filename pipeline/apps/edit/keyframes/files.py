@@ -10,7 +10,7 @@ import numpy as np
 
 from pipeline.apps.edit.keyframes.alignment import LEAST_GAIN, Misalignment, edges, likeness
 from pipeline.apps.edit.keyframes.keyframe import Keyframe, Limit, SavedAs, equal_share, with_margin
-from pipeline.apps.edit.keyframes.strokes import are_strokes
+from pipeline.apps.edit.keyframes.strokes import is_strokes_file
 from pipeline.apps.edit.layers import frames_between
 from pipeline.apps.vision.shots import pixel_hash
 from pipeline.errors import InputError
@@ -28,7 +28,7 @@ This file has a hash of each: it is no keyframe until it changes."""
 NOT_EDITED = "left out, because they are not edited"
 SAME_SHAPE = 0.01
 """By how much the aspect ratio of a keyframe may differ from that of the frames without a notice."""
-SEARCHED = 3
+SEARCH_RADIUS = 3
 """A keyframe is first compared with this many frames on each side."""
 CLEAR_PEAK = 0.7
 """A keyframe surely shows its frame if it differs from it by less than this share of its difference to each of
@@ -56,30 +56,32 @@ def find_keyframes(
     `reach`: compare a doubtful keyframe only with frames that are at most this far from its own; None = with all.
     """
     numbers, drafts = recording.numbers, read_drafts(folder)
-    found, notices, unchanged, doubtful = dict[int, Path](), list[str](), list[str](), list[_Doubtful]()
-    names = [name for name in names if not are_strokes(name)]
+    files = dict[int, Path]()
+    notices, unchanged, doubtful = list[str](), list[str](), list[_DoubtfulKeyframe]()
+    names = [name for name in names if not is_strokes_file(name)]
     for name in track(names, "reading keyframes", len(names)):
-        if (t := _frame_of(folder / name, recording)) is None:
+        if (t := _find_frame(folder / name, recording)) is None:
             notices.append(f"{name} is left out: a number in its name must be a frame, {numbers[0]} to {numbers[-1]}")
             continue
         is_draft = bool(drafts) and pixel_hash(images.read_layer(folder / name)[0]) in drafts
         if is_draft or not (file := read_keyframe(folder / name, recording, t)).keyframe.changed.any():
             unchanged.append(name)
             continue
-        if t in found:
-            raise InputError(f"{found[t]} and {folder / name} are both edits of frame {numbers[t]}: remove one")
-        found[t] = file.path
+        if t in files:
+            raise InputError(f"{files[t]} and {folder / name} are both edits of frame {numbers[t]}: remove one")
+        files[t] = file.path
         notices += file.notices
-        if not _is_peak(file.path, recording, t, CLEAR_PEAK):
-            doubtful.append(_Doubtful.of(file))
+        if not _fits_better_than_neighbours(file.path, recording, t, CLEAR_PEAK):
+            doubtful.append(_DoubtfulKeyframe.from_file(file))
     if reach is None:
-        notices += _about_numbers(doubtful, recording, range(len(recording)))
+        notices += _wrong_number_notices(doubtful, recording, range(len(recording)))
     else:
         for keyframe in doubtful:
-            notices += _about_numbers(
-                [keyframe], recording, range(len(recording))[max(keyframe.t - reach, 0) : keyframe.t + reach + 1]
-            )
-    return found, [*([f"{NOT_EDITED}: {', '.join(unchanged)}"] if unchanged else []), *notices]
+            nearby = range(len(recording))[max(keyframe.t - reach, 0) : keyframe.t + reach + 1]
+            notices += _wrong_number_notices([keyframe], recording, nearby)
+    if unchanged:
+        notices.insert(0, f"{NOT_EDITED}: {', '.join(unchanged)}")
+    return files, notices
 
 
 def read_drafts(folder: Path) -> list[str]:
@@ -87,25 +89,24 @@ def read_drafts(folder: Path) -> list[str]:
     return (folder / DRAFTS).read_text(encoding="ascii", errors="ignore").split() if (folder / DRAFTS).is_file() else []
 
 
-def note_draft(folder: Path, rgb: Picture) -> None:
+def record_draft(folder: Path, rgb: Picture) -> None:
     with (folder / DRAFTS).open("a") as file:
         file.write(f"{pixel_hash(rgb)}\n")
 
 
 def read_keyframe(path: Path, recording: Recording, t: int) -> KeyframeFile:
-    """The file may have another size than the frame, may be a little shifted or stretched, and may be a transparent
-    layer over it.
+    """Reads a file as the keyframe of frame t.
+
+    It may have another size than the frame, may be a little shifted or stretched, and may be a transparent layer over
+    it.
     """
     source = read_frame(recording, t)
     size = source.shape[1::-1]
-    rgb, alpha = _read_nearest(path, source)
-    has_stored_size = isinstance(recording, Video) and rgb.shape[:2] == (
-        recording.display.height,
-        recording.display.width,
-    )
+    rgb, alpha = _read_in_nearest_colours(path, source)
+    stored_shape = (recording.display.height, recording.display.width) if isinstance(recording, Video) else None
     # programs export such frames without stretching them
-    is_anamorphic = has_stored_size and rgb.shape[0] == source.shape[0]
-    notices = [] if is_anamorphic else _about_shape(path, rgb.shape[1::-1], size)
+    is_anamorphic = rgb.shape[:2] == stored_shape and rgb.shape[0] == source.shape[0]
+    notices = [] if is_anamorphic else _check_shape(path, rgb.shape[1::-1], size)
     if alpha is not None and alpha.min() < 255:
         if not recording.format.has_alpha or not _shows_frame(images.composite_on_black(rgb, alpha), alpha, source):
             edited = _laid_over(source, rgb, alpha)
@@ -121,17 +122,22 @@ def read_keyframe(path: Path, recording: Recording, t: int) -> KeyframeFile:
     is_resampled = rgb.shape != source.shape or images.has_profile(path)
     is_exact = any(equal_share(saved, reading) > 0.5 for reading in (small_source, *others))
     if not is_exact and (misalignment := Misalignment.find(saved, small_source)):
-        aligned = [(misalignment.undone(saved, reading), reading) for reading in (small_source, *others)]
+        aligned = [(misalignment.align(saved, reading), reading) for reading in (small_source, *others)]
         saved, _ = max(aligned, key=lambda pair: equal_share(*pair))
         is_resampled |= not misalignment.keeps_pixels
-        notices.append(f"{path.name} is {misalignment.described(compared)}, and has been aligned with its frame")
-    how = SavedAs.COMPRESSED if images.is_lossy(path) else SavedAs.RESAMPLED if is_resampled else SavedAs.LOSSLESS
+        notices.append(f"{path.name} is {misalignment.describe(compared)}, and has been aligned with its frame")
+    if images.is_lossy(path):
+        how = SavedAs.COMPRESSED
+    elif is_resampled:
+        how = SavedAs.RESAMPLED
+    else:
+        how = SavedAs.LOSSLESS
     keyframe = Keyframe.of(small_source, saved, how, others)
     return KeyframeFile(path, t, keyframe if compared == size else keyframe.transferred_to(source), notices)
 
 
-def _read_nearest(path: Path, source: Picture) -> tuple[Picture, np.ndarray | None]:
-    """Returns colours and opacity.
+def _read_in_nearest_colours(path: Path, source: Picture) -> tuple[Picture, np.ndarray | None]:
+    """Returns colours and opacity, with or without the file's colour profile, whichever fits the frame.
 
     Frames of wide-gamut video are not converted to sRGB, so a keyframe with their profile must not be.
     """
@@ -146,9 +152,10 @@ def _read_nearest(path: Path, source: Picture) -> tuple[Picture, np.ndarray | No
     return as_stored if errors[1] < min(errors[0], 3) else converted
 
 
-def _about_shape(path: Path, found: tuple[int, ...], size: tuple[int, ...]) -> list[str]:
-    stretch = abs(found[0] * size[1] / (found[1] * size[0]) - 1)
-    sizes = f"is {found[0]}x{found[1]}, but the frames are {size[0]}x{size[1]}"
+def _check_shape(path: Path, file_size: tuple[int, ...], size: tuple[int, ...]) -> list[str]:
+    """Returns a notice if the keyframe is stretched a little, and raises InputError if it is stretched much."""
+    stretch = abs(file_size[0] * size[1] / (file_size[1] * size[0]) - 1)
+    sizes = f"is {file_size[0]}x{file_size[1]}, but the frames are {size[0]}x{size[1]}"
     if stretch > MOST_STRETCHED:
         raise InputError(
             f"{path} {sizes}: resize it to their shape if it is stretched, or else save it without cropping it"
@@ -168,15 +175,13 @@ def _laid_over(source: Picture, rgb: Picture, alpha: np.ndarray) -> Picture:
 
 
 def _edges_of_keyframe(path: Path, frame: Picture) -> np.ndarray:
-    """Takes the keyframe as it was saved, at the size of the frame. A layer lies over the frame."""
+    """Returns the edges of the keyframe as it was saved, at the size of the frame. A layer lies over the frame."""
     rgb, alpha = images.read_layer(path)
     return edges(resized(rgb, frame.shape[1::-1]) if alpha is None else _laid_over(frame, rgb, alpha))
 
 
-def _frame_of(path: Path, recording: Recording) -> int | None:
-    """Returns the frame of the likeliest number in the name, unless the keyframe clearly shows that of
-    another number.
-    """
+def _find_frame(path: Path, recording: Recording) -> int | None:
+    """Returns the frame of the likeliest number in the name, unless the keyframe clearly shows that of another."""
     numbers = likeliest_numbers(path.name)
     frames = [recording.numbers.index(number) for number in numbers if number in recording.numbers]
     if len(numbers) == 1 or not frames:
@@ -185,15 +190,16 @@ def _frame_of(path: Path, recording: Recording) -> int | None:
     fits = {t: likeness(_edges_of_keyframe(path, rgb), edges(rgb)) for t, rgb in pictures.items()}
     likeliest, best = frames[0], max(frames, key=lambda t: fits[t])
     if numbers[0] not in recording.numbers:
-        return best if _is_peak(path, recording, best, 1.0) else None
+        return best if _fits_better_than_neighbours(path, recording, best, 1.0) else None
     return best if fits[best] > max(UNLIKE, fits[likeliest] + _likeness_margin(fits[likeliest])) else likeliest
 
 
-def _is_peak(path: Path, recording: Recording, t: int, share: float) -> bool:
-    """Returns whether the keyframe differs from frame t by at most this share of its difference to each frame around
-    it.
+def _fits_better_than_neighbours(path: Path, recording: Recording, t: int, share: float) -> bool:
+    """Returns whether the keyframe fits frame t better than the frames around it.
+
+    Its difference to frame t may be at most `share` of its difference to each of them.
     """
-    around = range(max(t - SEARCHED, 0), min(t + SEARCHED + 1, len(recording)))
+    around = range(max(t - SEARCH_RADIUS, 0), min(t + SEARCH_RADIUS + 1, len(recording)))
     frames = dict(zip(around, recording.read(around), strict=True))
     wanted = _edges_of_keyframe(path, frames[t])
     differences = {other: 1 - likeness(wanted, edges(rgb)) for other, rgb in frames.items()}
@@ -202,7 +208,7 @@ def _is_peak(path: Path, recording: Recording, t: int, share: float) -> bool:
 
 
 @dataclass(frozen=True)
-class _Doubtful:
+class _DoubtfulKeyframe:
     """A keyframe that may show another frame than its name says."""
 
     name: str
@@ -213,12 +219,12 @@ class _Doubtful:
     """Its likeness to frame t after it has been aligned."""
 
     @classmethod
-    def of(cls, file: KeyframeFile) -> "_Doubtful":
+    def from_file(cls, file: KeyframeFile) -> "_DoubtfulKeyframe":
         aligned_fit = likeness(edges(file.keyframe.edited), edges(file.keyframe.source))
         return cls(file.path.name, file.t, _edges_of_keyframe(file.path, file.keyframe.source), aligned_fit)
 
 
-def _about_numbers(keyframes: list[_Doubtful], recording: Recording, frames: range) -> Iterator[str]:
+def _wrong_number_notices(keyframes: list[_DoubtfulKeyframe], recording: Recording, frames: range) -> Iterator[str]:
     """Compares keyframes with these frames.
 
     Yields a notice for each keyframe that fits another frame better, or none.
@@ -256,6 +262,5 @@ def with_settings(keyframe: Keyframe, t: int, settings: Mapping[str, Any], recor
             x, y = np.add(limit["at"], 0.5) / recording.size
             frames = frames_between(limit["frames"], recording.numbers) if limit["frames"] else range(0)
             limits.append(Limit(float(x), float(y), frames.start - t, frames.stop - t, limit.get("strokes", False)))
-    return replace(
-        keyframe, carry=settings.get("carry_at", {}).get(number, settings.get("carry", "look")), limits=tuple(limits)
-    )
+    carry = settings.get("carry_at", {}).get(number, settings.get("carry", "look"))
+    return replace(keyframe, carry=carry, limits=tuple(limits))

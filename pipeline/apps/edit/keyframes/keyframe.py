@@ -84,7 +84,7 @@ class Keyframe:
 
     @classmethod
     def unedited(cls, source: Picture) -> "Keyframe":
-        """For a frame that has only strokes."""
+        """Returns a keyframe that changes nothing, for a frame that has only strokes."""
         return cls(source, source, np.zeros(source.shape[:2], np.uint8), "paint")
 
     @classmethod
@@ -99,7 +99,7 @@ class Keyframe:
         readings = [source, *other_readings]
         as_saved = cls(source, saved, np.full(source.shape[:2], 255, np.uint8))
         if how is not SavedAs.COMPRESSED:
-            reading = max(readings, key=lambda one: equal_share(saved, one))
+            reading = max(readings, key=lambda candidate: equal_share(saved, candidate))
             if equal_share(saved, reading) > 0.5:
                 as_saved = cls(
                     source, transfer_change(source, reading, saved), with_margin((saved != reading).any(axis=-1))
@@ -132,7 +132,7 @@ class Keyframe:
 
 Keyframes = Mapping[int, Keyframe]
 """By their frame."""
-ARRAYS = ("source", "edited", "changed")
+ARRAY_FIELDS = ("source", "edited", "changed")
 """The fields of a keyframe, which are stored under these names."""
 
 
@@ -142,7 +142,7 @@ def as_arrays(keyframes: Keyframes) -> dict[str, np.ndarray]:
         return {}
     fields = {
         name: np.stack([getattr(keyframe, name) for keyframe in keyframes.values()])
-        for name in (*ARRAYS, "carry", "shot")
+        for name in (*ARRAY_FIELDS, "carry", "shot")
     }
     return {
         "frames": np.array([*keyframes]),
@@ -156,31 +156,34 @@ def paint_arrays(keyframes: Keyframes) -> dict[str, list[np.ndarray]]:
 
     Each row of `limits` begins with the frame of its keyframe.
     """
-    found = {
+    by_name = {
         "strokes": [keyframe.strokes for keyframe in keyframes.values() if keyframe.strokes is not None],
         "stroke_frames": [np.array([t]) for t, keyframe in keyframes.items() if keyframe.strokes is not None],
         "limits": [np.array([t, *limit]) for t, keyframe in keyframes.items() for limit in keyframe.limits],
     }
-    return {name: rows for name, rows in found.items() if rows}
+    return {name: rows for name, rows in by_name.items() if rows}
 
 
 def with_paint_arrays(keyframes: Keyframes, stored: Mapping[str, Any]) -> dict[int, Keyframe]:
-    """Undoes `paint_arrays`."""
+    """Returns the keyframes with the strokes and limits that `paint_arrays` has stored."""
     strokes = {
         int(t): layer for (t,), layer in zip(stored.get("stroke_frames", ()), stored.get("strokes", ()), strict=True)
     }
     limits = [
-        (int(t), Limit(float(x), float(y), int(start), int(stop), bool(kind)))
-        for t, x, y, start, stop, kind in stored.get("limits", ())
+        (int(t), Limit(float(x), float(y), int(start), int(stop), bool(is_stroke)))
+        for t, x, y, start, stop, is_stroke in stored.get("limits", ())
     ]
     return {
-        t: replace(keyframe, strokes=strokes.get(t), limits=tuple(one for own, one in limits if own == t))
+        t: replace(keyframe, strokes=strokes.get(t), limits=tuple(limit for frame, limit in limits if frame == t))
         for t, keyframe in keyframes.items()
     }
 
 
 def from_arrays(stored: Mapping[str, np.ndarray]) -> dict[int, Keyframe]:
-    """Keyframes of older models are all carried as a look."""
+    """Returns the keyframes that `as_arrays` has stored.
+
+    Keyframes of older models are all carried as a look.
+    """
     frames = [int(t) for t in stored.get("frames", ())]
     carry, shot = stored.get("carry", ["look"] * len(frames)), stored.get("shot", [-1] * len(frames))
     keyframes = {
@@ -196,12 +199,13 @@ def transfer_change(frame: Picture, before: Picture, after: Picture) -> Picture:
     return round_to_uint8(with_change(frame, before, after, painted_share(after - before)[..., None], READER_ERROR))
 
 
-def equal_share(one: Picture, other: Picture) -> float:
+def equal_share(first: Picture, second: Picture) -> float:
     """Returns the share of the pixels that are exactly equal."""
-    return float(cv2.inRange(cv2.absdiff(one, other), np.zeros(3), np.zeros(3)).mean() / 255)
+    return float(cv2.inRange(cv2.absdiff(first, second), np.zeros(3), np.zeros(3)).mean() / 255)
 
 
 def with_margin(changed: Bool[np.ndarray, "h w"]) -> UInt8[np.ndarray, "h w"]:
+    """Returns 255 at the changed pixels and within MARGIN of them, and 0 elsewhere."""
     side = 2 * MARGIN + 1
     return cv2.dilate(255 * changed.astype(np.uint8), np.ones((side, side), np.uint8))
 
@@ -223,7 +227,7 @@ def _as_converted(readings: list[Picture], saved: Picture, how: SavedAs) -> Floa
     """Returns the frame in the colours that the program which wrote `saved` has read from the video."""
 
     def error(reading: Picture, matrix: np.ndarray) -> Float32[np.ndarray, "n 3"]:
-        return _sample(saved) - _sample(reading) @ matrix.T
+        return _sample_pixels(saved) - _sample_pixels(reading) @ matrix.T
 
     def spread(errors: np.ndarray) -> float:
         return float(np.abs(errors - np.median(errors, axis=0)).clip(max=NOISE).mean())
@@ -238,7 +242,7 @@ def _as_converted(readings: list[Picture], saved: Picture, how: SavedAs) -> Floa
     return converted.clip(0, 255)
 
 
-def _sample(image: np.ndarray) -> Float32[np.ndarray, "n 3"]:
+def _sample_pixels(image: np.ndarray) -> Float32[np.ndarray, "n 3"]:
     return image[::8, ::8].reshape(-1, 3).astype(np.float32)
 
 
@@ -263,8 +267,8 @@ def _is_explained(
     difference = difference * dropped[..., None]
     limit = RESAMPLED_TINT if how is SavedAs.RESAMPLED else ROUNDING
     # Noise does not depend on the colour of a pixel. A grade does.
-    colours = np.pad(_sample(source), ((0, 0), (0, 1)), constant_values=1)
-    graded = colours @ np.linalg.lstsq(colours, _sample(difference))[0]
+    colours = np.pad(_sample_pixels(source), ((0, 0), (0, 1)), constant_values=1)
+    graded = colours @ np.linalg.lstsq(colours, _sample_pixels(difference))[0]
     if np.abs(graded).max(axis=1).mean() > limit:
         return False
     tint = change_strength(cv2.GaussianBlur(difference, (0, 0), AREA_BLUR)) - AREA_TEXTURE * texture(source, AREA_BLUR)

@@ -1,6 +1,4 @@
-"""Finds the frames of keyframes in a video by their content, also in a trimmed, scaled or compressed copy of their
-footage.
-"""
+"""Finds the frames of keyframes in a video by their content, also in a trimmed, scaled or compressed copy."""
 
 from collections.abc import Iterable, Iterator
 
@@ -19,8 +17,9 @@ OFFSET_WEIGHT = 0.05
 
 
 class KeyframeSearch:
+    """Compares the frames of a video with keyframes, which are given by their frame in their own footage."""
+
     def __init__(self, keyframes: Keyframes) -> None:
-        """`keyframes`: by their frame in the footage that they were made for."""
         self._keyframes = keyframes
         self._thumbnails = {
             t: resized(keyframe.source, THUMBNAIL).astype(np.float32) for t, keyframe in keyframes.items()
@@ -35,17 +34,17 @@ class KeyframeSearch:
                 self._differences[t].append(_difference(wanted, thumbnail))
             yield rgb
 
-    def found(self) -> dict[int, Keyframe]:
+    def recognized_keyframes(self) -> dict[int, Keyframe]:
         """Returns the keyframes that were recognized, by their frame in that video.
 
         Of equal frames, the nearest to its own counts.
         """
-        found = {}
+        recognized = {}
         for own_frame, differences in self._differences.items():
             if np.isfinite(least := min(differences)):
                 best = [t for t, difference in enumerate(differences) if difference == least]
-                found[min(best, key=lambda t: abs(t - own_frame))] = self._keyframes[own_frame]
-        return dict(sorted(found.items()))
+                recognized[min(best, key=lambda t: abs(t - own_frame))] = self._keyframes[own_frame]
+        return dict(sorted(recognized.items()))
 
 
 def _difference(keyframe: Float32[np.ndarray, "h w 3"], frame: Picture) -> float:

@@ -52,13 +52,14 @@ class SplitKeyframe:
 
 
 def split(keyframe: Keyframe) -> SplitKeyframe:
+    """Returns the grade and the local changes of a keyframe, and whether these explain all of it."""
     if (keyframe.changed > 0).mean() > GLOBAL_EDIT_SHARE:
-        return _on_grade(keyframe)
-    regions = regions_in((keyframe.edited != keyframe.source).any(axis=-1))
+        return _split_with_grade(keyframe)
+    regions = find_regions((keyframe.edited != keyframe.source).any(axis=-1))
     # it may be a grade that changes only some colours
-    if len(regions) >= MIN_SCATTERED_REGIONS and _area(regions) > SCATTERED_AREA:
-        as_grade = _on_grade(keyframe)
-        if as_grade.is_explained and _area(as_grade.regions) < _area(regions) / 4:
+    if len(regions) >= MIN_SCATTERED_REGIONS and _area_share(regions) > SCATTERED_AREA:
+        as_grade = _split_with_grade(keyframe)
+        if as_grade.is_explained and _area_share(as_grade.regions) < _area_share(regions) / 4:
             return as_grade
     return SplitKeyframe(keyframe, None, keyframe.source, regions, _are_local(regions))
 
@@ -79,7 +80,8 @@ def fit_lut(keyframes: Sequence[tuple[Keyframe, Bool[np.ndarray, "h w"]]]) -> LU
     return lut
 
 
-def _on_grade(keyframe: Keyframe) -> SplitKeyframe:
+def _split_with_grade(keyframe: Keyframe) -> SplitKeyframe:
+    """Fits a LUT to the keyframe, and takes what it misses for paint."""
     is_unpainted = np.ones(keyframe.changed.shape, bool)
     for _ in range(2):  # the second fit leaves out the paint that the first one has found
         lut = fit_lut([(keyframe, is_unpainted)])
@@ -88,8 +90,8 @@ def _on_grade(keyframe: Keyframe) -> SplitKeyframe:
         excess = above_noise(residual, graded)
         is_fine = _fine_paint(residual, keyframe.source)
         changed = ((excess > 1) | (with_margin(is_fine) > 0)) & (change_strength(residual) > LUT_ERROR)
-        regions = regions_in(changed, is_clear=(excess > CLEAR_ON_GRADE) | is_fine)
-        is_unpainted = outside(regions, keyframe)
+        regions = find_regions(changed, is_clear=(excess > CLEAR_ON_GRADE) | is_fine)
+        is_unpainted = pixels_outside(regions, keyframe)
         if not regions or not _are_local(regions):
             break
     return SplitKeyframe(
@@ -98,7 +100,9 @@ def _on_grade(keyframe: Keyframe) -> SplitKeyframe:
 
 
 def _fine_paint(residual: Float32[np.ndarray, "h w 3"], source: Picture) -> Bool[np.ndarray, "h w"]:
-    """In a keyframe without the noise of compression, single pixels count, as those of a thin line or a removed spot.
+    """Returns the single pixels that are paint.
+
+    In a keyframe without the noise of compression, single pixels count, as those of a thin line or a removed spot.
 
     But the LUT must be right for most other pixels of their colour. It often misses rare colours.
     """
@@ -111,12 +115,12 @@ def _fine_paint(residual: Float32[np.ndarray, "h w 3"], source: Picture) -> Bool
     return (error > FINE_PAINT) & (share_right[colour] > 0.8)
 
 
-def outside(regions: list[Mask], keyframe: Keyframe) -> Bool[np.ndarray, "h w"]:
+def pixels_outside(regions: list[Mask], keyframe: Keyframe) -> Bool[np.ndarray, "h w"]:
     """Returns the pixels of a keyframe that are not in or near these regions."""
     return with_margin(np.any([np.zeros_like(keyframe.changed), *regions], axis=0)) == 0
 
 
-def regions_in(changed: Bool[np.ndarray, "h w"], is_clear: Bool[np.ndarray, "h w"] | None = None) -> list[Mask]:
+def find_regions(changed: Bool[np.ndarray, "h w"], is_clear: Bool[np.ndarray, "h w"] | None = None) -> list[Mask]:
     """Groups the changed pixels. A region needs a pixel that `is_clear`.
 
     If there are too many regions, the last has all the others.
@@ -128,13 +132,13 @@ def regions_in(changed: Bool[np.ndarray, "h w"], is_clear: Bool[np.ndarray, "h w
     return [255 * (np.isin(labels, group) & changed).astype(np.uint8) for group in groups if len(group)]
 
 
-def _area(regions: list[Mask]) -> float:
-    """As a share of the frame."""
+def _area_share(regions: list[Mask]) -> float:
+    """Returns the share of the frame that the regions cover."""
     return sum(float(mask.mean()) / 255 for mask in regions)
 
 
 def _are_local(regions: list[Mask]) -> bool:
-    return len(regions) <= MOST_REGIONS and _area(regions) <= LARGEST_AREA
+    return len(regions) <= MOST_REGIONS and _area_share(regions) <= LARGEST_AREA
 
 
 def _is_noise(residual: Float32[np.ndarray, "h w 3"], graded: Picture, where: Bool[np.ndarray, "h w"]) -> bool:

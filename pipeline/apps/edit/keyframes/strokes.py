@@ -17,25 +17,25 @@ from pipeline.io.recording import Recording, numbers_in_name
 Strokes = UInt8[np.ndarray, "_ _ 4"]
 """RGBA, not multiplied by alpha."""
 
-ENDING = ".strokes.png"
+STROKES_SUFFIX = ".strokes.png"
 
 
-def are_strokes(name: str) -> bool:
-    return name.lower().endswith(ENDING)
+def is_strokes_file(name: str) -> bool:
+    return name.lower().endswith(STROKES_SUFFIX)
 
 
 def find_strokes(folder: Path, names: Sequence[str], recording: Recording) -> dict[int, Path]:
     """Returns the files of strokes among those of a folder of keyframes, by their frame."""
-    found, numbers = dict[int, Path](), recording.numbers
-    for name in filter(are_strokes, names):
+    files, numbers = dict[int, Path](), recording.numbers
+    for name in filter(is_strokes_file, names):
         number = next(reversed(numbers_in_name(PurePosixPath(name).stem)), -1)
-        if number not in numbers or numbers.index(number) in found:
+        if number not in numbers or numbers.index(number) in files:
             raise InputError(
                 f"{folder / name} needs a frame number from {numbers[0]} to {numbers[-1]} that no other strokes have: "
                 "rename it"
             )
-        found[numbers.index(number)] = folder / name
-    return found
+        files[numbers.index(number)] = folder / name
+    return files
 
 
 def read_strokes(path: Path, size: tuple[int, int]) -> Strokes:

@@ -14,7 +14,7 @@ import numpy as np
 from jaxtyping import Float32, Int16
 
 from pipeline.apps.edit.keyframes.keyframe import Keyframe
-from pipeline.apps.edit.look.motion import Correspondence, unstretched
+from pipeline.apps.edit.look.motion import Correspondence, shape_preservation
 from pipeline.io.images.pixels import Picture, change_strength, resized, round_to_uint8
 from pipeline.vision.masks import Weight
 from pipeline.vision.warping import small_grey, warped
@@ -49,7 +49,7 @@ class Residual:
     """1 far from the edit."""
 
     @classmethod
-    def of(cls, keyframe: Keyframe, network_change: Change) -> "Residual":
+    def from_keyframe(cls, keyframe: Keyframe, network_change: Change) -> "Residual":
         size, small_size = keyframe.source.shape[1::-1], small_grey(keyframe.source).shape[::-1]
         residual = keyframe.edited.astype(np.float32) - keyframe.source - resized(network_change, size)
         coarse = cv2.GaussianBlur(resized(residual, small_size), (0, 0), 2)
@@ -63,13 +63,13 @@ class FollowedKeyframe:
     """A keyframe, as it reaches one frame."""
 
     residual: Residual
-    found: Correspondence
+    correspondence: Correspondence
     nearness: float
     """1 at this keyframe, and 0 at the other one."""
 
     def warped(self, image: np.ndarray, interpolation: int = cv2.INTER_LINEAR) -> np.ndarray:
         """Moves an image from the keyframe to the frame."""
-        return warped(image, self.found.to_keyframe, interpolation)
+        return warped(image, self.correspondence.to_keyframe, interpolation)
 
 
 def blend(rgb: Picture, change: Change, keyframes: list[FollowedKeyframe]) -> tuple[Picture, float]:
@@ -80,7 +80,7 @@ def blend(rgb: Picture, change: Change, keyframes: list[FollowedKeyframe]) -> tu
     size = rgb.shape[1::-1]
     if not keyframes:
         return round_to_uint8(rgb + resized(change, size)), 0.0
-    trust = np.minimum(TRUST_GAIN * np.max([keyframe.found.trust for keyframe in keyframes], axis=0), 1)
+    trust = np.minimum(TRUST_GAIN * np.max([keyframe.correspondence.trust for keyframe in keyframes], axis=0), 1)
     weights = list(zip(_coarse_weights(keyframes), keyframes, strict=True))
 
     # Where a trusted keyframe is not edited, the frame stays as it is, whatever the network says.
@@ -99,20 +99,26 @@ def blend(rgb: Picture, change: Change, keyframes: list[FollowedKeyframe]) -> tu
 
 def _coarse_weights(keyframes: list[FollowedKeyframe]) -> Float32[np.ndarray, "keyframes h w"]:
     """Returns (nearness * trust)^2, scaled to a sum of 1."""
-    weights = np.stack([np.square(keyframe.nearness * keyframe.found.trust) + 1e-9 for keyframe in keyframes])
+    weights = np.stack([np.square(keyframe.nearness * keyframe.correspondence.trust) + 1e-9 for keyframe in keyframes])
     return weights / weights.sum(axis=0)
 
 
 def _fine_weights(keyframes: list[FollowedKeyframe]) -> Float32[np.ndarray, "keyframes h w"]:
-    """Returns nearly 1 for the nearest keyframe whose strokes are trusted and keep their shape, and nearly 0 for the
-    other one.
+    """Returns the weight of each keyframe's fine detail.
+
+    It is nearly 1 for the nearest keyframe whose strokes are trusted and keep their shape, and nearly 0 for the other.
     """
-    quality = np.stack([keyframe.found.trust * unstretched(keyframe.found.to_keyframe) for keyframe in keyframes])
+    quality = np.stack(
+        [
+            keyframe.correspondence.trust * shape_preservation(keyframe.correspondence.to_keyframe)
+            for keyframe in keyframes
+        ]
+    )
     nearness = np.array([keyframe.nearness for keyframe in keyframes])[:, None, None]
     weights = (nearness * quality + 1e-4) ** DETAIL_EXPONENT
     return (weights / weights.sum(axis=0) * np.minimum(DETAIL_GAIN * quality, 1)).astype(np.float32)
 
 
 def weighted(image: np.ndarray, weight: Weight) -> Change:
-    """`weight` may be smaller than the image. OpenCV is several times as fast as NumPy's broadcasting."""
+    """Multiplies an image by a weight, which may be smaller. OpenCV is several times as fast as NumPy at that."""
     return cv2.multiply(image, cv2.merge([resized(weight, image.shape[1::-1])] * 3), dtype=cv2.CV_32F)

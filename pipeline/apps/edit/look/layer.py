@@ -14,7 +14,7 @@ from pipeline.apps.edit.keyframes.keyframe import Keyframes, with_margin
 from pipeline.apps.edit.layers import Drawn
 from pipeline.apps.edit.look.blending import Change, FollowedKeyframe, Residual, blend
 from pipeline.apps.edit.look.motion import Correspondence, FlowChain, FlowStep, follow_backwards
-from pipeline.apps.edit.look.parts import Part, parts_of
+from pipeline.apps.edit.look.segments import ShotSegment, split_into_segments
 from pipeline.apps.vision.shots import Shot
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.progress import track
@@ -29,28 +29,36 @@ Network = Callable[[Picture], Change]
 
 
 class Look:
+    """The layer of the look. Without keyframes, the network works alone."""
+
     def __init__(self, network: Network, keyframes: Keyframes, shot: Shot) -> None:
-        """Without keyframes, the network works alone."""
         self._network, self._keyframes, self._shot = network, keyframes, shot
-        self._part: _PartOfLook | None = None
+        self._drawer: _SegmentDrawer | None = None
 
     def draw(self, t: int, frame: Drawn) -> Drawn:
-        """A frame depends on all before it in its part. After a jump, these are drawn first."""
-        if self._part is None or t not in self._part.remaining[:1]:
-            part = next(part for part in parts_of(self._shot.frames, self._keyframes) if t in part.frames)
-            self._part = _PartOfLook(part, self._network, self._keyframes, self._shot)
-            for filmed in self._shot.read(range(part.frames.start, t)):
-                self._part.draw_next(Drawn(filmed, rgb=filmed))
-        return self._part.draw_next(frame)
+        """Returns frame t with the look.
+
+        A frame depends on all before it in its segment. After a jump, these are drawn first.
+        """
+        if self._drawer is None or t not in self._drawer.remaining[:1]:
+            segment = next(
+                segment for segment in split_into_segments(self._shot.frames, self._keyframes) if t in segment.frames
+            )
+            self._drawer = _SegmentDrawer(segment, self._network, self._keyframes, self._shot)
+            for filmed in self._shot.read(range(segment.frames.start, t)):
+                self._drawer.draw_next(Drawn(filmed, rgb=filmed))
+        return self._drawer.draw_next(frame)
 
 
-class _PartOfLook:
-    """Draws the frames of a part one after the other."""
+class _SegmentDrawer:
+    """Draws the frames of a segment one after the other."""
 
-    def __init__(self, part: Part, network: Network, keyframes: Keyframes, shot: Shot) -> None:
-        self.remaining = part.frames
-        self._part, self._network, self._keyframes = part, network, keyframes
-        self._residuals = {t: Residual.of(keyframes[t], network(keyframes[t].source)) for t in part.keyframes}
+    def __init__(self, segment: ShotSegment, network: Network, keyframes: Keyframes, shot: Shot) -> None:
+        self.remaining = segment.frames
+        self._segment, self._network, self._keyframes = segment, network, keyframes
+        self._residuals = {
+            t: Residual.from_keyframe(keyframes[t], network(keyframes[t].source)) for t in segment.keyframes
+        }
         self._backwards = self._follow_next_keyframe(shot)
         self._forwards: FlowChain
         self._before: tuple[Grey, Change] | None = None
@@ -59,7 +67,7 @@ class _PartOfLook:
         t, self.remaining = self.remaining[0], self.remaining[1:]
         to_next_keyframe, step = next(self._backwards)
         change = self._advance(small_grey(frame.filmed), self._network(frame.rgb), step)
-        if t == self._part.first_keyframe:
+        if t == self._segment.first_keyframe:
             rgb, coverage = self._keyframes[t].edited, 1.0
         else:
             rgb, coverage = blend(frame.rgb, change, self._keyframes_at(t, to_next_keyframe))
@@ -74,7 +82,7 @@ class _PartOfLook:
             self._forwards = FlowChain(grey)
         else:
             grey_before, change_before = self._before
-            if self._part.first_keyframe is not None:
+            if self._segment.first_keyframe is not None:
                 step = step or FlowStep.between(grey_before, grey)
                 self._forwards.advance(grey, step)
             to_before = step.to_before if step else optical_flow(grey, grey_before)
@@ -83,22 +91,22 @@ class _PartOfLook:
         return change
 
     def _keyframes_at(self, t: int, to_next_keyframe: Correspondence | None) -> list[FollowedKeyframe]:
-        part, keyframes = self._part, []
-        passed = part.frames.index(t) / len(part.frames)
-        if part.first_keyframe is not None:
+        segment, keyframes = self._segment, []
+        passed = segment.frames.index(t) / len(segment.frames)
+        if segment.first_keyframe is not None:
             keyframes.append(
-                FollowedKeyframe(self._residuals[part.first_keyframe], self._forwards.current, nearness=1 - passed)
+                FollowedKeyframe(self._residuals[segment.first_keyframe], self._forwards.current, nearness=1 - passed)
             )
-        if part.next_keyframe is not None and to_next_keyframe:
+        if segment.next_keyframe is not None and to_next_keyframe:
             keyframes.append(
                 FollowedKeyframe(
-                    self._residuals[part.next_keyframe], to_next_keyframe, nearness=passed if keyframes else 1
+                    self._residuals[segment.next_keyframe], to_next_keyframe, nearness=passed if keyframes else 1
                 )
             )
         return keyframes
 
     def _follow_next_keyframe(self, shot: Shot) -> Iterator[tuple[Correspondence | None, FlowStep | None]]:
-        frames, next_keyframe = self._part.frames, self._part.next_keyframe
+        frames, next_keyframe = self._segment.frames, self._segment.next_keyframe
         if next_keyframe is None:
             return repeat((None, None))
         pictures = track(shot.read(frames), shot.title(f"reading frames {frames[0]} to {frames[-1]}"), len(frames))

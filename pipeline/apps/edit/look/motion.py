@@ -95,23 +95,24 @@ def follow_backwards(
             np.savez(folder / f"{length - 1}.npz", grey=grey)
         chain, later = FlowChain(keyframe), keyframe
         for t in track(reversed(range(length)), progress, length):
-            grey = _take(folder / f"{t}.npz")["grey"]
+            grey = _load_and_delete(folder / f"{t}.npz")["grey"]
             step = FlowStep.between(grey, later)
-            _put(folder / f"{t + 1}.npz", chain.current, step)
+            _save_flows(folder / f"{t + 1}.npz", chain.current, step)
             chain.advance(grey, step.reversed())
             later = grey
-        _put(folder / "0.npz", chain.current, None)
+        _save_flows(folder / "0.npz", chain.current, None)
         for t in range(length):
-            stored = _take(folder / f"{t}.npz")
+            stored = _load_and_delete(folder / f"{t}.npz")
             yield (
                 Correspondence(stored["to_keyframe"], stored["trust"]),
                 FlowStep(stored["to_before"], stored["from_before"]) if t else None,
             )
 
 
-def unstretched(to_keyframe: Flow) -> Weight:
-    """Returns 1 where warping keeps the shape of strokes, and 0 where it draws them out: beside a moving object, and on
-    one that turns.
+def shape_preservation(to_keyframe: Flow) -> Weight:
+    """Returns 1 where warping keeps the shape of strokes, and 0 where it draws them out.
+
+    It does that beside a moving object, and on one that turns.
 
     With the derivatives [[a, b], [c, d]] of the flow, the distortion is |(a - d, b + c)| / |(2 + a + d, c - b)|.
     That is 0 for turning and zooming, and 1 if an area becomes a line.
@@ -123,18 +124,21 @@ def unstretched(to_keyframe: Flow) -> Weight:
     return cv2.GaussianBlur(np.exp(-((distortion / np.float32(STRETCH)) ** 2)), (0, 0), 3)
 
 
-def _put(file: Path, found: Correspondence, step: FlowStep | None) -> None:
-    """Only the flow to the keyframe is long enough to need 32 bits."""
-    halved = {
-        name: values.astype(np.float16)
-        for name, values in {"trust": found.trust, **(vars(step) if step else {})}.items()
-    }
-    np.savez(file, allow_pickle=False, to_keyframe=found.to_keyframe, **halved)
+def _save_flows(file: Path, correspondence: Correspondence, step: FlowStep | None) -> None:
+    """Writes a correspondence and a step to a file.
+
+    Only the flow to the keyframe is long enough to need 32 bits.
+    """
+    small_values = {"trust": correspondence.trust, **(vars(step) if step else {})}
+    halved = {name: values.astype(np.float16) for name, values in small_values.items()}
+    np.savez(file, allow_pickle=False, to_keyframe=correspondence.to_keyframe, **halved)
 
 
-def _take(file: Path) -> dict[str, np.ndarray]:
+def _load_and_delete(file: Path) -> dict[str, np.ndarray]:
     with np.load(file) as stored:
-        values = {name: one.astype(np.float32) if one.dtype == np.float16 else one for name, one in stored.items()}
+        values = {
+            name: array.astype(np.float32) if array.dtype == np.float16 else array for name, array in stored.items()
+        }
     file.unlink()
     return values
 

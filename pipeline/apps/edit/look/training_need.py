@@ -10,7 +10,7 @@ from pipeline.vision.warping import Grey, optical_flow, similarity, small_grey, 
 
 NEIGHBOURS = (-25, -12, 12, 25)
 """A keyframe is compared with the frames at these distances, to see what optical flow cannot follow."""
-CELL = 16
+CELL_SIDE = 16
 """In pixels: the side of the squares for which the need is given."""
 LEAST_LOST = 0.02
 """Where the flow follows all, the network is still needed this much."""
@@ -24,13 +24,13 @@ def training_need(source: Picture, edited: Picture, neighbours: list[Picture]) -
     `error` is high where the edit is more than a change of all colours, and `lost` where optical flow cannot carry it.
     """
     grey = small_grey(source)
-    need = _error_of_colour_curves(source, edited, grey.shape[::-1]) * (LEAST_LOST + _lost(grey, neighbours))
-    cells = max(1, source.shape[1] // CELL), max(1, source.shape[0] // CELL)
+    need = _error_of_colour_curves(source, edited, grey.shape[::-1]) * (LEAST_LOST + _lost_share(grey, neighbours))
+    cells = max(1, source.shape[1] // CELL_SIDE), max(1, source.shape[0] // CELL_SIDE)
     of_cells = cv2.resize(need.astype(np.float32), cells, interpolation=cv2.INTER_AREA)
     return of_cells**EXPONENT + np.float32(1e-6)
 
 
-def _lost(grey: Grey, neighbours: list[Picture]) -> Weight | np.ndarray:
+def _lost_share(grey: Grey, neighbours: list[Picture]) -> Weight | np.ndarray:
     """Returns the share of the neighbours in which the flow does not find each pixel."""
     if not neighbours:
         return np.ones(grey.shape)

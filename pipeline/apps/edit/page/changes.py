@@ -18,12 +18,12 @@ from pydantic import Base64Bytes, Field
 
 from pipeline import params
 from pipeline.apps.edit.edit import has_paint_at
-from pipeline.apps.edit.keyframes.files import note_draft, read_keyframe
-from pipeline.apps.edit.keyframes.splitting import regions_in
-from pipeline.apps.edit.keyframes.strokes import ENDING, Strokes
+from pipeline.apps.edit.keyframes.files import read_keyframe, record_draft
+from pipeline.apps.edit.keyframes.splitting import find_regions
+from pipeline.apps.edit.keyframes.strokes import STROKES_SUFFIX, Strokes
 from pipeline.apps.edit.page import drawing
 from pipeline.apps.edit.page.drawing import Point
-from pipeline.apps.edit.page.files import FileChanges, setting
+from pipeline.apps.edit.page.files import FileChanges, source_setting
 from pipeline.apps.edit.page.logos import LOGOS, Corners, Logo, Opacity, as_json, logo_at, read_logos
 from pipeline.apps.edit.page.preview import EditPreview
 from pipeline.apps.edit.page.selection import ClickSelection
@@ -55,54 +55,55 @@ class Changes:
     def picture(
         self, t: int, png: Base64Bytes, corners: Corners, opacity: Opacity = 1.0, replaces: str | None = None
     ) -> None:
-        """`replaces`: a painted region. Its logo is taken away, and the new one gets its range of frames."""
-        with self._temporary("picture.png", png) as file:
+        """Places a logo in frame t.
+
+        `replaces`: a painted region. Its logo is taken away, and the new one gets its range of frames.
+        """
+        with self._temporary_file("picture.png", png) as file:
             rgb, alpha = images.read_layer(file)
-        logo = Logo.of(
-            np.dstack([rgb, np.full(rgb.shape[:2], 255, np.uint8) if alpha is None else alpha]), corners, opacity
-        )
+        rgba = np.dstack([rgb, np.full(rgb.shape[:2], 255, np.uint8) if alpha is None else alpha])
+        logo = Logo.from_picture(rgba, corners, opacity)
         placed = logo.placed(self._size)
         if not placed[..., 3].any():
             raise InputError("nothing of the picture is in the frame: drag it back")
-        strokes, logos = {t: self._strokes(t)}, {t: read_logos(self._logo_file(t))}
+        strokes, logos = {t: self._read_strokes(t)}, {t: read_logos(self._logo_file(t))}
         with self._files.changing() as step:
             if replaces:
-                region = self._region(replaces)
-                old, pixels = self._logo_of(region)
-                strokes[region.t] = drawing.erased(self._strokes(region.t), pixels)
-                logos[region.t] = [one for one in read_logos(self._logo_file(region.t)) if one != old]
+                region = self._find_region(replaces)
+                old_logo, pixels = self._logo_of(region)
+                strokes[region.t] = drawing.erased(self._read_strokes(region.t), pixels)
+                logos[region.t] = [entry for entry in read_logos(self._logo_file(region.t)) if entry != old_logo]
                 self._move_limits(step, {region.t: pixels})
-                if limits := [one for one in self._setting("places") if one not in self._other_limits(region)]:
-                    pieces = (replace(region, t=t, mask=mask) for mask in regions_in(placed[..., 3] > 0))
-                    step.settings["places"] += [self._limit(piece, limits[0]["frames"]) for piece in pieces]
-            strokes[t] = drawing.over(placed, strokes[t])
+                if limits := [entry for entry in self._setting("places") if entry not in self._other_limits(region)]:
+                    new_regions = (replace(region, t=t, mask=mask) for mask in find_regions(placed[..., 3] > 0))
+                    step.settings["places"] += [self._limit_entry(piece, limits[0]["frames"]) for piece in new_regions]
+            strokes[t] = drawing.composite_over(placed, strokes[t])
             logos[t].append(logo)
-            for own in strokes:
-                if content := as_json(logos[own]):
-                    step.files[self._logo_file(own)] = content
-                self._put_strokes(step, own, strokes[own])
+            for frame in strokes:
+                if content := as_json(logos[frame]):
+                    step.files[self._logo_file(frame)] = content
+                self._put_strokes(step, frame, strokes[frame])
 
     def logo(self, region: str) -> dict[str, Any]:
-        """Changes nothing. Returns the arguments of `picture` that would put this region where it is."""
-        found = self._region(region)
-        return {"t": found.t, **self._logo_of(found)[0].model_dump(mode="json")}
+        """Returns the arguments of `picture` that would put this region where it is. It changes nothing."""
+        painted = self._find_region(region)
+        return {"t": painted.t, **self._logo_of(painted)[0].model_dump(mode="json")}
 
     def erase(self, t: int, points: Path2D, width: Width) -> None:
-        """Also erases strokes of other frames, where this frame shows them."""
+        """Erases strokes along a line, also those of other frames where frame t shows them."""
         layers, erasers = self._preview.layers_at(t), {t: drawing.line(points, width, self._size)}
         for region in layers.edit.regions:
             known, track = layers.paint[region.name].result or (range(0), {})
             if region.is_stroke and region.t != t and t in known and t in region.frames:
                 warp = Decal(region, track, known.start).warp(t)
                 in_keyframe = warp.to_keyframe(np.array([points], np.float32))[0].clip(-1e4, 1e4).tolist()
-                eraser = drawing.line(
-                    [(x, y) for x, y in in_keyframe], min(width / warp.scales[0], 2000.0), self._size
-                ) * (region.mask > 0)
+                width_there = min(width / warp.scales[0], 2000.0)
+                eraser = drawing.line([(x, y) for x, y in in_keyframe], width_there, self._size) * (region.mask > 0)
                 erasers[region.t] = cv2.max(erasers.get(region.t, eraser), eraser)
         with self._files.changing() as step:
-            for own, eraser in erasers.items():
-                if (self._strokes(own)[..., 3] & eraser).any():
-                    self._put_strokes(step, own, drawing.erased(self._strokes(own), eraser))
+            for frame, eraser in erasers.items():
+                if (self._read_strokes(frame)[..., 3] & eraser).any():
+                    self._put_strokes(step, frame, drawing.erased(self._read_strokes(frame), eraser))
             self._move_limits(step, erasers)
             if not step.files:
                 raise InputError(
@@ -110,8 +111,8 @@ class Changes:
                 )
 
     def click(self, t: int, point: Point, thing: str | None) -> dict[str, Any]:
-        """Without a thing, the click makes a new one."""
-        mask = self._selection.clicked(t, self._mask(thing, t), point)
+        """Adds what is at the point to a thing, or takes it away. Without a thing, the click makes a new one."""
+        mask = self._selection.mask_after_click(t, self._mask(thing, t), point)
         if thing is None and not mask.any():
             raise InputError("nothing was found there: click nearer to the middle of the thing")
         return self._put_mask(thing, t, mask)
@@ -124,21 +125,25 @@ class Changes:
         return self._put_mask(thing, t, mask)
 
     def mend(self, t: int, points: Path2D, width: Width, thing: str | None, add: bool) -> dict[str, Any]:
-        if thing is not None and not self._followed(thing, t).is_known(t):
+        """Adds a line to the mask of a thing, or takes it away."""
+        if thing is not None and not self._followed_thing(thing, t).is_known(t):
             raise InputError(f"{thing} has not been followed to this frame yet: wait for it, or click it here first")
         mask, line = self._mask(thing, t), drawing.line(points, width, self._size)
         return self._put_mask(thing, t, cv2.max(mask, line) if add else cv2.min(mask, ~line))
 
     def not_here(self, t: int, thing: str) -> dict[str, Any]:
+        """Gives the thing an empty mask in frame t."""
         self._require_thing(thing)
         return self._put_mask(thing, t, self._mask(None, t))
 
     def delete_mask(self, t: int, thing: str) -> None:
-        """The frame then follows another mask. The last one stays."""
+        """Deletes a thing's mask of frame t, unless it is its last one. The frame then follows another mask."""
         self._require_thing(thing)
-        if any(one.name == thing and t in one.masks and len(one.masks) > 1 for one in self._files.read().things):
+        if any(
+            marked.name == thing and t in marked.masks and len(marked.masks) > 1 for marked in self._files.read().things
+        ):
             with self._files.changing() as step:
-                step.files = dict.fromkeys(self._files.of_frame(self._files.things_folder / thing, t))
+                step.files = dict.fromkeys(self._files.files_of_frame(self._files.things_folder / thing, t))
 
     def set_thing(self, thing: str, settings: params.Thing) -> None:
         self._require_thing(thing)
@@ -166,18 +171,23 @@ class Changes:
             }
 
     def limit_region(self, region: str, frames: params.FrameRange | None) -> None:
-        """None shows it in all frames."""
-        found = self._region(region)
+        """Shows a painted region only in these frames, or in all if they are None."""
+        painted = self._find_region(region)
         with self._files.changing() as step:
-            step.settings["places"] = self._other_limits(found) + ([self._limit(found, frames)] if frames else [])
+            step.settings["places"] = self._other_limits(painted) + (
+                [self._limit_entry(painted, frames)] if frames else []
+            )
 
     def delete_region(self, region: str) -> None:
-        """A region in a keyframe of another program is only hidden, so that the file stays as it is."""
-        found = self._region(region)
+        """Erases a painted region.
+
+        A region in a keyframe of another program is only hidden, so that the file stays as it is.
+        """
+        painted = self._find_region(region)
         with self._files.changing() as step:
-            if found.is_stroke:
-                self._put_strokes(step, found.t, drawing.erased(self._strokes(found.t), found.mask))
-            limits = self._other_limits(found) + ([] if found.is_stroke else [self._limit(found, None)])
+            if painted.is_stroke:
+                self._put_strokes(step, painted.t, drawing.erased(self._read_strokes(painted.t), painted.mask))
+            limits = self._other_limits(painted) + ([] if painted.is_stroke else [self._limit_entry(painted, None)])
             if limits != self._setting("places"):
                 step.settings["places"] = limits
 
@@ -191,19 +201,19 @@ class Changes:
         (drawn,) = layers.draw(range(t, t + 1), as_draft=True)
         file = files.new_file(files.keyframes_folder, t)
         files.keyframes_folder.mkdir(parents=True, exist_ok=True)
-        note_draft(files.keyframes_folder, drawn.rgb)
+        record_draft(files.keyframes_folder, drawn.rgb)
         with files.changing() as step:
-            step.files = dict.fromkeys(files.of_frame(files.keyframes_folder, t)) | {file: encode_png(drawn.rgb)}
+            step.files = dict.fromkeys(files.files_of_frame(files.keyframes_folder, t)) | {file: encode_png(drawn.rgb)}
         return {"path": str(file.absolute())}
 
     def add_keyframe(self, t: int, name: str, content: Base64Bytes) -> dict[str, int]:
-        """It is the keyframe of the frame in a name such as frame_0010.png, or else of frame t."""
+        """Saves a file as the keyframe of the frame in its name, such as frame_0010.png, or else of frame t."""
         files, ending = self._files, Path(name).suffix.lower()
         if not filter_images([name]):
             raise InputError(f"{name} cannot be a keyframe: save it as PNG, TIFF or JPEG")
         named = likeliest_numbers(name)[:1] if "frame" in name.lower() else []
         t = self._numbers.index(named[0]) if named and named[0] in self._numbers else t
-        with self._temporary(Path(name).name, content) as file:
+        with self._temporary_file(Path(name).name, content) as file:
             if not read_keyframe(file, files.recording, t).keyframe.changed.any():
                 raise InputError(f"{name} is the same as frame {self._numbers[t]}: edit it first")
         with files.changing() as step:
@@ -224,38 +234,48 @@ class Changes:
         self._files.redo()
 
     def _setting(self, name: str) -> Any:
-        return setting(self._files.source(), name)
+        return source_setting(self._files.source(), name)
 
     def _delete_keyframe(self, step: FileChanges, t: int) -> None:
-        """Also deletes the limits of its regions."""
-        found = [self._preview.keyframe_files[t]] if t in self._preview.keyframe_files else []
-        step.files = dict.fromkeys([*found, *self._files.of_frame(self._files.keyframes_folder, t)])
-        limits = [one for one in self._setting("places") if one["key"] != self._numbers[t] or one.get("strokes")]
+        """Adds to the step that the keyframe of frame t and the limits of its regions are deleted."""
+        known_files = [self._preview.keyframe_files[t]] if t in self._preview.keyframe_files else []
+        step.files = dict.fromkeys([*known_files, *self._files.files_of_frame(self._files.keyframes_folder, t)])
+        limits = [
+            limit for limit in self._setting("places") if limit["key"] != self._numbers[t] or limit.get("strokes")
+        ]
         if limits != self._setting("places"):
             step.settings["places"] = limits
 
     def _move_limits(self, step: FileChanges, erasers: dict[int, Mask]) -> None:
-        """A limit names a painted pixel. If that is erased, each remaining piece of the region gets the limit."""
+        """Keeps the limits of regions that are partly erased.
+
+        A limit names a painted pixel. If that is erased, each remaining piece of the region gets the limit.
+        """
         for region in (region for layers in self._preview.shots for region in layers.edit.regions):
             limits = step.settings.get("places", self._setting("places"))
-            own = [one for one in limits if one in self._setting("places") and one not in self._other_limits(region)]
+            own = [
+                limit
+                for limit in limits
+                if limit in self._setting("places") and limit not in self._other_limits(region)
+            ]
             if region.is_stroke and region.t in erasers and own:
-                pieces = [replace(region, mask=mask) for mask in regions_in((region.mask & ~erasers[region.t]) > 127)]
-                step.settings["places"] = [one for one in limits if one not in own] + [
-                    self._limit(one, own[0]["frames"]) for one in pieces
-                ]
+                pieces = [replace(region, mask=mask) for mask in find_regions((region.mask & ~erasers[region.t]) > 127)]
+                kept = [limit for limit in limits if limit not in own]
+                step.settings["places"] = kept + [self._limit_entry(piece, own[0]["frames"]) for piece in pieces]
 
-    def _strokes(self, t: int) -> Strokes:
+    def _read_strokes(self, t: int) -> Strokes:
         file = self._files.stroke_files().get(t)
         return self._files.strokes(file) if file else np.zeros((*self._size[::-1], 4), np.uint8)
 
     def _paint(self, t: int, new: Strokes) -> None:
         with self._files.changing() as step:
             if new[..., 3].any():
-                self._put_strokes(step, t, drawing.over(new, self._strokes(t)))
+                self._put_strokes(step, t, drawing.composite_over(new, self._read_strokes(t)))
 
     def _put_strokes(self, step: FileChanges, t: int, strokes: Strokes) -> None:
-        file = self._files.stroke_files().get(t) or self._files.new_file(self._files.keyframes_folder, t, ENDING)
+        file = self._files.stroke_files().get(t) or self._files.new_file(
+            self._files.keyframes_folder, t, STROKES_SUFFIX
+        )
         step.files[file] = encode_png(strokes) if strokes[..., 3].any() else None
         if step.files[file] is None and self._logo_file(t).is_file():
             step.files[self._logo_file(t)] = None
@@ -266,21 +286,21 @@ class Changes:
     def _logo_of(self, region: Region) -> tuple[Logo, Mask]:
         if not region.is_stroke:
             raise InputError(f"the {region.name} is part of a keyframe: move it in the program that made it")
-        return logo_at(region.mask, self._strokes(region.t), read_logos(self._logo_file(region.t)))
+        return logo_at(region.mask, self._read_strokes(region.t), read_logos(self._logo_file(region.t)))
 
     def _require_thing(self, thing: str) -> None:
         if thing not in self._files.source().things:
             raise InputError(f"there is no thing {thing} any more")
 
-    def _followed(self, thing: str, t: int) -> FollowedSoFar:
+    def _followed_thing(self, thing: str, t: int) -> FollowedSoFar:
         self._require_thing(thing)
-        return next(one for one in self._preview.layers_at(t).things if one.name == thing)
+        return next(followed for followed in self._preview.layers_at(t).things if followed.name == thing)
 
     def _mask(self, thing: str | None, t: int) -> Mask:
         """Returns what the page shows of the thing."""
         if thing is None:
             return np.zeros(self._size[::-1], np.uint8)
-        followed = self._followed(thing, t)
+        followed = self._followed_thing(thing, t)
         return followed.masks[t] if t in followed.masks else followed.mask(t)
 
     def _put_mask(self, thing: str | None, t: int, mask: Mask) -> dict[str, Any]:
@@ -290,30 +310,32 @@ class Changes:
                 thing = next(name for n in count(1) if not (files.things_folder / (name := f"thing-{n}")).exists())
                 step.things[thing] = {"do": "mask"}
             folder = files.things_folder / thing
-            step.files = dict.fromkeys(files.of_frame(folder, t))  # None deletes the older masks of this frame
+            step.files = dict.fromkeys(files.files_of_frame(folder, t))  # None deletes the older masks of this frame
             step.files[files.new_file(folder, t)] = encode_png(mask)
         return {"thing": thing, "outline": drawing.outline(mask)}
 
-    def _region(self, name: str) -> Region:
+    def _find_region(self, name: str) -> Region:
         for region in (region for layers in self._preview.shots for region in layers.edit.regions):
             if region.name == name:
                 return region
         raise InputError(f"there is no {name} any more")
 
-    def _limit(self, region: Region, frames: list[int] | None) -> dict[str, Any]:
+    def _limit_entry(self, region: Region, frames: list[int] | None) -> dict[str, Any]:
+        """Returns the entry of `source.places` that shows a region only in these frames."""
         limit = {"key": self._numbers[region.t], "at": [*deepest_point(region.mask)], "frames": frames}
         return limit | ({"strokes": True} if region.is_stroke else {})
 
     def _other_limits(self, region: Region) -> list[dict[str, Any]]:
+        """Returns the entries of `source.places` that do not belong to this region."""
         own = self._numbers[region.t], region.is_stroke
         return [
-            one
-            for one in self._setting("places")
-            if (one["key"], one.get("strokes", False)) != own or not has_paint_at(region, *one["at"])
+            limit
+            for limit in self._setting("places")
+            if (limit["key"], limit.get("strokes", False)) != own or not has_paint_at(region, *limit["at"])
         ]
 
     @contextmanager
-    def _temporary(self, name: str, content: bytes) -> Iterator[Path]:
+    def _temporary_file(self, name: str, content: bytes) -> Iterator[Path]:
         with TemporaryDirectory(dir=self._preview.context.folder) as folder:
             (file := Path(folder) / name).write_bytes(content)
             yield file

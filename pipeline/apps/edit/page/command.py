@@ -40,7 +40,7 @@ from pipeline.web import local_page
 
 @outputs.clean_up_on_signals()
 def run(footage: str, port: int | None, browser: bool) -> None:
-    """`footage`: a video, a folder of frames, or the name of a data set."""
+    """Serves the page. `footage` is a video, a folder of frames, or the name of a data set."""
     listener = local_page.listen(port)
     dataset = find_or_add(footage)
     with TemporaryDirectory(prefix="vid2vid-") as folder:
@@ -79,7 +79,7 @@ def find_or_add(footage: str) -> str:
 
 
 def application(dataset: str, folder: Path) -> Starlette:
-    """`folder` is for temporary files."""
+    """Returns the web application that edits a data set. `folder` is for temporary files."""
     all_params = load(paths.PARAMS)
     source, machine = all_params.entry(dataset).source, all_params.machine
     if not isinstance(source, params.Edit) or not source.keys:
@@ -95,7 +95,7 @@ def application(dataset: str, folder: Path) -> Starlette:
         "rate": source.frames_per_second if isinstance(recording, FrameFolder) else float(recording.frames_per_second),
         "trainingTime": recipes.expected_edit_time(train.model_dump(), len(recording), recording.size),
     }
-    context = Context(recording, Jobs(), folder, partial(_trained_look, dataset))
+    context = Context(recording, Jobs(), folder, partial(_load_trained_look, dataset))
     preview = EditPreview(Files(dataset, recording, partial(_set_source, dataset)), footage, context)
     return Page(preview, ClickSelection(footage, machine), about).application()
 
@@ -110,7 +110,7 @@ def _set_source(dataset: str, settings: dict[str, Any]) -> None:
     edit_params.edit(change)
 
 
-def _trained_look(dataset: str, keyframes: Keyframes) -> Network | None:
+def _load_trained_look(dataset: str, keyframes: Keyframes) -> Network | None:
     """Returns the network of the last training, if it has finished and has seen these keyframes."""
     from pipeline.apps.edit.model import EditModel  # slow to import
     from pipeline.trained.folder import ModelFolder

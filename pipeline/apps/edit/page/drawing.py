@@ -22,14 +22,14 @@ MOST_CONTOURS, MOST_POINTS = 30, 400
 
 
 def line(points: Sequence[Point], width: float, size: tuple[int, int]) -> Mask:
-    """Returns a stroke with round ends and smooth edges. `size`: the width and height of the frame."""
+    """Returns the mask of a stroke with round ends and smooth edges. `size` is the width and height of the frame."""
     mask = np.zeros(size[::-1], np.uint8)
     path = np.rint(np.array([points[0], *points]) * 2**SUBPIXEL_BITS).astype(np.int32)
     return cv2.polylines(mask, [path], False, (255,), max(round(width) - 1, 1), cv2.LINE_AA, SUBPIXEL_BITS)
 
 
 def in_colour(mask: Mask, colour: str) -> Strokes:
-    """`colour`: #rrggbb."""
+    """Returns strokes of one colour, #rrggbb, whose opacity is the mask."""
     return cv2.merge([*(np.full_like(mask, level) for level in bytes.fromhex(colour[1:])), mask])
 
 
@@ -41,19 +41,18 @@ def placed(picture: Strokes, corners: Sequence[Point], size: tuple[int, int]) ->
     top, right, bottom, left = np.linalg.norm(target - np.roll(target, -1, axis=0), axis=1).tolist()
     width, height = max(round(max(top, bottom)), 1), max(round(max(left, right)), 1)
     source = np.array([(0, 0), (width, 0), (width, height), (0, height)], np.float32) - 0.5
-    scaled = resized(
-        resized(_premultiplied(picture), (width, len(picture))).transpose(1, 0, 2), (height, width)
-    ).transpose(1, 0, 2)
-    return _straight(
+    with_new_width = resized(_premultiplied(picture), (width, len(picture)))
+    scaled = resized(with_new_width.transpose(1, 0, 2), (height, width)).transpose(1, 0, 2)
+    return _unpremultiplied(
         cv2.warpPerspective(np.ascontiguousarray(scaled), cv2.getPerspectiveTransform(source, target), size)
     )
 
 
-def over(top: Strokes, below: Strokes) -> Strokes:
+def composite_over(top: Strokes, below: Strokes) -> Strokes:
     result, where = below.copy(), top[..., 3] > 0
     upper, lower = (_premultiplied(layer[where][:, None]) for layer in (top, below))
     if where.any():
-        result[where] = _straight(upper + lower * (1 - upper[..., 3:] / 255))[:, 0]
+        result[where] = _unpremultiplied(upper + lower * (1 - upper[..., 3:] / 255))[:, 0]
     return result
 
 
@@ -69,7 +68,8 @@ def outline(matte: Mask) -> list[list[int]]:
     )
     longest = sorted(contours, key=len, reverse=True)[:MOST_CONTOURS]
     return [
-        cv2.approxPolyDP(one, max(0.8, len(one) / MOST_POINTS), True).astype(int).ravel().tolist() for one in longest
+        cv2.approxPolyDP(contour, max(0.8, len(contour) / MOST_POINTS), True).astype(int).ravel().tolist()
+        for contour in longest
     ]
 
 
@@ -79,6 +79,6 @@ def _premultiplied(rgba: Strokes) -> Float32[np.ndarray, "h w 4"]:
     return result
 
 
-def _straight(premultiplied: Float32[np.ndarray, "h w 4"]) -> Strokes:
+def _unpremultiplied(premultiplied: Float32[np.ndarray, "h w 4"]) -> Strokes:
     alpha = premultiplied[..., 3:]
     return round_to_uint8(np.concatenate([premultiplied[..., :3] * 255 / np.maximum(alpha, 1e-3), alpha], axis=-1))

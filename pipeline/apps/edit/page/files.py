@@ -9,7 +9,7 @@ from threading import RLock
 from typing import Any
 
 from pipeline import params, paths
-from pipeline.apps.edit.keyframes.strokes import Strokes, are_strokes, find_strokes, read_strokes
+from pipeline.apps.edit.keyframes.strokes import Strokes, find_strokes, is_strokes_file, read_strokes
 from pipeline.apps.edit.things.mask_files import read_things
 from pipeline.apps.edit.things.thing import MarkedThing
 from pipeline.errors import InputError
@@ -21,7 +21,7 @@ from pipeline.params.file import load
 
 COPIES = ".replaced"
 """This folder among the keyframes has a copy of each file of another program that the page has changed or deleted."""
-MOST_STEPS = 200
+MOST_UNDO_STEPS = 200
 """So many changes can be undone."""
 
 Versions = dict[Path, tuple[int, int]]
@@ -53,8 +53,12 @@ class FileChanges:
 
 
 class Files:
+    """Reads the files of an edit, and changes them in steps that can be undone.
+
+    `set_source` writes some settings of the data set's source to params.yaml.
+    """
+
     def __init__(self, dataset: str, recording: Recording, set_source: Callable[[dict[str, Any]], None]) -> None:
-        """`set_source` writes some settings of the data set's source to params.yaml."""
         self.dataset, self.recording, self._set_source = dataset, recording, set_source
         self.lock = RLock()
         self.undoable, self.redoable = list[FileChanges](), list[FileChanges]()
@@ -75,11 +79,11 @@ class Files:
         return source
 
     def versions(self) -> Versions:
-        found = {}
+        versions = {}
         for file in (paths.PARAMS, *_images_in(self.keyframes_folder), *_images_in(self.things_folder)):
             with suppress(FileNotFoundError):  # another program is replacing it
-                found[file] = folders.file_version(file)
-        return found
+                versions[file] = folders.file_version(file)
+        return versions
 
     def read(self) -> SavedEdit:
         with self.lock:
@@ -93,9 +97,9 @@ class Files:
             )
             strokes = {t: self.strokes(file) for t, file in self.stroke_files().items()}
             keyframes = {
-                file: one
-                for file, one in versions.items()
-                if file.is_relative_to(self.keyframes_folder) and not are_strokes(file.name)
+                file: version
+                for file, version in versions.items()
+                if file.is_relative_to(self.keyframes_folder) and not is_strokes_file(file.name)
             }
             return SavedEdit(source, things, strokes, keyframes, notices)
 
@@ -109,13 +113,13 @@ class Files:
         )
         return strokes
 
-    def of_frame(self, folder: Path, t: int) -> list[Path]:
+    def files_of_frame(self, folder: Path, t: int) -> list[Path]:
         """Returns the keyframes or masks of a frame, however they are named."""
         number = [self.recording.numbers[t]]
         return [
             file
             for file in _images_in(folder)
-            if likeliest_numbers(file.name)[:1] == number and not are_strokes(file.name)
+            if likeliest_numbers(file.name)[:1] == number and not is_strokes_file(file.name)
         ]
 
     def new_file(self, folder: Path, t: int, ending: str = ".png") -> Path:
@@ -127,23 +131,24 @@ class Files:
         with self.lock:
             yield (step := FileChanges())
             if step != FileChanges():
-                self.undoable = [*self.undoable[1 - MOST_STEPS :], self._apply(step)]
+                self.undoable = [*self.undoable[1 - MOST_UNDO_STEPS :], self._apply(step)]
                 self.redoable = []
 
     def undo(self) -> None:
-        self._go(self.undoable, self.redoable)
+        self._apply_last(self.undoable, self.redoable)
 
     def redo(self) -> None:
-        self._go(self.redoable, self.undoable)
+        self._apply_last(self.redoable, self.undoable)
 
-    def _go(self, steps: list[FileChanges], back: list[FileChanges]) -> None:
+    def _apply_last(self, steps: list[FileChanges], opposite_steps: list[FileChanges]) -> None:
+        """Applies the last of `steps`, and moves its reverse to `opposite_steps`."""
         with self.lock:
             if steps:
-                back.append(self._apply(steps[-1]))
+                opposite_steps.append(self._apply(steps[-1]))
                 steps.pop()
 
     def _apply(self, step: FileChanges) -> FileChanges:
-        """Returns the step that undoes it.
+        """Writes the changes, and returns the step that undoes them.
 
         In this order, a kill never leaves the setting of a thing without its mask.
         """
@@ -151,10 +156,10 @@ class Files:
         if outside := [file for file in step.files if not any(map(file.parent.resolve().is_relative_to, own_folders))]:
             raise InputError(f"{outside[0]} is not in the folders of {self.dataset}, so the page does not change it")
         files = {file: file.read_bytes() if file.is_file() else None for file in step.files}
-        things = setting(self.source(), "things")
+        things = source_setting(self.source(), "things")
         before = FileChanges(
             files,
-            {name: setting(self.source(), name) for name in step.settings},
+            {name: source_setting(self.source(), name) for name in step.settings},
             {name: things.get(name) for name in step.things},
         )
         before.renamed = {new: old for old, new in step.renamed.items()}
@@ -179,9 +184,8 @@ class Files:
 
     def _keep_copy(self, file: Path, content: bytes) -> None:
         folder = self.keyframes_folder / COPIES
-        with outputs.replacing(
-            folder / f"{file.stem}.{hashlib.sha256(content).hexdigest()[:8]}{file.suffix}"
-        ) as unfinished:
+        copy = folder / f"{file.stem}.{hashlib.sha256(content).hexdigest()[:8]}{file.suffix}"
+        with outputs.replacing(copy) as unfinished:
             unfinished.write_bytes(content)
         (folder / ".gitignore").write_text("*\n")
 
@@ -191,8 +195,8 @@ class Files:
         return self._cache[name][1]
 
 
-def setting(source: params.Edit, name: str) -> Any:
-    """Returns a setting of the source as params.yaml has it, without the defaults of its parts."""
+def source_setting(source: params.Edit, name: str) -> Any:
+    """Returns a setting of the source as params.yaml has it, without the defaults of its fields."""
     return source.model_dump(include={name}, exclude_defaults=True).get(name, getattr(source, name))
 
 

@@ -1,4 +1,4 @@
-"""The frames of the footage in any order, and its shots."""
+"""Reads the frames of the footage in any order, with a cache, and finds its shots."""
 
 from collections import OrderedDict
 from collections.abc import Iterable, Iterator
@@ -8,7 +8,7 @@ from threading import Lock
 
 from pipeline import params, paths
 from pipeline.apps.edit.page.jobs import PageJob
-from pipeline.apps.edit.survey import files_in, stored_survey
+from pipeline.apps.edit.survey import footage_files, stored_survey
 from pipeline.apps.vision.shots import Shot
 from pipeline.errors import InputError
 from pipeline.io.images.pixels import Picture
@@ -28,10 +28,10 @@ class CachedFootage:
         self._readers: dict[int, Iterator[Picture]] = {}
         """By the frame that comes next."""
         self._lock = Lock()
-        self._files = files_in(recording)
+        self._files = footage_files(recording)
         self._versions = [*map(_version, self._files)]
 
-    def require_same(self, frames: Iterable[int]) -> None:
+    def require_unchanged(self, frames: Iterable[int]) -> None:
         """Raises InputError if the file of one of these frames has been replaced.
 
         Its tracks would be stored as those of the old one.
@@ -43,14 +43,14 @@ class CachedFootage:
                 )
 
     def frame(self, t: int) -> Picture:
-        """The result is shared, and must not be changed."""
+        """Returns frame t. The array is shared, and must not be changed."""
         with self._lock:
             if t in self._cache:
                 self._cache.move_to_end(t)
                 return self._cache[t]
             start = max((start for start in self._readers if 0 <= t - start <= NEAR), default=t)
             reader = self._readers.pop(start, None) or self.recording.read(range(t, len(self.recording)))
-        self.require_same(range(start, t + 1))
+        self.require_unchanged(range(start, t + 1))
         decoded = dict(zip(range(start, t + 1), reader, strict=False))
         with self._lock:
             self._readers = dict([*self._readers.items(), (t + 1, reader)][-READERS:])
@@ -62,16 +62,16 @@ class CachedFootage:
     def read(self, frames: range) -> Iterator[Picture]:
         return map(self.frame, frames)
 
-    def whole(self) -> Shot:
-        """Stands in for the shots until they are known. Its tracks are not stored."""
+    def as_single_shot(self) -> Shot:
+        """Returns all frames as one shot, which stands in until the cuts are known. Its tracks are not stored."""
         return Shot(range(len(self.recording)), self.read, numbers=self.recording.numbers, device=self._device)
 
     def shots(self, source: params.Edit, job: PageJob) -> list[Shot]:
-        self.require_same(range(len(self.recording)))
+        self.require_unchanged(range(len(self.recording)))
         survey = stored_survey(self.recording, source.scene_threshold, source.ignore_flashes, job.checking)
-        self.require_same(range(len(self.recording)))
+        self.require_unchanged(range(len(self.recording)))
         return [
-            replace(self.whole(), frames=shot, store=Store(paths.store()), content=survey.content(shot))
+            replace(self.as_single_shot(), frames=shot, store=Store(paths.store()), content=survey.content(shot))
             for shot in survey.shots
         ]
 

@@ -1,4 +1,4 @@
-"""Slow steps, each in a thread.
+"""Runs the slow steps of the edit page, each in a thread.
 
 A job is named by all that it depends on, so it only runs again when one of these changes.
 """
@@ -34,13 +34,15 @@ class Cancelled(Exception):
 
 
 class PageJob:
+    """A slow step, with its progress and its result."""
+
     def __init__(self, jobs: "Jobs", job_id: Hashable, title: str, priority: Priority) -> None:
         self.id, self.title, self.priority = job_id, title, priority
         self.result: Any = None
         """The work may set it early, to what it has so far."""
         self.progress: float | None = None
         self.reused = 0.0
-        """The part of the progress that took no time."""
+        """The share of the progress that took no time."""
         self.problem = ""
         self.notices: list[str] = []
         self.is_running, self.is_cancelled = True, False
@@ -72,6 +74,8 @@ class PageJob:
 
 
 class Jobs:
+    """Starts the jobs that are wanted, lets the more urgent ones work first, and cancels the others."""
+
     def __init__(self) -> None:
         self.finished = 0
         """Counts the jobs that have ended."""
@@ -103,11 +107,11 @@ class Jobs:
         self._wanted = set()
 
     def forget_failed(self) -> None:
-        """They run again when they are wanted next."""
+        """Forgets the jobs that have failed, so that they run again when they are wanted next."""
         self._jobs = {job_id: job for job_id, job in self._jobs.items() if not job.problem}
 
     def stop(self) -> None:
-        """Python must not end while a thread computes in a library."""
+        """Cancels all jobs and waits for them, because Python must not end while a thread computes in a library."""
         self._wanted = set()
         self.cancel_others()
         for thread in self._threads:

@@ -21,7 +21,7 @@ from pipeline.apps.edit.layers import Drawn, render
 from pipeline.apps.edit.look.layer import Look, Network
 from pipeline.apps.edit.page.files import SavedEdit
 from pipeline.apps.edit.page.jobs import Jobs, PageJob, Priority
-from pipeline.apps.edit.page.so_far import FollowedSoFar, LookSoFar, padded, rough_fill
+from pipeline.apps.edit.page.so_far import FollowedSoFar, LookSoFar, pad_track, rough_fill
 from pipeline.apps.edit.paint.decal import Region
 from pipeline.apps.edit.paint.tracks import follow_outwards
 from pipeline.apps.edit.removal.background import Background, Fill
@@ -60,28 +60,32 @@ class ShotLayers:
         context: Context,
         earlier: "ShotLayers | None",
     ) -> None:
-        """`keyframes`: the jobs that have read them.
+        """Asks for the jobs that the shot needs, and builds its layers from what they have so far.
+
+        `keyframes`: the jobs that have read them.
 
         The split and the background of `earlier` stay until new ones are ready.
         """
         self.shot, self._context, self._want = shot, context, context.jobs.want
         self._id = shot.content, shot.frames
-        self.things = [self._thing(thing.within(shot.frames)) for thing in saved.things]
+        self.things = [self._follow_thing(thing.within(shot.frames)) for thing in saved.things]
 
-        own = {t: job for t, job in keyframes.items() if t in shot.frames}
+        own_jobs = {t: job for t, job in keyframes.items() if t in shot.frames}
         settings = saved.source.model_dump(include={"carry", "carry_at", "places"})
-        self.keyframes = {t: with_settings(job.result[t], t, settings, context.recording) for t, job in own.items()}
+        self.keyframes = {
+            t: with_settings(job.result[t], t, settings, context.recording) for t, job in own_jobs.items()
+        }
         self._split: PageJob | None = _if_done(
-            self._split_keyframes(tuple((job.id, self.keyframes[t].carry) for t, job in own.items()))
+            self._split_keyframes(tuple((job.id, self.keyframes[t].carry) for t, job in own_jobs.items()))
         )
-        self.is_split = not own or self._split is not None
+        self.is_split = not own_jobs or self._split is not None
         if not self.is_split and earlier:
             self._split = earlier._split
         self.of_keyframes: ShotEdit = self._split.result if self._split else ShotEdit(shot)
-        self._version_of_keyframes = _id_of(self._split), tuple(job.id for job in own.values()), self.is_split
+        self._version_of_keyframes = _id_of(self._split), tuple(job.id for job in own_jobs.values()), self.is_split
 
         self.edit = self._with_strokes(saved, settings)
-        self.paint = {region.name: self._paint(region) for region in self.edit.regions}
+        self.paint = {region.name: self._follow_paint(region) for region in self.edit.regions}
         self._painted = {
             region.name: (pixel_hash(region.edited[region.mask > 0]), region.frames) for region in self.edit.regions
         }
@@ -107,23 +111,27 @@ class ShotLayers:
         # a thing does not hide paint that lies on it in its keyframe
         deciding = t, *(region.t for region in self.edit.regions)
         things = tuple((thing.version, *map(thing.is_known, deciding)) for thing in self.things)
-        paint = tuple((job.id, self._painted[name], _state_at(job, t)) for name, job in self.paint.items())
+        paint = tuple((job.id, self._painted[name], _paint_state_at(job, t)) for name, job in self.paint.items())
         if not (things or paint or self.keyframes):
             return None
         return things, paint, self._version_of_keyframes, _id_of(self._background), self._look_so_far().file(t)
 
     def is_final(self, t: int) -> bool:
+        """Returns whether all layers of frame t are computed, so that it shows no stand-in."""
         is_followed = all(thing.is_known(t) for thing in self.things) and all(
-            _state_at(job, t) for job in self.paint.values()
+            _paint_state_at(job, t) for job in self.paint.values()
         )
         has_look = not self.edit.has_look or self.is_trained is False or self._look_so_far().file(t) is not None
         return is_followed and self.is_split and self._has_background and has_look
 
     def draw(self, frames: range, *, as_draft: bool = False) -> Iterator[Drawn]:
-        """A draft has no strokes, or they would come back as paint of its keyframe."""
+        """Yields these frames with the layers so far.
+
+        A draft has no strokes, or they would come back as paint of its keyframe.
+        """
         regions = [region for region in self.edit.regions if not (as_draft and region.is_stroke)]
         tracks = {
-            region.name: padded(so_far, self.shot.frames)
+            region.name: pad_track(so_far, self.shot.frames)
             for region in regions
             if (so_far := self.paint[region.name].result)
         }
@@ -138,11 +146,8 @@ class ShotLayers:
         ):
             return frame
         nearest = np.argmin([distance_to(frame.mattes[name] > 0) for name in casting], axis=0)
-        return replace(
-            frame,
-            mattes=frame.mattes
-            | {name: frame.mattes[name] | shadow * (nearest == n) for n, name in enumerate(casting)},
-        )
+        with_shadow = {name: frame.mattes[name] | shadow * (nearest == n) for n, name in enumerate(casting)}
+        return replace(frame, mattes=frame.mattes | with_shadow)
 
     def _fill(self) -> Fill:
         return self._background.result.fill if self._background else partial(rough_fill, self.edit.things.removed)
@@ -162,16 +167,18 @@ class ShotLayers:
         edit = replace(self.of_keyframes, things=replace(self.of_keyframes.things, followed=self.things))
         return edit.with_strokes(dict(sorted(keyframes.items())))
 
-    def _track_ids(self, some: Sequence[FollowedThing]) -> Hashable:
-        return tuple(_id_of(thing.job) for thing in self.things if thing in some)
+    def _track_ids(self, things: Sequence[FollowedThing]) -> Hashable:
+        return tuple(_id_of(thing.job) for thing in self.things if thing in things)
 
     def _cancellable_shot(self, job: PageJob) -> Shot:
-        """Each frame that is read from it lets the job pause or end."""
+        """Returns the shot with a reader that lets the job pause or end at each frame."""
         return replace(
             self.shot, read=lambda frames: job.checking(self.shot.read(frames)), check_cancelled=job.check_cancelled
         )
 
-    def _thing(self, thing: MarkedThing) -> FollowedSoFar:
+    def _follow_thing(self, thing: MarkedThing) -> FollowedSoFar:
+        """Asks for the job that follows a thing through the shot, and returns the thing with what is known so far."""
+
         def follow(job: PageJob) -> MaskTrack:
             track = job.result = MaskTrack(thing.masks, self._cancellable_shot(job), still=thing.settings.still)
             for done, _ in enumerate(job.checking(track.follow(), len(self.shot.frames))):
@@ -196,7 +203,7 @@ class ShotLayers:
             thing, self.shot, self._want(job_id, f"Following {thing.name}", priority, follow) if thing.masks else None
         )
 
-    def _paint(self, region: Region) -> PageJob:
+    def _follow_paint(self, region: Region) -> PageJob:
         def follow(job: PageJob) -> tuple[range, Track]:
             for frames, track in follow_outwards(region, self._cancellable_shot(job)):
                 job.result, job.progress = (frames, track), len(frames) / len(self.shot.frames)
@@ -208,10 +215,10 @@ class ShotLayers:
             ("paint", self._id, region.t, pixel_hash(region.mask)), "Following paint", Priority.PAINT, follow
         )
 
-    def _after_things(
+    def _want_after_things(
         self, job_id: Hashable, title: str, priority: Priority, work: Callable[[PageJob], Any]
     ) -> PageJob | None:
-        """Returns None until the cuts are known, and the things have been followed."""
+        """Asks for a job once the cuts are known and the things have been followed. Returns None until then."""
         is_ready = self.shot.is_surveyed and all(thing.is_done for thing in self.things)
         return self._want((self._id, job_id), title, priority, work) if is_ready else None
 
@@ -221,7 +228,9 @@ class ShotLayers:
             return ShotEdit.of(unlimited, self._cancellable_shot(job), things=self.things)
 
         job_id = "split", keyframes, tuple(thing.version for thing in self.things)
-        return self._after_things(job_id, "Looking at the keyframes", Priority.READING, split) if keyframes else None
+        return (
+            self._want_after_things(job_id, "Looking at the keyframes", Priority.READING, split) if keyframes else None
+        )
 
     def _find_background(self) -> PageJob | None:
         def find(job: PageJob) -> Background:
@@ -234,16 +243,17 @@ class ShotLayers:
             self._removed_ids,
             self._track_ids(things.staying),
             plates,
-            tuple(one.settings.shadow for one in things.removed),
+            tuple(thing.settings.shadow for thing in things.removed),
         )
-        return (
-            self._after_things(job_id, "Finding what is behind it", Priority.BACKGROUND, find)
-            if self.is_split
-            else None
-        )
+        if not self.is_split:
+            return None
+        return self._want_after_things(job_id, "Finding what is behind it", Priority.BACKGROUND, find)
 
     def _draw_look(self) -> PageJob | None:
-        """The look cannot be drawn for a single frame, so all of its frames are kept in a folder."""
+        """Asks for the job that draws the look.
+
+        The look cannot be drawn for a single frame, so all of its frames are kept in a folder.
+        """
 
         def draw(job: PageJob) -> Path | None:
             if not (network := self._context.trained_look(self.edit.look_keyframes)):
@@ -256,9 +266,8 @@ class ShotLayers:
             up_to_look = [layer for layer in layers[: layers.index(look) + 1] if not isinstance(layer, Mattes)]
             drawn = render(up_to_look, shot, shot.frames)
             for t, frame in zip(shot.frames, job.checking(drawn, len(shot.frames)), strict=True):
-                (folder / "next.png").write_bytes(
-                    encode_png(frame.rgb)
-                )  # without a loss, because drafts are made of it
+                # PNG has no loss, which matters because drafts are made of these frames.
+                (folder / "next.png").write_bytes(encode_png(frame.rgb))
                 (folder / "next.png").rename(folder / f"{t}.png")
             return folder
 
@@ -277,11 +286,11 @@ def _id_of(job: PageJob | None) -> Hashable:
     return job.id if job else None
 
 
-def _state_at(paint: PageJob, t: int) -> Hashable:
+def _paint_state_at(paint: PageJob, t: int) -> Hashable:
     """Returns how a region lies in a frame, or None if it has not been followed there."""
     if not paint.result:
         return None
     frames, track = paint.result
-    return (
-        (track["mesh"][t - frames.start].tobytes(), float(track["opacity"][t - frames.start])) if t in frames else None
-    )
+    if t not in frames:
+        return None
+    return track["mesh"][t - frames.start].tobytes(), float(track["opacity"][t - frames.start])

@@ -1,4 +1,4 @@
-"""A placed logo is part of the strokes of its frame.
+"""Keeps the picture of each logo that is placed on the edit page, so that it can be moved later without a loss.
 
 Its picture is also kept, so that it can be moved later without a loss.
 """
@@ -32,7 +32,7 @@ class Logo(BaseModel, frozen=True):
     opacity: Opacity
 
     @classmethod
-    def of(cls, picture: Strokes, corners: Corners, opacity: float = 1.0) -> "Logo":
+    def from_picture(cls, picture: Strokes, corners: Corners, opacity: float = 1.0) -> "Logo":
         return cls.model_construct(png=encode_png(picture), corners=corners, opacity=opacity)
 
     def placed(self, size: tuple[int, int]) -> Strokes:
@@ -45,7 +45,7 @@ class Logo(BaseModel, frozen=True):
 
 
 def read_logos(file: Path) -> list[Logo]:
-    """Without a readable file, logos are moved like any other paint."""
+    """Returns the logos of a frame. Without a readable file there are none, and they are moved like other paint."""
     try:
         return TypeAdapter(list[Logo]).validate_json(file.read_bytes())
     except (FileNotFoundError, ValidationError):
@@ -68,6 +68,5 @@ def logo_at(region: Mask, strokes: Strokes, logos: Sequence[Logo]) -> tuple[Logo
             return logo, inside * np.uint8(255)
     box = Box.of_mask(region)
     left, top, right, bottom = box.left - 0.5, box.top - 0.5, box.left + box.width - 0.5, box.top + box.height - 0.5
-    return Logo.of(
-        drawing.erased(strokes, ~region)[box.slices], ((left, top), (right, top), (right, bottom), (left, bottom))
-    ), region
+    corners = (left, top), (right, top), (right, bottom), (left, bottom)
+    return Logo.from_picture(drawing.erased(strokes, ~region)[box.slices], corners), region

@@ -1,4 +1,4 @@
-"""Shows what the files say.
+"""Keeps the preview of the edit page up to date with the files.
 
 One thread notices their changes, asks for the jobs that follow from them, and draws frames.
 """
@@ -36,7 +36,7 @@ SIDE, QUALITY = 1280, 88
 """Of the JPEG files that the browser gets."""
 WATCH_SECONDS = 0.25
 """Between two looks at the files. A file of another program is read when it has not changed for this long."""
-REST = 10
+PAUSE_FACTOR = 10
 """Looking at all frames of long footage takes time.
 The pause after it is this many times as long, so that the jobs can work."""
 MAX_BATCH = 6
@@ -46,6 +46,8 @@ KEYFRAME_REACH = 12
 
 
 class EditPreview:
+    """Has the layers of each shot, and a picture of each frame that has been drawn."""
+
     def __init__(self, files: Files, footage: CachedFootage, context: Context) -> None:
         self.files, self.footage, self.context, self.jobs = files, footage, context, context.jobs
         self.playhead = 0
@@ -67,11 +69,15 @@ class EditPreview:
         self._outlines: dict[int, str] = {}
         self.versions: Versions = {}
         self._compared_until = 0.0
+        """Until this time, the list of outdated frames is used again."""
         self._training = ""
         self._losses = [*describe_picture_losses(footage.recording, is_prores=False)]
-        self._problem, self._jobs_seen, self._last_stamp = "", -1, 0
+        self._problem = ""
+        self._jobs_seen = -1
+        """How many jobs had ended when the layers were last built."""
+        self._last_stamp = 0
         self._lock, self._stopped, self._changed = Lock(), Event(), Event()
-        self._thread = Thread(target=self._work, daemon=True)
+        self._thread = Thread(target=self._watch_and_draw, daemon=True)
 
     def start(self) -> None:
         self.after_run()
@@ -91,12 +97,15 @@ class EditPreview:
             except (InputError, OSError) as error:
                 self._problem = str(error)
             self.jobs.forget_failed()
-            self._compose()
+            self._rebuild_layers()
             self.revision += 1
         self._changed.set()
 
     def after_run(self) -> None:
-        """The look is only drawn again if there is a new network, or if one was missing."""
+        """Refreshes the preview after a run of the pipeline.
+
+        The look is only drawn again if there is a new network, or if one was missing.
+        """
         training = self._training_hash()
         if training != self._training or any(layers.is_trained is False for layers in self.shots):
             self.context = replace(self.context, trainings=self.context.trainings + 1)
@@ -110,7 +119,7 @@ class EditPreview:
         """
         with self._lock:
             if self._jobs_seen != self.jobs.finished:
-                self._compose()
+                self._rebuild_layers()
             return (
                 any(job.is_running and job.priority <= least for job in self.jobs)
                 or self._jobs_seen != self.jobs.finished
@@ -124,7 +133,7 @@ class EditPreview:
         return (self._file(t).read_bytes(), self._outlines[t]) if self.stamps[t] else (self.original(t), "{}")
 
     def original(self, t: int) -> bytes:
-        return _jpeg(self.footage.frame(t))
+        return _encode_jpeg(self.footage.frame(t))
 
     def _training_hash(self) -> str:
         """Returns the hash of the last finished training. Its manifest is gone while the stage runs."""
@@ -132,7 +141,8 @@ class EditPreview:
             return manifest.keys(paths.stage(self.files.dataset, "train"))[manifest.WHOLE]
         return self._training
 
-    def _compose(self) -> None:
+    def _rebuild_layers(self) -> None:
+        """Asks for the jobs that the files need, cancels the others, and builds the layers of each shot."""
         self._jobs_seen, source = self.jobs.finished, self.saved.source
         settings = source.scene_threshold, source.ignore_flashes
         cuts = self.jobs.want(("cuts", settings), "Finding cuts", Priority.READING, partial(self.footage.shots, source))
@@ -148,7 +158,7 @@ class EditPreview:
                     )
                 keyframes[t], files[t] = job, file
         earlier = {layers.shot.frames: layers for layers in self.shots}
-        shots = cuts.result if cuts.is_done else [self.footage.whole()]
+        shots = cuts.result if cuts.is_done else [self.footage.as_single_shot()]
         self.shots = [
             ShotLayers(shot, self.saved, dict(sorted(keyframes.items())), self.context, earlier.get(shot.frames))
             for shot in shots
@@ -157,15 +167,15 @@ class EditPreview:
         self.keyframe_files = files
         self.problems = [problem for problem in (self._problem, *(job.problem for job in self.jobs)) if problem]
         self.notices = [*self._losses, *self.saved.notices, *(line for job in self.jobs for line in job.notices)]
-        self._compare()
+        self._find_outdated()
 
     def _read_keyframe(self, file: Path, job: PageJob) -> dict[int, Keyframe]:
-        """Returns nothing for a frame that has not been edited yet."""
-        found, notices = find_keyframes(file.parent, [file.name], self.footage.recording, KEYFRAME_REACH)
+        """Returns the keyframe by its frame, or nothing if the file has not been edited yet."""
+        files, notices = find_keyframes(file.parent, [file.name], self.footage.recording, KEYFRAME_REACH)
         job.notices = [line for line in notices if not line.startswith(NOT_EDITED)]
-        return {t: read_keyframe(file, self.footage.recording, t).keyframe for t in found}
+        return {t: read_keyframe(file, self.footage.recording, t).keyframe for t in files}
 
-    def _compare(self) -> None:
+    def _find_outdated(self) -> None:
         """Finds the frames that are outdated or unfinished."""
         outdated, unfinished, start = [], [], time.thread_time()
         for layers in self.shots:
@@ -178,15 +188,15 @@ class EditPreview:
                 if version != self._drawn[t] or not layers.is_final(t):
                     unfinished.append(t)
         self.outdated, self.unfinished = outdated, unfinished
-        self._compared_until = time.monotonic() + REST * (time.thread_time() - start)
+        self._compared_until = time.monotonic() + PAUSE_FACTOR * (time.thread_time() - start)
 
-    def _work(self) -> None:
+    def _watch_and_draw(self) -> None:
         seen, watched = self.versions, 0.0
         while not self._stopped.is_set():
             try:
                 if time.monotonic() > watched + WATCH_SECONDS:
                     before, seen, watched = seen, self.files.versions(), time.monotonic()
-                    self.footage.require_same([min(self.playhead, len(self.stamps) - 1)])
+                    self.footage.require_unchanged([min(self.playhead, len(self.stamps) - 1)])
                     has_settled, has_changed = seen == before, seen != self.versions
                     # a run in a terminal has trained
                     if not self.jobs.is_paused and self._training_hash() != self._training:
@@ -195,7 +205,7 @@ class EditPreview:
                         self.refresh()
                 start = time.thread_time()
                 if not self._draw_next():
-                    self._changed.wait(max(0.03, REST * (time.thread_time() - start)))
+                    self._changed.wait(max(0.03, PAUSE_FACTOR * (time.thread_time() - start)))
                     self._changed.clear()
             except InputError as error:
                 self.problems = [str(error)]
@@ -212,30 +222,30 @@ class EditPreview:
         """
         with self._lock:
             if self._jobs_seen != self.jobs.finished:
-                self._compose()
+                self._rebuild_layers()
             elif not self.outdated or time.monotonic() > self._compared_until:
                 # after each batch, this would take quadratic time
-                self._compare()
+                self._find_outdated()
             outdated, shots = {*self.outdated}, self.shots
         if not outdated:
             return False
         nearest = min(outdated, key=lambda t: abs(t - self.playhead))
         layers = next(layers for layers in shots if nearest in layers.shot.frames)
-        frames = _batch(nearest, self.playhead, outdated.intersection(layers.shot.frames))
+        frames = _next_batch(nearest, self.playhead, outdated.intersection(layers.shot.frames))
         versions = [layers.version(t) for t in frames]  # before the drawing, during which jobs go on
         for t, version, drawn in zip(frames, versions, layers.draw(frames), strict=True):
-            self._keep(t, drawn)
+            self._save_frame(t, drawn)
             self._drawn[t] = version
         with self._lock:
             if shots is self.shots:  # otherwise, the files have changed meanwhile
                 self.outdated = [t for t in self.outdated if t not in frames]
         return True
 
-    def _keep(self, t: int, drawn: Drawn) -> None:
+    def _save_frame(self, t: int, drawn: Drawn) -> None:
         size = fitting_size(drawn.rgb.shape[1::-1], SIDE)
         rgb = drawn.rgb if drawn.alpha is None else on_chessboard(resized(np.dstack([drawn.rgb, drawn.alpha]), size))
         unfinished = self.context.folder / "next.jpg"
-        unfinished.write_bytes(_jpeg(rgb))
+        unfinished.write_bytes(_encode_jpeg(rgb))
         unfinished.replace(self._file(t))
         self._outlines[t] = json.dumps(
             {name: outline(matte) for name, matte in drawn.mattes.items()}, separators=(",", ":")
@@ -247,7 +257,7 @@ class EditPreview:
         return self.context.folder / f"{t}.jpg"
 
 
-def _batch(first: int, playhead: int, outdated: set[int]) -> range:
+def _next_batch(first: int, playhead: int, outdated: set[int]) -> range:
     """Returns successive outdated frames that lead away from the playhead. Batches grow with their distance from it."""
     step = -1 if first < playhead else 1
     length = min(MAX_BATCH, abs(first - playhead) + 1)
@@ -255,6 +265,6 @@ def _batch(first: int, playhead: int, outdated: set[int]) -> range:
     return range(min(frames), max(frames) + 1)
 
 
-def _jpeg(rgb: Picture) -> bytes:
+def _encode_jpeg(rgb: Picture) -> bytes:
     bgr = cv2.cvtColor(resized(rgb, fitting_size(rgb.shape[1::-1], SIDE)), cv2.COLOR_RGB2BGR)
     return cv2.imencode(".jpg", bgr, [cv2.IMWRITE_JPEG_QUALITY, QUALITY])[1].tobytes()

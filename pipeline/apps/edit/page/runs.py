@@ -21,8 +21,9 @@ BAR = re.compile(r"(?P<name>[^:]+): (?P<done>\d+)/(?P<total>\d+),.* left")
 
 class PipelineRun:
     def __init__(self, preview: EditPreview, last_stage: str, after: Callable[[], None]) -> None:
-        """`last_stage`: train or report. `after` is called when the process has ended."""
-        self.last_stage, self.state = last_stage, "running"
+        """Starts a run up to `last_stage`, train or report. `after` is called when the process has ended."""
+        self.last_stage = last_stage
+        self.state = "running"
         """running, done, failed or cancelled"""
         self.stage, self.detail, self.progress = "", "Waiting for the preview to finish", 0.0
         self.lines: list[str] = []
@@ -45,16 +46,18 @@ class PipelineRun:
     def _run(self) -> None:
         status = 1
         try:
-            status = self._status_of_pipeline()
+            status = self._run_process()
         except (InputError, OSError) as error:
             self.lines.append(f"the pipeline cannot be started: {error}")
         finally:
             try:
                 self._after()
             finally:
-                self.state = "cancelled" if self._is_cancelled else "failed" if status else "done"
+                outcome = "failed" if status else "done"
+                self.state = "cancelled" if self._is_cancelled else outcome
 
-    def _status_of_pipeline(self) -> int:
+    def _run_process(self) -> int:
+        """Waits for the preview's jobs, runs the pipeline, and returns its exit status."""
         needed = Priority.BACKGROUND if self.last_stage == "report" else Priority.THING
         while not self._is_cancelled and self._preview.is_preparing(needed):
             time.sleep(0.1)
@@ -69,13 +72,14 @@ class PipelineRun:
             )
         with self._preview.jobs.paused(), self._process:
             for line in self._process.stdout or ():
-                self._read(line.strip())
+                self._parse_line(line.strip())
             return self._process.wait()
 
-    def _read(self, line: str) -> None:
+    def _parse_line(self, line: str) -> None:
         bar = BAR.match(line)
         if not bar:
-            self.lines += [line] if line else []
+            if line:
+                self.lines.append(line)
         elif "@" in bar["name"]:  # the bar of a stage
             stage = bar["name"].partition("@")[0]
             if stage in STAGES and stage != self.stage:

@@ -29,7 +29,7 @@ class ClickSelection:
         self.problem = ""
 
     def start(self) -> None:
-        """Tries again if it has failed."""
+        """Starts to load SAM 2, or tries again if that has failed."""
         with self._starting:
             if self.problem and not self._loading.is_alive():
                 self._loading, self.problem = Thread(target=self._load, daemon=True), ""
@@ -60,24 +60,24 @@ class ClickSelection:
         return f"Fetching SAM 2, {entry.size}", downloads.bytes_from_hub(entry.url) / int(entry.bytes)
 
     def prepare(self, t: int) -> None:
-        """Does nothing if another frame has been asked for in the meantime."""
+        """Lets SAM 2 look at frame t, unless another frame has been asked for in the meantime."""
         self._wanted = t
         with self._lock:
             if self._wanted == t:
-                self._at(t)
+                self._selector_at(t)
 
-    def clicked(self, t: int, mask: Mask, point: Point) -> Mask:
-        """A click outside the mask adds to it, and one inside takes away."""
+    def mask_after_click(self, t: int, mask: Mask, point: Point) -> Mask:
+        """Returns the corrected mask. A click outside the mask adds to it, and one inside takes away."""
         self._wanted = t
         with self._lock:
-            return self._at(t).corrected(mask, *point)
+            return self._selector_at(t).corrected(mask, *point)
 
     def smaller(self, t: int, mask: Mask, point: Point) -> Mask:
         self._wanted = t
         with self._lock:
-            return self._at(t).smaller(mask, *point)
+            return self._selector_at(t).smaller(mask, *point)
 
-    def _at(self, t: int) -> "Selector":
+    def _selector_at(self, t: int) -> "Selector":
         from pipeline.apps.vision.tracking.selector import Selector
 
         if not self._selector or self._selector[0] != t:

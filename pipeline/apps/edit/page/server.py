@@ -18,7 +18,7 @@ from starlette.staticfiles import StaticFiles
 from pipeline import paths
 from pipeline.apps.edit.page import state
 from pipeline.apps.edit.page.changes import Changes
-from pipeline.apps.edit.page.preview import REST, EditPreview
+from pipeline.apps.edit.page.preview import PAUSE_FACTOR, EditPreview
 from pipeline.apps.edit.page.runs import PipelineRun
 from pipeline.apps.edit.page.selection import ClickSelection
 from pipeline.errors import InputError
@@ -30,6 +30,8 @@ NOT_CACHED = {"Cache-Control": "no-store"}
 
 
 class Page:
+    """The routes of the page, and what answers them."""
+
     def __init__(self, preview: EditPreview, selection: ClickSelection, about: dict[str, Any]) -> None:
         self._preview, self._selection, self._about = preview, selection, about
         self._changes, self._changing = Changes(preview, selection), Lock()
@@ -74,16 +76,18 @@ class Page:
         if time.monotonic() > valid_until or described["revision"] != self._preview.revision:
             start = time.thread_time()
             described = state.describe(self._preview, self._selection, self._run)
-            self._described = described, time.monotonic() + REST * (time.thread_time() - start)
+            self._described = described, time.monotonic() + PAUSE_FACTOR * (time.thread_time() - start)
         return JSONResponse(described, headers=NOT_CACHED)
 
     def _frame(self, request: Request) -> Response:
-        jpeg, outlines = self._preview.picture(self._checked(request.path_params["t"]))
+        jpeg, outlines = self._preview.picture(self._require_frame(request.path_params["t"]))
         return Response(jpeg, media_type="image/jpeg", headers={"X-Outlines": outlines, **NOT_CACHED})
 
     def _original(self, request: Request) -> Response:
         return Response(
-            self._preview.original(self._checked(request.path_params["t"])), media_type="image/jpeg", headers=NOT_CACHED
+            self._preview.original(self._require_frame(request.path_params["t"])),
+            media_type="image/jpeg",
+            headers=NOT_CACHED,
         )
 
     def _load(self, _request: Request) -> Response:
@@ -94,7 +98,7 @@ class Page:
     def _prepare(self, request: Request) -> Response:
         if self._selection.is_ready:
             with self._preview.jobs.paused():
-                self._selection.prepare(self._checked(request.path_params["t"]))
+                self._selection.prepare(self._require_frame(request.path_params["t"]))
         return JSONResponse({})
 
     async def _change(self, request: Request) -> Response:
@@ -104,7 +108,7 @@ class Page:
             arguments = {**await request.json()}
         if name.startswith("_") or not hasattr(Changes, name):
             raise HTTPException(404)
-        self._checked(arguments.get("t", 0))
+        self._require_frame(arguments.get("t", 0))
 
         def change() -> dict[str, Any]:
             if name in ("click", "smaller"):
@@ -132,7 +136,7 @@ class Page:
         if self._run and self._run.state == "running":
             raise InputError("the pipeline is reading the files: wait for it, or cancel it")
 
-    def _checked(self, t: object) -> int:
+    def _require_frame(self, t: object) -> int:
         if not isinstance(t, int) or not 0 <= t < len(self._preview.stamps):
             raise HTTPException(404, "the footage has no such frame")
         return t

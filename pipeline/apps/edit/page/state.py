@@ -1,4 +1,4 @@
-"""What the browser shows around the picture, as JSON values.
+"""Describes what the edit page shows around the picture, as JSON values.
 
 Frames count from 0, and a range is its first and its last frame.
 """
@@ -42,8 +42,8 @@ def describe(preview: EditPreview, selection: ClickSelection, run: PipelineRun |
         "stamps": [*preview.stamps],
         "cuts": [layers.shot.frames.start for layers in shots[1:]],
         "layers": [
-            *_things(preview, shots),
-            *(entry for layers in shots for entry in (*_regions(layers), *_keyframes(layers))),
+            *_describe_things(preview, shots),
+            *(entry for layers in shots for entry in (*_describe_regions(layers), *_describe_keyframes(layers))),
         ],
         "activities": [{"title": title, **activity} for title, activity in activities.items()],
         "problems": [*preview.problems, *filter(None, [selection.problem])],
@@ -53,30 +53,36 @@ def describe(preview: EditPreview, selection: ClickSelection, run: PipelineRun |
         "canSelect": selection.is_ready,
         "canUndo": bool(preview.files.undoable),
         "canRedo": bool(preview.files.redoable),
-        "run": run and _run(run, preview),
+        "run": _describe_run(run, preview) if run else None,
     }
 
 
-def _things(preview: EditPreview, shots: list[ShotLayers]) -> Iterator[dict[str, Any]]:
+def _describe_things(preview: EditPreview, shots: list[ShotLayers]) -> Iterator[dict[str, Any]]:
     for followed in zip(*(layers.things for layers in shots), strict=True):
         thing = followed[0]
         # shots have copies of a still mask
-        marks = [t for one in preview.saved.things if one.name == thing.name for t in one.masks]
+        marks = [t for instance in preview.saved.things if instance.name == thing.name for t in instance.masks]
         yield {
             "kind": "thing",
             "name": thing.name,
             "settings": thing.settings.model_dump(),
             "marks": marks,
-            "shown": _ranges(t for one in followed if one.masks for t in one.shot.frames if t in one.frames),
-            "followed": _ranges(
-                t for one in followed if one.masks for t in one.shot.frames if t in one.frames and one.is_known(t)
+            "shown": _ranges(
+                t for instance in followed if instance.masks for t in instance.shot.frames if t in instance.frames
             ),
-            "unsure": _ranges(t for one in followed for t in one.shot.frames if one.coverage(t) < LOST),
-            "range": _limits(thing.frames, len(preview.stamps)),
+            "followed": _ranges(
+                t
+                for instance in followed
+                if instance.masks
+                for t in instance.shot.frames
+                if t in instance.frames and instance.is_known(t)
+            ),
+            "unsure": _ranges(t for instance in followed for t in instance.shot.frames if instance.coverage(t) < LOST),
+            "range": _first_and_last(thing.frames, len(preview.stamps)),
         }
 
 
-def _regions(layers: ShotLayers) -> Iterator[dict[str, Any]]:
+def _describe_regions(layers: ShotLayers) -> Iterator[dict[str, Any]]:
     for region in (region for region in layers.edit.regions if region.frames):
         known, track = layers.paint[region.name].result or (range(0), {"coverage": []})
         box = Box.of_mask(region.mask)
@@ -93,19 +99,19 @@ def _regions(layers: ShotLayers) -> Iterator[dict[str, Any]]:
             "unsure": _ranges(
                 t for t, value in zip(known, track["coverage"], strict=True) if value < LOST and t in region.frames
             ),
-            "range": _limits(region.frames, layers.shot.frames.stop),
+            "range": _first_and_last(region.frames, layers.shot.frames.stop),
             "note": ON_REMOVED if layers.edit.is_on_removed(region) else "",
         }
 
 
-def _keyframes(layers: ShotLayers) -> Iterator[dict[str, Any]]:
+def _describe_keyframes(layers: ShotLayers) -> Iterator[dict[str, Any]]:
     for t in layers.keyframes:
-        found = layers.of_keyframes.described(t) if layers.is_split else "being read"
+        contents = layers.of_keyframes.describe_keyframe(t) if layers.is_split else "being read"
         shot = _ranges(layers.shot.frames)
         yield {
             "kind": "key",
             "name": f"keyframe {t}",
-            "found": found,
+            "found": contents,
             "marks": [t],
             "shown": shot,
             "followed": shot,
@@ -113,7 +119,7 @@ def _keyframes(layers: ShotLayers) -> Iterator[dict[str, Any]]:
         }
 
 
-def _run(run: PipelineRun, preview: EditPreview) -> dict[str, Any]:
+def _describe_run(run: PipelineRun, preview: EditPreview) -> dict[str, Any]:
     report, stages = paths.stage(preview.files.dataset, "report"), STAGES[: STAGES.index(run.last_stage) + 1]
     is_saved = run.state == "done" and run.last_stage == "report"
     file = paths.warnings(report)
@@ -145,7 +151,7 @@ def _time_left(job: PageJob) -> str:
     return f"{math.ceil(seconds / 60)} min" if seconds > 90 else f"{5 * math.ceil(seconds / 5)} s"
 
 
-def _limits(frames: range, length: int) -> tuple[int, int] | None:
+def _first_and_last(frames: range, length: int) -> tuple[int, int] | None:
     return None if frames == ALWAYS else (max(frames.start, 0), min(frames.stop, length) - 1)
 
 

@@ -1,3 +1,6 @@
-"""Each painted region is followed (tracks.py) as a surface (surface.py) by a mesh (mesh.py), and drawn on it (decal.py,
-layer.py).
+"""Paint: a local change of a keyframe, such as a word or a logo, that stays on its surface in other frames.
+
+1. tracks.py follows each painted region through its shot. surface.py does that from one frame to the next.
+2. mesh.py has the mesh that says where a surface lies in a frame.
+3. decal.py draws one region on its surface, and layer.py draws all of them.
 """

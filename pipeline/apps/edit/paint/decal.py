@@ -1,6 +1,4 @@
-"""How a surface and its paint look in a frame: the light on them, what hides them, and how the paint is laid over the
-footage.
-"""
+"""Draws the paint of one region on its surface in a frame, with the light there and what hides it."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -19,7 +17,7 @@ from pipeline.vision.warping import Points, grid, sampled
 BLACK = 12.0
 """In levels. Added before ratios are taken, so that noise in the dark does not count as light."""
 THIN_OBJECT, THICK_OBJECT = 0.6, 0.22
-"""Differences (see `difference`) that prove another object. A thin one needs more, since it may be a crease."""
+"""Differences (see `colour_difference`) that prove another object. A thin one needs more, since it may be a crease."""
 OUTLINE = (0.04, 0.12)
 """The difference at which such an object ends: the first on a surface that agrees exactly with the keyframe, the second
 on a noisy one."""
@@ -43,7 +41,7 @@ FALSE_GAP = 0.3
 """A hole in an object belongs to it if this share of the hole differs a little from the surface."""
 ERASED_EDGE = (4.0, 12.0)
 """In levels for each pixel. An edge of the footage that is this much weaker in the keyframe has been painted out."""
-PART, UNCHANGED = 0.8, 0.2
+REPEATED_SHARE, UNCHANGED = 0.8, 0.2
 """Paint repeats a part of other paint if it has less than the first share of its amount, and differs by less than the
 second."""
 BORDER = 12
@@ -74,9 +72,9 @@ class Region:
     """The opacity of a stroke. That of other paint is estimated."""
 
 
-def ramp(values: np.ndarray | float, zero: float, one: float) -> np.ndarray:
-    """Rises or falls linearly from 0 at `zero` to 1 at `one`."""
-    return np.asarray(np.clip((values - zero) / (one - zero), 0, 1), np.float32)
+def ramp(values: np.ndarray | float, zero_at: float, one_at: float) -> np.ndarray:
+    """Returns values that rise or fall linearly from 0 at `zero_at` to 1 at `one_at`."""
+    return np.asarray(np.clip((values - zero_at) / (one_at - zero_at), 0, 1), np.float32)
 
 
 def grey(colours: Colours) -> Plane:
@@ -87,35 +85,38 @@ def log_grey(colours: Colours) -> Plane:
     return np.log(np.maximum(grey(colours), 0) + BLACK)
 
 
-def contrast(one: Colours, other: Colours) -> Plane:
-    red, green, blue = cv2.split(cv2.absdiff(one, other))
+def contrast(first: Colours, second: Colours) -> Plane:
+    """Returns the largest difference of the three channels at each pixel."""
+    red, green, blue = cv2.split(cv2.absdiff(first, second))
     return cv2.max(cv2.max(red, green), blue)
 
 
-def lit(colours: Colours, light: Colours) -> Colours:
+def with_light(colours: Colours, light: Colours) -> Colours:
+    """Returns the colours in another light, which is the logarithm of a factor."""
     return (colours + BLACK) * np.exp(light) - BLACK
 
 
-def relit(light: Colours, keyframe: Colours, now: Colours, weight: Weight) -> Colours:
-    """Corrects the light: a smooth change of brightness, and one change of tint for the whole patch."""
-    expected, total = lit(keyframe, light), weight.sum() + 20  # a few pixels change little
+def corrected_light(light: Colours, keyframe: Colours, now: Colours, weight: Weight) -> Colours:
+    """Returns the light, corrected by a smooth change of brightness and one change of tint for the whole patch."""
+    expected, total = with_light(keyframe, light), weight.sum() + 20  # a few pixels change little
     brighter = log_grey(now) - log_grey(expected)
     overall = (brighter * weight).sum() / total
     brighter = overall + local_mean(brighter - overall, weight, LIGHT_BLUR, prior=0.05)
     shown, wanted = (
-        weight.ravel() @ one.reshape(-1, 3) / total for one in (now, lit(expected, cv2.merge([brighter] * 3)))
+        weight.ravel() @ colours.reshape(-1, 3) / total
+        for colours in (now, with_light(expected, cv2.merge([brighter] * 3)))
     )
     # a weak channel says little about the light
     tint = (shown - wanted) * wanted / (np.square(wanted) + np.square(0.7 * wanted.max()) + 1)
-    return light + cv2.merge([brighter + one for one in tint])
+    return light + cv2.merge([brighter + channel for channel in tint])
 
 
-def difference(now: Colours, expected: Colours) -> Plane:
+def colour_difference(now: Colours, expected: Colours) -> Plane:
     """Returns (|change of grey| + HUE_WEIGHT * |change of hue|) / (grey + 30), without what SLACK explains."""
     kernel = np.ones((3, 3), np.uint8)
     low, high = (
-        cv2.addWeighted(expected, 1 - SLACK, one, SLACK, BLACK)
-        for one in (cv2.erode(expected, kernel), cv2.dilate(expected, kernel))
+        cv2.addWeighted(expected, 1 - SLACK, extreme, SLACK, BLACK)
+        for extreme in (cv2.erode(expected, kernel), cv2.dilate(expected, kernel))
     )
     now = now + BLACK
     nearest = cv2.min(cv2.max(now, low), high)
@@ -130,7 +131,7 @@ def light_share(now: Colours, expected: Colours) -> Colours:
     return np.clip((now + BLACK * share) / (np.maximum(expected, 0) + BLACK), SHADOW[0] / 2, 1)
 
 
-def shadow(now: Colours, expected: Colours) -> Weight:
+def find_shadow(now: Colours, expected: Colours) -> Weight:
     """Returns 1 where a shadow has fallen.
 
     It is darker, and keeps the hue and the detail of the surface. A dark object brings its own.
@@ -139,7 +140,9 @@ def shadow(now: Colours, expected: Colours) -> Weight:
     is_darker = (share > SHADOW[0]) & (share < SHADOW[1])
     if is_darker.mean() < 0.005:
         return np.zeros_like(share)
-    hue = np.min([contrast(now, expected * cv2.merge([share**one for one in tint])) for tint in SHADOW_TINTS], axis=0)
+    hue = np.min(
+        [contrast(now, expected * cv2.merge([share**exponent for exponent in tint])) for tint in SHADOW_TINTS], axis=0
+    )
     is_object = (blurred(hue / (grey(now) + 30), 1) > SHADOW_HUE) | (share < SHADOW[0]) | (share > HIGHLIGHT)
     ratio = log_grey(now) - log_grey(expected)
     # a median keeps the edge of the shadow
@@ -187,13 +190,13 @@ def occlusion(now: Colours, expected: Colours, suspected: Weight, closing: int) 
 
     At its outline, that is the contrast of a pixel over the largest one nearby.
     """
-    area = hidden_area(difference(now, expected), suspected, closing)
+    area = hidden_area(colour_difference(now, expected), suspected, closing)
     strength = contrast(now, expected)
     outline = ramp(strength / (dilated(strength, 2) + 1), 0.15, 0.85) * dilated(area, 1)
     return np.maximum(outline, blurred(eroded(area, 2), 0.7))
 
 
-def edges(colours: Colours) -> Plane:
+def gradient_length(colours: Colours) -> Plane:
     """Returns the length of the gradient, in levels for each pixel."""
     return np.hypot(*np.gradient(grey(colours)))
 
@@ -206,15 +209,15 @@ def paint_alpha(below: Colours, edited: Colours, mask: Weight) -> Weight:
     Erased edges are covered with a margin, so that they leave no ghost.
     """
     inner = eroded(mask, 2)
-    detail, kept = (cv2.Laplacian(grey(one), cv2.CV_32F) for one in (below, edited))
+    detail, kept = (cv2.Laplacian(grey(colours), cv2.CV_32F) for colours in (below, edited))
     passes = blurred(detail * kept * inner, 5) / (blurred(detail * detail * inner, 5) + 0.05)
     change = contrast(edited, below)
     body = np.maximum(change / (dilated(change, 2) + 1e-3), inner) * ramp(passes, 1, 0.05)
-    erased = ramp(0.5 * edges(below) - dilated(edges(edited), 1), *ERASED_EDGE) * mask
+    erased = ramp(0.5 * gradient_length(below) - dilated(gradient_length(edited), 1), *ERASED_EDGE) * mask
     return np.maximum(body, np.minimum(blurred(dilated(erased, 3), 0.7), dilated(mask, 3)))
 
 
-def pixels_of(box: Slices) -> Points:
+def pixel_coordinates(box: Slices) -> Points:
     rows, columns = box
     return grid(np.arange(columns.start, columns.stop), np.arange(rows.start, rows.stop))
 
@@ -231,13 +234,12 @@ class Decal:
         self.region, self.track, self.first = region, track, first
         self.patch = Patch.around(region.mask)
         left, top, width, height = Box.of_mask(region.mask)
-        self.box = Box.of_points(
-            np.array([[left, top], [left + width, top + height]]), region.mask.shape, BORDER
-        ).slices
-        self.pixels = pixels_of(self.box)
+        corners = np.array([[left, top], [left + width, top + height]])
+        self.box = Box.of_points(corners, region.mask.shape, BORDER).slices
+        self.pixels = pixel_coordinates(self.box)
         self.mask = (region.mask[self.box] > 0).astype(np.float32)
         self.source, self.below, edited = (
-            one[self.box].astype(np.float32) for one in (region.source, region.below, region.edited)
+            picture[self.box].astype(np.float32) for picture in (region.source, region.below, region.edited)
         )
         self.change = (edited - self.below) * self.mask[..., None]
         if region.alpha is None:
@@ -247,16 +249,17 @@ class Decal:
         self.premultiplied = np.concatenate([self.change + alpha * (self.below + BLACK), alpha], axis=-1)
 
     def at(self, name: str, t: int) -> np.ndarray:
+        """Returns the entry for frame t of one of the track's arrays."""
         return np.asarray(self.track[name][t - self.first])
 
     def warp(self, t: int) -> Warp:
         return Warp(self.patch, self.at("mesh", t))
 
-    def marked(self, name: str, t: int, points: Points) -> Weight:
-        """Returns the bits `hidden` or `shadow` of frame t at points of the keyframe."""
+    def bits_at(self, name: str, t: int, points: Points) -> Weight:
+        """Returns the bits `hidden` or `find_shadow` of frame t at points of the keyframe."""
         return self.patch.at(np.unpackbits(self.at(name, t), axis=-1).astype(np.float32), points)
 
-    def taken(
+    def sample(
         self, image: np.ndarray, points: Points, *, scale: float = 1.0, border: int = cv2.BORDER_CONSTANT
     ) -> np.ndarray:
         """Samples an image of the box at points of the keyframe.
@@ -267,39 +270,42 @@ class Decal:
             image = blurred(image, 0.45 * np.sqrt(1 / max(scale, 0.05) ** 2 - 1))
         return sampled(image, points - self.pixels[0, 0], cv2.INTER_CUBIC, border)
 
-    def seen(self, t: int, filmed: Picture, points: Points, scale: float) -> tuple[Weight, Colours]:
-        """Returns 1 where a part of frame t shows the surface, and the share of the light that shadows leave there.
+    def visibility(self, t: int, filmed: Picture, points: Points, scale: float) -> tuple[Weight, Colours]:
+        """Returns 1 where a box of frame t shows the surface, and the share of the light that shadows leave there.
 
         `points` says where its pixels lie in the keyframe.
         The track says roughly where to look, and the frame gives the exact edges.
         """
-        suspected, shaded = self.marked("hidden", t, points), self.marked("shadow", t, points)
+        suspected, shaded = self.bits_at("hidden", t, points), self.bits_at("shadow", t, points)
         if not suspected.any() and not shaded.any():
             return np.ones_like(suspected), np.ones(filmed.shape, np.float32)
-        source = np.maximum(self.taken(self.source, points, scale=scale, border=cv2.BORDER_REPLICATE), 0)
-        now, expected = filmed.astype(np.float32), lit(source, self._light(t, points))
+        source = np.maximum(self.sample(self.source, points, scale=scale, border=cv2.BORDER_REPLICATE), 0)
+        now, expected = filmed.astype(np.float32), with_light(source, self._light(t, points))
         share = 1 + shaded[..., None] * (cv2.medianBlur(light_share(now, expected), 3) - 1)
-        suspected *= self.taken(np.ones_like(self.mask), points) > 0.5
+        suspected *= self.sample(np.ones_like(self.mask), points) > 0.5
         return 1 - occlusion(now, expected * share, suspected, round(3 * self.patch.step)), share
 
     def repeats(self, other: "Decal") -> bool:
-        """True if this is only a part of another keyframe's paint, unchanged and where that is drawn anyway.
+        """Returns whether this paint is only a piece of another keyframe's, unchanged and where that is drawn anyway.
 
-        The rest was hidden.
+        The rest of it was hidden in this keyframe.
         """
         t, warp = self.region.t, other.warp(self.region.t)
-        if t == other.region.t or np.abs(self.change).sum() > PART * np.abs(other.change).sum() * np.prod(warp.scales):
+        if t == other.region.t or np.abs(self.change).sum() > REPEATED_SHARE * np.abs(other.change).sum() * np.prod(
+            warp.scales
+        ):
             return False
         frame = Drawn(self.region.source, self.region.below)
         drawn = other.change_in(frame, t, box=self.box, points=warp.to_keyframe(self.pixels), scale=warp.scales[1])
         return bool(np.abs(drawn - self.change)[self.mask > 0].sum() < UNCHANGED * np.abs(self.change).sum())
 
     def change_in(self, frame: Drawn, t: int, *, box: Slices, points: Points, scale: float) -> Colours:
-        """Returns opacity * visible * (premultiplied paint in the light and shadow of the frame - alpha * below) for a
-        box of it.
+        """Returns what the paint adds to a box of the frame.
+
+        That is opacity * visible * (premultiplied paint in the light and shadow of the frame - alpha * below).
         """
-        paint = self.taken(self.premultiplied, points, scale=scale)
-        visible, share = self.seen(t, frame.scene[box], points, scale)
+        paint = self.sample(self.premultiplied, points, scale=scale)
+        visible, share = self.visibility(t, frame.scene[box], points, scale)
         for name in self.in_front:
             if name in frame.mattes:
                 visible = np.minimum(visible, 1 - frame.mattes[name][box] / np.float32(255))

@@ -11,7 +11,7 @@ import cv2
 import numpy as np
 
 from pipeline.apps.edit.layers import Drawn
-from pipeline.apps.edit.paint.decal import Decal, Region, grey, pixels_of, ramp
+from pipeline.apps.edit.paint.decal import Decal, Region, grey, pixel_coordinates, ramp
 from pipeline.apps.edit.paint.mesh import Mesh, Warp, blurred
 from pipeline.apps.edit.things.thing import FollowedThing
 from pipeline.apps.vision.shots import Shot, Track
@@ -38,29 +38,36 @@ class Link:
     """1 at the pixels of the decal that the other keyframe shows, and so replaces."""
 
 
-def _links(early: Decal, late: Decal) -> tuple[Link, Link] | None:
+def _find_links(early: Decal, late: Decal) -> tuple[Link, Link] | None:
     """Returns the links in both directions if two decals have the same region."""
-    for one, other in ((early, late), (late, early)):
-        warp, t = one.warp(other.region.t), other.region.t
+    for decal, other in ((early, late), (late, early)):
+        warp, t = decal.warp(other.region.t), other.region.t
         points = warp.to_keyframe(other.pixels)
         landed = (
-            one.taken(_hull(one.mask), points) * one.seen(t, other.region.source[other.box], points, warp.scales[1])[0]
+            decal.sample(_convex_hull(decal.mask), points)
+            * decal.visibility(t, other.region.source[other.box], points, warp.scales[1])[0]
         )
-        smaller = min(_hull(one.mask).sum() * abs(np.prod(warp.scales)), _hull(other.mask).sum())
-        if one.at("opacity", t) > 0.5 and (landed * _hull(other.mask)).sum() > SAME_REGION * smaller:
-            warp = Warp(one.patch, _registered(one, other, warp))
-            links = _link(one, other, warp), _link(other, one, Warp(other.patch, warp.to_keyframe(other.patch.nodes)))
-            return links if one is early else (links[1], links[0])
+        smaller = min(_convex_hull(decal.mask).sum() * abs(np.prod(warp.scales)), _convex_hull(other.mask).sum())
+        if decal.at("opacity", t) > 0.5 and (landed * _convex_hull(other.mask)).sum() > SAME_REGION * smaller:
+            warp = Warp(decal.patch, _aligned_mesh(decal, other, warp))
+            links = (
+                _make_link(decal, other, warp),
+                _make_link(other, decal, Warp(other.patch, warp.to_keyframe(other.patch.nodes))),
+            )
+            return links if decal is early else (links[1], links[0])
     return None
 
 
-def _hull(mask: Weight) -> Weight:
+def _convex_hull(mask: Weight) -> Weight:
     return cv2.fillConvexPoly(np.zeros_like(mask), cv2.convexHull(cv2.findNonZero(mask)), (1,))
 
 
-def _registered(one: Decal, other: Decal, warp: Warp) -> Mesh:
+def _aligned_mesh(decal: Decal, other: Decal, warp: Warp) -> Mesh:
     """Moves the mesh of a decal in another keyframe onto that keyframe's paint, if that is the same paint."""
-    carried, wanted = grey(np.abs(one.taken(one.change, warp.to_keyframe(other.pixels)))), grey(np.abs(other.change))
+    carried, wanted = (
+        grey(np.abs(decal.sample(decal.change, warp.to_keyframe(other.pixels)))),
+        grey(np.abs(other.change)),
+    )
     affine = np.eye(2, 3, dtype=np.float32)
     affine[:, 2] = cv2.phaseCorrelate(blurred(carried, 1), blurred(wanted, 1))[0]
     try:
@@ -74,17 +81,17 @@ def _registered(one: Decal, other: Decal, warp: Warp) -> Mesh:
     return cv2.transform(warp.mesh - corner, affine) + corner if score > SAME_PAINT else warp.mesh
 
 
-def _link(one: Decal, other: Decal, warp: Warp) -> Link:
-    points, source = warp.to_frame(one.pixels), other.region.source
+def _make_link(decal: Decal, other: Decal, warp: Warp) -> Link:
+    points, source = warp.to_frame(decal.pixels), other.region.source
     visible = (
-        one.seen(other.region.t, sampled(source, points), one.pixels, 1.0)[0]
-        if one.at("opacity", other.region.t) > 0.5
+        decal.visibility(other.region.t, sampled(source, points), decal.pixels, 1.0)[0]
+        if decal.at("opacity", other.region.t) > 0.5
         else 1
     )
     return Link(other, warp.mesh, (is_inside(points, source.shape) * visible).astype(np.float32))
 
 
-def _blended(decal: Decal, links: Sequence[Link], t: int) -> tuple[Warp, Weight, float]:
+def _blend_keyframes(decal: Decal, links: Sequence[Link], t: int) -> tuple[Warp, Weight, float]:
     """Returns the warp of a decal, the weight of each of its pixels, and its coverage.
 
     They pass linearly from one keyframe to the next.
@@ -108,17 +115,20 @@ def _blended(decal: Decal, links: Sequence[Link], t: int) -> tuple[Warp, Weight,
 
 
 def _trust(decal: Decal, t: int) -> float:
-    """A track that is lost leaves its frames to the other keyframe."""
+    """Returns how much a decal's track counts in frame t. One that is lost leaves its frames to the other keyframe."""
     return float(decal.at("coverage", t) * decal.at("opacity", t)) + 1e-3
 
 
-def _in_front(region: Region, things: Sequence[FollowedThing]) -> list[str]:
-    """A still mask is an area of the picture, and no object."""
+def _things_in_front(region: Region, things: Sequence[FollowedThing]) -> list[str]:
+    """Returns the names of the things that can hide a region.
+
+    A still mask is an area of the picture, and no object.
+    """
     limit = ON_THING * cv2.countNonZero(region.mask)
     return [
-        one.name
-        for one in things
-        if not one.settings.still and cv2.countNonZero(one.mask(region.t) & region.mask) <= limit
+        thing.name
+        for thing in things
+        if not thing.settings.still and cv2.countNonZero(thing.mask(region.t) & region.mask) <= limit
     ]
 
 
@@ -128,31 +138,34 @@ class Paint:
     def __init__(
         self, regions: Sequence[Region], tracks: Mapping[str, Track], shot: Shot, things: Sequence[FollowedThing] = ()
     ) -> None:
-        """`tracks` are by the name of their region: see tracks.py.
+        """Cuts out the regions, and links those that are the same in two keyframes.
+
+        `tracks` are by the name of their region: see tracks.py.
 
         The mattes of `things` hide paint that is not on them.
         """
         decals = [
-            Decal(region, tracks[region.name], shot.frames.start, _in_front(region, things)) for region in regions
+            Decal(region, tracks[region.name], shot.frames.start, _things_in_front(region, things))
+            for region in regions
         ]
         self._strokes = [decal for decal in decals if decal.region.is_stroke]
         self._of_keyframes = [decal for decal in decals if not decal.region.is_stroke]
         shown = [decal for decal in self._of_keyframes if decal.region.frames]
-        self._repeated = {part: whole for part, whole in permutations(shown, 2) if part.repeats(whole)}
+        self._repeated = {piece: whole for piece, whole in permutations(shown, 2) if piece.repeats(whole)}
         self._links: dict[Decal, list[Link]] = {decal: [] for decal in shown if decal not in self._repeated}
-        for one, other in combinations(self._links, 2):
-            if one.region.t != other.region.t and (pair := _links(one, other)):
-                self._links[one].append(pair[0])
-                self._links[other].append(pair[1])
+        for first, second in combinations(self._links, 2):
+            if first.region.t != second.region.t and (pair := _find_links(first, second)):
+                self._links[first].append(pair[0])
+                self._links[second].append(pair[1])
 
     def draw(self, t: int, frame: Drawn) -> Drawn:
         rgb, coverage = frame.rgb.copy(), {decal.region.name: 1.0 for decal in self._of_keyframes}
         for decal, links in self._links.items():
             if t in decal.region.frames:
-                warp, weight, coverage[decal.region.name] = _blended(decal, links, t)
+                warp, weight, coverage[decal.region.name] = _blend_keyframes(decal, links, t)
                 _add_paint(rgb, frame, t, decal=decal, warp=warp, weight=weight)
-        for part, whole in self._repeated.items():
-            coverage[part.region.name] = (
+        for piece, whole in self._repeated.items():
+            coverage[piece.region.name] = (
                 float(whole.at("coverage", t)) if whole in self._repeated else coverage[whole.region.name]
             )
         for region in (decal.region for decal in self._of_keyframes):
@@ -165,7 +178,7 @@ class Paint:
 
 
 def _add_stroke(frame: Drawn, t: int, decal: Decal) -> None:
-    """Changes the frame itself."""
+    """Draws a stroke into the frame itself, and sets its coverage."""
     region = decal.region
     frame.coverage[region.name] = float(decal.at("coverage", t)) if t in region.frames else 1.0
     if t == region.t and t in region.frames:
@@ -177,8 +190,8 @@ def _add_stroke(frame: Drawn, t: int, decal: Decal) -> None:
 def _add_paint(rgb: Picture, frame: Drawn, t: int, *, decal: Decal, warp: Warp, weight: Weight) -> None:
     box = Box.of_points(warp.to_frame(decal.pixels[::4, ::4].copy()), rgb.shape).slices
     if min(rgb[box].shape[:2]) > 1 and weight.any() and decal.at("opacity", t) > 0:
-        points = warp.to_keyframe(pixels_of(box))
+        points = warp.to_keyframe(pixel_coordinates(box))
         change = decal.change_in(frame, t, box=box, points=points, scale=warp.scales[1])
         rgb[box] = round_to_uint8(
-            rgb[box] + change * decal.taken(weight, points, border=cv2.BORDER_REPLICATE)[..., None]
+            rgb[box] + change * decal.sample(weight, points, border=cv2.BORDER_REPLICATE)[..., None]
         )

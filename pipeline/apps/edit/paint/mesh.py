@@ -1,5 +1,7 @@
-"""The geometry of a painted surface: a patch of the keyframe, a coarse mesh that says where it lies in a frame, and its
-fit.
+"""The geometry of a painted surface.
+
+A `Patch` is a rectangle of the keyframe around the paint. A `Warp` says by a coarse mesh where it lies in a frame, and
+`MeshFit` fits that mesh.
 """
 
 from collections.abc import Sequence
@@ -40,7 +42,7 @@ def blurred(image: np.ndarray, sigma: float) -> np.ndarray:
 
 def local_mean(values: Plane, weight: Weight, sigma: float, prior: float = 1e-3) -> Plane:
     """Returns blur(weight * values) / (blur(weight) + prior), computed at a quarter of the size."""
-    total, count = (blurred(_block_means(one), sigma / BLOCK) for one in (values * weight, weight))
+    total, count = (blurred(_block_means(image), sigma / BLOCK) for image in (values * weight, weight))
     return cv2.resize(total / (count + np.float32(prior)), values.shape[::-1])
 
 
@@ -86,8 +88,9 @@ class Patch:
         return (points - np.array([self.left, self.top], np.float32)) / np.float32(self.step)
 
     def at(self, values: np.ndarray, points: Points) -> np.ndarray:
-        """Interpolates values on any regular grid from corner to corner of the patch, such as its nodes, at points of
-        the keyframe.
+        """Interpolates values at points of the keyframe.
+
+        The values may lie on any regular grid from corner to corner of the patch, such as its nodes.
         """
         rows, columns = values.shape[:2]
         scale = np.array([(columns - 1) / (self.width - 1), (rows - 1) / (self.height - 1)]) / self.step
@@ -109,6 +112,7 @@ class Warp:
         return transformed(points + self.patch.at(self.bend, points), self.homography)
 
     def to_keyframe(self, points: Points) -> Points:
+        """Returns where points of the frame lie in the keyframe. The bend is inverted by two fixed-point steps."""
         flat = transformed(points, self.inverse)
         rough = flat - self.patch.at(self.bend, flat)
         return flat - self.patch.at(self.bend, rough)
@@ -116,7 +120,9 @@ class Warp:
     @property
     def skew(self) -> Mesh:
         """How far the nodes lie from the best similarity (shift, turn and zoom), in pixels of the keyframe."""
-        nodes, mesh = ((one - one.mean(axis=(0, 1))) @ np.array([1, 1j]) for one in (self.patch.nodes, self.mesh))
+        nodes, mesh = (
+            (points - points.mean(axis=(0, 1))) @ np.array([1, 1j]) for points in (self.patch.nodes, self.mesh)
+        )
         skew = mesh * np.vdot(nodes, nodes) / np.vdot(nodes, mesh) - nodes
         return np.stack([skew.real, skew.imag], axis=-1).astype(np.float32)
 
@@ -155,10 +161,10 @@ class Warp:
 
 
 def robust_affine(start: Points, flow: Points, trust: Float[np.ndarray, " n"]) -> Float[np.ndarray, "2 3"]:
-    """Reweighted least squares, from the shift that most points agree with."""
+    """Fits an affine motion by reweighted least squares, starting from the shift that most points agree with."""
     centre, side = start.mean(axis=0), np.ptp(start)
     basis = np.column_stack([(start - centre) / side, np.ones(len(start))])
-    votes = np.exp(-sum(np.square(one[:, None] - one) for one in flow.T) / 2) @ trust
+    votes = np.exp(-sum(np.square(along_axis[:, None] - along_axis) for along_axis in flow.T) / 2) @ trust
     residual = flow - flow[votes.argmax()]
     for tolerance in (3, 2, 1, 1):  # in pixels
         weighted = basis.T * trust / (1 + np.square(residual).sum(axis=-1) / tolerance**2) ** 2
@@ -182,7 +188,7 @@ class MeshFit:
         rows, columns = patch.nodes.shape[:2]
         self.down, self.across = _node_weights(patch.height, rows), _node_weights(patch.width, columns)
         self.down_pairs, self.across_pairs = (
-            np.einsum("ia,ib->iab", one, one).reshape(len(one), -1) for one in (self.down, self.across)
+            np.einsum("ia,ib->iab", weights, weights).reshape(len(weights), -1) for weights in (self.down, self.across)
         )
         differences = [
             np.kron(np.diff(np.eye(rows), n, axis=0), np.diff(np.eye(columns), 2 - n, axis=0)) for n in range(3)
@@ -195,19 +201,20 @@ class MeshFit:
         )
         shift, similar, planar = (basis @ np.linalg.pinv(basis) for basis in (shifts, similarities, homographies))
         identity = np.eye(2 * len(x))
-        self.bend_cost = STIFFNESS * np.kron(np.eye(2), sum(one.T @ one for one in differences)) + FLATNESS * (
-            identity - planar
-        )
+        bending = np.kron(np.eye(2), sum(difference.T @ difference for difference in differences))
+        self.bend_cost = STIFFNESS * bending + FLATNESS * (identity - planar)
         self.skew_cost = RIGIDITY * (planar - similar)
         self.step_cost = INERTIA * (identity - 0.98 * shift)  # a shift of all nodes is nearly free
 
     def refined(self, warp: Warp, now: Plane, views: Sequence[tuple[Plane, Weight]]) -> Warp:
-        """`now` is the log brightness of the patch as `warp` rectifies it.
+        """Returns the warp, aligned with the views.
+
+        `now` is the log brightness of the patch as `warp` rectifies it.
 
         Each view is such an image with its weights.
         """
         patch, moved = self.patch, now
-        bend, skew = (np.moveaxis(one, -1, 0).ravel() / patch.step for one in (warp.bend, warp.skew))
+        bend, skew = (np.moveaxis(offsets, -1, 0).ravel() / patch.step for offsets in (warp.bend, warp.skew))
         prior, pull = self.bend_cost + self.skew_cost + self.step_cost, self.bend_cost @ bend + self.skew_cost @ skew
         step = np.zeros(len(bend))
         for iteration in range(ITERATIONS):
@@ -243,4 +250,4 @@ def _block_sums(now: Plane, other: Plane, weight: Weight) -> Float32[np.ndarray,
     shared = np.minimum((ox * ox + oy * oy + 1e-7) / (gx * gx + gy * gy + 1e-7), 1)
     weight = weight * shared * BLOCK**2 / (variance + NOISE**2)
     wx, wy = weight * gx, weight * gy
-    return np.stack([_block_means(one) for one in (wx * gx, wx * gy, wy * gy, wx * residual, wy * residual)])
+    return np.stack([_block_means(product) for product in (wx * gx, wx * gy, wy * gy, wx * residual, wy * residual)])

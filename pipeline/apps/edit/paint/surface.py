@@ -13,7 +13,16 @@ import cv2
 import numpy as np
 from jaxtyping import Float, Float32, UInt8
 
-from pipeline.apps.edit.paint.decal import difference, hidden_area, light_share, lit, log_grey, ramp, relit, shadow
+from pipeline.apps.edit.paint.decal import (
+    colour_difference,
+    corrected_light,
+    find_shadow,
+    hidden_area,
+    light_share,
+    log_grey,
+    ramp,
+    with_light,
+)
 from pipeline.apps.edit.paint.mesh import MeshFit, Patch, Plane, Warp, blurred, local_mean, robust_affine
 from pipeline.io.images.pixels import Picture, fitting_size, resized
 from pipeline.vision.boxes import Box
@@ -22,15 +31,15 @@ from pipeline.vision.warping import Homography, Points, grid, sampled, transform
 
 Features = tuple[Points, Float32[np.ndarray, "_ 128"]]
 
-SEEN = 0.12
+LEAST_SEEN_SHARE = 0.12
 """The share of the support that must be visible to follow the surface."""
 MATCH, SURE_MATCH = 0.25, 0.6
 """Correlations with the keyframe. Unrelated pictures stay below the first.
 A lost surface needs the second to be found again."""
-SLIP, WEAK_GRIP = 0.1, 0.5
+GRIP_LOSS, WEAK_GRIP = 0.1, 0.5
 """If the grip falls by this much in one frame, or is below the second, other positions are tried."""
 DIRECTIONS = ((0, 3), (3, 0), (2, 2), (2, -2))
-"""In pixels: the steps over which `grip` takes slopes."""
+"""In pixels: the steps over which `slope_correlation` takes slopes."""
 PLAIN = 0.012
 """In log brightness. Fainter detail is noise, and agrees with any other plain surface."""
 UNFAMILIAR = 0.1
@@ -72,7 +81,7 @@ class Observation:
     match: float = 1.0
     """The correlation of the visible part with the keyframe."""
     grip: float = 1.0
-    """The same for the worst direction: see `grip`."""
+    """The same for the worst direction: see `slope_correlation`."""
     is_seen: bool = True
     unrest: float = 0.0
     """The mean difference of the visible part from the memory."""
@@ -100,37 +109,38 @@ class SurfaceFrame:
 
 def find_features(rgb: Picture) -> Features:
     small = resized(cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY), fitting_size(rgb.shape[1::-1], SEARCH_SIDE))
-    found, descriptors = cv2.SIFT.create(1500, contrastThreshold=0.02).detectAndCompute(small, None)
-    points = np.array([one.pt for one in found], np.float32).reshape(-1, 2) * (len(rgb) / len(small))
-    return points, descriptors if found else np.zeros((0, 128), np.float32)
+    keypoints, descriptors = cv2.SIFT.create(1500, contrastThreshold=0.02).detectAndCompute(small, None)
+    points = np.array([keypoint.pt for keypoint in keypoints], np.float32).reshape(-1, 2) * (len(rgb) / len(small))
+    return points, descriptors if keypoints else np.zeros((0, 128), np.float32)
 
 
-def correlation(one: Plane, other: Plane, weight: Weight) -> float:
+def correlation(first: Plane, second: Plane, weight: Weight) -> float:
     """Returns the mean of (2 cov + PLAIN^2) / (var + var + PLAIN^2) over small windows of the fine detail.
 
     Plain windows count less.
     """
     mask = np.sign(weight)
-    one, other = (blurred(image - local_mean(image, mask, 5), 0.8) for image in (one, other))
-    shared, total = local_mean(2 * one * other, mask, 5), local_mean(one * one + other * other, mask, 5)
+    first, second = (blurred(image - local_mean(image, mask, 5), 0.8) for image in (first, second))
+    shared, total = local_mean(2 * first * second, mask, 5), local_mean(first * first + second * second, mask, 5)
     weight = weight / (total + 10 * PLAIN**2)
     return float(((shared + PLAIN**2) * weight).sum() / (((total + PLAIN**2) * weight).sum() + 1e-6))
 
 
-def grip(one: Plane, other: Plane, weight: Weight) -> float:
+def slope_correlation(first: Plane, second: Plane, weight: Weight) -> float:
     """Returns the correlation of the slopes in its worst direction.
 
     Unlike `correlation`, it notices a slide along lines.
     """
     return min(
-        correlation(one - np.roll(one, step, (0, 1)), other - np.roll(other, step, (0, 1)), weight)
+        correlation(first - np.roll(first, step, (0, 1)), second - np.roll(second, step, (0, 1)), weight)
         for step in DIRECTIONS
     )
 
 
-def support_of(keyframe: Colours, painted: Weight) -> Weight:
-    """Returns how likely each pixel is on the painted surface: it is near the paint, and its colour is typical of what
-    is under it.
+def surface_support(keyframe: Colours, painted: Weight) -> Weight:
+    """Returns how likely each pixel is on the painted surface.
+
+    Such a pixel is near the paint, and its colour is typical of what is under it.
     """
     under = dilated(painted, 3) > 0
     bins = tuple(np.moveaxis(np.clip(keyframe / 16, 0, 15).astype(int), -1, 0))
@@ -153,17 +163,19 @@ def affine_motion(before: Plane, now: Plane, visible: Weight, weight: Weight) ->
     now, reach = now - np.median((now - before)[::4, ::4]), np.ones((17, 17), np.uint8)
     is_familiar = (now > cv2.erode(before, reach) - UNFAMILIAR) & (now < cv2.dilate(before, reach) + UNFAMILIAR)
     clear = eroded(visible * is_familiar, 3)
-    y, x = (4 + 8 * one for one in np.nonzero((weight * clear)[4::8, 4::8] > 0.05))
+    y, x = (4 + 8 * index for index in np.nonzero((weight * clear)[4::8, 4::8] > 0.05))
     if len(x) < 4:
         return np.eye(2, 3)
     details = ((image - local_mean(image, clear, 8)) * clear for image in (before, now))
-    one, other = ((128 + 127 * detail / (np.abs(detail) + 0.15)).astype(np.uint8) for detail in details)
+    first, second = ((128 + 127 * detail / (np.abs(detail) + 0.15)).astype(np.uint8) for detail in details)
     start = np.column_stack([x, y]).astype(np.float32)
-    end, found, error = cv2.calcOpticalFlowPyrLK(
-        one, other, start, start.copy(), winSize=(12, 12), maxLevel=2, minEigThreshold=1e-5
+    end, is_tracked, error = cv2.calcOpticalFlowPyrLK(
+        first, second, start, start.copy(), winSize=(12, 12), maxLevel=2, minEigThreshold=1e-5
     )
-    texture = np.sqrt(np.abs(cv2.cornerMinEigenVal(one, 9)[y, x]))
-    trust = weight[y, x] * texture / (texture + 0.01) / (1 + np.square(np.where(found, error, np.inf).ravel() / 12))
+    texture = np.sqrt(np.abs(cv2.cornerMinEigenVal(first, 9)[y, x]))
+    trust = (
+        weight[y, x] * texture / (texture + 0.01) / (1 + np.square(np.where(is_tracked, error, np.inf).ravel() / 12))
+    )
     return robust_affine(start, end - start, trust)
 
 
@@ -176,7 +188,7 @@ class SurfaceTracker:
         self.keyframe, self.inside = warp.rectified(source)
         self.log_keyframe = log_grey(self.keyframe)
         self.painted = ramp(warp.rectified(mask)[0], 0, 128) * self.inside
-        self.support = support_of(self.keyframe, self.painted) * self.inside
+        self.support = surface_support(self.keyframe, self.painted) * self.inside
         self.fit = MeshFit(self.patch)
         self.last = Observation(
             warp,
@@ -190,7 +202,7 @@ class SurfaceTracker:
         self.velocity = np.zeros(2, np.float32)
         """In pixels for each frame, without the camera's motion."""
 
-    def share(self, weight: Weight) -> float:
+    def share_of_support(self, weight: Weight) -> float:
         return float((weight * self.support).sum() / self.support.sum())
 
     def step(self, frame: SurfaceFrame, camera: Homography) -> None:
@@ -199,95 +211,113 @@ class SurfaceTracker:
         carried = transformed(last.warp.mesh, camera)
         guess = Warp(self.patch, carried + self.velocity)
         guess = guess if guess.is_plausible else last.warp
-        now = self._aligned(frame.rgb, self._moved(frame.rgb, guess), last)
+        now = self._align(frame.rgb, self._correct_guess(frame.rgb, guess), last)
         if (
-            now.grip < last.grip - SLIP
+            now.grip < last.grip - GRIP_LOSS
             or (now.grip < WEAK_GRIP and frame.t % SEARCH_EVERY == 0)
             or (last.is_seen and not now.is_seen)
         ):
-            now = self._retried(frame, guess, now)
+            now = self._retry(frame, guess, now)
         if now.is_seen and last.is_seen:
             weight = resized(self.support, carried.shape[1::-1])
             self.velocity += 0.6 * (np.tensordot(weight, now.warp.mesh - carried) / weight.sum() - self.velocity)
         else:
             self.velocity *= 0.8
         self.last = (
-            self._learned(now) if now.is_seen else replace(now, warp=guess, light=last.light, unrest=last.unrest)
+            self._update_appearance(now)
+            if now.is_seen
+            else replace(now, warp=guess, light=last.light, unrest=last.unrest)
         )
 
-    def _retried(self, frame: SurfaceFrame, guess: Warp, now: Observation) -> Observation:
+    def _retry(self, frame: SurfaceFrame, guess: Warp, now: Observation) -> Observation:
         """Returns a clearly better position, or else `now`.
 
         A surface that the camera follows has stayed where it was in the picture.
         """
-        warps = [self._moved(frame.rgb, self.last.warp), *self._searched(frame, guess)]
-        others = (self._aligned(frame.rgb, warp, replace(self.last, is_seen=False)) for warp in warps)
-        seen = [one for one in (now, *others) if one.is_seen and (one.match >= now.match or not now.is_seen)]
+        warps = [self._correct_guess(frame.rgb, self.last.warp), *self._search(frame, guess)]
+        others = (self._align(frame.rgb, warp, replace(self.last, is_seen=False)) for warp in warps)
+        seen = [
+            candidate
+            for candidate in (now, *others)
+            if candidate.is_seen and (candidate.match >= now.match or not now.is_seen)
+        ]
         # Hidden parts count here, since a wrong position makes parts look hidden.
-        return max(seen, key=lambda one: self._grip(one, one.inside) + SLIP / 2 * (one is now), default=now)
+        return max(
+            seen,
+            key=lambda candidate: self._grip(candidate, candidate.inside) + GRIP_LOSS / 2 * (candidate is now),
+            default=now,
+        )
 
-    def _moved(self, rgb: Picture, guess: Warp) -> Warp:
+    def _correct_guess(self, rgb: Picture, guess: Warp) -> Warp:
         """Corrects the guess by the affine motion since the frame before, or else since the surface was last seen."""
         shown, inside = guess.rectified(rgb)
         last = self.last
-        before, visible = (last.shown, last.clear) if last.is_seen else (lit(last.memory, last.light), self.inside)
-        affine = affine_motion(log_grey(before), log_grey(shown), visible * inside, self.support)
-        return Warp(
-            self.patch,
-            guess.to_frame(self.patch.to_keyframe(cv2.transform(self.patch.from_keyframe(self.patch.nodes), affine))),
+        before, visible = (
+            (last.shown, last.clear) if last.is_seen else (with_light(last.memory, last.light), self.inside)
         )
+        affine = affine_motion(log_grey(before), log_grey(shown), visible * inside, self.support)
+        moved_nodes = cv2.transform(self.patch.from_keyframe(self.patch.nodes), affine)
+        return Warp(self.patch, guess.to_frame(self.patch.to_keyframe(moved_nodes)))
 
-    def _compared(self, rgb: Picture, warp: Warp, last: Observation) -> Observation:
-        """What differs from both the keyframe and the memory hides the surface.
+    def _observe(self, rgb: Picture, warp: Warp, last: Observation) -> Observation:
+        """Returns what a frame shows of the surface at this warp: its light, its shadows, and where it is hidden.
+
+        What differs from both the keyframe and the memory hides the surface.
 
         If most of it has changed alike, that is the exposure.
         """
         shown, inside = warp.rectified(rgb)
         inside, light = inside * self.inside, last.light
         was_clear = eroded(last.clear * inside, 4) > 0.5
-        changes = blurred(log_grey(shown) - log_grey(lit(last.memory, light)), 2)[was_clear][::3]
+        changes = blurred(log_grey(shown) - log_grey(with_light(last.memory, light)), 2)[was_clear][::3]
         if len(changes) and last.is_seen:
             low, middle, high = np.percentile(changes, (25, 50, 75))
             if high - low < max(EXPOSURE_SPREAD, abs(middle)):
                 light = light + np.float32(middle)
-        remembered = lit(last.memory, light)
-        shade = shadow(shown, remembered) * inside
+        remembered = with_light(last.memory, light)
+        shade = find_shadow(shown, remembered) * inside
         if shade.any():
             shown = shown / (1 + dilated(shade, 1)[..., None] * (cv2.medianBlur(light_share(shown, remembered), 5) - 1))
-        differs = np.minimum(difference(shown, lit(self.keyframe, light)), difference(shown, remembered)) * (1 - shade)
+        differs = np.minimum(
+            colour_difference(shown, with_light(self.keyframe, light)), colour_difference(shown, remembered)
+        ) * (1 - shade)
         visible = inside * (1 - hidden_area(differs / (1 + (last.unrest / UNREST) ** 2), inside, 3))
-        unrest = self.share(differs * eroded(visible, 2)) / max(self.share(visible), SEEN)
+        unrest = self.share_of_support(differs * eroded(visible, 2)) / max(
+            self.share_of_support(visible), LEAST_SEEN_SHARE
+        )
         return Observation(warp, shown, shade, inside, visible, light, last.memory, unrest=min(unrest, UNREST))
 
-    def _aligned(self, rgb: Picture, warp: Warp, last: Observation) -> Observation:
+    def _align(self, rgb: Picture, warp: Warp, last: Observation) -> Observation:
         """Aligns a rough warp with the keyframe, and with the frame before if the surface was seen there."""
-        rough = self._compared(rgb, warp, last)
+        rough = self._observe(rgb, warp, last)
         clear = eroded(rough.visible, 2)
-        if self.share(clear) < SEEN / 2 or not warp.is_plausible:
+        if self.share_of_support(clear) < LEAST_SEEN_SHARE / 2 or not warp.is_plausible:
             return replace(rough, match=0.0, grip=0.0, is_seen=False)
         views = [(self.log_keyframe, clear * self._weight(rough))]
         if last.is_seen:
             views.append((log_grey(last.shown), LAST_WEIGHT * self.support * eroded(rough.clear * last.clear, 4)))
-        now = self._compared(rgb, self.fit.refined(warp, log_grey(rough.shown), views), last)
+        now = self._observe(rgb, self.fit.refined(warp, log_grey(rough.shown), views), last)
         match = correlation(self.log_keyframe, log_grey(now.shown), eroded(now.visible, 1) * self._weight(now))
         # a sudden fall means another surface
         needed = max(MATCH, SURE_MATCH * last.match) if last.is_seen else SURE_MATCH
-        is_seen = self.share(now.visible) > SEEN and match > needed and now.warp.is_plausible
+        is_seen = self.share_of_support(now.visible) > LEAST_SEEN_SHARE and match > needed and now.warp.is_plausible
         return replace(now, match=match, grip=self._grip(now, now.visible) if is_seen else 0.0, is_seen=is_seen)
 
-    def _grip(self, one: Observation, where: Weight) -> float:
-        return grip(self.log_keyframe, log_grey(one.shown), eroded(where, 3) * self._weight(one))
+    def _grip(self, observation: Observation, where: Weight) -> float:
+        return slope_correlation(
+            self.log_keyframe, log_grey(observation.shown), eroded(where, 3) * self._weight(observation)
+        )
 
-    def _weight(self, one: Observation) -> Weight:
-        return self.support * (1 - (1 - SHADOW_WEIGHT) * dilated(one.shadow, 2))
+    def _weight(self, observation: Observation) -> Weight:
+        return self.support * (1 - (1 - SHADOW_WEIGHT) * dilated(observation.shadow, 2))
 
-    def _learned(self, now: Observation) -> Observation:
+    def _update_appearance(self, now: Observation) -> Observation:
         """Updates the light and the memory from what is visible. Highlights do not count as light."""
         clear = eroded(now.clear, 2)
-        unchanged = ramp(difference(now.shown, lit(self.keyframe, now.light)), 0.3, 0.1)
-        light = relit(now.light, self.keyframe, now.shown, clear * unchanged * ramp(self.support, 0, 0.2))
+        unchanged = ramp(colour_difference(now.shown, with_light(self.keyframe, now.light)), 0.3, 0.1)
+        light = corrected_light(now.light, self.keyframe, now.shown, clear * unchanged * ramp(self.support, 0, 0.2))
         rate = cv2.merge([MEMORY_RATE * clear] * 3)
-        return replace(now, light=light, memory=now.memory + rate * (lit(now.shown, -light) - now.memory))
+        return replace(now, light=light, memory=now.memory + rate * (with_light(now.shown, -light) - now.memory))
 
     @cached_property
     def _features(self) -> Features:
@@ -295,7 +325,7 @@ class SurfaceTracker:
         points, descriptors = find_features(self.source[box.slices])
         return points + np.array([box.left, box.top], np.float32), descriptors
 
-    def _searched(self, frame: SurfaceFrame, guess: Warp) -> Iterator[Warp]:
+    def _search(self, frame: SurfaceFrame, guess: Warp) -> Iterator[Warp]:
         """Yields where the surface may be: first by its appearance near the guess, then by its features anywhere."""
         patch = self.patch
         left, top, width, height = Box.of_mask(dilated(self.painted, 12))
@@ -304,16 +334,13 @@ class SurfaceTracker:
         )
         around = sampled(frame.rgb, transformed(patch.to_keyframe(wider), guess.homography)).astype(np.float32)
         wanted = resized(
-            lit(self.last.memory, self.last.light)[top : top + height, left : left + width], (width // 2, height // 2)
+            with_light(self.last.memory, self.last.light)[top : top + height, left : left + width],
+            (width // 2, height // 2),
         )
         _, best, _, (x, y) = cv2.minMaxLoc(cv2.matchTemplate(around, wanted, cv2.TM_CCOEFF_NORMED))
         if best > 2 * MATCH:
-            yield Warp(
-                patch,
-                transformed(
-                    patch.nodes + (wider[y, x] - np.array([left, top], np.float32)) * patch.step, guess.homography
-                ),
-            )
+            shift = (wider[y, x] - np.array([left, top], np.float32)) * patch.step
+            yield Warp(patch, transformed(patch.nodes + shift, guess.homography))
         points, descriptors = self._features
         if len(points) < LEAST_FEATURES or len(frame.features[0]) < LEAST_FEATURES:
             return
@@ -322,7 +349,7 @@ class SurfaceTracker:
         if len(matches) < LEAST_FEATURES:
             return
         affine, inliers = cv2.estimateAffine2D(
-            points[[one.queryIdx for one in matches]], frame.features[0][[one.trainIdx for one in matches]]
+            points[[match.queryIdx for match in matches]], frame.features[0][[match.trainIdx for match in matches]]
         )
         if affine is not None and inliers.sum() >= LEAST_FEATURES:
             yield Warp(patch, cv2.transform(patch.nodes, affine))

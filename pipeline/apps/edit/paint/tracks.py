@@ -15,7 +15,7 @@ from collections.abc import Iterator, Sequence
 import numpy as np
 
 from pipeline import progress
-from pipeline.apps.edit.paint.decal import Decal, Region, edges, log_grey, ramp
+from pipeline.apps.edit.paint.decal import Decal, Region, gradient_length, log_grey, ramp
 from pipeline.apps.edit.paint.surface import MATCH, SurfaceFrame, SurfaceTracker, correlation
 from pipeline.apps.vision.camera import camera_motion
 from pipeline.apps.vision.shots import CHUNK, Shot, Track, code_of, load_arrays, pixel_hash, save_arrays
@@ -28,22 +28,22 @@ TRACK_VERSION = 2
 """Raise it when a change of the code changes tracks, so that stored ones are not used."""
 LIGHT_GRID, BIT_GRID = 12, 64
 """Points along each side of the patch."""
-FADE, PATIENCE = 3, 50
+FADE_FRAMES, MOST_HIDDEN_FRAMES = 3, 50
 """In frames: how fast lost paint fades out, and how long a surface that never shows again counts as hidden."""
 CLEAR_MATCH = (0.75, 0.9)
 """A surface behind a real object has more than the second; one that falls apart has less."""
 SURE_GRIP = (0.35, 0.55)
 """Coverage rises from 0 to 1 between these. Paint with less grip has often slid along the lines of its surface."""
-STILL = 1.0
+STILL_SPEED = 1.0
 """In pixels for each frame. A slower surface can be carried by the camera's motion alone."""
 STRETCH = (2.5, 5.0)
 """Magnifications: above the first, paint starts to look drawn out."""
 EDGE_ON = (0.16, 0.08)
 """Ratios of the smallest to the largest magnification, between which paint fades as its surface turns away."""
-HOLDS, TEST_FRAMES = 0.8, range(6, 49)
+LEAST_AGREEMENT, TEST_FRAMES = 0.8, range(6, 49)
 """A surface has at least this agreement in a quarter of the frames at these distances from its keyframe.
 Walking animals have less."""
-LARGE, KEEPS_EDGES = 0.02, 0.6
+LARGE_SHARE, KEEPS_EDGES = 0.02, 0.6
 """An edit may belong to an object if it covers this share of the frame, or if its edges correlate this well with the
 footage's."""
 
@@ -55,10 +55,10 @@ def follow_regions(regions: Sequence[Region], shot: Shot) -> dict[str, Track]:
     """
     tracks = {region.name: track for region in regions if (track := load_arrays(shot.store, _cache_key(region, shot)))}
     if missing := [region for region in regions if region.name not in tracks]:
-        runs = _TrackingPass(missing, shot, step=-1), _TrackingPass(missing, shot, step=1)
-        for run in runs:
-            run.advance(len(run.frames), shot.title("following paint"))
-        for region, track in zip(missing, _joined(*runs), strict=True):
+        passes = _TrackingPass(missing, shot, step=-1), _TrackingPass(missing, shot, step=1)
+        for tracking_pass in passes:
+            tracking_pass.advance(len(tracking_pass.frames), shot.title("following paint"))
+        for region, track in zip(missing, _join_passes(*passes), strict=True):
             save_arrays(shot.store, _cache_key(region, shot), track)
             tracks[region.name] = track
     return tracks
@@ -72,46 +72,45 @@ def follow_outwards(region: Region, shot: Shot) -> Iterator[tuple[range, Track]]
     if track := load_arrays(shot.store, _cache_key(region, shot)):
         yield shot.frames, track
         return
-    runs, done = (_TrackingPass([region], shot, step=-1), _TrackingPass([region], shot, step=1)), 0
-    while any(run.frames for run in runs):
+    passes, done = (_TrackingPass([region], shot, step=-1), _TrackingPass([region], shot, step=1)), 0
+    while any(tracking_pass.frames for tracking_pass in passes):
         number = min(max(done, 2), CHUNK + done // 8)
-        for run in runs:
-            run.advance(number, "")
+        for tracking_pass in passes:
+            tracking_pass.advance(number, "")
         done += number
         yield (
             range(max(region.t - done + 1, shot.frames.start), min(region.t + done, shot.frames.stop)),
-            _joined(*runs)[0],
+            _join_passes(*passes)[0],
         )
-    save_arrays(shot.store, _cache_key(region, shot), _joined(*runs)[0])
+    save_arrays(shot.store, _cache_key(region, shot), _join_passes(*passes)[0])
 
 
 def _cache_key(region: Region, shot: Shot) -> str:
-    """A track depends only on the footage, and on the frame and mask of its region."""
-    parts = {
+    """Returns the key of a track, which depends only on the footage, and on the frame and mask of its region."""
+    fields = {
         "footage": shot.content,
         "paint": TRACK_VERSION,
         "key": region.t - shot.frames.start,
         "mask": pixel_hash(region.mask),
     }
-    return key_of(parts | code_of(__name__))
+    return key_of(fields | code_of(__name__))
 
 
 def is_surface(region: Region, track: Track, shot: Shot) -> bool:
-    """False for an edit of an object that changes its shape.
+    """Returns whether a region lies on a surface, and is not an edit of an object that changes its shape.
 
     Small paint with shapes of its own is always on a surface.
     """
     decal = Decal(region, track, shot.frames.start)
-    before, after = (edges(one)[decal.mask > 0] for one in (decal.below, decal.below + decal.change))
+    before, after = (gradient_length(colours)[decal.mask > 0] for colours in (decal.below, decal.below + decal.change))
     before, after = before - before.mean(), after - after.mean()
     keeps_edges = before @ after > KEEPS_EDGES * np.linalg.norm(before) * np.linalg.norm(after)
-    if not keeps_edges and decal.mask.sum() < LARGE * region.mask.size:
+    if not keeps_edges and decal.mask.sum() < LARGE_SHARE * region.mask.size:
         return True
     is_known, distance = ~np.isnan(track["agreement"]), np.abs(np.array(shot.frames) - region.t)
     nearest = min(TEST_FRAMES.start, distance[is_known].max() // 2)
-    return bool(
-        np.quantile(track["agreement"][is_known & (distance >= nearest) & (distance < TEST_FRAMES.stop)], 0.75) > HOLDS
-    )
+    is_tested = is_known & (distance >= nearest) & (distance < TEST_FRAMES.stop)
+    return bool(np.quantile(track["agreement"][is_tested], 0.75) > LEAST_AGREEMENT)
 
 
 class _TrackingPass:
@@ -124,51 +123,51 @@ class _TrackingPass:
         )
         """The frames that have not been followed yet."""
         self._keyframes, self._shot = keyframes, shot
-        self._followers = [SurfaceTracker(region.source, region.mask) for region in regions]
-        self._records = [[_record(follower)] for follower in self._followers]
+        self._trackers = [SurfaceTracker(region.source, region.mask) for region in regions]
+        self._records = [[_track_entry(tracker)] for tracker in self._trackers]
         self._before: SurfaceFrame | None = None
 
     def advance(self, number: int, title: str) -> None:
         frames, self.frames = self.frames[:number], self.frames[number:]
-        for frame in progress.track(
-            read_ahead(map(SurfaceFrame, frames, self._shot.in_order(frames))), title, len(frames)
-        ):
+        prefetched = read_ahead(map(SurfaceFrame, frames, self._shot.in_order(frames)))
+        for frame in progress.track(prefetched, title, len(frames)):
             camera = np.eye(3) if self._before is None else camera_motion(self._before.small, frame.small, frame.scale)
-            for keyframe, follower, record in zip(self._keyframes, self._followers, self._records, strict=True):
+            for keyframe, tracker, record in zip(self._keyframes, self._trackers, self._records, strict=True):
                 if (frame.t - keyframe) * frames.step > 0:
-                    follower.step(frame, camera)
-                    record.append(_record(follower))
+                    tracker.step(frame, camera)
+                    record.append(_track_entry(tracker))
             self._before = frame
 
     def tracks(self) -> list[Track]:
         return [
-            _with_hindsight({name: np.stack([one[name] for one in record]) for name in record[0]})
+            _with_opacity_and_coverage({name: np.stack([entry[name] for entry in record]) for name in record[0]})
             for record in self._records
         ]
 
 
-def _joined(backwards: _TrackingPass, forwards: _TrackingPass) -> list[Track]:
+def _join_passes(backwards: _TrackingPass, forwards: _TrackingPass) -> list[Track]:
     both = zip(backwards.tracks(), forwards.tracks(), strict=True)
-    return [{name: np.concatenate([one[name][:0:-1], other[name]]) for name in one} for one, other in both]
+    return [{name: np.concatenate([earlier[name][:0:-1], later[name]]) for name in earlier} for earlier, later in both]
 
 
-def _record(follower: SurfaceTracker) -> Track:
-    now, patch, painted = follower.last, follower.patch, follower.painted
+def _track_entry(tracker: SurfaceTracker) -> Track:
+    """Returns the values of the track's arrays for the frame that the tracker has reached."""
+    now, patch, painted = tracker.last, tracker.patch, tracker.painted
     hidden = dilated(now.inside - now.visible, 2) if now.is_seen else np.ones_like(now.inside)
-    is_outside = is_inside(now.warp.to_frame(patch.pixels), follower.source.shape)[painted > 0].mean() < 0.5
+    is_outside = is_inside(now.warp.to_frame(patch.pixels), tracker.source.shape)[painted > 0].mean() < 0.5
     return {
         "mesh": now.warp.mesh,
         "light": _on_grid(now.light, LIGHT_GRID).astype(np.float16),
         "shadow": np.packbits(_on_grid(dilated(now.shadow, 2) * now.visible, BIT_GRID) > 0, axis=-1),
         "hidden": np.packbits(_on_grid(hidden, BIT_GRID) > 0, axis=-1),
         "agreement": np.array(
-            np.nan if is_outside else correlation(follower.log_keyframe, log_grey(now.shown), painted * now.inside),
+            np.nan if is_outside else correlation(tracker.log_keyframe, log_grey(now.shown), painted * now.inside),
             np.float32,
         ),
         "match": np.array(now.match if now.is_seen else 0.0),
         "grip": np.array(now.grip),
         "visible": np.array((now.visible * painted).sum() / max((now.inside * painted).sum(), 1)),
-        "speed": np.array(np.linalg.norm(follower.velocity)),
+        "speed": np.array(np.linalg.norm(tracker.velocity)),
         "scales": np.array(now.warp.scales),
     }
 
@@ -177,31 +176,42 @@ def _on_grid(image: np.ndarray, side: int) -> np.ndarray:
     return sampled(image, grid(np.linspace(0, image.shape[1] - 1, side), np.linspace(0, len(image) - 1, side)))
 
 
-def _with_hindsight(track: Track) -> Track:
+def _with_opacity_and_coverage(track: Track) -> Track:
     """Judges each gap in which the surface was not seen: hidden, outside the picture, or lost."""
     match, grip, visible, speed = (track.pop(name) for name in ("match", "grip", "visible", "speed"))
     larger, smaller = track.pop("scales").T
     is_outside = np.isnan(track["agreement"])
-    sure = ramp(match, MATCH, 2 * MATCH) * _really_hidden(visible, match)
+    sure = ramp(match, MATCH, 2 * MATCH) * _hidden_not_lost(visible, match)
     last_inside = np.maximum.accumulate(np.arange(len(match)) * ~is_outside)
-    has_left = is_outside & (np.maximum(match[last_inside], match[np.maximum(last_inside - FADE, 0)]) > 2 * MATCH)
+    has_left = is_outside & (
+        np.maximum(match[last_inside], match[np.maximum(last_inside - FADE_FRAMES, 0)]) > 2 * MATCH
+    )
     coverage = np.where(is_outside, has_left, sure * ramp(grip, *SURE_GRIP) * ramp(larger, *STRETCH[::-1]))
     opacity = ramp(match, MATCH, 1.4 * MATCH)
     for start, stop in np.flatnonzero(np.diff(np.r_[True, match > 0, True])).reshape(-1, 2):
         gap, age = slice(start, stop), np.arange(stop - start)
         was_covered = (
-            visible[start - 1] < 0.5 and sure[start - 1] > 0.9 and speed[start - 1] < STILL and not is_outside[start]
+            visible[start - 1] < 0.5
+            and sure[start - 1] > 0.9
+            and speed[start - 1] < STILL_SPEED
+            and not is_outside[start]
         )
         opacity[gap] = (
-            _bridge(track["mesh"], gap) if stop < len(match) else opacity[start - 1] * ramp(age, FADE - 1, -1)
+            _bridge_gap(track["mesh"], gap)
+            if stop < len(match)
+            else opacity[start - 1] * ramp(age, FADE_FRAMES - 1, -1)
         )
-        coverage[gap] = np.max([opacity[gap], has_left[gap], was_covered * ramp(age, 2 * PATIENCE, PATIENCE)], axis=0)
+        coverage[gap] = np.max(
+            [opacity[gap], has_left[gap], was_covered * ramp(age, 2 * MOST_HIDDEN_FRAMES, MOST_HIDDEN_FRAMES)], axis=0
+        )
     opacity *= ramp(smaller / larger, *EDGE_ON[::-1])
     return track | {"opacity": opacity, "coverage": coverage.astype(np.float32)}
 
 
-def _really_hidden(visible: np.ndarray, match: np.ndarray) -> np.ndarray:
-    """Paint that never shows again may have been lost.
+def _hidden_not_lost(visible: np.ndarray, match: np.ndarray) -> np.ndarray:
+    """Returns for each frame how sure it is that unseen paint is only hidden.
+
+    Paint that never shows again may have been lost.
 
     It counts as hidden only while the rest of its surface matches clearly.
     """
@@ -210,14 +220,13 @@ def _really_hidden(visible: np.ndarray, match: np.ndarray) -> np.ndarray:
     return np.maximum(ramp(shows_again, 0.2, 0.7), has_started * ramp(match, *CLEAR_MATCH))
 
 
-def _bridge(meshes: np.ndarray, gap: slice) -> float:
+def _bridge_gap(meshes: np.ndarray, gap: slice) -> float:
     """Leads the meshes of a gap to where the surface was found again.
 
     Returns 1 if that is near where it was expected, else 0.
     """
-    found = meshes[gap.stop]
-    error = found - (2 * meshes[gap.stop - 1] - meshes[max(gap.stop - 2, 0)])
+    refound = meshes[gap.stop]
+    error = refound - (2 * meshes[gap.stop - 1] - meshes[max(gap.stop - 2, 0)])
     meshes[gap] += np.linspace(0, 1, gap.stop - gap.start + 2)[1:-1, None, None, None] * error
-    return float(
-        ramp(float(np.linalg.norm(error.mean(axis=(0, 1))) / np.linalg.norm(found[-1, -1] - found[0, 0])), 0.4, 0.2)
-    )
+    relative_error = float(np.linalg.norm(error.mean(axis=(0, 1))) / np.linalg.norm(refound[-1, -1] - refound[0, 0]))
+    return float(ramp(relative_error, 0.4, 0.2))

@@ -4,7 +4,7 @@
 2. Sweep forwards and backwards, to find the frames that show each hidden pixel: source_search.py, source_map.py.
    Something that moves behind the hole, such as a car, gets sources of its own: movers.py.
 3. Sample these at full size, and blend them into each frame: filling.py, patches.py.
-4. Inpaint, once, what no frame shows, and carry it along like a filmed source: ../inpainting.py.
+4. Inpaint, once, what no frame shows, and carry it along like a filmed source: apps/vision/inpainting.py.
 
 Before that, cast_shadows.py can add their shadows to the hole.
 """
@@ -71,13 +71,13 @@ class Background:
             if shot.store and shot.store.has(key):
                 shot.store.link(key, self._folder)
             else:
-                self._find(hole, shot, key)
+                self._find_and_store(hole, shot, key)
         except BaseException:
             delete()
             raise
 
     def fill(self, t: int, rgb: Picture) -> tuple[Picture, float]:
-        """See `Fill`."""
+        """Returns frame t without the hole, and the share of the hole that no frame and no plate shows."""
         if not self._file(t).is_file():
             return rgb, 0.0
         result = rgb.copy()
@@ -92,8 +92,10 @@ class Background:
         return np.zeros(size[::-1], np.uint8) if small is None else (resized(small, size) > 127) * np.uint8(255)
 
     def _with_shadows(self, hole: Hole, shot: Shot, folder: Path) -> Hole:
-        shadows, windows = CastShadows(shot.frames, folder), _read(hole, shot, "looking for shadows")
-        frames = ((one.rgb, [mask(t) > 0 for mask in hole.casting], one.mask | one.others) for t, one in windows)
+        shadows, windows = CastShadows(shot.frames, folder), _read_windows(hole, shot, "looking for shadows")
+        frames = (
+            (window.rgb, [mask(t) > 0 for mask in hole.casting], window.mask | window.others) for t, window in windows
+        )
         shadows.find(frames, lambda steps: _with_progress(steps, shot, "finding the shadows"))
         for t in shot.frames:
             if (area := shadows.area(t)).any():
@@ -106,7 +108,7 @@ class Background:
 
         return replace(hole, mask=mask)
 
-    def _find(self, hole: Hole, shot: Shot, key: str) -> None:
+    def _find_and_store(self, hole: Hole, shot: Shot, key: str) -> None:
         with tempfile.TemporaryDirectory(prefix="vid2vid-") as scratch:
             if hole.casting:
                 hole = self._with_shadows(hole, shot, Path(scratch))
@@ -129,7 +131,10 @@ class Background:
 
 
 def _cache_key(hole: Hole, shot: Shot) -> str:
-    """Frames count from the start of the shot, so that a trimmed copy has the same key."""
+    """Returns the key under which the background is stored.
+
+    Frames count from the start of the shot, so that a trimmed copy has the same key.
+    """
     masks = [hole.mask, *filter(None, [hole.others]), *hole.casting]
     shadows = {"shadows": len(hole.casting)} if hole.casting else {}
     hashes = [
@@ -150,6 +155,7 @@ def _cache_key(hole: Hole, shot: Shot) -> str:
 
 
 def _whole_window(hole: Hole, t: int, rgb: Picture) -> Window:
+    """Returns all of frame t as a window, with its masks, and with its plate laid over it."""
     height, width = rgb.shape[:2]
     mask = hole.mask(t) > 0
     others = (hole.others(t) > 0) & ~mask if hole.others else np.zeros_like(mask)
@@ -158,7 +164,7 @@ def _whole_window(hole: Hole, t: int, rgb: Picture) -> Window:
         plate, where = hole.plates[t]
         painted = where > 0
         rgb = np.where(painted[..., None], plate, rgb)
-        reach = Margins.of(mask.shape).ring
+        reach = Margins.for_shape(mask.shape).ring
         # the painter has accepted what is around the paint
         painted |= grown(painted, reach) & ~grown(mask & ~painted, reach) & ~others
     return Window(Box(0, 0, width, height), mask.shape, rgb, mask, others, painted)
@@ -170,18 +176,18 @@ def _with_progress(items: Iterable[T], shot: Shot, title: str) -> Iterator[T]:
         yield item
 
 
-def _read(hole: Hole, shot: Shot, title: str) -> Iterator[tuple[int, Window]]:
+def _read_windows(hole: Hole, shot: Shot, title: str) -> Iterator[tuple[int, Window]]:
     for t, rgb in _with_progress(zip(shot.frames, shot.read(shot.frames), strict=True), shot, title):
         yield t, _whole_window(hole, t, rgb)
 
 
 def _patches(hole: Hole, shot: Shot, folder: Path) -> Iterator[tuple[int, FilledHole | None]]:
-    """Reads the shot twice. All else that the passes need is kept in the folder."""
+    """Yields the filled hole of each frame. It reads the shot twice, and keeps all else in the folder."""
     if not any(hole.mask(t).any() for t in shot.frames):
         return
     search = SourceSearch(shot.frames, folder)
-    search.measure_motion(_read(hole, shot, "following the background"))
+    search.measure_motion(_read_windows(hole, shot, "following the background"))
     search.find_sources(lambda steps: _with_progress(steps, shot, "finding the background"))
     filling = Filling(search, folder)
-    filling.collect(_read(hole, shot, "collecting the background"))
+    filling.collect(_read_windows(hole, shot, "collecting the background"))
     yield from _with_progress(filling.patches(), shot, "filling in the background")

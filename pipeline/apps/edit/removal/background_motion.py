@@ -40,7 +40,8 @@ class BackgroundMotion:
 
 
 def background_motion(rgb: Picture, other: Picture, *, hidden: Area, other_hidden: Area) -> BackgroundMotion:
-    grey, other_grey = (cv2.cvtColor(one, cv2.COLOR_RGB2GRAY) for one in (rgb, other))
+    """Measures how the background moves from a frame to another. The `hidden` areas of both are left out."""
+    grey, other_grey = (cv2.cvtColor(picture, cv2.COLOR_RGB2GRAY) for picture in (rgb, other))
     camera = camera_flow(grey, other_grey, hidden | other_hidden)
     visible = ~hidden & (warped(other_hidden.astype(np.uint8), camera) == 0) & stays_inside(camera)
     gain = _gain(rgb, warped(other, camera), visible)
@@ -55,7 +56,7 @@ def background_motion(rgb: Picture, other: Picture, *, hidden: Area, other_hidde
     weight = (
         _texture(grey) * similarity(grey, warped(aligned, residual), blur=2, levels=12) * ~grown(moving | ~visible, 3)
     )
-    residual = _continued(residual, weight)
+    residual = _fill_residual(residual, weight)
     return BackgroundMotion(residual + warped(camera, residual), moving, gain, measured)
 
 
@@ -64,20 +65,25 @@ def _texture(grey: Grey) -> np.ndarray:
     return np.minimum(cv2.blur(gradient, (5, 5)) / TEXTURE, 1) ** 2
 
 
-def _continued(residual: Flow, weight: np.ndarray) -> Flow:
-    """Works at half the size, which is enough for a smooth result."""
+def _fill_residual(residual: Flow, weight: np.ndarray) -> Flow:
+    """Continues the residual flow smoothly into where its weight is low.
+
+    It works at half the size, which is enough for a smooth result.
+    """
     size = weight.shape[::-1]
     half = size[0] // 2, size[1] // 2
     return resized(smooth_fill(resized(residual, half), resized(weight, half)), size)
 
 
 def _gain(rgb: Picture, aligned: Picture, visible: Area) -> Float32[np.ndarray, "3"]:
-    """Compares means of small squares.
+    """Returns how many times brighter a frame is than the aligned one, in each channel.
+
+    Compares means of small squares.
 
     Single pixels would bias the gain, because warping has blurred one of the frames.
     """
     inside = ~grown(~visible, 4)[::4, ::4]
-    now, before = (cv2.boxFilter(one, cv2.CV_32F, (9, 9))[::4, ::4][inside] + 1 for one in (rgb, aligned))
+    now, before = (cv2.boxFilter(picture, cv2.CV_32F, (9, 9))[::4, ::4][inside] + 1 for picture in (rgb, aligned))
     if not len(now):
         return np.ones(3, np.float32)
     change = np.log(now[:, 1] / before[:, 1])

@@ -10,7 +10,14 @@ from pathlib import Path
 import cv2
 import numpy as np
 
-from pipeline.apps.edit.removal.patches import Window, blended, estimate, fading, merged, with_mover
+from pipeline.apps.edit.removal.patches import (
+    Window,
+    blend_into_window,
+    estimate_background,
+    fading_weight,
+    merge_estimates,
+    with_mover,
+)
 from pipeline.apps.edit.removal.scratch import Crops, PerFrame
 from pipeline.apps.edit.removal.source_map import SourceMap
 from pipeline.apps.edit.removal.source_search import AROUND_HOLE, SourceSearch
@@ -33,6 +40,8 @@ class FilledHole:
 
 
 class Filling:
+    """Samples the sources of a search at full size."""
+
     def __init__(self, search: SourceSearch, folder: Path) -> None:
         self._search = search
         self._windows = PerFrame[Window](folder / "windows")
@@ -40,7 +49,7 @@ class Filling:
         self._invented = Crops(folder / "invented")
 
     def collect(self, whole_frames: Iterable[tuple[int, Window]]) -> None:
-        """Keeps the parts of each frame that are needed at full size."""
+        """Keeps the regions of each frame that are needed at full size."""
         for t, whole in whole_frames:
             if box := self._search.source_box(t, whole.frame_shape[::-1]):
                 self._filmed.add(t, whole.rgb[box.slices], box=box, light=self._search.views[t].light)
@@ -50,19 +59,19 @@ class Filling:
     def patches(self) -> Iterator[tuple[int, FilledHole | None]]:
         """Starts at the frame where most is unseen, so that it is invented in one piece, and goes outwards."""
         frames = self._search.frames
-        start = max(frames, key=self._search.unseen)
-        patch, at_start = self._patch(start, SourceMap.empty(*self._search.views[start].hole.shape))
+        start = max(frames, key=self._search.count_unseen)
+        patch, at_start = self._fill_frame(start, SourceMap.empty(*self._search.views[start].hole.shape))
         yield start, patch
         for side in (range(start + 1, frames.stop), range(start - 1, frames.start - 1, -1)):
             inventions = at_start
             for t in side:
                 if inventions.found.any():
                     inventions = inventions.carried(self._search.flow(t, side.step))
-                patch, inventions = self._patch(t, inventions)
+                patch, inventions = self._fill_frame(t, inventions)
                 yield t, patch
 
-    def _patch(self, t: int, inventions: SourceMap) -> tuple[FilledHole | None, SourceMap]:
-        """Also returns the inventions, with those of this frame."""
+    def _fill_frame(self, t: int, inventions: SourceMap) -> tuple[FilledHole | None, SourceMap]:
+        """Returns the filled hole of frame t, and the inventions with those of this frame."""
         if t not in self._windows:
             return None, inventions
         context = self._windows[t]
@@ -77,9 +86,8 @@ class Filling:
             inventions = inventions.with_source(t, new, doubtful=np.zeros_like(new))
         background = self._with_mover(t, window, background)
         invented = (window.mask & ~seen).sum() / window.mask.sum()
-        return FilledHole(
-            window.box, blended(window, background), window.distance < window.margins.patch, float(invented)
-        ), inventions
+        area = window.distance < window.margins.patch
+        return FilledHole(window.box, blend_into_window(window, background), area, float(invented)), inventions
 
     def _with_mover(self, t: int, window: Window, background: Colours) -> Colours:
         if t not in self._search.mover_sources:
@@ -88,7 +96,8 @@ class Filling:
         light = self._search.views[t].light
         wanted = (window.distance <= window.margins.ring) & ~window.painted
         earlier, later = (
-            estimate(t, window, sources=one, crops=self._filmed, wanted=wanted, light=light) for one in maps
+            estimate_background(t, window, sources=sources, crops=self._filmed, wanted=wanted, light=light)
+            for sources in maps
         )
         return with_mover(background, earlier, later, wanted=wanted, fade=window.margins.patch)
 
@@ -100,18 +109,24 @@ class Filling:
         light = self._search.views[t].light
         fade = window.margins.patch
         wanted = window.distance <= window.margins.ring
-        earlier = estimate(t, window, sources=self._search.earlier[t], crops=self._filmed, wanted=wanted, light=light)
-        later = estimate(t, window, sources=self._search.later[t], crops=self._filmed, wanted=wanted, light=light)
-        colours = merged(earlier, later, wanted=wanted, fade=fade)
-        found = covered = earlier.found | later.found
-        opacity = fading(found, wanted, fade)
+        earlier = estimate_background(
+            t, window, sources=self._search.earlier[t], crops=self._filmed, wanted=wanted, light=light
+        )
+        later = estimate_background(
+            t, window, sources=self._search.later[t], crops=self._filmed, wanted=wanted, light=light
+        )
+        colours = merge_estimates(earlier, later, wanted=wanted, fade=fade)
+        is_filmed = covered = earlier.found | later.found
+        opacity = fading_weight(is_filmed, wanted, fade)
         if (at_gaps := wanted & (opacity < 1)).any():
-            invention = estimate(t, window, sources=inventions, crops=self._invented, wanted=at_gaps, light=light)
+            invention = estimate_background(
+                t, window, sources=inventions, crops=self._invented, wanted=at_gaps, light=light
+            )
             colours = mixed(invention.colours, colours, np.where(invention.found, opacity, np.float32(1)))
-            covered = found | invention.found
+            covered = is_filmed | invention.found
         as_filmed = ~covered | window.painted
         colours = cv2.copyTo(window.rgb.astype(np.float32), as_filmed.view(np.uint8), colours)
-        return colours, found | window.painted, covered | window.painted
+        return colours, is_filmed | window.painted, covered | window.painted
 
 
 def _with_invention(context: Window, window: Window, *, background: Colours, missing: Area) -> Colours:

@@ -12,7 +12,7 @@ from jaxtyping import Float
 
 from pipeline.apps.edit.removal.background_motion import BackgroundMotion
 from pipeline.apps.edit.removal.scratch import PerFrame
-from pipeline.apps.edit.removal.source_map import SmallFrame, SourceMap
+from pipeline.apps.edit.removal.source_map import SearchFrame, SourceMap
 from pipeline.apps.vision.inpainting import smooth_fill
 from pipeline.io.images.pixels import resized
 from pipeline.vision.masks import Area, grown
@@ -46,10 +46,11 @@ class Mover:
     """Where this frame and the one before show enough to tell the mover from the background."""
 
 
-def find_mover(view: SmallFrame, before: SmallFrame, motion: BackgroundMotion) -> Mover | None:
+def find_mover(view: SearchFrame, before: SearchFrame, motion: BackgroundMotion) -> Mover | None:
+    """Returns what moves by itself near the hole, or None if nothing rigid does."""
     if not (view.hole.any() and before.hole.any()):
         return None
-    grey, grey_before = (cv2.cvtColor(one.rgb, cv2.COLOR_RGB2GRAY) for one in (view, before))
+    grey, grey_before = (cv2.cvtColor(frame.rgb, cv2.COLOR_RGB2GRAY) for frame in (view, before))
     candidates = motion.moving & grown(view.hole, REACH) & ~grown(view.hidden, WINDOW // 2)
     own_motion = _centre(before.hole) - _centre(view.hole)
     matrix = _affine_motion(grey, grey_before, candidates=candidates, guess=motion.measured, own_motion=own_motion)
@@ -64,15 +65,16 @@ def find_mover(view: SmallFrame, before: SmallFrame, motion: BackgroundMotion) -
 
 
 def mover_sources(t: int, step: int, *, wanted: Area, movers: PerFrame[Mover]) -> SourceMap:
-    """Follows the wanted pixels along the mover's motion, back in time if `step` is -1, to the first frame that shows
-    them.
+    """Follows the wanted pixels along the mover's motion to the first frame that shows them.
+
+    It goes back in time if `step` is -1.
 
     Those that are not a part of the mover there are marked as doubtful.
     """
     # an array of its own, to write to
     sources = replace(SourceMap.empty(*wanted.shape), offset=np.zeros((*wanted.shape, 2), np.float32))
     points = pixel_grid(*wanted.shape)[wanted]
-    for other, matrix, mover in _chain(t, step, movers):
+    for other, matrix, mover in _chained_motions(t, step, movers):
         if not len(points):
             break
         moved = transformed(points, matrix)
@@ -88,10 +90,8 @@ def mover_sources(t: int, step: int, *, wanted: Area, movers: PerFrame[Mover]) -
     return sources
 
 
-def _chain(t: int, step: int, movers: PerFrame[Mover]) -> Iterator[tuple[int, Homography, Mover]]:
-    """Yields the frames on one side of t for as long as they have a mover, each with the mover's motion from t to
-    there.
-    """
+def _chained_motions(t: int, step: int, movers: PerFrame[Mover]) -> Iterator[tuple[int, Homography, Mover]]:
+    """Yields the frames on one side of t while they have a mover, each with the mover's motion from t to there."""
     matrix = np.eye(3)
     for other in range(t + step, t + step * (MAX_AGE + 1), step):
         if other not in movers or other - step not in movers:
@@ -105,10 +105,10 @@ def _affine_motion(
     grey: Grey, before: Grey, *, candidates: Area, guess: Flow, own_motion: Float[np.ndarray, "2"]
 ) -> Homography | None:
     """Returns the motion that most of the candidates share. None if they are too few."""
-    start, shift = (one[::STEP, ::STEP][candidates[::STEP, ::STEP]] for one in (pixel_grid(*grey.shape), guess))
+    start, shift = (values[::STEP, ::STEP][candidates[::STEP, ::STEP]] for values in (pixel_grid(*grey.shape), guess))
     if len(start) < MIN_POINTS:
         return None
-    end, found, _ = cv2.calcOpticalFlowPyrLK(
+    end, is_tracked, _ = cv2.calcOpticalFlowPyrLK(
         grey,
         before,
         start,
@@ -118,19 +118,19 @@ def _affine_motion(
         flags=cv2.OPTFLOW_USE_INITIAL_FLOW,
         minEigThreshold=1e-3,
     )
-    good = (found.ravel() > 0) & (np.linalg.norm(end - start - own_motion, axis=-1) > OWN_MOTION)
+    good = (is_tracked.ravel() > 0) & (np.linalg.norm(end - start - own_motion, axis=-1) > OWN_MOTION)
     if good.sum() < MIN_POINTS:
         return None
     matrix, inliers = cv2.estimateAffine2D(start[good], end[good], ransacReprojThreshold=INLIER)
-    return (
-        None
-        if matrix is None or inliers.sum() < max(MIN_POINTS, MIN_SHARE * good.sum())
-        else np.vstack([matrix, [0, 0, 1]])
-    )
+    if matrix is None or inliers.sum() < max(MIN_POINTS, MIN_SHARE * good.sum()):
+        return None
+    return np.vstack([matrix, [0, 0, 1]])
 
 
 def _mover_area(evidence: Float[np.ndarray, "h w"]) -> Area:
-    """Evidence is positive where the mover's motion fits better.
+    """Returns the pixels that belong to the mover.
+
+    Evidence is positive where the mover's motion fits better.
 
     Plain areas fit both, and take the side of what is around them.
     """

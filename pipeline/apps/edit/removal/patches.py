@@ -40,14 +40,14 @@ class Margins:
     ring: int
 
     @classmethod
-    def of(cls, shape: tuple[int, ...]) -> "Margins":
+    def for_shape(cls, shape: tuple[int, ...]) -> "Margins":
         widths = [max(MIN_WIDTH, round(share * max(shape))) for share in (GROWTH, FEATHER, RING)]
         return cls(*np.cumsum(widths).tolist())
 
 
 @dataclass(frozen=True)
 class Window:
-    """The part of a frame around its hole."""
+    """The region of a frame around its hole."""
 
     box: Box
     frame_shape: tuple[int, ...]
@@ -60,7 +60,7 @@ class Window:
     def around_mask(self, margin: int) -> "Window":
         box = Box.of_mask(self.mask, margin)
         rgb, mask, others, painted = (
-            one[box.slices].copy() for one in (self.rgb, self.mask, self.others, self.painted)
+            image[box.slices].copy() for image in (self.rgb, self.mask, self.others, self.painted)
         )
         return Window(box.moved(self.box.left, self.box.top), self.frame_shape, rgb, mask, others, painted)
 
@@ -71,7 +71,7 @@ class Window:
 
     @property
     def margins(self) -> Margins:
-        return Margins.of(self.frame_shape)
+        return Margins.for_shape(self.frame_shape)
 
 
 @dataclass(frozen=True)
@@ -85,9 +85,10 @@ class BackgroundEstimate:
     doubtful: Area
 
 
-def estimate(
+def estimate_background(
     t: int, window: Window, *, sources: SourceMap, crops: Crops, wanted: Area, light: Float32[np.ndarray, "3"]
 ) -> BackgroundEstimate:
+    """Samples the wanted pixels of a window from their source frames, in the light of frame t."""
     points = pixel_grid(*window.frame_shape)[window.box.slices]
     scale = np.divide(window.frame_shape[::-1], sources.frame.shape[::-1])
     small_points = cv2.transform(points, np.column_stack([np.diag(1 / scale), 0.5 / scale - 0.5]))
@@ -98,20 +99,18 @@ def estimate(
     return BackgroundEstimate(colours, frame != NOWHERE, np.maximum(np.abs(frame - t), 1), doubtful)
 
 
-def merged(earlier: BackgroundEstimate, later: BackgroundEstimate, *, wanted: Area, fade: int) -> Colours:
+def merge_estimates(earlier: BackgroundEstimate, later: BackgroundEstimate, *, wanted: Area, fade: int) -> Colours:
     """Fades from the earlier to the later source over time, and over `fade` pixels where one of them ends."""
-    odds = (earlier.age / later.age) ** AGE_POWER * np.exp(
-        np.float32(np.log(DOUBT)) * _doubt_of_later(earlier, later, fade)
-    )
+    doubt = np.exp(np.float32(np.log(DOUBT)) * _doubt_of_later(earlier, later, fade))
+    odds = (earlier.age / later.age) ** AGE_POWER * doubt
     share = cv2.blur(odds / (1 + odds), (fade, fade)).clip(1e-3, 1 - 1e-3)
-    earlier_weight = (1 - share) * fading(earlier.found, wanted, fade)
-    later_weight = share * fading(later.found, wanted, fade)
+    earlier_weight = (1 - share) * fading_weight(earlier.found, wanted, fade)
+    later_weight = share * fading_weight(later.found, wanted, fade)
     return mixed(earlier.colours, later.colours, later_weight / np.maximum(earlier_weight + later_weight, 1e-12))
 
 
 def _doubt_of_later(earlier: BackgroundEstimate, later: BackgroundEstimate, blur: int) -> Float32[np.ndarray, "h w"]:
-    """From 1 where the later source is wrong, to -1 where the earlier one is.
-    It changes gradually, so that the fill does not jump.
+    """Returns from 1 where the later source is wrong, to -1 where the earlier one is.
 
     Where they disagree, the doubtful one is wrong. If both are doubtful, the darker one is taken for a shadow.
     """
@@ -128,22 +127,22 @@ def _doubt_of_later(earlier: BackgroundEstimate, later: BackgroundEstimate, blur
 def with_mover(
     background: Colours, earlier: BackgroundEstimate, later: BackgroundEstimate, *, wanted: Area, fade: int
 ) -> Colours:
-    """Takes the estimates of a mover.
+    """Lays the estimates of a mover over the background.
 
     It covers the background where one of them has found it, and neither is doubtful.
     """
     agreed = (earlier.found | later.found) & ~earlier.doubtful & ~later.doubtful
     without_specks = cv2.blur(agreed.astype(np.float32), (fade, fade)) > 0.5
-    opacity = fading(without_specks & (earlier.found | later.found), wanted, fade // 2)
-    return mixed(background, merged(earlier, later, wanted=wanted, fade=fade), opacity)
+    opacity = fading_weight(without_specks & (earlier.found | later.found), wanted, fade // 2)
+    return mixed(background, merge_estimates(earlier, later, wanted=wanted, fade=fade), opacity)
 
 
-def fading(found: Area, wanted: Area, pixels: int) -> Weight:
-    """Returns 0 where nothing is found, and 1 from this many pixels inside what is found."""
-    return np.minimum(distance_to(wanted & ~found) / pixels, 1) * found
+def fading_weight(has_source: Area, wanted: Area, pixels: int) -> Weight:
+    """Returns 0 where there is no source, and 1 from this many pixels inside the area that has one."""
+    return np.minimum(distance_to(wanted & ~has_source) / pixels, 1) * has_source
 
 
-def blended(window: Window, background: Colours) -> Picture:
+def blend_into_window(window: Window, background: Colours) -> Picture:
     """Returns the window with the background in its hole.
 
     The ring around the hole corrects what is left of the light.

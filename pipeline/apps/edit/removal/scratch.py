@@ -18,7 +18,7 @@ from pipeline.vision.warping import Flow, sampled
 T = TypeVar("T")
 
 CODEC = Blosc(cname="lz4", clevel=1, shuffle=Blosc.NOSHUFFLE)
-ROW = 256
+ROW_LENGTH = 256
 """Points are sampled in rows of this length, because OpenCV limits the sides of an image."""
 
 
@@ -40,7 +40,7 @@ class PerFrame(Generic[T]):
 
 
 class Crops:
-    """A part of each frame at full size. Only the pixels that are asked for are read."""
+    """A region of each frame at full size. Only the pixels that are asked for are read."""
 
     def __init__(self, folder: Path) -> None:
         folder.mkdir()
@@ -59,15 +59,15 @@ class Crops:
         """
         colours = np.zeros((frame.size, 3), np.uint8)
         for t, group in _pixels_by_frame(frame):
-            found = self._sample(t, points.reshape(-1, 2).take(group, axis=0))
-            colours[group] = cv2.transform(found, np.diag(light / self._lights[t])).reshape(-1, 3)[: len(group)]
+            samples = self._sample(t, points.reshape(-1, 2).take(group, axis=0))
+            colours[group] = cv2.transform(samples, np.diag(light / self._lights[t])).reshape(-1, 3)[: len(group)]
         return colours.reshape(*frame.shape, 3).astype(np.float32)
 
     def _sample(self, t: int, points: np.ndarray) -> np.ndarray:
         """Returns an image of the colours, row by row. Its last row is padded."""
         box = self._boxes[t]
         crop = np.memmap(self._folder / str(t), np.uint8, "r", shape=(box.height, box.width, 3))
-        rows = np.resize(points, (-(-len(points) // ROW), ROW, 2))
+        rows = np.resize(points, (-(-len(points) // ROW_LENGTH), ROW_LENGTH, 2))
         return sampled(crop, cv2.subtract(rows, (box.left, box.top)), cv2.INTER_CUBIC)  # type: ignore[call-overload]
 
 

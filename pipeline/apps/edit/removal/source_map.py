@@ -61,8 +61,9 @@ class SourceMap:
         return SourceMap(frame, offset + flow, doubtful, rounding)
 
     def _nearest(self, points: Flow) -> tuple[Flow, Flow]:
-        """Of the four pixels around each point, returns the one whose unrounded position is nearest, and the way to
-        that position.
+        """Returns the pixel whose unrounded position is nearest to each point, and the way to that position.
+
+        It is one of the four pixels around the point.
         """
         nearest = np.rint(points)
         rounding = nearest - points
@@ -88,29 +89,31 @@ class SourceMap:
         frame = sampled(self.frame, nearest, cv2.INTER_NEAREST)
         mixed = np.abs(sampled(self.frame, points, cv2.INTER_LINEAR) - frame) > 1e-3
         offset = sampled(self.offset, points, cv2.INTER_LINEAR)
-        return frame, _replaced(offset, sampled(self.offset, nearest, cv2.INTER_NEAREST), mixed)
+        return frame, _replace_in_area(offset, sampled(self.offset, nearest, cv2.INTER_NEAREST), mixed)
 
     def with_source(self, t: int, area: Area, doubtful: Area) -> "SourceMap":
-        """In the area, the map's own frame t becomes the source."""
+        """Returns the map with its own frame t as the source in the area."""
         zero = np.zeros_like(self.offset)
         frame = np.where(area, np.float32(t), self.frame)
         doubtful = np.where(area, doubtful, self.doubtful)
-        return SourceMap(frame, _replaced(self.offset, zero, area), doubtful, _replaced(self.rounding, zero, area))
+        return SourceMap(
+            frame, _replace_in_area(self.offset, zero, area), doubtful, _replace_in_area(self.rounding, zero, area)
+        )
 
     def only(self, area: Area) -> "SourceMap":
-        """Forgets all else, and the rounding. The result compresses well."""
+        """Returns the map of this area alone, without the rounding. It compresses well."""
         zero = np.zeros_like(self.offset)
         return SourceMap(
             np.where(area, self.frame, np.float32(NOWHERE)),
-            _replaced(zero, self.offset, area),
+            _replace_in_area(zero, self.offset, area),
             self.doubtful & area,
             zero,
         )
 
 
 @dataclass(frozen=True)
-class SmallFrame:
-    """A small frame."""
+class SearchFrame:
+    """A shrunk frame with its masks, in which sources are looked for."""
 
     rgb: Picture
     hole: Area
@@ -122,9 +125,9 @@ class SmallFrame:
     """How many times brighter it is than the first frame."""
 
 
-def sweep(steps: Iterable[tuple[int, SmallFrame, Flow]]) -> Iterator[tuple[int, SourceMap]]:
+def sweep(steps: Iterable[tuple[int, SearchFrame, Flow]]) -> Iterator[tuple[int, SourceMap]]:
     """Yields what the frames before each frame know of its background. Each step's flow leads to the step before."""
-    before: SmallFrame | None = None
+    before: SearchFrame | None = None
     known: np.ndarray  # the colours of the sources; they get blurred, so they only serve to judge new frames
     sharpness: np.ndarray
     for t, view, flow in steps:
@@ -139,16 +142,16 @@ def sweep(steps: Iterable[tuple[int, SmallFrame, Flow]]) -> Iterator[tuple[int, 
             sharpness = AGEING * warped(sharpness, flow)
         yield t, sources
 
-        usable, doubtful = _judge(view, known, sources)
+        usable, doubtful = _usable_and_doubtful(view, known, sources)
         own_sharpness = _sharpness(view)
         usable &= view.painted | ~sources.found | (own_sharpness >= BLURRED * sharpness)
         sharpness[usable] = own_sharpness
-        known = _replaced(known, colours, usable | ~sources.found)
+        known = _replace_in_area(known, colours, usable | ~sources.found)
         sources = sources.with_source(t, usable, doubtful)
         before = view
 
 
-def _judge(view: SmallFrame, known: Colours, sources: SourceMap) -> tuple[Area, Area]:
+def _usable_and_doubtful(view: SearchFrame, known: Colours, sources: SourceMap) -> tuple[Area, Area]:
     """Returns where a frame shows the background, and where that is doubtful.
 
     `known` is the background as it was last seen.
@@ -168,18 +171,21 @@ def _judge(view: SmallFrame, known: Colours, sources: SourceMap) -> tuple[Area, 
 
 
 def _shadow_zone(hole: Area) -> Area:
-    """Shadows lie on the ground, so they are near the lower half of an object."""
+    """Returns where the shadows of the objects may be: on the ground, and so near their lower halves."""
     _, labels, _, centres = cv2.connectedComponentsWithStats(hole.view(np.uint8))
     lower_halves = hole & (np.arange(len(hole))[:, None] >= np.take(centres[:, 1], np.asarray(labels, int)))
     return distance_to(lower_halves) < SHADOW_REACH * np.sqrt(hole.sum())
 
 
-def _sharpness(view: SmallFrame) -> float:
-    """The mean curvature of the brightness, in the light of the first frame. It falls when the camera shakes."""
+def _sharpness(view: SearchFrame) -> float:
+    """Returns the mean curvature of the brightness, in the light of the first frame.
+
+    It falls when the camera shakes.
+    """
     curvature = np.abs(cv2.Laplacian(view.rgb[..., 1], cv2.CV_32F))
     return cv2.mean(curvature, (~view.hidden).view(np.uint8))[0] / float(view.light[1])
 
 
-def _replaced(image: np.ndarray, other: np.ndarray, area: Area) -> np.ndarray:
-    """Like np.where, which is several times slower with channels."""
+def _replace_in_area(image: np.ndarray, other: np.ndarray, area: Area) -> np.ndarray:
+    """Returns the image with `other` in the area. np.where is several times slower with channels."""
     return cv2.copyTo(other, area.view(np.uint8), image.copy())

@@ -13,7 +13,7 @@ from pipeline.apps.edit.removal.background_motion import background_motion
 from pipeline.apps.edit.removal.movers import Mover, find_mover, mover_sources
 from pipeline.apps.edit.removal.patches import Window
 from pipeline.apps.edit.removal.scratch import PerFrame
-from pipeline.apps.edit.removal.source_map import SmallFrame, SourceMap, sweep
+from pipeline.apps.edit.removal.source_map import SearchFrame, SourceMap, sweep
 from pipeline.io.images.pixels import fitting_size, resized
 from pipeline.vision.boxes import Box
 from pipeline.vision.masks import Area, grown
@@ -28,7 +28,7 @@ AROUND_SOURCES = 4
 class SourceSearch:
     def __init__(self, frames: range, folder: Path) -> None:
         self.frames = frames
-        self.views = PerFrame[SmallFrame](folder / "views")
+        self.views = PerFrame[SearchFrame](folder / "views")
         self.earlier = PerFrame[SourceMap](folder / "earlier")
         self.later = PerFrame[SourceMap](folder / "later")
         self.mover_sources = PerFrame[list[SourceMap]](folder / "mover_sources")
@@ -41,7 +41,7 @@ class SourceSearch:
         """For each frame: the range of x and y of the points that are a source."""
 
     def measure_motion(self, whole_frames: Iterable[tuple[int, Window]]) -> None:
-        before: SmallFrame | None = None
+        before: SearchFrame | None = None
         for t, whole in whole_frames:
             view = _small_view(whole)
             if before:
@@ -57,7 +57,7 @@ class SourceSearch:
             self.views[t] = before = view
 
     def find_sources(self, with_progress: Callable[[Iterable], Iterator]) -> None:
-        """Both sweeps advance together, so that one progress bar shows them."""
+        """Finds the earlier and the later sources of each frame. The sweeps advance together, for one progress bar."""
         forwards = self._sweep(self.frames, self.earlier)
         backwards = self._sweep(self.frames[::-1], self.later)
         for t, _ in with_progress(zip(forwards, backwards, strict=True)):
@@ -75,13 +75,13 @@ class SourceSearch:
             return np.zeros((*self.views[t].hole.shape, 2), np.float32)
         return self._flows[t] if step > 0 else inverse(self._flows[t + 1])
 
-    def unseen(self, t: int) -> int:
-        """How many pixels of the hole in the small frame have no source."""
+    def count_unseen(self, t: int) -> int:
+        """Returns how many pixels of the hole in the small frame have no source."""
         view = self.views[t]
         return int((view.hole & view.hidden & ~self.earlier[t].found & ~self.later[t].found).sum())
 
     def source_box(self, t: int, size: tuple[int, ...]) -> Box | None:
-        """Returns the part of frame t that other frames take pixels from. `size` is the footage's width and height."""
+        """Returns the box of frame t that other frames take pixels from. `size` is the footage's width and height."""
         least, most = self._least[:, t - self.frames.start], self._most[:, t - self.frames.start]
         if np.isinf(least).any():
             return None
@@ -106,7 +106,7 @@ class SourceSearch:
             np.maximum.at(self._most[axis], index, positions)
 
 
-def _small_view(whole: Window) -> SmallFrame:
+def _small_view(whole: Window) -> SearchFrame:
     size = fitting_size(whole.frame_shape[::-1], SIDE)
     reach = int(np.ceil(whole.margins.solid * size[0] / whole.frame_shape[1])) + 1
 
@@ -116,6 +116,6 @@ def _small_view(whole: Window) -> SmallFrame:
     hole = grown(touched(whole.mask), reach)
     painted = ~touched(~whole.painted)
     hidden = (hole | grown(touched(whole.others), reach)) & ~painted
-    return SmallFrame(
+    return SearchFrame(
         resized(whole.rgb, size), hole, hidden, painted, moving=np.zeros_like(hole), light=np.ones(3, np.float32)
     )

@@ -16,8 +16,8 @@ from pipeline.apps.edit.layers import Drawn
 from pipeline.apps.edit.removal.background import Fill
 from pipeline.apps.edit.removal.patches import Margins
 from pipeline.apps.edit.things.pixels import blur_margin, blurred_inside, blurred_outside, with_lut
-from pipeline.apps.edit.things.thing import FollowedThing, MarkedThing, union
-from pipeline.apps.edit.things.warnings import title
+from pipeline.apps.edit.things.thing import FollowedThing, MarkedThing, joint_mask
+from pipeline.apps.edit.things.warnings import coverage_name
 from pipeline.vision.masks import Mask, within_distance
 
 
@@ -29,7 +29,7 @@ class Mattes:
         mattes, coverage = {}, {}
         for thing in self.things:
             mattes[thing.name] = thing.matte(t, frame.filmed)
-            coverage[title(thing.name)] = thing.coverage(t)
+            coverage[coverage_name(thing.name)] = thing.coverage(t)
         return replace(frame.with_layer(frame.rgb, coverage), mattes=mattes)
 
 
@@ -39,13 +39,13 @@ class Remove:
     fill: Fill
 
     def draw(self, t: int, frame: Drawn) -> Drawn:
-        active = _active(self.things, t, invert=False)
+        active = _active_things(self.things, t, invert=False)
         if not active:
             return frame
         rgb, invented = self.fill(t, frame.filmed)
         if inactive := [thing for thing in self.things if thing not in active]:  # they are only removed in other frames
             to_active, to_inactive = (
-                cv2.distanceTransform(~union(group, t), cv2.DIST_L2, 3) for group in (active, inactive)
+                cv2.distanceTransform(~joint_mask(group, t), cv2.DIST_L2, 3) for group in (active, inactive)
             )
             rgb = np.where((to_active <= to_inactive)[..., None], rgb, frame.rgb)
         return replace(frame, rgb=rgb, cleared=rgb, invented=invented)
@@ -57,9 +57,9 @@ class Colour:
 
     def draw(self, t: int, frame: Drawn) -> Drawn:
         rgb = frame.rgb
-        if spared := _active(self.luts, t, invert=True):
-            rgb = with_lut(rgb, self.luts[spared[0]], ~_matte_of(spared, frame))
-        for thing in _active(self.luts, t, invert=False):
+        if spared := _active_things(self.luts, t, invert=True):
+            rgb = with_lut(rgb, self.luts[spared[0]], ~_joint_matte(spared, frame))
+        for thing in _active_things(self.luts, t, invert=False):
             rgb = with_lut(rgb, self.luts[thing], frame.mattes[thing.name])
         return replace(frame, rgb=rgb)
 
@@ -70,9 +70,9 @@ class Blur:
 
     def draw(self, t: int, frame: Drawn) -> Drawn:
         rgb = frame.rgb
-        if spared := _active(self.things, t, invert=True):
-            rgb = blurred_outside(rgb, _matte_of(spared, frame), max(thing.settings.strength for thing in spared))
-        for thing in _active(self.things, t, invert=False):
+        if spared := _active_things(self.things, t, invert=True):
+            rgb = blurred_outside(rgb, _joint_matte(spared, frame), max(thing.settings.strength for thing in spared))
+        for thing in _active_things(self.things, t, invert=False):
             rgb = blurred_inside(rgb, frame.mattes[thing.name], thing.largest_area, thing.settings.strength)
         return replace(frame, rgb=rgb)
 
@@ -84,10 +84,10 @@ class CutOutLayer:
     def draw(self, t: int, frame: Drawn) -> Drawn:
         if not self.things:
             return frame
-        kept, holes = _active(self.things, t, invert=False), _active(self.things, t, invert=True)
-        alpha = _matte_of(kept, frame) if kept else np.full(frame.rgb.shape[:2], 255, np.uint8)
+        kept, holes = _active_things(self.things, t, invert=False), _active_things(self.things, t, invert=True)
+        alpha = _joint_matte(kept, frame) if kept else np.full(frame.rgb.shape[:2], 255, np.uint8)
         if holes:
-            alpha = cv2.min(alpha, ~_matte_of(holes, frame))
+            alpha = cv2.min(alpha, ~_joint_matte(holes, frame))
         return replace(frame, alpha=alpha)
 
 
@@ -104,16 +104,16 @@ def hidden_by(things: Sequence[MarkedThing], mattes: Mapping[str, Mask], t: int)
             case "blur", False:
                 areas.append(within_distance(matte, blur_margin(cv2.countNonZero(matte) ** 0.5)) > 0)
             case "remove", False:
-                areas.append(within_distance((matte > 127).view(np.uint8), Margins.of(matte.shape).solid) > 0)
+                areas.append(within_distance((matte > 127).view(np.uint8), Margins.for_shape(matte.shape).solid) > 0)
             case "cut_out", True:
                 areas.append(matte > 0)
     return reduce(np.logical_or, areas) if areas else None
 
 
-def _matte_of(things: Sequence[FollowedThing], frame: Drawn) -> Mask:
-    """Where two things touch, their soft edges add up to a whole."""
+def _joint_matte(things: Sequence[FollowedThing], frame: Drawn) -> Mask:
+    """Returns the sum of the mattes, so that the soft edges of two things that touch add up to a whole."""
     return reduce(cv2.add, (frame.mattes[thing.name] for thing in things))
 
 
-def _active(things: Iterable[FollowedThing], t: int, *, invert: bool) -> list[FollowedThing]:
+def _active_things(things: Iterable[FollowedThing], t: int, *, invert: bool) -> list[FollowedThing]:
     return [thing for thing in things if t in thing.frames and thing.settings.invert == invert]

@@ -1,4 +1,4 @@
-"""The footage that things were marked in.
+"""Recognizes the footage that things were marked in, also in a trimmed, scaled or compressed copy.
 
 A model recognizes each of its frames, because a skipped thing could be a face.
 """
@@ -43,9 +43,8 @@ class MarkedFootage:
         kept = range(start, start + len(thumbnails))
         shots = [shot for shot in self.shots if shot.start < kept.stop and shot.stop > kept.start]
         for thing in self.things:
-            if cut_off := [
-                t for t in thing.masks if t not in kept and (thing.settings.still or any(t in shot for shot in shots))
-            ]:
+            needed = [t for t in thing.masks if thing.settings.still or any(t in shot for shot in shots)]
+            if cut_off := [t for t in needed if t not in kept]:
                 problem = (
                     f"{model} needs the mask of {thing.name} in frame {cut_off[0]}, "
                     f"but this video begins at frame {kept[0]}"
@@ -53,7 +52,7 @@ class MarkedFootage:
                 raise InputError(f"{problem} and ends at {kept[-1]}: edit the whole footage, and trim the result")
         things = [thing.within(kept).moved(-start, size) for thing in self.things]
         return MarkedFootage(
-            things, thumbnails, [range(max(one.start - start, 0), min(one.stop, kept.stop) - start) for one in shots]
+            things, thumbnails, [range(max(shot.start - start, 0), min(shot.stop, kept.stop) - start) for shot in shots]
         )
 
     def _start_of(self, copy: Thumbnails) -> int | None:
@@ -68,10 +67,8 @@ class MarkedFootage:
 
     def as_arrays(self) -> dict[str, np.ndarray]:
         """Returns it as a model stores it."""
-        things, shots = (
-            np.array(json.dumps(to_json(self.things))),
-            np.array([(shot.start, shot.stop) for shot in self.shots]),
-        )
+        things = np.array(json.dumps(to_json(self.things)))
+        shots = np.array([(shot.start, shot.stop) for shot in self.shots])
         return {
             "things": things,
             "masks": np.stack(masks_of(self.things)),
@@ -88,8 +85,9 @@ class MarkedFootage:
 
 
 def _differences(known: Thumbnails, given: Thumbnails) -> np.ndarray:
-    """Returns the mean difference of each pair of frames, or infinity if they are not the same, beyond an offset in
-    brightness.
+    """Returns the mean difference of each pair of frames.
+
+    It is infinite if they differ by more than an offset in brightness.
     """
     difference = given.mean(axis=-1, dtype=np.float32) - known.mean(axis=-1, dtype=np.float32)
     error = np.abs(difference - difference.mean(axis=(1, 2), keepdims=True).clip(-READER_ERROR, READER_ERROR))

@@ -14,8 +14,8 @@ from pipeline.apps.edit.grade import LUT
 from pipeline.apps.edit.keyframes.keyframe import GLOBAL_EDIT_SHARE, NOISE, Keyframe, Keyframes, with_margin
 from pipeline.apps.edit.keyframes.splitting import fit_lut
 from pipeline.apps.edit.removal.background import Hole
-from pipeline.apps.edit.things.pixels import blurred_inside, blurred_outside, tint, with_lut
-from pipeline.apps.edit.things.thing import FollowedThing, union
+from pipeline.apps.edit.things.pixels import blurred_inside, blurred_outside, tint_lut, with_lut
+from pipeline.apps.edit.things.thing import FollowedThing, joint_mask
 from pipeline.errors import InputError
 from pipeline.io.images.pixels import LUMA, Picture, round_to_uint8
 from pipeline.vision.masks import Area, Mask, within_distance
@@ -39,41 +39,47 @@ class Things:
 
     followed: Sequence[FollowedThing] = ()
     plates: dict[int, tuple[Picture, Mask]] = field(default_factory=dict)
-    found: dict[int, list[str]] = field(default_factory=dict)
+    findings: dict[int, list[str]] = field(default_factory=dict)
     """For each keyframe, the phrases that tell the user what was found in it."""
     _coloured: dict[str, list[tuple[Keyframe, Area]]] = field(default_factory=dict)
 
-    def doing(self, action: str) -> list[FollowedThing]:
+    def with_action(self, action: str) -> list[FollowedThing]:
         return [thing for thing in self.followed if thing.settings.do == action]
 
     @property
     def removed(self) -> list[FollowedThing]:
-        return [thing for thing in self.doing("remove") if thing.masks]
+        return [thing for thing in self.with_action("remove") if thing.masks]
 
     @property
     def staying(self) -> list[FollowedThing]:
         return [thing for thing in self.followed if thing.settings.do != "remove" and thing.masks]
 
     def hole(self) -> Hole:
-        """Frames outside the range of a removed thing have a hole, too, because it hides the background there."""
+        """Returns what is to be removed.
+
+        Frames outside the range of a removed thing have a hole, too, because it hides the background there.
+        """
         casting = tuple(thing.mask for thing in self.removed if thing.settings.shadow)
         return Hole(
-            partial(union, self.removed), partial(union, self.staying) if self.staying else None, self.plates, casting
+            partial(joint_mask, self.removed),
+            partial(joint_mask, self.staying) if self.staying else None,
+            self.plates,
+            casting,
         )
 
     @cached_property
     def luts(self) -> dict[FollowedThing, LUT]:
         """Of the things that get other colours."""
-        return {thing: lut for thing in self.doing("colour") if (lut := self._lut(thing))}
+        return {thing: lut for thing in self.with_action("colour") if (lut := self._lut(thing))}
 
     def _lut(self, thing: FollowedThing) -> LUT | None:
         """Returns None if the colours should come from a keyframe, but no keyframe of this shot gives any."""
         if thing.settings.colour:
-            return tint(thing.settings.colour, _usual_brightness(thing))
+            return tint_lut(thing.settings.colour, _usual_brightness(thing))
         return fit_lut(self._coloured[thing.name]) if thing.name in self._coloured else None
 
     def require_colours(self) -> None:
-        for thing in self.doing("colour"):
+        for thing in self.with_action("colour"):
             if thing.masks and not thing.settings.colour and thing.name not in self._coloured:
                 first, last = (thing.shot.numbers[thing.shot.frames[end]] for end in (0, -1))
                 problem = f"no keyframe of frames {first} to {last} changes the colours of {thing.name}"
@@ -81,8 +87,11 @@ class Things:
                     f'{problem}: colour it in one, or name a colour in source.things, as in {thing.name}: "#2060ff"'
                 )
 
-    def taken_from(self, keyframes: Keyframes) -> dict[int, Keyframe]:
-        """Returns the keyframes without what belongs to things. Keyframes that have nothing else are left out."""
+    def extract_from(self, keyframes: Keyframes) -> dict[int, Keyframe]:
+        """Records what the keyframes say about things, and returns the keyframes without that.
+
+        Keyframes that have nothing else are left out.
+        """
         rest = {t: self._without_things(t, keyframe) for t, keyframe in keyframes.items()}
         return {t: keyframe for t, keyframe in rest.items() if keyframe is keyframes[t] or keyframe.changed.any()}
 
@@ -109,7 +118,7 @@ class Things:
                 if self._record_colours(t, graded_keyframe, thing=thing, area=area):
                     explained |= near[thing]
             else:
-                explained |= self._drafted(t, graded_keyframe, thing=thing, area=area)
+                explained |= self._pixels_from_draft(t, graded_keyframe, thing=thing, area=area)
         if not explained.any():
             return keyframe
         edited = np.where(explained[..., None], graded_keyframe.source, keyframe.edited)
@@ -120,40 +129,41 @@ class Things:
         )
 
     def _record_plate(self, t: int, keyframe: Keyframe, *, thing: FollowedThing, near: Area, grade: LUT | None) -> bool:
-        """Returns whether somebody has painted the thing out."""
+        """Records what is behind the thing if somebody has painted it out, and returns whether that is so."""
         gap = REACH * max(near.shape) / 2
         # Close the gaps in it.
-        painted = ~within_distance(~within_distance(255 * (_changed(keyframe) & near).astype(np.uint8), gap), gap - 1)
+        painted = ~within_distance(
+            ~within_distance(255 * (_changed_pixels(keyframe) & near).astype(np.uint8), gap), gap - 1
+        )
         on_thing = (painted > 0) & (thing.mask(t) > 0)
-        if not on_thing.any() or _same_detail(keyframe, on_thing) > STILL_THERE:
+        if not on_thing.any() or _detail_correlation(keyframe, on_thing) > STILL_THERE:
             return False
         picture = keyframe.edited.copy()
         if grade:  # the background is filled in below the grade
             picture[near] = grade.inverse(picture[near][:, None], start=picture[near][:, None])[:, 0]
         earlier, where = self.plates.get(t, (picture, painted))
         self.plates[t] = np.where(near[..., None], picture, earlier), painted | where
-        self.found.setdefault(t, []).append(f"what is behind {thing.name}")
+        self.findings.setdefault(t, []).append(f"what is behind {thing.name}")
         return True
 
     def _record_colours(self, t: int, keyframe: Keyframe, *, thing: FollowedThing, area: Mask) -> bool:
-        """Returns whether somebody has coloured the thing."""
+        """Records the colours of the thing if somebody has coloured it, and returns whether that is so."""
         inside = _core(area, EDGE)
-        if _changed(keyframe)[inside].mean() < COLOURED_SHARE:
+        if _changed_pixels(keyframe)[inside].mean() < COLOURED_SHARE:
             return False
         self._coloured.setdefault(thing.name, []).append((keyframe, inside))
-        self.found.setdefault(t, []).append(f"the colours of {'everything but ' * thing.settings.invert}{thing.name}")
+        prefix = "everything but " if thing.settings.invert else ""
+        self.findings.setdefault(t, []).append(f"the colours of {prefix}{thing.name}")
         return True
 
-    def _drafted(self, t: int, keyframe: Keyframe, *, thing: FollowedThing, area: Mask) -> Area:
+    def _pixels_from_draft(self, t: int, keyframe: Keyframe, *, thing: FollowedThing, area: Mask) -> Area:
         """Returns the pixels that show the blur or the colour of the settings."""
         if thing.settings.do == "colour" and (lut := self._lut(thing)):
             expected = with_lut(keyframe.source, lut, area)
+        elif thing.settings.invert:
+            expected = blurred_outside(keyframe.source, ~area, thing.settings.strength)
         else:
-            expected = (
-                blurred_outside(keyframe.source, ~area, thing.settings.strength)
-                if thing.settings.invert
-                else blurred_inside(keyframe.source, area, thing.largest_area, thing.settings.strength)
-            )
+            expected = blurred_inside(keyframe.source, area, thing.largest_area, thing.settings.strength)
         to_expected, to_source = (cv2.absdiff(keyframe.edited, rgb).max(axis=-1) for rgb in (expected, keyframe.source))
         if np.median(to_expected[area > 0]) >= np.median(to_source[area > 0]):
             return np.zeros(area.shape, bool)
@@ -169,7 +179,7 @@ def _grade_outside(keyframe: Keyframe, near_things: Area) -> LUT | None:
     return fit_lut([(keyframe, ~near_things)])
 
 
-def _changed(keyframe: Keyframe) -> Area:
+def _changed_pixels(keyframe: Keyframe) -> Area:
     return cv2.absdiff(keyframe.edited, keyframe.source).max(axis=-1) > NOISE
 
 
@@ -179,7 +189,7 @@ def _core(area: Mask, pixels: float) -> Area:
     return core if core.any() else area > 0
 
 
-def _same_detail(keyframe: Keyframe, where: Area) -> float:
+def _detail_correlation(keyframe: Keyframe, where: Area) -> float:
     """Returns the correlation of the fine detail before and after the edit."""
     greys = (cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY).astype(np.float32) for rgb in (keyframe.source, keyframe.edited))
     before, after = ((grey - cv2.GaussianBlur(grey, (0, 0), 3))[where] for grey in greys)

@@ -13,7 +13,7 @@ from pipeline.io.file_order import likeliest_numbers
 from pipeline.io.recording import Recording
 from pipeline.vision.masks import Mask
 
-SUSPICIOUS = 0.75
+SUSPICIOUS_SHARE = 0.75
 """A mask that covers more of the frame gets a notice. It is below 1 to allow for letterbox bars."""
 
 
@@ -26,7 +26,7 @@ def read_things(
     """
     things, notices, numbers = [], [], recording.numbers
     for name, values in settings.items():
-        if not (own := [folder / file for file in files if file.startswith(f"{name}/")]):
+        if not (own_files := [folder / file for file in files if file.startswith(f"{name}/")]):
             raise InputError(
                 f"source.things names {name}, but {folder / name} has no mask: save one there, as in frame_0010.png"
             )
@@ -35,9 +35,9 @@ def read_things(
             raise InputError(
                 f"source.things.{name}.frames has none of the frames, which are {numbers[0]} to {numbers[-1]}"
             )
-        masks = read_masks(by_frame(own, recording), recording.size)
+        masks = read_masks(files_by_frame(own_files, recording), recording.size)
         things.append(MarkedThing(name, checked, masks, frames))
-        notices += too_large(masks, name)
+        notices += oversize_notices(masks, name)
     for name in sorted({file.partition("/")[0] for file in files} - settings.keys()):
         advice = (
             "add it to source.things in params.yaml"
@@ -48,24 +48,24 @@ def read_things(
     return things, notices
 
 
-def too_large(masks: Mapping[int, Mask], name: str) -> list[str]:
+def oversize_notices(masks: Mapping[int, Mask], name: str) -> list[str]:
     """Returns a notice if black and white may be swapped."""
     share = max(float((mask > 127).mean()) for mask in masks.values())
     advice = "the thing must be white on black; if it is black, invert the file"
-    return [f"a mask of {name} covers {share:.0%} of the frame: {advice}"] if share > SUSPICIOUS else []
+    return [f"a mask of {name} covers {share:.0%} of the frame: {advice}"] if share > SUSPICIOUS_SHARE else []
 
 
-def by_frame(files: Sequence[Path], recording: Recording, *, may_shift: bool = False) -> dict[int, Path]:
-    """No file is left out, because that could leave a face in the picture.
+def files_by_frame(files: Sequence[Path], recording: Recording, *, may_shift: bool = False) -> dict[int, Path]:
+    """Returns the mask files by their frame.
+
+    No file is left out, because that could leave a face in the picture.
 
     `may_shift`: accept a mask for each frame whose numbers are all one too high or too low, as when they are counted
     from 1.
     """
-    found, frame_of = dict[int, Path](), {number: t for t, number in enumerate(recording.numbers)}
-    numbers, ends = (
-        [next(iter(likeliest_numbers(file.name)), None) for file in files],
-        (recording.numbers[0], recording.numbers[-1]),
-    )
+    taken, frame_of = dict[int, Path](), {number: t for t, number in enumerate(recording.numbers)}
+    numbers = [next(iter(likeliest_numbers(file.name)), None) for file in files]
+    ends = recording.numbers[0], recording.numbers[-1]
     shift = next(
         (shift for shift in (1, -1) if len(files) > 1 and {*numbers} == {number + shift for number in frame_of}), 0
     )
@@ -81,9 +81,9 @@ def by_frame(files: Sequence[Path], recording: Recording, *, may_shift: bool = F
             raise InputError(
                 f"{file} needs the number of its frame in its name, {ends[0]} to {ends[1]}: rename it, as in {example}"
             )
-        if t in found:
+        if t in taken:
             raise InputError(
-                f"{found[t]} and {file} are both masks of frame {number}: remove one, or give each thing its own folder"
+                f"{taken[t]} and {file} are both masks of frame {number}: remove one, or give each thing its own folder"
             )
-        found[t] = file
-    return found
+        taken[t] = file
+    return taken

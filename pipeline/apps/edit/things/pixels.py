@@ -32,14 +32,13 @@ def with_lut(rgb: Picture, lut: LUT, matte: Mask) -> Picture:
     return result
 
 
-def tint(colour: str, usual: float) -> LUT:
-    """Returns a LUT that gives a colour, #rrggbb, to pixels of the `usual` brightness, and keeps shadows and
-    highlights.
+def tint_lut(colour: str, usual: float) -> LUT:
+    """Returns a LUT that gives a colour, #rrggbb, to pixels of the `usual` brightness.
+
+    It keeps shadows and highlights.
     """
-    target, brightness = (
-        np.frombuffer(bytes.fromhex(colour[1:]), np.uint8).astype(np.float32),
-        (NODES @ LUMA)[..., None],
-    )
+    target = np.frombuffer(bytes.fromhex(colour[1:]), np.uint8).astype(np.float32)
+    brightness = (NODES @ LUMA)[..., None]
     shade = np.minimum((brightness + DARKEST) / (usual + DARKEST), 1)
     highlight = HIGHLIGHTS * np.maximum(brightness - usual, 0) / max(255 - usual, 1)
     return LUT((target * shade + (255 - target) * highlight).astype(np.float32))
@@ -67,7 +66,7 @@ def blur_margin(size: float) -> float:
 
 
 def blurred_outside(rgb: Picture, matte: Mask, strength: float) -> Picture:
-    """The colours of the thing do not bleed into the background."""
+    """Blurs everything but a thing, whose colours do not bleed into the background."""
     return composited(rgb, mean_around(rgb, ~matte, strength * BACKGROUND_BLUR * max(matte.shape)), ~matte)
 
 

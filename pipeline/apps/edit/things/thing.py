@@ -56,29 +56,29 @@ class FollowedThing:
         """Returns 255 inside the thing, and 0 outside."""
         if t in self.masks:
             return cv2.threshold(self.masks[t], 127, 255, cv2.THRESH_BINARY)[1]
-        found = self._track_at(t)
-        return self._nowhere if found is None else found.mask(t)
+        mask_track = self._track_at(t)
+        return self._empty_mask if mask_track is None else mask_track.mask(t)
 
     def matte(self, t: int, rgb: Picture) -> Mask:
         """Returns the mask with soft edges. `rgb` is frame t."""
         return self._steady.at(t, self._single_matte) if self._is_steadied(t) else self._single_matte(t, rgb)
 
     def _is_steadied(self, t: int) -> bool:
-        """Masks that were given stay as they are."""
+        """Returns whether the matte of frame t is smoothed over time. Masks that were given stay as they are."""
         has_edge = self.settings.do in ("cut_out", "colour") and bool(self.masks)
         return self.settings.steady and has_edge and not self.settings.still and t not in self.masks
 
     def _single_matte(self, t: int, rgb: Picture) -> Mask:
-        found = self._track_at(t)
-        return self.mask(t) if found is None else found.matte(t, rgb)
+        mask_track = self._track_at(t)
+        return self.mask(t) if mask_track is None else mask_track.matte(t, rgb)
 
     def coverage(self, t: int) -> float:
-        found = self._track_at(t)
-        return 1.0 if found is None or t not in self.frames else found.coverage(t)
+        mask_track = self._track_at(t)
+        return 1.0 if mask_track is None or t not in self.frames else mask_track.coverage(t)
 
     @cached_property
     def largest_area(self) -> float:
-        """Of its masks, in pixels."""
+        """The area of its largest given mask, in pixels."""
         return float(max(map(cv2.countNonZero, self.masks.values()), default=0))
 
     def _track_at(self, t: int) -> MaskTrack | None:
@@ -90,18 +90,18 @@ class FollowedThing:
 
     @cached_property
     def _track(self) -> MaskTrack:
-        found = MaskTrack(self.masks, self.shot, still=self.settings.still)
-        for _ in track(found.follow(), self.shot.title(f"following {self.name}"), len(self.shot.frames)):
+        mask_track = MaskTrack(self.masks, self.shot, still=self.settings.still)
+        for _ in track(mask_track.follow(), self.shot.title(f"following {self.name}"), len(self.shot.frames)):
             pass
-        return found
+        return mask_track
 
     @cached_property
-    def _nowhere(self) -> Mask:
-        some = next(iter(self.masks.values())) if self.masks else self.shot.frame(self.shot.frames.start)
-        return np.zeros(some.shape[:2], np.uint8)
+    def _empty_mask(self) -> Mask:
+        image = next(iter(self.masks.values())) if self.masks else self.shot.frame(self.shot.frames.start)
+        return np.zeros(image.shape[:2], np.uint8)
 
 
-def union(things: Sequence[FollowedThing], t: int) -> Mask:
+def joint_mask(things: Sequence[FollowedThing], t: int) -> Mask:
     return reduce(cv2.max, (thing.mask(t) for thing in things))
 
 
@@ -109,17 +109,17 @@ def to_json(things: Sequence[MarkedThing]) -> list[dict[str, Any]]:
     """Returns all but the pixels, as JSON values."""
     return [
         {
-            "name": one.name,
-            "settings": one.settings.key_fields(),
-            "masks": [*one.masks],
-            "frames": [one.frames.start, one.frames.stop],
+            "name": thing.name,
+            "settings": thing.settings.key_fields(),
+            "masks": [*thing.masks],
+            "frames": [thing.frames.start, thing.frames.stop],
         }
-        for one in things
+        for thing in things
     ]
 
 
 def masks_of(things: Sequence[MarkedThing]) -> list[Mask]:
-    return [mask for one in things for mask in one.masks.values()]
+    return [mask for thing in things for mask in thing.masks.values()]
 
 
 def from_json(descriptions: Sequence[dict[str, Any]], masks: Iterable[Mask]) -> list[MarkedThing]:
@@ -127,10 +127,10 @@ def from_json(descriptions: Sequence[dict[str, Any]], masks: Iterable[Mask]) -> 
     masks = iter(masks)
     return [
         MarkedThing(
-            one["name"],
-            params.Thing.model_validate(one["settings"]),
-            {t: next(masks) for t in one["masks"]},
-            range(*one["frames"]),
+            entry["name"],
+            params.Thing.model_validate(entry["settings"]),
+            {t: next(masks) for t in entry["masks"]},
+            range(*entry["frames"]),
         )
-        for one in descriptions
+        for entry in descriptions
     ]

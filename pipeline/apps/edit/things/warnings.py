@@ -22,6 +22,8 @@ WEAK = "the blur of {name} is too weak to hide a face in frames {frames}: for th
 
 
 class Warnings:
+    """Collects the frames in which a thing or paint is lost, unsure or too weakly blurred."""
+
     def __init__(self, things: Sequence[FollowedThing]) -> None:
         self._things = things
         self._frames = defaultdict[tuple[str, str], list[int]](list)
@@ -36,19 +38,19 @@ class Warnings:
                 self._frames[thing.name, WEAK].append(number)
             if not thing.masks:
                 self._frames[thing.name, UNMARKED].append(number)
-            elif drawn.coverage[title(thing.name)] < LOST:
+            elif drawn.coverage[coverage_name(thing.name)] < LOST:
                 self._frames[thing.name, UNSURE].append(number)
             elif thing.settings.do == "blur" and not thing.settings.invert and not drawn.mattes[thing.name].any():
                 self._frames[thing.name, ABSENT].append(number)
 
     def __iter__(self) -> Iterator[str]:
-        """Names all frames, however many there are."""
+        """Returns the warnings. Each names all its frames, however many there are."""
         return (
             sentence.format(name=name, frames=format_frames(numbers))
             for (name, sentence), numbers in self._frames.items()
         )
 
 
-def title(name: str) -> str:
+def coverage_name(name: str) -> str:
     """Returns the name of a thing's coverage."""
     return f"thing {name}"

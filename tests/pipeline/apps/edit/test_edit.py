@@ -72,7 +72,7 @@ def no_network(rgb: np.ndarray) -> np.ndarray:
 def test_paint_and_grades_need_no_network(keyframes, true, found):
     edit = edit_of(keyframes)
     made = [drawn.rgb for drawn in edit.render(no_network, SHOT.frames)]
-    assert edit.described(1) == found and min(map(cv2.PSNR, made, passing(true, LENGTH))) > 38
+    assert edit.describe_keyframe(1) == found and min(map(cv2.PSNR, made, passing(true, LENGTH))) > 38
 
 
 @pytest.mark.parametrize(
@@ -88,7 +88,7 @@ def test_a_change_that_is_no_surface_goes_to_the_look_without_the_grade_and_the_
     tinted = WALL.copy()
     tinted[30:50, 80:100, 0] += 40
     edit = edit_of({0: with_dot(graded(tinted))})
-    assert edit.described(0) == "a grade and paint in 1 region and a look, which needs a training"
+    assert edit.describe_keyframe(0) == "a grade and paint in 1 region and a look, which needs a training"
     assert np.abs(edit.look_keyframes[0].edited.astype(int) - passing(tinted, 1)[0]).max() <= 2
 
 
@@ -97,7 +97,7 @@ def test_a_change_that_is_no_surface_goes_to_the_look_without_the_grade_and_the_
     [("look", "a look, which needs a training"), ("grade", "a grade; your setting drops its other changes")],
 )
 def test_a_setting_overrules_what_is_found(carry, found):
-    assert edit_of({1: painted(graded(WALL))}, carry).described(1) == found
+    assert edit_of({1: painted(graded(WALL))}, carry).describe_keyframe(1) == found
 
 
 def test_a_faint_spot_on_a_grade_is_kept():

@@ -9,7 +9,7 @@ from PIL import Image
 
 from pipeline.apps.edit.keyframes.files import find_keyframes, read_keyframe
 from pipeline.apps.edit.keyframes.keyframe import TO_709, Keyframe
-from pipeline.apps.edit.look.parts import parts_of, worst_covered
+from pipeline.apps.edit.look.segments import split_into_segments, worst_covered_frames
 from pipeline.errors import InputError
 from pipeline.io import folders, video
 from pipeline.io.images.pixels import round_to_uint8
@@ -151,15 +151,19 @@ def test_a_cropped_keyframe_is_refused(tmp_path):
         keyframes_of(tmp_path, {0: FRAMES[0][:, :100]})
 
 
-def test_parts_end_at_keyframes_and_cuts():
-    parts = [part for shot in (range(10), range(10, 15), range(15, 20)) for part in parts_of(shot, {3, 9, 10})]
-    found = [(part.frames.start, part.frames.stop, part.first_keyframe, part.next_keyframe) for part in parts]
+def test_segments_end_at_keyframes_and_cuts():
+    shots = range(10), range(10, 15), range(15, 20)
+    segments = [segment for shot in shots for segment in split_into_segments(shot, {3, 9, 10})]
+    found = [
+        (segment.frames.start, segment.frames.stop, segment.first_keyframe, segment.next_keyframe)
+        for segment in segments
+    ]
     assert found == [(0, 3, None, 3), (3, 9, 3, 9), (9, 10, 9, None), (10, 15, 10, None), (15, 20, None, None)]
 
 
 def test_the_worst_covered_frames_are_far_from_keyframes_and_from_each_other():
     coverage = dict.fromkeys(range(100), 0.9) | dict.fromkeys(range(20, 25), 0.2) | {75: 0.5}
-    assert worst_covered(coverage, [0, 50, 99], 2) == [24, 75]
+    assert worst_covered_frames(coverage, [0, 50, 99], 2) == [24, 75]
 
 
 def test_any_frames_of_a_video_are_those_of_the_whole(tmp_path):

@@ -166,7 +166,7 @@ def test_the_stages_use_the_cuts_and_the_background_of_the_page(client, monkeypa
     state_when(client, lambda found: found["revision"] >= revision and is_finished(found))
     shown = np.asarray(Image.open(io.BytesIO(client.get("/frames/1.jpg").content)))
     monkeypatch.delattr(background, "_patches")
-    monkeypatch.delattr(edit_shots.FootageSurvey, "of")
+    monkeypatch.delattr(edit_shots.FootageSurvey, "from_frames")
     change_params(paths.PARAMS, {"machine": IN_PROCESS})
     made = result()
     assert cv2.PSNR(made[1], shown) > 30 and not np.array_equal(made[1], EMPTY[1])

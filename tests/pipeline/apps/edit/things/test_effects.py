@@ -60,13 +60,13 @@ def halves(mask):
 
 def test_a_keyframe_gives_its_colours_to_the_thing_alone():
     edit, made = edited("colour", {2: blue(2)})
-    assert edit.described(2) == "the colours of square" and not edit.has_look
+    assert edit.describe_keyframe(2) == "the colours of square" and not edit.has_look
     assert cv2.PSNR(made[6], blue(6)) > 50
 
 
 def test_the_grade_in_such_a_keyframe_is_applied_once():
     edit, made = edited("colour", {2: graded(blue(2))})
-    assert edit.described(2) == "the colours of square and a grade"
+    assert edit.describe_keyframe(2) == "the colours of square and a grade"
     assert cv2.PSNR(made[6], graded(blue(6))) > 45
 
 
@@ -116,7 +116,7 @@ def test_a_still_mask_holds_across_a_cut():
 
 def test_a_graded_keyframe_that_still_shows_a_removed_thing_does_not_bring_it_back():
     edit, made = edited("remove", {3: graded(FILMED[3])})
-    assert edit.described(3) == "a grade"
+    assert edit.describe_keyframe(3) == "a grade"
     assert min(cv2.PSNR(rgb, graded(empty)) for rgb, empty in zip(made, EMPTY, strict=True)) > 34
 
 
@@ -129,7 +129,7 @@ def test_a_keyframe_shows_what_no_frame_does():
     edit, made = edited(
         {"do": "remove", "still": True}, {3: EMPTY[0]}, masks={0: MASKS[0]}, filmed=[FILMED[0]] * LENGTH
     )
-    assert edit.described(3) == "what is behind square" and cv2.PSNR(made[7], EMPTY[0]) > 40
+    assert edit.describe_keyframe(3) == "what is behind square" and cv2.PSNR(made[7], EMPTY[0]) > 40
 
 
 @pytest.mark.parametrize("settings", ["blur", "#20c040", "remove"])

@@ -1,6 +1,6 @@
-"""Parts of a shot: the frames from one keyframe to the next, or between a keyframe and a cut.
+"""Divides a shot into segments: the frames from one keyframe to the next, or between a keyframe and a cut.
 
-Each part's look is computed alone.
+The look of each segment is computed alone. This file also finds the frames that need a further keyframe most.
 """
 
 from collections.abc import Collection, Iterator
@@ -11,7 +11,7 @@ import numpy as np
 
 
 @dataclass(frozen=True)
-class Part:
+class ShotSegment:
     frames: range
     first_keyframe: int | None
     """Its first frame, if that is a keyframe."""
@@ -23,14 +23,14 @@ class Part:
         return [t for t in (self.first_keyframe, self.next_keyframe) if t is not None]
 
 
-def parts_of(shot: range, keyframes: Collection[int]) -> Iterator[Part]:
-    """`keyframes` are frames, and may also be those of other shots."""
+def split_into_segments(shot: range, keyframes: Collection[int]) -> Iterator[ShotSegment]:
+    """Yields the segments of a shot. `keyframes` are frames, and may also be those of other shots."""
     own = {t for t in keyframes if t in shot}
     for start, stop in pairwise(sorted({shot.start, *own, shot.stop})):
-        yield Part(range(start, stop), start if start in own else None, stop if stop in own else None)
+        yield ShotSegment(range(start, stop), start if start in own else None, stop if stop in own else None)
 
 
-def worst_covered(coverage: dict[int, float], keyframes: Collection[int], number: int) -> list[int]:
+def worst_covered_frames(coverage: dict[int, float], keyframes: Collection[int], number: int) -> list[int]:
     """Returns the frames that need a keyframe most, the worst first. Each is expected to cover the frames around it.
 
     need = (1 - coverage) * sqrt(distance to the nearest keyframe / usual distance between keyframes), with a square

@@ -1,6 +1,7 @@
-"""The test clips of an edit.
+"""Writes and reads the test clips of an edit. Each stands for a segment: a shot, or the frames between two keyframes.
 
 In place of frames, each has part.zip: its keyframes and masks, and which frames it stands for.
+In stored files and in docs/reference/files.md, a segment is called a part.
 """
 
 from dataclasses import dataclass, replace
@@ -11,7 +12,7 @@ import numpy as np
 
 from pipeline import params, paths
 from pipeline.apps.edit.keyframes.keyframe import (
-    ARRAYS,
+    ARRAY_FIELDS,
     Keyframe,
     Keyframes,
     as_arrays,
@@ -32,17 +33,23 @@ FILE = "part.zip"
 def write(
     clip: Path, frames: range, keyframes: Keyframes, attributes: dict[str, Any], marked: MarkedFootage | None = None
 ) -> None:
-    """A part of a look has the keyframe at its first frame and that after its last frame.
-    Any other part is a shot with all its keyframes.
+    """Writes the file of a segment.
+
+    A segment of a look has the keyframe at its first frame and that after its last frame.
+    Any other segment is a shot with all its keyframes.
 
     `marked`: the things of the whole footage, if it has any.
     """
     attributes = {**attributes, "first_frame": frames.start, "num_frames": len(frames)}
     if not marked and not paint_arrays(keyframes) and all(keyframe.carry == "look" for keyframe in keyframes.values()):
         named = {"first" if t == frames.start else "following": keyframe for t, keyframe in keyframes.items()}
-        stored = {f"{name}_{array}": [getattr(keyframe, array)] for name, keyframe in named.items() for array in ARRAYS}
+        stored = {
+            f"{name}_{array}": [getattr(keyframe, array)] for name, keyframe in named.items() for array in ARRAY_FIELDS
+        }
     else:
-        stored = {f"keys_{array}": [getattr(keyframe, array) for keyframe in keyframes.values()] for array in ARRAYS}
+        stored = {
+            f"keys_{array}": [getattr(keyframe, array) for keyframe in keyframes.values()] for array in ARRAY_FIELDS
+        }
         stored |= paint_arrays(keyframes)
         attributes["carry"] = [(t, keyframe.carry) for t, keyframe in keyframes.items()]
     if marked:
@@ -53,12 +60,12 @@ def write(
 
 
 @dataclass(frozen=True)
-class StoredPart:
+class StoredSegment:
     folder: Path
 
     @property
     def attributes(self) -> dict[str, Any]:
-        """See docs/reference/files.md."""
+        """The attributes of its file: see docs/reference/files.md."""
         return arrays.reading(self.folder / FILE).attributes
 
     @property
@@ -67,7 +74,7 @@ class StoredPart:
         return range(first, first + self.attributes["num_frames"])
 
     def keyframes(self) -> dict[int, Keyframe]:
-        """Returns them by their frame."""
+        """Returns its keyframes by their frame."""
         file = arrays.reading(self.folder / FILE)
 
         def keyframe(name: str, n: int, carry: str, shot: int = -1) -> Keyframe:
@@ -91,18 +98,18 @@ class StoredPart:
         return from_json(things, arrays.reading(self.folder / FILE)["masks"] if has_masks else ())
 
     def recording(self, root: Path) -> Recording:
-        """Opens the footage with the reader that made the part. `root` is the folder of the raw files."""
+        """Opens the footage with the reader that made the segment. `root` is the folder of the raw files."""
         return open_recording(root, self.attributes["files"], accurate=self.attributes.get("accurate_colours", False))
 
     def shot(self, root: Path, device: str = "cpu") -> Shot:
-        """Returns as much of the shot as the part needs: up to the keyframe after it."""
+        """Returns as much of the shot as the segment needs: up to the keyframe after it."""
         has_next_keyframe = "following_source" in arrays.reading(self.folder / FILE)
         frames = range(self.frames.start, self.frames.stop + has_next_keyframe)
-        return shot_of(self.recording(root), frames, self.attributes.get("content", ""), device)
+        return make_shot(self.recording(root), frames, self.attributes.get("content", ""), device)
 
 
-def shot_of(recording: Recording, frames: range, content: str, device: str = "cpu") -> Shot:
-    """`content`: the hash of these frames."""
+def make_shot(recording: Recording, frames: range, content: str, device: str = "cpu") -> Shot:
+    """Returns a shot that keeps its tracks in the project's store. `content` is the hash of these frames."""
     return Shot(frames, recording.read, True, recording.numbers, Store(paths.store()), content, device)
 
 
@@ -114,25 +121,28 @@ def all_keyframes(clips: Path) -> dict[int, Keyframe]:
     return {
         t: keyframe
         for row in manifest.clips(clips, "test")
-        for t, keyframe in StoredPart(clips / row["clip"]).keyframes().items()
+        for t, keyframe in StoredSegment(clips / row["clip"]).keyframes().items()
     }
 
 
 def marked_footage(clips: Path) -> MarkedFootage | None:
     """Returns the things of a data set with the masks of all shots, or None if it has none."""
-    parts = [StoredPart(clips / row["clip"]) for row in manifest.clips(clips, "test")]
+    segments = [StoredSegment(clips / row["clip"]) for row in manifest.clips(clips, "test")]
     things = [
-        replace(of_parts[0], masks={t: mask for one in of_parts for t, mask in one.masks.items()})
-        for of_parts in zip(*(part.things() for part in parts), strict=True)
+        replace(in_segments[0], masks={t: mask for thing in in_segments for t, mask in thing.masks.items()})
+        for in_segments in zip(*(segment.things() for segment in segments), strict=True)
     ]
     if not things:
         return None
-    thumbnails = np.concatenate([arrays.reading(part.folder / FILE)["thumbnails"][:] for part in parts])
-    return MarkedFootage(things, thumbnails, [part.frames for part in parts])
+    thumbnails = np.concatenate([arrays.reading(segment.folder / FILE)["thumbnails"][:] for segment in segments])
+    return MarkedFootage(things, thumbnails, [segment.frames for segment in segments])
 
 
 def statistics(dataset: str, source: params.Source) -> dict[str, np.ndarray]:
-    """The keyframes that somebody has edited, at the size of the footage, and the things. A pair of videos has none."""
+    """Returns what a model stores: the edited keyframes at the size of the footage, and the things.
+
+    A pair of videos has none.
+    """
     clips = paths.stage(dataset, "clips")
     marked = marked_footage(clips)
     stored = {thing.name: thing.settings for thing in marked.things} if marked else {}
