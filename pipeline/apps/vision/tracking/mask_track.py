@@ -164,7 +164,7 @@ def start_tracker(rgb: Picture, pixels: Bool[np.ndarray, "h w"], device: str) ->
 
     So PyTorch and the device only count in the keys of data sets with things.
     """
-    return import_module(TRACKER).Tracker(rgb, pixels, device)
+    return import_module(TRACKER).MaskTracker(rgb, pixels, device)
 
 
 def _inside(mask: Mask) -> Bool[np.ndarray, "h w"]:
