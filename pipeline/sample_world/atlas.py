@@ -21,8 +21,8 @@ class Atlas:
     rgb: UInt8[np.ndarray, "h w 3"]
     alpha: UInt8[np.ndarray, "h w"]
     shares: UInt8[np.ndarray, "h w 3"]
-    """How much of each texel belongs to each of the texture's parts, 0 to 255.
-    A part has a label of its own, such as a window."""
+    """How much of each texel belongs to each of the texture's details, 0 to 255.
+    A detail has a label of its own, such as a window."""
     names: list[str]
     """Names of the textures, in the order of the arrays below."""
     first: Int[np.ndarray, "textures 2"]
@@ -31,33 +31,34 @@ class Atlas:
     """Width and height of the texture."""
     has_holes: Bool[np.ndarray, " textures"]
     """Whether the texture has transparent texels."""
-    parts: Int[np.ndarray, "textures 3"]
-    """Labels of the texture's parts; -1 = none."""
+    detail_labels: Int[np.ndarray, "textures 3"]
+    """Labels of the texture's details; -1 = none."""
 
 
 def pack(textures: Mapping[str, Texture]) -> Atlas:
     """Places the ripmaps in rows, the highest first. Widths and heights of textures are powers of two, up to 1024."""
     names = sorted(textures, key=lambda name: (-len(textures[name]), name))
     size = np.array([textures[name].shape[1::-1] for name in names])
-    first, parts = np.zeros_like(size), np.full((len(names), 3), -1)
+    first, detail_labels = np.zeros_like(size), np.full((len(names), 3), -1)
     x = y = row_height = 0
     for number, (width, height) in enumerate((2 * size).tolist()):  # a ripmap is twice as wide and high as its texture
         if x + width > _WIDTH:
-            x, y, row_height = 0, y + row_height, 0
+            y += row_height
+            x = row_height = 0
         first[number] = x, y
         x, row_height = x + width, max(row_height, height)
     rgb = np.zeros((y + row_height, _WIDTH, 3), np.uint8)
     alpha, shares = np.full(rgb.shape[:2], 255, np.uint8), np.zeros_like(rgb)
     for number, name in enumerate(names):
         texture, (x, y) = textures[name], first[number]
-        found = np.setdiff1d(texture[..., 4], 0)  # labels of the parts
-        parts[number, : found.size] = found
+        labels = np.setdiff1d(texture[..., 4], 0)
+        detail_labels[number, : labels.size] = labels
         _write_ripmap(texture[..., :3], rgb[y:, x:])
         _write_ripmap(texture[..., 3], alpha[y:, x:])
-        if found.size:
-            _write_ripmap(np.where(texture[..., 4:] == parts[number], 255, 0).astype(np.uint8), shares[y:, x:])
+        if labels.size:
+            _write_ripmap(np.where(texture[..., 4:] == detail_labels[number], 255, 0).astype(np.uint8), shares[y:, x:])
     has_holes = np.array([bool((textures[name][..., 3] < 255).any()) for name in names])
-    return Atlas(rgb, alpha, shares, names, first, size, has_holes, parts)
+    return Atlas(rgb, alpha, shares, names, first, size, has_holes, detail_labels)
 
 
 def _write_ripmap(

@@ -62,13 +62,14 @@ _GLASS = (44, 56, 70)
 _SHINE = (150, 178, 200)
 
 
-def car(number: int, light: Light, *, oncoming: bool) -> list[Panel]:
-    """A car centred on x = 0 whose near end stands at z = 0. `number` is the index of its shape.
+def car_panels(number: int, light: Light, *, oncoming: bool) -> list[Panel]:
+    """Returns a car centred on x = 0 whose near end stands at z = 0. `number` is the index of its shape.
 
     An `oncoming` car shows its front, another one its rear.
     """
     shape = SHAPES[number]
-    half, length, belt, roof, height = shape.width / 2, shape.length, shape.belt, shape.roof, shape.roof - shape.belt
+    length, belt, roof = shape.length, shape.belt, shape.roof
+    half, height = shape.width / 2, roof - belt
     near, near_slope, far_slope = shape.cabin_start, shape.rear_slope, shape.front_slope
     end, left, right = "rear", "side", "flipped"
     if oncoming:  # measure from the front of the car instead
@@ -92,26 +93,26 @@ def car(number: int, light: Light, *, oncoming: bool) -> list[Panel]:
     ]
 
 
-def textures(rng: np.random.Generator) -> dict[str, Texture]:
+def draw_textures(rng: np.random.Generator) -> dict[str, Texture]:
     painted: dict[str, Texture] = {}
     for number, (shape, paint) in enumerate(zip(SHAPES, shuffled(rng, _PAINTS), strict=False)):
-        body, cabin = _body(paint, shape), _cabin(paint, shape)
+        body, cabin = _draw_body_side(paint, shape), _draw_cabin_side(paint, shape)
         of_car = {
             "body.side": body,
             "body.flipped": body[:, ::-1],
             "cabin.side": cabin,
             "cabin.flipped": cabin[:, ::-1],
-            "rear": _end(paint, shape, front=False),
-            "front": _end(paint, shape, front=True),
-            "screen": _screen(paint, shape),
+            "rear": _draw_body_end(paint, shape, front=False),
+            "front": _draw_body_end(paint, shape, front=True),
+            "screen": _draw_end_window(paint, shape),
             "top": Canvas(1, 1, (16, 16), mix(paint, (220, 232, 244), 0.35)).texture(),  # mirrors the sky
         }
         painted |= {f"car.{number}.{name}": texture for name, texture in of_car.items()}
     return painted
 
 
-def _sheet_metal(paint: Colour, length: float, belt: float, columns: int, corner: float) -> Canvas:
-    """A painted side or end of the body. It is bright at the top, where it mirrors the sky.
+def _draw_sheet_metal(paint: Colour, length: float, belt: float, columns: int, corner: float) -> Canvas:
+    """Returns a painted side or end of the body. It is bright at the top, where it mirrors the sky.
 
     `corner`: width of the cut lower corners.
     """
@@ -126,10 +127,10 @@ def _sheet_metal(paint: Colour, length: float, belt: float, columns: int, corner
     return canvas
 
 
-def _body(paint: Colour, shape: CarShape) -> Texture:
-    """The left side of the body. The front is on the left."""
+def _draw_body_side(paint: Colour, shape: CarShape) -> Texture:
+    """Returns the left side of the body. The front is on the left."""
     length, belt, lamp = shape.length, shape.belt, shape.belt - 0.12 - shape.light[1]
-    canvas = _sheet_metal(paint, length, belt, 256, corner=0.1)
+    canvas = _draw_sheet_metal(paint, length, belt, 256, corner=0.1)
     canvas.rectangle(0.05, 0.22, length - 0.05, 0.36, mix(paint, (18, 18, 20), 0.75))
     door = length - shape.cabin_start - shape.cabin_length + 0.55
     for seam in (door, door + 1.0, door + 1.9):
@@ -145,10 +146,10 @@ def _body(paint: Colour, shape: CarShape) -> Texture:
     return canvas.texture()
 
 
-def _end(paint: Colour, shape: CarShape, *, front: bool) -> Texture:
-    """The front or the rear of the body."""
+def _draw_body_end(paint: Colour, shape: CarShape, *, front: bool) -> Texture:
+    """Returns the front or the rear of the body."""
     width, belt, (wide, tall) = shape.width, shape.belt, shape.light
-    canvas = _sheet_metal(paint, width, belt, 128, corner=0.08)
+    canvas = _draw_sheet_metal(paint, width, belt, 128, corner=0.08)
     for x in (0.1, width - 0.32):
         canvas.rectangle(x, 0, x + 0.22, 0.3, (28, 28, 30), WHEEL)
     canvas.rectangle(0.03, 0.22, width - 0.03, 0.38, mix(paint, (20, 20, 22), 0.75))
@@ -164,8 +165,8 @@ def _end(paint: Colour, shape: CarShape, *, front: bool) -> Texture:
     return canvas.texture()
 
 
-def _screen(paint: Colour, shape: CarShape) -> Texture:
-    """The window at the near end of the cabin, narrower at the top."""
+def _draw_end_window(paint: Colour, shape: CarShape) -> Texture:
+    """Returns the window at the near end of the cabin, narrower at the top."""
     width, top = shape.width, shape.width - _LEAN
     canvas = Canvas(width, 1, (128, 64))
     canvas.polygon([(0, 0), (width, 0), (top, 1), (_LEAN, 1)], paint)
@@ -178,8 +179,8 @@ def _screen(paint: Colour, shape: CarShape) -> Texture:
     return canvas.texture()
 
 
-def _cabin(paint: Colour, shape: CarShape) -> Texture:
-    """The left side of the cabin. The front is on the left."""
+def _draw_cabin_side(paint: Colour, shape: CarShape) -> Texture:
+    """Returns the left side of the cabin. The front is on the left."""
     length, end, rear_top = shape.cabin_length, shape.glazed * shape.cabin_length, shape.cabin_length - shape.rear_slope
     canvas = Canvas(length, 1, (256, 64))
     canvas.polygon([(0, 0), (length, 0), (rear_top, 1), (shape.front_slope, 1)], paint)
@@ -189,7 +190,8 @@ def _cabin(paint: Colour, shape: CarShape) -> Texture:
         (0.2, middle, middle, shape.front_slope + 0.05),
         (middle + 0.1, end, min(end, rear_top - 0.05), middle + 0.1),
     ]
-    for left, right, right_top, left_top in panes[: 1 + (middle < end)]:
+    num_panes = 2 if middle < end else 1
+    for left, right, right_top, left_top in panes[:num_panes]:
         canvas.polygon([(left, 0.08), (right, 0.08), (right_top, 0.86), (left_top, 0.86)], _GLASS, CAR_GLASS)
         shine = [((left + left_top) / 2, 0.5), ((right + right_top) / 2, 0.6), (right_top, 0.86), (left_top, 0.86)]
         canvas.polygon(shine, mix(_GLASS, _SHINE, 0.5))

@@ -8,7 +8,7 @@ import numpy as np
 from pipeline.sample_world import cars, furniture, ground, houses, light, nature, people
 from pipeline.sample_world.atlas import Atlas, pack
 from pipeline.sample_world.canvas import Colour, mix
-from pipeline.sample_world.light import Light, scaled
+from pipeline.sample_world.light import Light, tinted
 
 
 @dataclass(frozen=True)
@@ -50,27 +50,29 @@ class City:
 
 
 @lru_cache(maxsize=4)  # a data set may have several cities
-def city(number: int) -> City:
-    """`number` is the seed for everything that the streets of a city share."""
+def build_city(number: int) -> City:
+    """Returns the style of a city. `number` is the seed for everything that its streets share."""
     rng, weather = np.random.default_rng(number), _WEATHERS[number % len(_WEATHERS)]
     lane = rng.uniform(3.3, 3.7)
     road = lane + rng.uniform(2.2, 2.6)
     pavement = road + rng.uniform(2.8, 4.0)
-    textures = ground.textures(rng, lane, road, pavement)
-    textures |= nature.textures(rng, weather.zenith, weather.horizon, weather.cloudiness)
-    textures |= light.textures(textures["crown.1"], weather.darkness)
-    textures |= houses.textures(rng) | cars.textures(rng) | people.textures(rng) | furniture.textures()
-    return City(lane, road, pavement, _light(rng, weather), weather.horizon, pack(textures))
+    textures = ground.draw_textures(rng, lane, road, pavement)
+    textures |= nature.draw_textures(rng, weather.zenith, weather.horizon, weather.cloudiness)
+    textures |= light.draw_textures(textures["crown.1"], weather.darkness)
+    textures |= (
+        houses.draw_textures(rng) | cars.draw_textures(rng) | people.draw_textures(rng) | furniture.draw_textures()
+    )
+    return City(lane, road, pavement, _random_light(rng, weather), weather.horizon, pack(textures))
 
 
-def _light(rng: np.random.Generator, weather: Weather) -> Light:
-    """The sun stands behind the camera, to the left or to the right."""
+def _random_light(rng: np.random.Generator, weather: Weather) -> Light:
+    """Returns the light of a sun that stands behind the camera, to the left or to the right."""
     right, forward = rng.choice([-1, 1]) * rng.uniform(0.38, 0.55), rng.uniform(0.15, 0.4)
     return Light(
         to_right=weather.shady if right > 0 else weather.sunny,
         to_left=weather.sunny if right > 0 else weather.shady,
         to_camera=mix(weather.shady, weather.sunny, 0.45 + forward),
-        up=scaled(weather.sunny, (1.04,) * 3),
+        up=tinted(weather.sunny, (1.04,) * 3),
         shadow=(right, forward),
         has_shadows=weather.darkness > 0,
     )

@@ -9,8 +9,8 @@ _SIGN = 0.72
 """Width and height of a traffic sign."""
 
 
-def lamp(x: float, z: float, light: Light) -> list[Panel]:
-    """Its post stands at x; its arm reaches over the road."""
+def lamp_panels(x: float, z: float, light: Light) -> list[Panel]:
+    """Returns a street lamp whose post stands at x, and whose arm reaches over the road."""
     texture, middle = ("lamp.right", x + 0.6) if x < 0 else ("lamp.left", x - 0.6)
     return [
         Panel(facing(middle, 0.1, z, 2.4, 6.4), texture, POLE, light.to_camera),
@@ -18,24 +18,24 @@ def lamp(x: float, z: float, light: Light) -> list[Panel]:
     ]
 
 
-def sign(x: float, z: float, kind: int, light: Light) -> list[Panel]:
-    """`kind`: 0 = prohibition, 1 = warning, 2 = parking."""
+def sign_panels(x: float, z: float, kind: int, light: Light) -> list[Panel]:
+    """Returns a traffic sign on its post. `kind`: 0 = prohibition, 1 = warning, 2 = parking."""
     plate = Panel(facing(x, 2.1, z - 0.05, _SIGN, _SIGN), f"sign.{kind}", TRAFFIC_SIGN, light.to_camera)
-    return [*_post(x, z, 2.7, light), plate]
+    return [*_post_panels(x, z, 2.7, light), plate]
 
 
-def traffic_light(x: float, z: float, light: Light) -> list[Panel]:
-    return [*_post(x, z, 3.2, light), Panel(facing(x, 2.5, z - 0.08, 0.36, 0.96), "light", TRAFFIC_LIGHT)]
+def traffic_light_panels(x: float, z: float, light: Light) -> list[Panel]:
+    return [*_post_panels(x, z, 3.2, light), Panel(facing(x, 2.5, z - 0.08, 0.36, 0.96), "light", TRAFFIC_LIGHT)]
 
 
-def _post(x: float, z: float, height: float, light: Light) -> list[Panel]:
+def _post_panels(x: float, z: float, height: float, light: Light) -> list[Panel]:
     return [
         Panel(facing(x, 0.1, z, 0.12, height), "pole", POLE, light.to_camera),
         *light.shadow_of_post(x, z, 0.2, height),
     ]
 
 
-def textures() -> dict[str, Texture]:
+def draw_textures() -> dict[str, Texture]:
     steel = (86, 90, 94)
     lamp = Canvas(2.4, 6.4, (128, 512))
     lamp.rectangle(0.51, 0, 0.69, 6.2, steel)

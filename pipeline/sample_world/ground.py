@@ -12,15 +12,18 @@ BLOCK_METRES = 24
 """Length of the textures of road, pavement and kerb."""
 
 
-def textures(rng: np.random.Generator, lane: float, road: float, pavement: float) -> dict[str, Texture]:
-    """`lane`, `road` and `pavement` are the distances in `City`."""
-    slabs = _pavement(rng, pavement - road)
-    roads = {"road": _road(rng, road, lane, crossing=False), "road.crossing": _road(rng, road, lane, crossing=True)}
-    return roads | {"pavement.left": slabs, "pavement.right": slabs[:, ::-1]} | _roadside(rng)
+def draw_textures(rng: np.random.Generator, lane: float, road: float, pavement: float) -> dict[str, Texture]:
+    """Returns the textures by name. `lane`, `road` and `pavement` are the distances in `City`."""
+    slabs = _draw_pavement(rng, pavement - road)
+    roads = {
+        "road": _draw_road(rng, road, lane, crossing=False),
+        "road.crossing": _draw_road(rng, road, lane, crossing=True),
+    }
+    return roads | {"pavement.left": slabs, "pavement.right": slabs[:, ::-1]} | _draw_roadside(rng)
 
 
-def _road(rng: np.random.Generator, half_width: float, lane: float, *, crossing: bool) -> Texture:
-    """Two lanes between parking strips. `crossing`: with a zebra crossing."""
+def _draw_road(rng: np.random.Generator, half_width: float, lane: float, *, crossing: bool) -> Texture:
+    """Draws two lanes between parking strips. `crossing`: with a zebra crossing."""
     canvas, white = Canvas(2 * half_width, BLOCK_METRES, (512, 512), (112, 114, 120)), (226, 224, 216)
     for edge in (half_width - lane, half_width + lane):
         canvas.rectangle(edge - 0.07, 0, edge + 0.07, BLOCK_METRES, white, ROAD_MARKING)
@@ -36,8 +39,8 @@ def _road(rng: np.random.Generator, half_width: float, lane: float, *, crossing:
     return canvas.texture()
 
 
-def _pavement(rng: np.random.Generator, width: float) -> Texture:
-    """Slabs. They are darker towards the houses, which are on the left."""
+def _draw_pavement(rng: np.random.Generator, width: float) -> Texture:
+    """Draws slabs. They are darker towards the houses, which are on the left."""
     canvas = Canvas(width, BLOCK_METRES, (128, 512), (168, 160, 150))
     for y in range(BLOCK_METRES):
         for column in range(4):
@@ -48,8 +51,8 @@ def _pavement(rng: np.random.Generator, width: float) -> Texture:
     return canvas.texture()
 
 
-def _roadside(rng: np.random.Generator) -> dict[str, Texture]:
-    """Kerb, grass, and 12 metres each of garden hedge, wall and fence."""
+def _draw_roadside(rng: np.random.Generator) -> dict[str, Texture]:
+    """Draws the kerb, grass, and 12 metres each of garden hedge, wall and fence."""
     kerb = Canvas(BLOCK_METRES, 1, (512, 16), (172, 168, 162))
     for stone in range(BLOCK_METRES):
         kerb.rectangle(stone - 0.03, 0, stone + 0.03, 1, (122, 118, 112))

@@ -37,8 +37,11 @@ STYLES = (
 """The first style is for houses with one floor above the ground floor, the last one for five."""
 
 
-def house(x: float, near: float, floors: int, light: Light) -> list[Panel]:
-    """The front stands at `x`, along the street from z = `near`. `floors` does not count the ground floor."""
+def house_panels(x: float, near: float, floors: int, light: Light) -> list[Panel]:
+    """Returns a house whose front stands at `x`, along the street from z = `near`.
+
+    `floors` does not count the ground floor.
+    """
     side = 1 if x > 0 else -1  # of the street: right or left
     height, far = _GROUND_FLOOR + floors * _FLOOR, near + WIDTH
     lit, middle = light.beside(x), x + side * 5.5
@@ -57,17 +60,21 @@ def house(x: float, near: float, floors: int, light: Light) -> list[Panel]:
     ]
 
 
-def textures(rng: np.random.Generator) -> dict[str, Texture]:
-    painted = _roofs(rng)
+def draw_textures(rng: np.random.Generator) -> dict[str, Texture]:
+    painted = _draw_roofs(rng)
     for floors, wall, accent in zip(
         range(1, len(STYLES) + 1), shuffled(rng, _WALLS), shuffled(rng, _ACCENTS), strict=False
     ):
-        painted |= {f"front.{floors}": _front(rng, floors, wall, accent), f"blind.{floors}": _blind(rng, floors, wall)}
+        painted |= {
+            f"front.{floors}": _draw_front(rng, floors, wall, accent),
+            f"blind.{floors}": _draw_side_wall(rng, floors, wall),
+        }
     return painted
 
 
-def _front(rng: np.random.Generator, floors: int, wall: Colour, accent: Colour) -> Texture:
-    style, shutters = STYLES[floors - 1], None if STYLES[floors - 1].shop else accent
+def _draw_front(rng: np.random.Generator, floors: int, wall: Colour, accent: Colour) -> Texture:
+    style = STYLES[floors - 1]
+    shutters = None if style.shop else accent
     canvas = Canvas(WIDTH, _GROUND_FLOOR + floors * _FLOOR, (512, 512), wall)
     canvas.shade(1 + 0.03 * noise(rng, 512, 512, 1.2))
     places = (np.arange(style.columns) + 0.5) * WIDTH / style.columns  # centres of the windows
@@ -76,28 +83,28 @@ def _front(rng: np.random.Generator, floors: int, wall: Colour, accent: Colour) 
         canvas.rectangle(0, bottom - 0.2, WIDTH, bottom - 0.12, mix(wall, _BLACK, 0.35))
         canvas.rectangle(0, bottom - 0.12, WIDTH, bottom + 0.1, mix(wall, _WHITE, 0.6))
         for x in places:
-            _window(canvas, x, bottom + 0.75, style.window, wall, shutters)
+            _draw_window(canvas, x, bottom + 0.75, style.window, wall, shutters)
     if style.shop:
-        _shop(canvas, accent)
+        _draw_shop(canvas, accent)
     else:
         canvas.rectangle(0, 0, WIDTH, 0.8, mix(wall, (120, 114, 108), 0.7))
-        _door(canvas, places[1], wall, accent)
+        _draw_door(canvas, places[1], wall, accent)
         for x in np.delete(places, 1):
-            _window(canvas, x, 1.25, style.window, wall, shutters)
+            _draw_window(canvas, x, 1.25, style.window, wall, shutters)
     return canvas.texture()
 
 
-def _blind(rng: np.random.Generator, floors: int, wall: Colour) -> Texture:
-    """The side wall, with two columns of small windows."""
+def _draw_side_wall(rng: np.random.Generator, floors: int, wall: Colour) -> Texture:
+    """Draws the side wall, with two columns of small windows."""
     canvas = Canvas(WIDTH, _GROUND_FLOOR + floors * _FLOOR, (128, 256), mix(wall, (146, 134, 122), 0.25))
     canvas.shade(1 + 0.04 * noise(rng, 256, 128, 1.2))
     for floor in range(floors):
         for x in (2, 10):
-            _window(canvas, x, _GROUND_FLOOR + floor * _FLOOR + 0.9, (0.8, 1.25), wall, None)
+            _draw_window(canvas, x, _GROUND_FLOOR + floor * _FLOOR + 0.9, (0.8, 1.25), wall, None)
     return canvas.texture()
 
 
-def _window(
+def _draw_window(
     canvas: Canvas, x: float, bottom: float, size: tuple[float, float], wall: Colour, shutters: Colour | None
 ) -> None:
     """Draws a window centred on `x`. `shutters` is their colour; None = no shutters."""
@@ -115,7 +122,7 @@ def _window(
     canvas.rectangle(x - half - 0.2, bottom - 0.16, x + half + 0.2, bottom - 0.04, mix(frame, _WHITE, 0.4))
 
 
-def _door(canvas: Canvas, x: float, wall: Colour, accent: Colour) -> None:
+def _draw_door(canvas: Canvas, x: float, wall: Colour, accent: Colour) -> None:
     canvas.rectangle(x - 0.8, 0, x + 0.8, 2.95, mix(wall, _WHITE, 0.75))
     canvas.rectangle(x - 0.62, 0.1, x + 0.62, 2.8, accent, DOOR)
     canvas.rectangle(x - 0.5, 2.3, x + 0.5, 2.7, (122, 146, 166))
@@ -124,19 +131,19 @@ def _door(canvas: Canvas, x: float, wall: Colour, accent: Colour) -> None:
         canvas.rectangle(x + 0.08, bottom, x + 0.48, top, mix(accent, _BLACK, 0.3))
 
 
-def _shop(canvas: Canvas, accent: Colour) -> None:
-    """A sign over four panes, of which the second is the door."""
+def _draw_shop(canvas: Canvas, accent: Colour) -> None:
+    """Draws a sign over four panes, of which the second is the door."""
     canvas.rectangle(0, 0, WIDTH, 3.7, mix(accent, (40, 36, 34), 0.5))
     canvas.rectangle(0.3, 2.95, WIDTH - 0.3, 3.6, accent, SHOP_SIGN)
     for letter in np.arange(3.4, 8.4, 0.42):
         canvas.rectangle(letter, 3.1, letter + 0.27, 3.45, (244, 236, 216))
-    for left, bottom, part in ((0.4, 0.55, WINDOW), (3.25, 0.1, DOOR), (6.1, 0.55, WINDOW), (8.95, 0.55, WINDOW)):
-        canvas.rectangle(left, bottom, left + 2.5, 2.75, (92, 118, 138), part)
+    for left, bottom, label in ((0.4, 0.55, WINDOW), (3.25, 0.1, DOOR), (6.1, 0.55, WINDOW), (8.95, 0.55, WINDOW)):
+        canvas.rectangle(left, bottom, left + 2.5, 2.75, (92, 118, 138), label)
         canvas.rectangle(left + 0.2, bottom, left + 2.3, 1.2, (226, 190, 132))
         canvas.polygon([(left, 1.3), (left + 1.2, 2.75), (left + 0.3, 2.75), (left, 2.3)], (188, 208, 220))
 
 
-def _roofs(rng: np.random.Generator) -> dict[str, Texture]:
+def _draw_roofs(rng: np.random.Generator) -> dict[str, Texture]:
     roof = Canvas(WIDTH, 2.5, (256, 64), (172, 88, 64))
     for row in range(8):
         roof.rectangle(0, row * 0.31, WIDTH, row * 0.31 + 0.07, (128, 64, 50))

@@ -28,20 +28,20 @@ class Light:
     """False if clouds or houses hide the sun."""
 
     def at(self, x: float) -> "Light":
-        """The light on objects that stand at x: on one side of the street, the houses keep the sun from them."""
+        """Returns the light on objects that stand at x. On one side of the street, the houses hide the sun."""
         if not self.has_shadows or x * self.shadow[0] > 0:
             return self
         tints: dict[str, Any] = {
-            name: scaled(getattr(self, name), _SHADE) for name in ("to_right", "to_left", "to_camera", "up")
+            name: tinted(getattr(self, name), _SHADE) for name in ("to_right", "to_left", "to_camera", "up")
         }
         return replace(self, has_shadows=False, **tints)
 
     def beside(self, x: float) -> Colour:
-        """The light on a wall along the street that faces its middle."""
+        """Returns the light on a wall along the street that faces its middle."""
         return self.to_right if x < 0 else self.to_left
 
     def shadow_of_wall(self, x: float, near: float, far: float, height: float) -> list[Panel]:
-        """The shadow of a wall along the street, if it falls into the street."""
+        """Returns the shadow of a wall along the street, if it falls into the street."""
         right, forward = self.shadow
         start, end = near - _OVERLAP_METRES, far + _OVERLAP_METRES
         if right < 0:
@@ -52,7 +52,7 @@ class Light:
     def shadow_of_post(
         self, x: float, z: float, width: float, top: float, bottom: float = 0, texture: str = "box"
     ) -> list[Panel]:
-        """The shadow of something upright that is `width` wide and reaches from height `bottom` to `top`."""
+        """Returns the shadow of something upright that is `width` wide and reaches from height `bottom` to `top`."""
         right, forward = self.shadow
         # so that the shadow is `width` wide, at a right angle to its direction
         aside = width / np.hypot(right, forward)
@@ -61,7 +61,7 @@ class Light:
         return self._shadow(((-forward * aside, 0, right * aside), down, corner), texture)
 
     def shadow_of_crown(self, x: float, z: float, middle: float, size: float) -> list[Panel]:
-        """The shadow of a ball of leaves, which is a stretched disc.
+        """Returns the shadow of a ball of leaves, which is a stretched disc.
 
         `middle` is the height of its centre, `size` its diameter.
         """
@@ -70,7 +70,7 @@ class Light:
         return self.shadow_of_post(x, z, size, middle + half, middle - half, "crown")
 
     def shadow_of_car(self, width: float, length: float, height: float) -> list[Panel]:
-        """The shadow of a car that stands between z = 0 and `length`, centred on x = 0."""
+        """Returns the shadow of a car that stands between z = 0 and `length`, centred on x = 0."""
         right, forward = self.shadow[0] * height, self.shadow[1] * height
         place = lying(min(0, right) - width / 2, max(0, right) + width / 2, 0, length + forward, _ABOVE_GROUND)
         return self._shadow(place, "box")
@@ -80,18 +80,21 @@ class Light:
 
 
 def shadow_under(half_width: float, near: float, far: float, x: float = 0) -> Panel:
-    """The dark place under an object, which the light of the sky does not reach. It also exists without sun."""
+    """Returns the dark place under an object, which the light of the sky does not reach. It also exists without sun."""
     return Panel(
         lying(x - half_width, x + half_width, near, far, _ABOVE_GROUND), "shadow.contact", ROAD, is_shadow=True
     )
 
 
-def scaled(colour: Colour, by: Colour) -> Colour:
+def tinted(colour: Colour, by: Colour) -> Colour:
     return tuple(a * b for a, b in zip(colour, by, strict=True))
 
 
-def textures(crown: Texture, darkness: float) -> dict[str, Texture]:
-    """Alpha is the share of the light that a shadow takes away: up to `darkness` where the sun does not reach."""
+def draw_textures(crown: Texture, darkness: float) -> dict[str, Texture]:
+    """Returns the textures of the shadows by name.
+
+    Alpha is the share of the light that a shadow takes away: up to `darkness` where the sun does not reach.
+    """
     across, down = np.linspace(-1, 1, 64), np.linspace(0, 1, 64)[:, None]
     squares, rise = across**2, np.clip((1 - np.abs(across)) / 0.2, 0, 1)
     shadows = {
@@ -100,7 +103,7 @@ def textures(crown: Texture, darkness: float) -> dict[str, Texture]:
         "box": darkness * np.outer(rise, rise),
         "crown": darkness / 255 * crown[..., 3],
     }
-    only_alpha = (0, 0, 0, 1, 0)  # of the channels red, green, blue, alpha and part
+    only_alpha = (0, 0, 0, 1, 0)  # of the channels red, green, blue, alpha and label
     return {
         f"shadow.{name}": (np.rint(255 * alpha)[..., None] * only_alpha).astype(np.uint8)
         for name, alpha in shadows.items()

@@ -6,25 +6,23 @@ from jaxtyping import Float32
 
 from pipeline.sample_world.canvas import Canvas, Colour, Texture, mix, noise
 from pipeline.sample_world.labels import SKY, VEGETATION
-from pipeline.sample_world.light import Light, scaled, shadow_under
+from pipeline.sample_world.light import Light, shadow_under, tinted
 from pipeline.sample_world.scene import Panel, Prop, facing
 
 
-def far_away() -> Prop:
-    """The sky and the skyline."""
+def sky_and_skyline() -> Prop:
     sky, skyline = facing(0, -200, 6000, 18000, 6200), facing(0, -300, 5000, 14000, 640)
     return Prop([Panel(sky, "sky", SKY), Panel(skyline, "skyline", VEGETATION)], far_away=True)
 
 
-def tree(x: float, z: float, width: float, height: float, light: Light) -> list[Panel]:
-    """`width` and `height` are those of the crown. It has three layers that stand one behind the other."""
+def tree_panels(x: float, z: float, width: float, height: float, light: Light) -> list[Panel]:
+    """Returns a tree whose crown has this width and height, and three layers that stand one behind the other."""
     panels = [Panel(facing(x, 0.1, z, 0.5, 2.6), "trunk", VEGETATION, light.to_camera)]
-    # Place of each layer: dx and dy as parts of width and height, dz in metres. Layers farther back are darker.
-    for layer, (dx, dy, dz, shade) in enumerate(
-        ((-0.09, 0, -0.9, 1), (0.075, 0.075, 0, 0.86), (-0.025, 0.025, 0.9, 0.74))
-    ):
+    # Place of each layer: dx and dy as shares of width and height, dz in metres. Layers farther back are darker.
+    layers = ((-0.09, 0, -0.9, 1), (0.075, 0.075, 0, 0.86), (-0.025, 0.025, 0.9, 0.74))
+    for layer, (dx, dy, dz, shade) in enumerate(layers):
         place = facing(x + dx * width, 1.8 + dy * height, z + dz, width, height)
-        panels.append(Panel(place, f"crown.{layer}", VEGETATION, scaled(light.up, (shade,) * 3)))
+        panels.append(Panel(place, f"crown.{layer}", VEGETATION, tinted(light.up, (shade,) * 3)))
     return [
         *panels,
         shadow_under(1, z - 0.9, z + 0.9, x),
@@ -33,17 +31,17 @@ def tree(x: float, z: float, width: float, height: float, light: Light) -> list[
     ]
 
 
-def textures(rng: np.random.Generator, zenith: Colour, horizon: Colour, cloudiness: float) -> dict[str, Texture]:
-    crowns = {f"crown.{layer}": _crown(rng) for layer in range(3)}
+def draw_textures(rng: np.random.Generator, zenith: Colour, horizon: Colour, cloudiness: float) -> dict[str, Texture]:
+    crowns = {f"crown.{layer}": _draw_crown(rng) for layer in range(3)}
     return crowns | {
-        "sky": _sky(rng, zenith, horizon, cloudiness),
-        "skyline": _skyline(rng, horizon),
-        "trunk": _trunk(rng),
+        "sky": _draw_sky(rng, zenith, horizon, cloudiness),
+        "skyline": _draw_skyline(rng, horizon),
+        "trunk": _draw_trunk(rng),
     }
 
 
-def _sky(rng: np.random.Generator, zenith: Colour, horizon: Colour, cloudiness: float) -> Texture:
-    """Clouds lie on a level sheet, so they get flatter towards the horizon, at the bottom."""
+def _draw_sky(rng: np.random.Generator, zenith: Colour, horizon: Colour, cloudiness: float) -> Texture:
+    """Draws the sky. Clouds lie on a level sheet, so they get flatter towards the horizon, at the bottom."""
     height = np.linspace(1, 0, 256, dtype=np.float32)[:, None]
     distance = 1 / (height + 0.12)
     x = np.linspace(-1, 1, 1024, dtype=np.float32) * distance * 45
@@ -56,8 +54,8 @@ def _sky(rng: np.random.Generator, zenith: Colour, horizon: Colour, cloudiness: 
     return np.dstack([rgb, np.full_like(x, 255), np.zeros_like(x)]).astype(np.uint8)
 
 
-def _skyline(rng: np.random.Generator, haze: Colour) -> Texture:
-    """Far trees in the haze, with an irregular upper edge."""
+def _draw_skyline(rng: np.random.Generator, haze: Colour) -> Texture:
+    """Draws far trees in the haze, with an irregular upper edge."""
     canvas = Canvas(1024, 64, (1024, 64), mix((104, 124, 100), haze, 0.45))
     canvas.shade(1 + 0.06 * noise(rng, 64, 1024, 0.6))
     height = 44 + 7 * noise(rng, 1, 1024, 0.9)
@@ -65,9 +63,11 @@ def _skyline(rng: np.random.Generator, haze: Colour) -> Texture:
     return canvas.texture()
 
 
-def _crown(rng: np.random.Generator) -> Texture:
-    """Leaves of a tree as a ragged ball, lit from above."""
-    inside, light = (cv2.resize(part, (256, 256), interpolation=cv2.INTER_LINEAR) for part in _balls(rng, 64))
+def _draw_crown(rng: np.random.Generator) -> Texture:
+    """Draws the leaves of a tree as a ragged ball, lit from above."""
+    inside, light = (
+        cv2.resize(values, (256, 256), interpolation=cv2.INTER_LINEAR) for values in _heap_of_balls(rng, 64)
+    )
     leaves = cv2.GaussianBlur(noise(rng, 256, 256, 0.3), (0, 0), 1.2)
     leaves = leaves / leaves.std()
     canvas = Canvas(1, 1, (256, 256), (92, 138, 48))
@@ -77,10 +77,12 @@ def _crown(rng: np.random.Generator) -> Texture:
     return canvas.texture()
 
 
-def _balls(
+def _heap_of_balls(
     rng: np.random.Generator, size: int
 ) -> tuple[Float32[np.ndarray, "size size"], Float32[np.ndarray, "size size"]]:
-    """How far inside a heap of balls each place lies (negative = outside), and how much light its ball has there (-1 to
+    """Returns two maps of a random heap of balls.
+
+    They say how far inside the heap each pixel lies (negative = outside), and how much light its ball has there (-1 to
     1).
     """
     rows, columns = np.mgrid[0:size, 0:size].astype(np.float32) / size
@@ -94,7 +96,7 @@ def _balls(
     return inside, light
 
 
-def _trunk(rng: np.random.Generator) -> Texture:
+def _draw_trunk(rng: np.random.Generator) -> Texture:
     canvas = Canvas(0.5, 3, (32, 128))
     canvas.polygon([(0.08, 0), (0.42, 0), (0.34, 0.4), (0.16, 0.4)], (98, 80, 62))
     canvas.rectangle(0.16, 0.3, 0.34, 3, (98, 80, 62))

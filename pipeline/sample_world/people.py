@@ -1,4 +1,4 @@
-"""Walkers as cut-out figures: a trunk with a head, and arms and legs that swing."""
+"""Pedestrians, made of flat panels: a trunk with a head, and arms and legs that swing."""
 
 import numpy as np
 
@@ -16,8 +16,8 @@ _HAIR: list[Colour] = [(58, 42, 32), (30, 26, 26), (150, 112, 64)]
 _BLACK = (0, 0, 0)
 
 
-def walker(number: int, light: Light, *, from_behind: bool) -> list[Panel]:
-    """A person centred on x = 0. `number` is the index of size and clothes."""
+def walker_panels(number: int, light: Light, *, from_behind: bool) -> list[Panel]:
+    """Returns a person centred on x = 0. `number` is the index of size and clothes."""
     size, name = SIZES[number], f"person.{number}"
     panels: list[Panel] = []
     # Width, length, height of the joint, and place of the right limb (x, z), all in metres; then its swing in radians.
@@ -35,18 +35,20 @@ def walker(number: int, light: Light, *, from_behind: bool) -> list[Panel]:
     return [*panels, shadow_under(0.5, -0.35, 0.35), *light.shadow_of_post(0, 0, 0.5, 1.8 * size)]
 
 
-def textures(rng: np.random.Generator) -> dict[str, Texture]:
+def draw_textures(rng: np.random.Generator) -> dict[str, Texture]:
     painted: dict[str, Texture] = {}
-    colours = [shuffled(rng, some) for some in (_SHIRTS, _TROUSERS, _SKIN, _HAIR)]
+    colours = [shuffled(rng, choices) for choices in (_SHIRTS, _TROUSERS, _SKIN, _HAIR)]
     for number, (shirt, trousers, skin, hair) in enumerate(zip(*colours, strict=False)):
         name = f"person.{number}"
-        painted |= {f"{name}.leg": _leg(trousers), f"{name}.arm": _arm(shirt, skin)}
-        painted |= {f"{name}.{side}": _trunk(shirt, skin, hair, front=side == "front") for side in ("front", "back")}
+        painted |= {f"{name}.leg": _draw_leg(trousers), f"{name}.arm": _draw_arm(shirt, skin)}
+        painted |= {
+            f"{name}.{side}": _draw_trunk(shirt, skin, hair, front=side == "front") for side in ("front", "back")
+        }
     return painted
 
 
-def _trunk(shirt: Colour, skin: Colour, hair: Colour, *, front: bool) -> Texture:
-    """From the hips to the top of the head. The back has a bag."""
+def _draw_trunk(shirt: Colour, skin: Colour, hair: Colour, *, front: bool) -> Texture:
+    """Draws a person from the hips to the top of the head. The back has a bag."""
     canvas = Canvas(0.6, 1, (64, 128))
     canvas.rectangle(0.255, 0.58, 0.345, 0.72, mix(skin, _BLACK, 0.25))
     canvas.polygon([(0.14, 0), (0.46, 0), (0.51, 0.55), (0.43, 0.625), (0.17, 0.625), (0.09, 0.55)], shirt)
@@ -59,7 +61,7 @@ def _trunk(shirt: Colour, skin: Colour, hair: Colour, *, front: bool) -> Texture
     return canvas.texture()
 
 
-def _leg(trousers: Colour) -> Texture:
+def _draw_leg(trousers: Colour) -> Texture:
     canvas = Canvas(0.22, 0.92, (32, 128))
     canvas.polygon([(0.06, 0.06), (0.165, 0.06), (0.2, 0.92), (0.02, 0.92)], trousers)
     canvas.polygon([(0.12, 0.06), (0.165, 0.06), (0.2, 0.92), (0.13, 0.92)], mix(trousers, _BLACK, 0.3))
@@ -67,7 +69,7 @@ def _leg(trousers: Colour) -> Texture:
     return canvas.texture()
 
 
-def _arm(shirt: Colour, skin: Colour) -> Texture:
+def _draw_arm(shirt: Colour, skin: Colour) -> Texture:
     canvas = Canvas(0.16, 0.66, (16, 64))
     canvas.polygon([(0.04, 0.1), (0.12, 0.1), (0.15, 0.62), (0.08, 0.66), (0.02, 0.62)], mix(shirt, _BLACK, 0.12))
     canvas.ellipse(0.08, 0.07, 0.05, 0.07, skin)

@@ -105,21 +105,23 @@ class RasterFrame:
     def covers(
         self, panel: Int[np.ndarray, "*#points"] | np.integer, u: Float[np.ndarray, "*#u"], v: Float[np.ndarray, "*#v"]
     ) -> tuple[Float[np.ndarray, "*points"], Bool[np.ndarray, "*points"]]:
-        """Inverse depths of panels, or of one, at the pixels (u, v), and whether they are opaque there."""
+        """Returns the inverse depths of one or more panels at the pixels (u, v), and whether they are opaque there."""
         planes = self.planes[..., panel].astype(u.dtype)
-        inverse_depth, a, b = affine(planes[:3], u, v)
+        inverse_depth, a, b = evaluate_planes(planes[:3], u, v)
         solid = (np.abs(a) < inverse_depth) & (np.abs(b) < inverse_depth)
         if self.has_holes[panel].any():
             depth = 1 / np.maximum(inverse_depth, 1e-5)
             column, row = (
                 np.minimum(np.maximum((texel * depth).astype(int), first[panel]), last[panel])
-                for texel, first, last in zip(affine(planes[3:], u, v), self.first_texel, self.last_texel, strict=True)
+                for texel, first, last in zip(
+                    evaluate_planes(planes[3:], u, v), self.first_texel, self.last_texel, strict=True
+                )
             )
             solid &= self.world.atlas.alpha[row, column] >= _OPAQUE
         return inverse_depth, solid
 
 
-def affine(
+def evaluate_planes(
     planes: Float[np.ndarray, "k 3 *#points"], u: Float[np.ndarray, "*#points"], v: Float[np.ndarray, "*#points"]
 ) -> list[Float[np.ndarray, "*points"]]:
     """Returns a * u + b * v + c for each of the k planes (a, b, c)."""
@@ -138,7 +140,7 @@ def _inverse(matrices: Float[np.ndarray, "n 3 3"], near: Bool[np.ndarray, " n"])
 
 
 def _extents(corners: Float[np.ndarray, "n 4 3"]) -> tuple[Float[np.ndarray, "n 2"], Float[np.ndarray, "n 2"]]:
-    """Smallest and largest (u, v) in pixels of the part of each panel that lies in front of the camera.
+    """Returns the smallest and largest (u, v) in pixels of the part of each panel that lies in front of the camera.
 
     The corners of that part are the panel's corners in front of the camera, and the points where its edges cross the
     depth _NEAREST_METRES.

@@ -14,8 +14,8 @@ from pipeline.sample_world.canvas import Colour
 
 CAMERA_METRES = 1.6
 """Height of the camera above the road."""
-_SWAY = np.array([0.06, 0.02, 0.006, 0.0025])
-"""How far the camera sways in x and y (metres), yaw and pitch (radians)."""
+_SHAKE = np.array([0.06, 0.02, 0.006, 0.0025])
+"""How far the camera shakes in x and y (metres), yaw and pitch (radians)."""
 
 Vector = tuple[float, float, float]
 Place = tuple[Vector, Vector, Vector]
@@ -23,21 +23,21 @@ Place = tuple[Vector, Vector, Vector]
 
 
 def facing(x: float, bottom: float, z: float, width: float, height: float) -> Place:
-    """An upright texture that faces the camera, centred on x."""
+    """Returns the place of an upright texture that faces the camera, centred on x."""
     return (width, 0, 0), (0, -height, 0), (x - width / 2, bottom + height, z)
 
 
 def beside(x: float, bottom: float, near: float, far: float, height: float) -> Place:
-    """An upright texture along the left (x < 0) or right side of the street, from z = `near` to `far`.
+    """Returns the place of an upright texture along the left (x < 0) or right side of the street.
 
-    It faces the middle.
+    It reaches from z = `near` to `far`, and faces the middle.
     """
     start, length = (near, far - near) if x < 0 else (far, near - far)
     return (0, 0, length), (0, -height, 0), (x, bottom + height, start)
 
 
 def lying(left: float, right: float, near: float, far: float, y: float) -> Place:
-    """A texture that lies at height `y` and faces up. Its upper edge is the far one."""
+    """Returns the place of a texture that lies at height `y` and faces up. Its upper edge is the far one."""
     return (right - left, 0, 0), (0, 0, near - far), (left, y, far)
 
 
@@ -65,13 +65,13 @@ class Panel:
 class Prop:
     """Panels that move together.
 
-    In frame t, their position is start + velocity * t + sway * sin(rate * t + phase), in metres.
+    In frame t, their position is start + velocity * t + amplitude * sin(rate * t + phase), in metres.
     """
 
     panels: Sequence[Panel]
     start: Vector = (0, 0, 0)
     velocity: Vector = (0, 0, 0)
-    sway: Vector = (0, 0, 0)
+    amplitude: Vector = (0, 0, 0)
     rate: float = 0
     phase: float = 0
     instance: int = 0
@@ -82,34 +82,38 @@ class Prop:
 
 @dataclass(frozen=True)
 class Camera:
-    """Drives along the street and sways a little."""
+    """Drives along the street and shakes a little."""
 
     x: float
     """Metres to the right of the middle of the street."""
     speed: float
     """Metres per frame."""
-    sway: Float[np.ndarray, "4 2"]
-    """Rate (radians per frame) and phase of the swaying in x, y, yaw and pitch."""
+    shake: Float[np.ndarray, "4 2"]
+    """Rate (radians per frame) and phase of the camera shake in x, y, yaw and pitch."""
 
     def position(self, time: int) -> Float[np.ndarray, "3"]:
-        x, y, _, _ = self._sway(time)
+        x, y, _, _ = self._shake_at(time)
         return np.array([self.x + x, CAMERA_METRES + y, self.speed * time])
 
     def matrix(self, time: int, width: int, height: int) -> Float[np.ndarray, "3 3"]:
-        """The matrix that turns a vector from the camera to a point into (u z, v z, z), where (u, v) is its pixel and z
-        its depth.
+        """Returns the matrix that turns a vector from the camera to a point into (u z, v z, z).
+
+        (u, v) is the point's pixel, and z its depth.
         """
-        _, _, yaw, pitch = self._sway(time)
+        _, _, yaw, pitch = self._shake_at(time)
         forward = (np.sin(yaw) * np.cos(pitch), np.sin(pitch), np.cos(yaw) * np.cos(pitch))
         down = (np.sin(yaw) * np.sin(pitch), -np.cos(pitch), np.cos(yaw) * np.sin(pitch))
         return intrinsics(width, height) @ np.array([(np.cos(yaw), 0, -np.sin(yaw)), down, forward])
 
-    def _sway(self, time: int) -> Float[np.ndarray, "4"]:
-        return _SWAY * np.sin(self.sway[:, 0] * time + self.sway[:, 1])
+    def _shake_at(self, time: int) -> Float[np.ndarray, "4"]:
+        return _SHAKE * np.sin(self.shake[:, 0] * time + self.shake[:, 1])
 
 
 def intrinsics(width: int, height: int) -> Float[np.ndarray, "3 3"]:
-    """The camera's intrinsic matrix. Pixel centres lie at integers; the horizon is a little above the middle."""
+    """Returns the camera's intrinsic matrix.
+
+    Pixel centres lie at integers; the horizon is a little above the middle.
+    """
     focal = 0.75 * max(width, height)
     return np.array([[focal, 0, (width - 1) / 2], [0, focal, 0.47 * (height - 1)], [0, 0, 1]])
 
@@ -121,12 +125,12 @@ class World:
         self.camera, self.atlas, self.haze = camera, atlas, haze
         panels = [panel for prop in props for panel in prop.panels]
         props_of_panels = [prop for prop in props for _ in prop.panels]
-        self.panels = _columns(props_of_panels) | _columns(panels)
+        self.panels = _fields_as_arrays(props_of_panels) | _fields_as_arrays(panels)
         """The fields of Prop and of Panel by name. Each is an array with one entry for each panel."""
         self.panels["texture"] = np.array([atlas.names.index(panel.texture) for panel in panels])
 
     def to_image(self, time: int, width: int, height: int) -> Float[np.ndarray, "panels 3 3"]:
-        """For each panel, the matrix from a point (s, t, 1) of its texture to (u z, v z, z).
+        """Returns for each panel, the matrix from a point (s, t, 1) of its texture to (u z, v z, z).
 
         s and t go from 0 to 1 between the edges of the texture. (u, v) is the pixel that shows the point, and z its
         depth in metres.
@@ -139,12 +143,12 @@ class World:
         turned = np.stack(
             [x, z * np.sin(angle) + y * np.cos(angle) + pivot, z * np.cos(angle) - y * np.sin(angle)], axis=1
         )
-        moved = panels["start"] + panels["velocity"] * time + panels["sway"] * wave - position
+        moved = panels["start"] + panels["velocity"] * time + panels["amplitude"] * wave - position
         turned[:, :, 2] += np.where(panels["far_away"][:, None], 0, moved)
         return self.camera.matrix(time, width, height) @ turned
 
 
-def _columns(items: Sequence[Prop] | Sequence[Panel]) -> dict[str, np.ndarray]:
-    """Each field of the items as an array."""
+def _fields_as_arrays(items: Sequence[Prop] | Sequence[Panel]) -> dict[str, np.ndarray]:
+    """Returns each field of the items as an array."""
     names = [field.name for field in fields(items[0]) if field.name != "panels"]
     return {name: np.array([getattr(item, name) for item in items]) for name in names}

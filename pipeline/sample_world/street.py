@@ -10,7 +10,7 @@ from collections.abc import Iterator
 import numpy as np
 
 from pipeline.sample_world import cars, furniture, houses, labels, nature, people
-from pipeline.sample_world.city import City, city
+from pipeline.sample_world.city import City, build_city
 from pipeline.sample_world.ground import BLOCK_METRES
 from pipeline.sample_world.raster import VIEW_METRES
 from pipeline.sample_world.scene import Camera, Panel, Prop, World, beside, lying
@@ -24,28 +24,34 @@ _PARKING = (0.5, 6.5, 12.5, 18.3)
 _PARKED, _WALKING, _ONCOMING, _AHEAD, _HOUSE = range(1, 6)
 
 
-def world(city_number: int, seed: int, num_frames: int) -> World:
+def build_world(city_number: int, seed: int, num_frames: int) -> World:
     """Builds a street that is long enough for `num_frames` frames."""
-    style, rng = city(city_number), np.random.default_rng([seed, 1])
-    sway = np.stack([rng.uniform(0.05, 0.12, 4), rng.uniform(0, 2 * np.pi, 4)], axis=1)
-    camera = Camera(style.lane / 2, rng.uniform(0.28, 0.5), sway)
+    style, rng = build_city(city_number), np.random.default_rng([seed, 1])
+    shake = np.stack([rng.uniform(0.05, 0.12, 4), rng.uniform(0, 2 * np.pi, 4)], axis=1)
+    camera = Camera(style.lane / 2, rng.uniform(0.28, 0.5), shake)
     traffic = list(_traffic(rng, camera, style, num_frames))
     num_blocks = int((camera.speed * (num_frames - 1) + VIEW_METRES) / BLOCK_METRES) + 1 + _BLOCKS_BEHIND
     blocks = (prop for number in range(num_blocks) for prop in _block(seed, number, style))
-    return World([nature.far_away(), *blocks, *traffic], camera, style.atlas, style.haze)
+    return World([nature.sky_and_skyline(), *blocks, *traffic], camera, style.atlas, style.haze)
 
 
 def _traffic(rng: np.random.Generator, camera: Camera, style: City, num_frames: int) -> Iterator[Prop]:
     """Yields cars that come towards the camera, and sometimes a car that drives ahead of it."""
     if rng.random() < 0.6:
         model, ahead, phase = int(rng.integers(len(cars.SHAPES))), rng.uniform(11, 24), rng.uniform(0, 6)
-        panels = cars.car(model, style.light, oncoming=False)
+        panels = cars.car_panels(model, style.light, oncoming=False)
         yield Prop(
-            panels, (camera.x, 0, ahead), (0, 0, camera.speed), sway=(0, 0, 2), rate=0.05, phase=phase, instance=_AHEAD
+            panels,
+            (camera.x, 0, ahead),
+            (0, 0, camera.speed),
+            amplitude=(0, 0, 2),
+            rate=0.05,
+            phase=phase,
+            instance=_AHEAD,
         )
     speed, z, instance = rng.uniform(0.25, 0.5), rng.uniform(10, 40), _ONCOMING
     while z < VIEW_METRES + (speed + camera.speed) * num_frames:
-        panels = cars.car(int(rng.integers(len(cars.SHAPES))), style.light, oncoming=True)
+        panels = cars.car_panels(int(rng.integers(len(cars.SHAPES))), style.light, oncoming=True)
         yield Prop(panels, (-camera.x, 0, z), (0, 0, -speed), instance=instance)
         z, instance = z + rng.uniform(14, 70), instance + 5
 
@@ -58,7 +64,8 @@ def _block(seed: int, number: int, style: City) -> Iterator[Prop]:
     for lot, side in enumerate((-1, -1, 1, 1)):  # two houses on the left, two on the right
         near, garden = lot % 2 * houses.WIDTH, bool(rng.random() < 0.25)
         floors = int(rng.integers(1, 3 if garden else len(houses.STYLES) + 1))
-        house = houses.house(side * (style.pavement + garden * _GARDEN_METRES), near, floors, style.light)
+        setback = _GARDEN_METRES if garden else 0
+        house = houses.house_panels(side * (style.pavement + setback), near, floors, style.light)
         yield Prop(house, start, instance=_HOUSE + 5 * (4 * number + lot))
         if garden:
             fixed += _garden(rng, side, near, style)
@@ -67,9 +74,9 @@ def _block(seed: int, number: int, style: City) -> Iterator[Prop]:
             if rng.random() < 0.55:
                 width = rng.uniform(3.0, 4.4)
                 height = width * rng.uniform(0.95, 1.4)
-                fixed += nature.tree(x, z + rng.uniform(-2, 2), width, height, style.light)
+                fixed += nature.tree_panels(x, z + rng.uniform(-2, 2), width, height, style.light)
     yield Prop(fixed, start)
-    yield from _parked(rng, number, start[2], style, crossing=crossing)
+    yield from _parked_cars(rng, number, start[2], style, crossing=crossing)
     yield from _walkers(rng, number, start[2], style)
 
 
@@ -86,45 +93,43 @@ def _ground(style: City, *, crossing: bool) -> Iterator[Panel]:
 
 
 def _garden(rng: np.random.Generator, side: int, near: int, style: City) -> list[Panel]:
-    """What stands between the pavement and a house that is set back."""
+    """Returns what stands between the pavement and a house that is set back."""
     texture, label = (("hedge", labels.VEGETATION), ("wall", labels.WALL), ("fence", labels.FENCE))[rng.integers(3)]
     far, x = near + houses.WIDTH, side * style.pavement
     barrier = Panel(beside(x + 0.05 * side, 0.1, near, far, 1.4), texture, label, style.light.beside(side))
     crown, z = rng.uniform(3.5, 5), near + rng.uniform(4, 9)
-    tree = nature.tree(x + side * rng.uniform(3, 5.5), z, crown, crown, style.light)
+    tree = nature.tree_panels(x + side * rng.uniform(3, 5.5), z, crown, crown, style.light)
     return [barrier, *style.light.shadow_of_wall(x, near, far, 1.5), *tree]
 
 
 def _furniture(rng: np.random.Generator, style: City, *, crossing: bool) -> Iterator[Panel]:
-    """Lamps, traffic signs and traffic lights."""
+    """Yields lamps, traffic signs and traffic lights."""
     edge = style.road + 0.45
     for side in (-1, 1):
-        yield from furniture.lamp(side * edge, 10 + side, style.light)
+        yield from furniture.lamp_panels(side * edge, 10 + side, style.light)
         if rng.random() < 0.4:
-            yield from furniture.sign(side * edge, rng.uniform(19, 23), int(rng.integers(3)), style.light)
+            yield from furniture.sign_panels(side * edge, rng.uniform(19, 23), int(rng.integers(3)), style.light)
     if crossing:
-        yield from furniture.traffic_light(edge, 9.5, style.light)
-        yield from furniture.traffic_light(-edge, 13.8, style.light)
+        yield from furniture.traffic_light_panels(edge, 9.5, style.light)
+        yield from furniture.traffic_light_panels(-edge, 13.8, style.light)
 
 
-def _parked(rng: np.random.Generator, number: int, start: int, style: City, *, crossing: bool) -> Iterator[Prop]:
-    """Parked cars of the block `number`, which begins at z = `start`."""
+def _parked_cars(rng: np.random.Generator, number: int, start: int, style: City, *, crossing: bool) -> Iterator[Prop]:
+    """Yields the parked cars of the block `number`, which begins at z = `start`."""
     for slot, (side, place) in enumerate((side, place) for side in (-1, 1) for place in _PARKING):
-        x, model, z = (
-            side * (style.road - 1.1),
-            int(rng.integers(len(cars.SHAPES))),
-            start + place + rng.uniform(-0.4, 0.4),
-        )
+        x = side * (style.road - 1.1)
+        model = int(rng.integers(len(cars.SHAPES)))
+        z = start + place + rng.uniform(-0.4, 0.4)
         if rng.random() < 0.45 and not (crossing and place in _PARKING[1:3]):
             yield Prop(
-                cars.car(model, style.light.at(x), oncoming=x < 0),
+                cars.car_panels(model, style.light.at(x), oncoming=x < 0),
                 (x, 0, z),
                 instance=_PARKED + 5 * (8 * number + slot),
             )
 
 
 def _walkers(rng: np.random.Generator, number: int, start: int, style: City) -> Iterator[Prop]:
-    """People on the pavement.
+    """Yields the people on the pavement.
 
     On the left side of the street they walk towards the camera, on the right side away from it.
     """
@@ -133,10 +138,10 @@ def _walkers(rng: np.random.Generator, number: int, start: int, style: City) -> 
         who = int(rng.integers(len(people.SIZES)))
         if rng.random() < 0.8:
             yield Prop(
-                panels=people.walker(who, style.light.at(x), from_behind=side > 0),
+                panels=people.walker_panels(who, style.light.at(x), from_behind=side > 0),
                 start=(x, _KERB_METRES, z),
                 velocity=(0, 0, side * rng.uniform(0.05, 0.09)),
-                sway=(0.015, 0, 0),
+                amplitude=(0.015, 0, 0),
                 rate=0.42,
                 phase=rng.uniform(0, 6),
                 instance=_WALKING + 5 * (4 * number + slot),

@@ -6,11 +6,12 @@ import cv2
 import numpy as np
 import pytest
 
-from pipeline.sample_world import RenderedFrame, frames_of, labels, street
-from pipeline.sample_world.city import city
+from pipeline.sample_world import labels, street
+from pipeline.sample_world.city import build_city
 from pipeline.sample_world.light import Light
-from pipeline.sample_world.motion import motion
+from pipeline.sample_world.motion import flow_and_visibility
 from pipeline.sample_world.raster import RasterFrame
+from pipeline.sample_world.rendering import RenderedFrame, render_world
 from pipeline.sample_world.scene import CAMERA_METRES, Camera, Panel, Prop, World, facing, intrinsics, lying
 
 WIDTH, HEIGHT = 96, 48
@@ -24,8 +25,8 @@ def last_frame(num_frames: int, stride: int, *props: Prop, speed: float = 0.0) -
     """Objects on level ground of one colour, seen by a camera that drives straight ahead."""
     ground = Prop([Panel(lying(-200, 200, -5, 400, 0), "car.0.top", labels.ROAD)])
     sky = Prop([Panel(facing(0, -9000, 5000, 20000, 20000), "sky", labels.SKY)], far_away=True)
-    world = World([sky, ground, *props], Camera(0.0, speed, np.zeros((4, 2))), city(2).atlas, (0, 0, 0))
-    return list(frames_of(world, num_frames, WIDTH, HEIGHT, (stride,)))[-1]
+    world = World([sky, ground, *props], Camera(0.0, speed, np.zeros((4, 2))), build_city(2).atlas, (0, 0, 0))
+    return list(render_world(world, num_frames, WIDTH, HEIGHT, (stride,)))[-1]
 
 
 def test_optical_flow_of_the_ground_when_the_camera_moves():
@@ -72,11 +73,11 @@ def test_optical_flow_of_a_street_equals_opencvs_projection_of_its_points(seed, 
     """
     props: list[Prop] = []
     monkeypatch.setattr(street, "World", lambda built, *rest: props.extend(built) or World(built, *rest))
-    world = street.world(2, seed, 13)
+    world = street.build_world(2, seed, 13)
     panels = [(prop, panel) for prop in props for panel in prop.panels]
     now = RasterFrame(world, 12, width, height)
     for then in (11, 9, 3):
-        optical_flow, visible = motion(now, RasterFrame(world, then, width, height))
+        optical_flow, visible = flow_and_visibility(now, RasterFrame(world, then, width, height))
         assert visible.mean() > 0.75
         for number in np.unique(now.owner[1::2, 1::2][visible]):
             rows, columns = np.nonzero((now.owner[1::2, 1::2] == number) & visible)
@@ -98,5 +99,7 @@ def placed(prop: Prop, panel: Panel, time: int, camera: Camera) -> tuple[np.ndar
     wave = np.sin(prop.rate * time + prop.phase)
     turn, _ = cv2.Rodrigues(np.array([-panel.swing * wave, 0, 0], float))
     pivot = np.array([0, panel.pivot, 0])
-    moved = np.array(prop.start) + np.array(prop.velocity) * time + np.array(prop.sway) * wave - camera.position(time)
+    moved = (
+        np.array(prop.start) + np.array(prop.velocity) * time + np.array(prop.amplitude) * wave - camera.position(time)
+    )
     return turn @ across, turn @ down, turn @ (corner - pivot) + pivot + (0 if prop.far_away else moved)

@@ -57,7 +57,7 @@ def test_the_first_frames_have_no_optical_flow():
 
 
 def test_no_two_things_of_a_long_clip_share_an_id():
-    panels = street.world(2, 0, 4000).panels
+    panels = street.build_world(2, 0, 4000).panels
     ids, starts = panels["instance"], panels["start"]
     assert len(np.unique(ids)) > 900 and ids.max() < 2**16
     assert len(np.unique(np.column_stack([ids, starts])[ids > 0], axis=0)) == len(np.unique(ids[ids > 0]))
