@@ -6,16 +6,6 @@ references.py   the real frames, each with its skeleton and its shadow
 choice.py       which reference each part of the body shows in each frame
 bending.py      bends them to the pose, and joins them. A soft person shows where none fits.
 mannequin.py    that soft person, in poses in which the generated one fails
+
+The other files are this application's hooks: see pipeline/applications.py.
 """
-
-from pipeline import params
-from pipeline.applications import Needs
-from pipeline.apps.person.figure import OUTLINE
-
-
-def needs(source: params.Videos) -> Needs:
-    return (
-        Needs(["sam2.1-hiera-tiny", "mediapipe-*"], {"clips": OUTLINE})
-        if source.real_pixels
-        else Needs(["mediapipe-*"])
-    )

@@ -25,8 +25,8 @@ from pipeline.apps.person.figure.skeleton import (
     Pixels,
     Skeleton,
     enlarged,
-    of_parts,
-    pixels_of,
+    pixel_centres,
+    sum_by_body_part,
 )
 from pipeline.apps.person.mannequin import Layer, Mannequin
 from pipeline.apps.person.references import PersonReferences
@@ -34,11 +34,11 @@ from pipeline.io.images.pixels import Picture, resized, round_to_uint8
 from pipeline.vision.masks import Colours, Weight, dilated, eroded
 from pipeline.vision.warping import sampled
 
-ASTRAY = 0.016
+ROUND_TRIP_TOLERANCE = 0.016
 """Relative to the height: a pixel that is carried back to this far from its place counts a third."""
-SPARE = 0.02
+SPARE_WEIGHT = 0.02
 """The weight of a reference in the parts for which it was not chosen."""
-SOFT = 0.01
+SOFT_WEIGHT = 0.01
 """The weight of the soft person."""
 BENT = 0.05
 """A part at this distance from the pose of its reference must look like the soft person.
@@ -54,100 +54,100 @@ This near to either, it is rounded, so that no ghosts remain."""
 PLAUSIBLE = 100.0, 120.0
 """In levels: the generated person counts fully up to the first mean difference from the mannequin, and not at all from
 the second."""
-CALM = 0.4
+SMOOTHING_STEP = 0.4
 """How far the shadow, and the trust in the generated person, go towards their new values in each frame."""
 
 
-def film(
+def compose_frames(
     references: PersonReferences,
-    scene: screen.Backdrop,
+    backdrop: screen.Backdrop,
     people: Sequence[Skeleton],
     choices: Sequence[Choice],
-    made: Iterable[Picture],
+    generated_boxes: Iterable[Picture],
 ) -> Iterator[Picture]:
     """Yields whole frames, without bars.
 
-    `people` are in the whole frame, and `made` are the generated pictures of the boxes.
+    `people` are in the whole frame, and `generated_boxes` are the generated pictures of the boxes.
     """
     picture = lru_cache(32)(references.picture)
     mannequin, shadow, trust = Mannequin(references), None, None
-    for rgb, box, person, choice in zip(made, scene.boxes, people, choices, strict=False):
-        shadow = _calmly(shadow, references.shadows[choice.shadows].mean(axis=0, dtype=np.float32) / 255)
-        whole = ground.shaded(scene.background, shadow, person)
+    for rgb, box, person, choice in zip(generated_boxes, backdrop.boxes, people, choices, strict=False):
+        shadow = _smoothed(shadow, references.shadows[choice.shadows].mean(axis=0, dtype=np.float32) / 255)
+        whole = ground.shaded(backdrop.background, shadow, person)
         window = boxes.window(box, whole.shape)
         if window.width and window.height:
-            generated, inside = (
-                screen.layer(rgb, box, window, scene.screen),
-                person.moved(1.0, -complex(window.left, window.top)),
-            )
+            generated = screen.as_layer(rgb, box, window, backdrop.screen)
+            inside = person.moved(1.0, -complex(window.left, window.top))
             mirrored = sum(float(weights[TORSO]) for n, weights in choice.weights.items() if n >= len(references))
-            stand_in = mannequin.posed(inside, pixels_of(generated.shape, STEP), mirrored)
-            trust = _calmly(trust, _plausible(_small(generated), stand_in))
+            stand_in = mannequin.posed(inside, pixel_centres(generated.shape, STEP), mirrored)
+            trust = _smoothed(trust, _plausibility(_shrunk(generated), stand_in))
             soft = trust * generated + (1 - trust) * enlarged(stand_in, generated.shape)
             chosen = {n: (picture(n), references.skeletons[n]) for n in choice.weights}
-            layer = joined(chosen, choice, soft, inside)
+            layer = blend_references(chosen, choice, soft, inside)
             whole[window.slices] = round_to_uint8(layer[..., :3] + whole[window.slices] * (1 - layer[..., 3:] / 255))
         yield whole
 
 
-def _calmly(before: np.ndarray | None, wanted: np.ndarray) -> np.ndarray:
-    return wanted if before is None else before + CALM * (wanted - before)
+def _smoothed(before: np.ndarray | None, wanted: np.ndarray) -> np.ndarray:
+    """Returns a value that has gone a step from `before` towards `wanted`."""
+    return wanted if before is None else before + SMOOTHING_STEP * (wanted - before)
 
 
-def _plausible(generated: Layer, mannequin: Layer) -> Float32[np.ndarray, " 1"]:
-    """From 0 to 1."""
+def _plausibility(generated: Layer, mannequin: Layer) -> Float32[np.ndarray, " 1"]:
+    """Returns how far the generated person can be trusted, from 0 to 1, by their likeness to the mannequin."""
     difference = np.abs(generated - mannequin).max(axis=-1).sum() / (mannequin[..., 3].sum() / 255 + 1)
     return np.interp([difference], PLAUSIBLE, (1, 0)).astype(np.float32)
 
 
-def joined(
+def blend_references(
     chosen: Mapping[int, tuple[UInt8[np.ndarray, "_ _ 4"], Skeleton]], choice: Choice, soft: Layer, person: Skeleton
 ) -> Layer:
-    """`chosen` has the picture and the skeleton of each reference of the choice."""
-    shape, pixels = soft.shape, pixels_of(soft.shape, STEP)
-    moves_with, expected = person.shares(pixels), _small(soft)
-    parts = of_parts(moves_with)
+    """Bends the chosen references to the pose of `person`, and blends them with the soft person.
+
+    `chosen` has the picture and the skeleton of each reference of the choice.
+    """
+    shape, pixels = soft.shape, pixel_centres(soft.shape, STEP)
+    moves_with, expected = person.bone_weights(pixels), _shrunk(soft)
+    parts = sum_by_body_part(moves_with)
     # a real face is always the better one
     bent = np.minimum(choice.distances / np.float32(BENT), 1.5) * (np.array(PARTS) != HEAD)
     strictness = np.tensordot(bent, parts, 1) / np.float32(ALIKE)
     layers, weights = [], []
     for n, (picture, filmed) in chosen.items():
-        source = (moves_with * person.carried(pixels, filmed)).sum(axis=0)
-        astray = (filmed.shares(source) * np.abs(filmed.carried(source, person) - pixels)).sum(axis=0) / np.float32(
-            ASTRAY * person.height
-        )
+        source = (moves_with * person.transfer(pixels, filmed)).sum(axis=0)
+        round_trip_error = (filmed.bone_weights(source) * np.abs(filmed.transfer(source, person) - pixels)).sum(axis=0)
+        astray = round_trip_error / np.float32(ROUND_TRIP_TOLERANCE * person.height)
         layers.append(_bent(picture, source, shape))
-        unlike = strictness * _difference(_small(layers[-1]), expected)
-        in_parts = choice.weights[n] + SPARE * choice.weights[n].max()
+        unlike = strictness * _difference(_shrunk(layers[-1]), expected)
+        in_parts = choice.weights[n] + SPARE_WEIGHT * choice.weights[n].max()
         weights.append(np.exp(-(astray**2) - unlike**2) * np.tensordot(in_parts, parts, 1))
-    shares = np.stack(weights) / (sum(weights) + np.float32(SOFT))
+    shares = np.stack(weights) / (sum(weights) + np.float32(SOFT_WEIGHT))
     result = soft * enlarged(1 - shares.sum(axis=0), shape)[..., None]
     for layer, share in zip(layers, shares, strict=True):
         result += layer * enlarged(share, shape)[..., None]
-    result[..., :3] += enlarged(_light(_small(result), expected, person), shape) * result[..., 3:] / 255
+    result[..., :3] += enlarged(_light_correction(_shrunk(result), expected, person), shape) * result[..., 3:] / 255
     matte = result[..., 3:]
     return result * (((matte - FAINT) / (255 - 2 * FAINT)).clip(0, 1) * 255 / (matte + np.float32(1e-3)))
 
 
-def _small(layer: np.ndarray) -> Layer:
-    """At the pixels of `pixels_of(shape, STEP)`."""
-    return resized(layer, pixels_of(layer.shape, STEP).shape[::-1]).astype(np.float32)
+def _shrunk(layer: np.ndarray) -> Layer:
+    """Shrinks a layer to the pixels of `pixel_centres(shape, STEP)`."""
+    return resized(layer, pixel_centres(layer.shape, STEP).shape[::-1]).astype(np.float32)
 
 
 def _difference(layer: Layer, expected: Layer) -> Weight:
-    """In levels. It is 0 where the expected layer has such values nearby, because its outline is not exact."""
+    """Returns the difference in levels.
+
+    It is 0 where the expected layer has such values nearby, because its outline is not exact.
+    """
     nearest = np.clip(layer, eroded(expected, 1), dilated(expected, 1))
     return cv2.blur(dilated(np.abs(layer - nearest).max(axis=-1), 1), (3, 3))
 
 
-def _light(layer: Layer, expected: Layer, person: Skeleton) -> Colours:
+def _light_correction(layer: Layer, expected: Layer, person: Skeleton) -> Colours:
     """Returns the smooth change that takes the colours towards the expected ones."""
-    change = (
-        np.dstack(
-            [expected[..., :3] * layer[..., 3:] - layer[..., :3] * expected[..., 3:], layer[..., 3] * expected[..., 3]]
-        )
-        / 255
-    )
+    colour_change = expected[..., :3] * layer[..., 3:] - layer[..., :3] * expected[..., 3:]
+    change = np.dstack([colour_change, layer[..., 3] * expected[..., 3]]) / 255
     smooth = cv2.GaussianBlur(change, (0, 0), LIGHT[1] * person.height / STEP)
     return LIGHT[0] * 255 * smooth[..., :3] / (smooth[..., 3:] + 5)
 

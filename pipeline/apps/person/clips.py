@@ -7,10 +7,10 @@ from typing import Any
 
 from pipeline import params
 from pipeline.apps.person.figure import identity
-from pipeline.apps.person.figure.cut_out import CutOut
+from pipeline.apps.person.figure.cut_out import PersonCutter
 from pipeline.apps.person.figure.identity import Marked
-from pipeline.apps.person.figure.nearest_person import NearestPerson
-from pipeline.apps.person.figure.tracked import TrackedCutOut
+from pipeline.apps.person.figure.nearest_person import NearestPersonCutter
+from pipeline.apps.person.figure.tracked import TrackedPersonCutter
 from pipeline.clips.clips import plan_clips, write_clips
 from pipeline.clips.sources import Footage, SourceFrame, SourceSequence, open_sequence
 from pipeline.errors import InputError
@@ -20,41 +20,42 @@ from pipeline.io.file_order import likeliest_numbers
 
 
 def run_sequence(sequence: SourceSequence, root: Path, out: Path, p: params.Clips, made_by: dict[str, Any]) -> None:
-    footage, marked = _open(sequence, root)
+    footage, marked = _open_with_mask(sequence, root)
     test_frames = sequence.parameters["test_frames"]
     train_frames = 0 if test_frames == "all" else footage.num_frames - test_frames
     planned = plan_clips(footage, test_frames, p, sequence.name)
-    cls = CutOut if sequence.parameters.get("same_person") else NearestPerson
-    person = cls(
+    cutter_class = PersonCutter if sequence.parameters.get("same_person") else NearestPersonCutter
+    cutter = cutter_class(
         sequence.files[0], footage, [frames for _, frames in planned], train_frames=train_frames, marked=marked
     )
-    write_clips(
-        sequence, _in_boxes(person, sequence, made_by.get("device", "cpu")), planned, out=out, p=p, made_by=made_by
-    )
+    in_boxes = _footage_in_boxes(cutter, sequence, made_by.get("device", "cpu"))
+    write_clips(sequence, in_boxes, planned, out=out, p=p, made_by=made_by)
 
 
 def trial_frames(sequence: SourceSequence, root: Path, length: int, device: str) -> tuple[range, Footage]:
     """Chooses a few frames that show the person, and looks at no others."""
-    footage, marked = _open(sequence, root)
+    footage, marked = _open_with_mask(sequence, root)
     seen = list(identity.survey(footage, marked)) or [0]
     frames = range(footage.num_frames)[: seen[len(seen) // 2] + length][-length:]
-    return frames, _in_boxes(CutOut(sequence.files[0], footage, [frames], marked=marked), sequence, device)
+    return frames, _footage_in_boxes(
+        PersonCutter(sequence.files[0], footage, [frames], marked=marked), sequence, device
+    )
 
 
-def _open(sequence: SourceSequence, root: Path) -> tuple[Footage, Marked | None]:
+def _open_with_mask(sequence: SourceSequence, root: Path) -> tuple[Footage, Marked | None]:
     footage = open_sequence(sequence, root)
-    return footage, given_mask(
-        sequence.folders["mask"], root / sequence.files[0], footage
-    ) if "mask" in sequence.folders else None
+    if "mask" not in sequence.folders:
+        return footage, None
+    return footage, read_given_mask(sequence.folders["mask"], root / sequence.files[0], footage)
 
 
-def _in_boxes(person: CutOut, sequence: SourceSequence, device: str) -> Footage:
-    cut = TrackedCutOut(person, device) if sequence.parameters.get("real_pixels") else person
-    frames = (SourceFrame(rgb, keypoints=keypoints) for rgb, keypoints in cut.in_boxes())
-    return replace(person.footage, frames=frames, truth=frozenset({"keypoints"}), write_more=cut.write)
+def _footage_in_boxes(cutter: PersonCutter, sequence: SourceSequence, device: str) -> Footage:
+    outlined = TrackedPersonCutter(cutter, device) if sequence.parameters.get("real_pixels") else cutter
+    frames = (SourceFrame(rgb, keypoints=keypoints) for rgb, keypoints in outlined.in_boxes())
+    return replace(cutter.footage, frames=frames, truth=frozenset({"keypoints"}), write_more=outlined.write)
 
 
-def given_mask(file: Path, path: Path, footage: Footage) -> Marked:
+def read_given_mask(file: Path, path: Path, footage: Footage) -> Marked:
     """Returns a frame of the footage, and the mask for it.
 
     The name of the file has the number of that frame in the video at `path`.

@@ -19,8 +19,8 @@ from pipeline.apps.person.figure.skeleton import (
     TORSO,
     Pixels,
     Skeleton,
-    of_parts,
-    pixels_of,
+    pixel_centres,
+    sum_by_body_part,
 )
 from pipeline.apps.person.references import PersonReferences
 from pipeline.apps.vision.inpainting import smooth_fill
@@ -43,9 +43,9 @@ ORDER = [8, 6, 10, 9, 7, 11, 14, 15, 12, 13, TORSO, HEAD, 2, 4, 3, 5]
 class Mannequin:
     def __init__(self, references: PersonReferences) -> None:
         self._pose = max(
-            references.filmed, key=lambda one: np.abs(one.points[END] - one.points[START]).sum() / one.height
+            references.filmed, key=lambda pose: np.abs(pose.points[END] - pose.points[START]).sum() / pose.height
         )
-        pixels = pixels_of(references.size[::-1], STEP)
+        pixels = pixel_centres(references.size[::-1], STEP)
         numbers = np.unique(np.linspace(0, len(references) - 1, SAMPLES).astype(int)).tolist()
         sums = reduce(np.add, (self._around_bones(references, n, pixels) for n in numbers)) / len(numbers)
         self._bones = []
@@ -57,31 +57,38 @@ class Mannequin:
             self._bones.append(np.dstack([colours * matte, 255 * matte]))
 
     def _around_bones(self, references: PersonReferences, n: int, pixels: Pixels) -> Float32[np.ndarray, "bones _ _ 6"]:
-        """For each bone: the weighted colours of a reference, their weight, the bone's share of the matte, and the
-        matte.
+        """Returns reference n around each bone, moved to the mannequin's pose.
+
+        The channels are the weighted colours, their weight, the bone's share of the matte, and the matte.
         """
         person, rgba = references.filmed[n], resized(references.picture(n), pixels.shape[::-1]).astype(np.float32)
-        owned, inside = person.shares(pixels), of_parts((person.distances(pixels) < 0).astype(np.float32)) > 0
-        matte, found = rgba[..., 3] / 255, []
-        for part, own, source in zip(PART, owned, self._pose.carried(pixels, person), strict=True):
+        owned, inside = (
+            person.bone_weights(pixels),
+            sum_by_body_part((person.distances(pixels) < 0).astype(np.float32)) > 0,
+        )
+        matte, bones = rgba[..., 3] / 255, []
+        for part, own, source in zip(PART, owned, self._pose.transfer(pixels, person), strict=True):
             weight = own * np.where(np.delete(inside, part, axis=0).any(axis=0), np.float32(OVERLAPPED), np.float32(1))
             weighted = np.dstack([rgba[..., :3], matte]) * weight[..., None]
-            found.append(np.dstack([_at(weighted, source), _at(np.dstack([matte * own, matte]), source)]))
-        return np.stack(found)
+            bones.append(np.dstack([_sample_at(weighted, source), _sample_at(np.dstack([matte * own, matte]), source)]))
+        return np.stack(bones)
 
     def posed(self, person: Skeleton, pixels: Pixels, mirrored: float) -> Layer:
-        """`mirrored`, from 0 to 1: how much it faces the other way than it was filmed."""
+        """Draws the mannequin in the pose of `person`.
+
+        `mirrored`, from 0 to 1: how much it faces the other way than it was filmed.
+        """
         return (1 - mirrored) * self._drawn(person, pixels) + mirrored * self._drawn(person.mirrored(1), -pixels.conj())
 
     def _drawn(self, person: Skeleton, pixels: Pixels) -> Layer:
-        sources, layer = person.carried(pixels, self._pose), np.zeros((*pixels.shape, 4), np.float32)
+        sources, layer = person.transfer(pixels, self._pose), np.zeros((*pixels.shape, 4), np.float32)
         for n in ORDER:
-            bone = _at(self._bones[n], sources[n])
+            bone = _sample_at(self._bones[n], sources[n])
             layer = bone + layer * (1 - bone[..., 3:] / 255)
         return layer
 
 
-def _at(small: np.ndarray, pixels: Complex64[np.ndarray, "_ _"]) -> np.ndarray:
-    """Samples an image that has the values at `pixels_of(shape, STEP)`."""
+def _sample_at(small: np.ndarray, pixels: Complex64[np.ndarray, "_ _"]) -> np.ndarray:
+    """Samples an image that has the values at `pixel_centres(shape, STEP)`."""
     points = (np.dstack([pixels.real, pixels.imag]) - np.float32((STEP - 1) / 2)) / STEP
     return sampled(small, points, border=cv2.BORDER_CONSTANT)

@@ -14,8 +14,8 @@ from pathlib import Path
 import numpy as np
 
 from pipeline import paths
-from pipeline.apps.person.bending import film
-from pipeline.apps.person.choice import choose
+from pipeline.apps.person.bending import compose_frames
+from pipeline.apps.person.choice import choose_references
 from pipeline.apps.person.figure import boxes, screen, skeleton
 from pipeline.apps.person.figure.screen import Backdrop
 from pipeline.apps.person.references import PersonReferences
@@ -35,9 +35,9 @@ from pipeline.trained.model import StoredClip
 class PosesInScene(Maps):
     """Poses in the coordinates of a box, and the scene that says where the box is in each frame."""
 
-    def __init__(self, maps: Maps, scene: Backdrop) -> None:
+    def __init__(self, maps: Maps, backdrop: Backdrop) -> None:
         super().__init__(**maps.folders)
-        self.scene = scene
+        self.backdrop = backdrop
 
 
 class CutOutModel(MapModel):
@@ -53,26 +53,30 @@ class CutOutModel(MapModel):
 
     def maps_of_clip(self, clip: str) -> Maps:
         maps = super().maps_of_clip(clip)
-        scene = Backdrop.of(paths.stage(self.name, "clips") / clip)
-        return PosesInScene(maps, scene) if scene else maps
+        backdrop = Backdrop.of(paths.stage(self.name, "clips") / clip)
+        return PosesInScene(maps, backdrop) if backdrop else maps
 
     def backdrop(self, width: int, height: int) -> Callable[[Picture], Picture]:
         """Replaces the screen by the background where the person usually stands."""
         statistics = self.folder.training_statistics(self.kind)
         behind = boxes.cut(statistics["background"], np.median(statistics["boxes"], axis=0), width, height)
-        return lambda rgb: screen.keyed(rgb, behind, statistics["screen"])
+        return lambda rgb: screen.replace_screen(rgb, behind, statistics["screen"])
 
     def _fit(self, maps: Maps, preprocessing: Preprocessing, folder: Path) -> Maps:
         """Fits the poses to the person in the whole frame of the training. Then a box follows them."""
         statistics = self.folder.training_statistics(self.kind)
         background, box_size = statistics["background"], (preprocessing.width, preprocessing.height)
-        trained = boxes.out_of(statistics["body_points"], statistics["boxes"], *statistics["box_size"].tolist())
+        trained = boxes.points_in_frame(
+            statistics["body_points"], statistics["boxes"], *statistics["box_size"].tolist()
+        )
         cuts = arrays.reading(folder / "frames.zip").attributes["cuts"]
         fitted = fit_poses(maps.files()["pose"], trained, cuts=cuts, size=box_size, width=background.shape[1])
 
         people = np.asarray(fitted.arrays["keypoints"])
-        around = boxes.following(_held(people[:, 0]))
-        in_boxes = (boxes.keypoints_in(one, box, *box_size) for one, box in zip(people, around, strict=True))
+        around = boxes.following(_hold_last_pose(people[:, 0]))
+        in_boxes = (
+            boxes.keypoints_in_box(keypoints, box, *box_size) for keypoints, box in zip(people, around, strict=True)
+        )
         arrays.write(folder / "fitted.zip", fitted.attributes, **{**fitted.arrays, "keypoints": in_boxes})
         (folder / "fitted.zip").replace(folder / "pose.zip")
         notice(fitted.description)
@@ -86,38 +90,45 @@ class CutOutModel(MapModel):
         made = super()._generate_video(maps, seed, first_frames)
         if not isinstance(maps, PosesInScene):
             return made
-        return (with_bars(rgb, maps.scene.bars) for rgb in self._whole(maps, maps.scene, range(len(maps)), made))
+        return (
+            with_bars(rgb, maps.backdrop.bars)
+            for rgb in self._whole_frames(maps, maps.backdrop, range(len(maps)), made)
+        )
 
     def _shown(self, clip: StoredClip, frames: range, made: Iterator[Picture], out: Path) -> Iterator[Picture]:
-        scene = Backdrop.of(clip.folder)
-        assert scene, "each clip of a cut-out person has a scene"
+        backdrop = Backdrop.of(clip.folder)
+        assert backdrop, "each clip of a cut-out person has a scene"
         with ExitStack() as stack:
-            writer = self.references and stack.enter_context(arrays.writing(out / screen.PERSON_FILE, {}, fast=True))
-            for rgb in self._whole(clip.maps, scene, frames, made):
+            writer = None
+            if self.references:
+                writer = stack.enter_context(arrays.writing(out / screen.PERSON_FILE, {}, fast=True))
+            for rgb in self._whole_frames(clip.maps, backdrop, frames, made):
                 if writer:
                     writer.append("rgb", rgb)
-                yield with_bars(rgb, scene.bars)
+                yield with_bars(rgb, backdrop.bars)
 
-    def _whole(self, maps: Maps, scene: Backdrop, frames: range, made: Iterator[Picture]) -> Iterator[Picture]:
+    def _whole_frames(
+        self, maps: Maps, backdrop: Backdrop, frames: range, made: Iterator[Picture]
+    ) -> Iterator[Picture]:
         """Puts the generated boxes of these frames into the scene, without its bars."""
-        scene = replace(scene, boxes=scene.boxes[frames.start : frames.stop], bars=())
+        backdrop = replace(backdrop, boxes=backdrop.boxes[frames.start : frames.stop], bars=())
         if not self.references:
-            return map(scene.whole, made, count())
+            return map(backdrop.whole, made, count())
         first = next(made)
-        keypoints = _held(maps.files()["pose"]["keypoints"].take(frames)[:, 0])
-        keypoints[..., :2] = boxes.out_of(keypoints[..., :2], scene.boxes, *first.shape[1::-1])
-        people = skeleton.of_frames(keypoints)
-        choices = choose(self.references, people)
+        keypoints = _hold_last_pose(maps.files()["pose"]["keypoints"].take(frames)[:, 0])
+        keypoints[..., :2] = boxes.points_in_frame(keypoints[..., :2], backdrop.boxes, *first.shape[1::-1])
+        people = skeleton.smooth_skeletons(keypoints)
+        choices = choose_references(self.references, people)
         if soft := [t for t, choice in enumerate(choices) if not choice.is_filmed]:
             notice(
                 f"{len(soft)} of {len(choices)} frames have a pose that was never filmed, "
                 "so a part of the person is soft there: "
                 f"{format_frames(soft, most=10)}"
             )
-        return film(self.references, scene, people, choices, chain([first], made))
+        return compose_frames(self.references, backdrop, people, choices, chain([first], made))
 
 
-def _held(keypoints: np.ndarray) -> np.ndarray:
+def _hold_last_pose(keypoints: np.ndarray) -> np.ndarray:
     """Repeats the last pose in frames without one, so that its box stays in place, too."""
-    is_found = keypoints.any(axis=(1, 2))
-    return keypoints[is_found][np.maximum(is_found.cumsum() - 1, 0)]
+    has_pose = keypoints.any(axis=(1, 2))
+    return keypoints[has_pose][np.maximum(has_pose.cumsum() - 1, 0)]

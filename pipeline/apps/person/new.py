@@ -7,10 +7,10 @@ from typing import Any
 import numpy as np
 
 from pipeline import params, paths
-from pipeline.apps.person.clips import given_mask
+from pipeline.apps.person.clips import read_given_mask
 from pipeline.apps.person.figure import identity, skeleton
 from pipeline.apps.person.figure.boxes import ASPECT
-from pipeline.apps.person.figure.cut_out import only_sways
+from pipeline.apps.person.figure.cut_out import camera_only_shakes
 from pipeline.clips import raw_files, trimming
 from pipeline.clips.sources import Footage, find_sequences
 from pipeline.errors import InputError
@@ -27,11 +27,11 @@ picture."""
 
 def run(name: str, path: Path, *, mask: Path | None = None, **options: Any) -> None:
     draft = make_draft(name, path, "person", **options)
-    if source := _cut_out(draft.source, [*draft.footage.values()], mask):
+    if source := _person_source(draft.source, [*draft.footage.values()], mask):
         width, height = frame_size(ASPECT, int(min(BOX_PIXELS * draft.recipe.pixels, draft.size[1] ** 2 * ASPECT)))
         draft.source = source
         draft.footage = {
-            item: trimming.keep_frame_range(one, source.frame_range) for item, one in draft.footage.items()
+            item: trimming.keep_frame_range(footage, source.frame_range) for item, footage in draft.footage.items()
         }
         if maps := draft.sections.pop("extra_maps", None):
             notice(
@@ -50,7 +50,7 @@ def run(name: str, path: Path, *, mask: Path | None = None, **options: Any) -> N
     add(draft)
 
 
-def _cut_out(source: params.Source, footage: Sequence[Footage], mask: Path | None) -> params.Videos | None:
+def _person_source(source: params.Source, footage: Sequence[Footage], mask: Path | None) -> params.Videos | None:
     """Returns the source with the settings for a cut-out person.
 
     If the footage has no single background, says so and returns None.
@@ -59,42 +59,26 @@ def _cut_out(source: params.Source, footage: Sequence[Footage], mask: Path | Non
     if isinstance(source, params.Videos) and len(footage) == 1:
         path = paths.raw(source.path)
         video = raw_files.root(path) / find_sequences(source, raw_files.names(path))[0].files[0]
-        marked = given_mask(mask, video, footage[0]) if mask else None
-        seen = {t: skeleton.share_seen(one.keypoints) for t, one in identity.survey(footage[0], marked).items()}
+        marked = read_given_mask(mask, video, footage[0]) if mask else None
+        seen = {
+            t: skeleton.share_seen(sighting.keypoints) for t, sighting in identity.survey(footage[0], marked).items()
+        }
         usual = np.median([*seen.values()] or [1.0])
         present = [t for t, share in seen.items() if share >= ARRIVED * usual or (marked and t == marked.frame)]
         frame_range = _frame_range(footage[0], present)
-        part = trimming.keep_frame_range(footage[0], frame_range)
-        if not part.shots and only_sways(part):
-            if not seen:
-                raise InputError(
-                    f"{video}: no person was found: use footage that shows one, with their head and their hips"
-                )
-            if frame_range and len(present) == 1:
-                raise InputError(
-                    f"{video}: the person was only found near frame {frame_range[0]}: "
-                    "cut the video to the part with them"
-                )
-            if frame_range:
-                notice(
-                    f"Only frames {frame_range[0]} to {frame_range[1]} are used, which show the person: "
-                    "see source.frame_range."
-                )
-            if usual < 1:
-                notice(
-                    "A part of the person is mostly outside the picture. "
-                    "Results show as much of them as the footage does."
-                )
+        trimmed = trimming.keep_frame_range(footage[0], frame_range)
+        if not trimmed.shots and camera_only_shakes(trimmed):
+            _check_presence(video, frame_range, is_seen=bool(seen), num_present=len(present), usual_share=usual)
             settings = {
                 "cut_out": True,
                 "real_pixels": True,
                 "same_person": True,
-                "mask": mask and str(paths.as_setting(mask)),
+                "mask": str(paths.as_setting(mask)) if mask else None,
             }
             # Later runs need not read the whole video to look for cuts.
             frames = {"frame_range": frame_range, "scene_threshold": None, "restore_bars": source.cut_bars}
             return source.model_copy(update=settings | frames)
-        if not part.shots:
+        if not trimmed.shots:
             reason = "The camera moves, or the background has too little detail to tell"
     notice(
         f"{reason}, so the model will paint the whole picture, at a small size. "
@@ -103,8 +87,26 @@ def _cut_out(source: params.Source, footage: Sequence[Footage], mask: Path | Non
     return None
 
 
+def _check_presence(
+    video: Path, frame_range: list[int] | None, *, is_seen: bool, num_present: int, usual_share: float
+) -> None:
+    """Raises an error if the person is hardly in the video, and tells the user what of them is left out."""
+    if not is_seen:
+        raise InputError(f"{video}: no person was found: use footage that shows one, with their head and their hips")
+    if frame_range and num_present == 1:
+        raise InputError(
+            f"{video}: the person was only found near frame {frame_range[0]}: cut the video to the part with them"
+        )
+    if frame_range:
+        notice(
+            f"Only frames {frame_range[0]} to {frame_range[1]} are used, which show the person: see source.frame_range."
+        )
+    if usual_share < 1:
+        notice("A part of the person is mostly outside the picture. Results show as much of them as the footage does.")
+
+
 def _frame_range(footage: Footage, present: list[int]) -> list[int] | None:
-    """Returns None if the person is there from the first frame to the last, or never."""
+    """Returns the first and the last frame with the person. None if they are there throughout, or never."""
     if not present or (present[0], present[-1]) == (0, footage.num_frames - 1):
         return None
     numbers = footage.numbers or range(footage.num_frames)

@@ -35,8 +35,8 @@ class PersonReferences:
     """In levels. It is high where something hides the person."""
 
     @classmethod
-    def of(cls, clips: Sequence[Path]) -> "PersonReferences | None":
-        """Takes the folders of the training clips. Returns None if these have no frame that shows the whole person."""
+    def from_clips(cls, clips: Sequence[Path]) -> "PersonReferences | None":
+        """Collects references from the folders of the training clips. None if no frame shows the whole person."""
         files = [clip / PERSON_FILE for clip in clips if (clip / PERSON_FILE).is_file()]
         frames = [
             (file, t)
@@ -61,7 +61,9 @@ class PersonReferences:
             mattes.append(cv2.imencode(".png", rgba[..., 3])[1])
             shadows.append(arrays.reading(file)["shadow"][t])
             means.append(people[n].colours(rgba))
-        return cls(colours, mattes, [people[n] for n in chosen], np.stack(shadows), skeleton.unusual(np.stack(means)))
+        return cls(
+            colours, mattes, [people[n] for n in chosen], np.stack(shadows), skeleton.unusualness(np.stack(means))
+        )
 
     def __len__(self) -> int:
         return len(self.filmed)
@@ -73,10 +75,10 @@ class PersonReferences:
 
     @cached_property
     def skeletons(self) -> list[Skeleton]:
-        return [*self.filmed, *(one.mirrored(self.size[0]) for one in self.filmed)]
+        return [*self.filmed, *(person.mirrored(self.size[0]) for person in self.filmed)]
 
     def picture(self, n: int) -> UInt8[np.ndarray, "h w 4"]:
-        """The colours are multiplied by the matte, which is the fourth channel."""
+        """Returns reference n. Its colours are multiplied by the matte, which is the fourth channel."""
         with as_input_error("the references of the person are damaged: train or export the model again"):
             rgba = np.dstack(
                 [decode_jpeg(self.colours[n % len(self)]), decode_jpeg(self.mattes[n % len(self)])[..., 0]]
@@ -84,14 +86,13 @@ class PersonReferences:
         return cv2.cvtColor(rgba if n < len(self) else cv2.flip(rgba, 1), cv2.COLOR_RGBA2mRGBA)
 
     def save(self, file: Path) -> None:
-        points = np.stack([one.points for one in self.filmed])
+        points = np.stack([person.points for person in self.filmed])
         values = {
             "points": np.stack([points.real, points.imag], axis=-1),
-            "heights": np.array([one.height for one in self.filmed]),
+            "heights": np.array([person.height for person in self.filmed]),
         }
-        values |= {f"jpeg_{n}": one for n, one in enumerate(self.colours)} | {
-            f"png_{n}": one for n, one in enumerate(self.mattes)
-        }
+        values |= {f"jpeg_{n}": jpeg for n, jpeg in enumerate(self.colours)}
+        values |= {f"png_{n}": png for n, png in enumerate(self.mattes)}
         np.savez_compressed(file, allow_pickle=False, shadows=self.shadows, unusual=self.unusual, **values)
 
     @classmethod
@@ -107,9 +108,12 @@ def _skeleton(points: Float32[np.ndarray, "25 2"], height: float) -> Skeleton:
 
 
 def _most_different(people: Sequence[Skeleton]) -> list[int]:
-    """Farthest point sampling: always adds the pose that is least like all before."""
+    """Chooses poses by farthest point sampling: it always adds the one that is least like all before."""
     poses = np.stack(
-        [(one.points[skeleton.NEEDED] - one.points[skeleton.NEEDED].mean()) / one.height for one in people]
+        [
+            (person.points[skeleton.USED_POINTS] - person.points[skeleton.USED_POINTS].mean()) / person.height
+            for person in people
+        ]
     )
     chosen, to_nearest = [0], np.full(len(people), np.inf)
     while len(chosen) < min(MOST, len(people)):

@@ -12,15 +12,17 @@ from pipeline.report.players import PlayerVideo
 
 def run(synthesize: Path, **others: Any) -> None:
     template = "apps/person/report.html.j2" if any(synthesize.glob(f"*/{PERSON_FILE}")) else "report.html.j2"
-    report.run(synthesize=synthesize, **others, template=template, shown_as=_whole)
+    report.run(synthesize=synthesize, **others, template=template, shown_as=_as_whole_frames)
 
 
-def _whole(videos: tuple[PlayerVideo, ...], clip: Path, synthesized: Path, first: int) -> tuple[PlayerVideo, ...]:
-    made, maps, real = videos
-    scene, filmed = Backdrop.of(clip), real_frames(clip)
-    assert scene, "each clip of a cut-out person has a scene"
+def _as_whole_frames(
+    videos: tuple[PlayerVideo, ...], clip: Path, synthesized: Path, first: int
+) -> tuple[PlayerVideo, ...]:
+    generated, maps, real = videos
+    backdrop, filmed = Backdrop.of(clip), real_frames(clip)
+    assert backdrop, "each clip of a cut-out person has a scene"
     return (
-        replace(made, frame=scene.made(synthesized, first)),
-        replace(maps, frame=lambda t: scene.on_black(maps.frame(t), first + t)),
-        replace(real, frame=lambda t: with_bars(filmed[first + t], scene.bars)),
+        replace(generated, frame=backdrop.made(synthesized, first)),
+        replace(maps, frame=lambda t: backdrop.on_black(maps.frame(t), first + t)),
+        replace(real, frame=lambda t: with_bars(filmed[first + t], backdrop.bars)),
     )

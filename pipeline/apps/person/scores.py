@@ -21,13 +21,15 @@ class WholeClip(RealClip):
 
     @classmethod
     def of(cls, clip: RealClip) -> RealClip:
-        """The stored optical flow is that of the box, so it is left out."""
-        scene = Backdrop.of(clip.folder)
-        return cls(clip.name, clip.times, clip.given, clip.folder, None, replace(scene, bars=())) if scene else clip
+        """Returns the clip with whole frames. The stored optical flow is that of the box, so it is left out."""
+        backdrop = Backdrop.of(clip.folder)
+        return (
+            cls(clip.name, clip.times, clip.given, clip.folder, None, replace(backdrop, bars=())) if backdrop else clip
+        )
 
     def rgb(self, t: int) -> Picture:
         return real_frames(self.folder)[self.times[t]]
 
     def open_synthesized(self, stage: Path) -> ReadFrame:
-        made = self.scene.made(stage / self.name, self.times.start - self.given)
-        return lru_cache(2)(lambda t: made(self.given + t))
+        generated = self.scene.made(stage / self.name, self.times.start - self.given)
+        return lru_cache(2)(lambda t: generated(self.given + t))

@@ -15,7 +15,7 @@ from pipeline.training.validation import hold_out
 def run(clips: Path, dataset: Path, out: Path, p: params.Train, **others: Any) -> None:
     train.run(clips, dataset=dataset, out=out, p=p, **others)
     training_clips, _ = hold_out(read_index(dataset, "train"), p.validation)
-    if torchrun.this_process().rank == 0 and (
-        references := PersonReferences.of([clips / name for name in training_clips["clip"]])
-    ):
+    if torchrun.this_process().rank != 0:
+        return
+    if references := PersonReferences.from_clips([clips / name for name in training_clips["clip"]]):
         references.save(paths.networks(out) / REFERENCES)

@@ -20,13 +20,13 @@ FEWEST_TEST_FRAMES = 10
 
 
 def run_sequence(sequence: SourceSequence, root: Path, out: Path, p: params.Clips, made_by: dict[str, Any]) -> None:
-    """The stage `clips`."""
+    """Runs the stage `clips` for one sequence, and also writes large.zip for each clip."""
     footage = open_sequence(sequence, root)
     planned = plan_clips(footage, sequence.parameters["test_frames"], p, sequence.name)
     num_tests = max(1, sum(split == "test" for split, _ in planned))
     most = max(FEWEST_TEST_FRAMES, p.large_test_frames // num_tests) if p.large_test_frames else None
 
-    def stored(number: int, frames: Iterator[SourceFrame], clip: Path) -> Iterator[SourceFrame]:
+    def store_large_frames(number: int, frames: Iterator[SourceFrame], clip: Path) -> Iterator[SourceFrame]:
         split, times = planned[number]
         chosen = range(len(times))[:most] if split == "test" else _reference_frames(planned[number:], p.reference_every)
         with arrays.writing(clip / FILE, {"frames": list(chosen)}, fast=True) as writer:
@@ -35,7 +35,7 @@ def run_sequence(sequence: SourceSequence, root: Path, out: Path, p: params.Clip
                     writer.append("rgb", _at_full_size(frame, p, sequence.name))
                 yield frame
 
-    write_clips(sequence, footage, planned, out=out, p=p, made_by=made_by, tap=stored)
+    write_clips(sequence, footage, planned, out=out, p=p, made_by=made_by, tap=store_large_frames)
 
 
 def _reference_frames(remaining: list[tuple[str, range]], every: int) -> range:
@@ -53,7 +53,7 @@ def _at_full_size(frame: SourceFrame, p: params.Clips, name: str) -> Picture:
     return fit(SourceFrame(frame.rgb), box, p.full_size[0], p.full_size[1], p.full_size).rgb
 
 
-def numbers(clip: Path) -> list[int]:
+def stored_numbers(clip: Path) -> list[int]:
     """Returns which frames of the clip in this folder are stored."""
     return arrays.reading(clip / FILE).attributes["frames"] if (clip / FILE).is_file() else []
 

@@ -59,15 +59,19 @@ class PlaceModel(MapModel):
             return super().generate(maps, seed=seed)
         waiting = deque[FrameMaps]()  # the generator reads ahead in another thread, which itertools.tee does not allow
 
-        def remembered() -> Iterator[FrameMaps]:
-            for one in self._convert_maps(maps):
-                waiting.append(fitted := {name: self._at_clip_size(name, values) for name, values in one.items()})
+        def remember_maps() -> Iterator[FrameMaps]:
+            for frame_maps in self._convert_maps(maps):
+                fitted = {name: self._at_clip_size(name, values) for name, values in frame_maps.items()}
+                waiting.append(fitted)
                 yield fitted
 
-        return self._with_detail(super().generate(remembered(), seed=seed), (waiting.popleft() for _ in count()))
+        return self._with_detail(super().generate(remember_maps(), seed=seed), (waiting.popleft() for _ in count()))
 
     def _at_clip_size(self, name: str, values: np.ndarray) -> np.ndarray:
-        """The generator only knows things of the size that they had in the training. Thin edges stay."""
+        """Resizes a map to the size of the training clips.
+
+        The generator only knows things of the size that they had in the training. Thin edges stay.
+        """
         size = self.references.clip_size
         if values.shape[1::-1] == size:
             return values
@@ -88,13 +92,12 @@ class PlaceModel(MapModel):
         )
 
     def _shown(self, clip: StoredClip, frames: range, made: Iterator[Picture], out: Path) -> Iterator[Picture]:
-        """Also stores the large frames without loss, as far as there are real ones to score them with."""
+        """Yields the large frames, and stores them without loss as far as there are real ones to score them with."""
         filmed = arrays.reading(clip.folder / "frames.zip")["rgb"]
-        scored = range(len(frames))[: len(large_frames.numbers(clip.folder)) or None]
+        scored = range(len(frames))[: len(large_frames.stored_numbers(clip.folder)) or None]
         with arrays.writing(out / large_frames.FILE, {"frames": list(scored)}, fast=True) as writer:
-            for number, rgb in enumerate(
-                self._with_detail(made, clip.maps.read_each_frame(frames), (filmed[t] for t in frames))
-            ):
+            large = self._with_detail(made, clip.maps.read_each_frame(frames), (filmed[t] for t in frames))
+            for number, rgb in enumerate(large):
                 if number in scored:
                     writer.append("rgb", rgb)
                 yield rgb
@@ -104,7 +107,7 @@ class PlaceModel(MapModel):
     ) -> Iterator[Picture]:
         real: Iterable[Picture | None] = repeat(None) if filmed is None else filmed
         frames = (
-            SmallFrame(rgb, one["label"], one.get("instance"), seen)
-            for rgb, one, seen in zip(made, maps, real, strict=False)
+            SmallFrame(rgb, frame_maps["label"], frame_maps.get("instance"), seen)
+            for rgb, frame_maps, seen in zip(made, maps, real, strict=False)
         )
         return film(self.references, frames)

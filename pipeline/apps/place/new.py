@@ -18,10 +18,8 @@ LARGE_TEST_FRAMES = 300
 def run(name: str, path: Path, **options: Any) -> None:
     draft = make_draft(name, path, "street", **options)
     clips, test_frames = draft.clips()
-    large, small = (
-        tuple(clips.crop or draft.size),
-        (draft.sections["clips"]["width"], draft.sections["clips"]["height"]),
-    )
+    large = tuple(clips.crop or draft.size)
+    small = draft.sections["clips"]["width"], draft.sections["clips"]["height"]
     has_labels = draft.sections["segmentation"].get("backend", "trained")
     if (
         has_labels

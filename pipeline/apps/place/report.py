@@ -10,15 +10,17 @@ from pipeline.report.players import PlayerVideo
 
 
 def run(**others: Any) -> None:
-    report.run(**others, template="apps/place/report.html.j2", shown_as=_large)
+    report.run(**others, template="apps/place/report.html.j2", shown_as=_at_full_size)
 
 
-def _large(videos: tuple[PlayerVideo, ...], clip: Path, synthesized: Path, first: int) -> tuple[PlayerVideo, ...]:
-    made, maps, real = videos
+def _at_full_size(
+    videos: tuple[PlayerVideo, ...], clip: Path, synthesized: Path, first: int
+) -> tuple[PlayerVideo, ...]:
+    generated, maps, real = videos
     film, footage = large_frames.read(synthesized), large_frames.read(clip)
-    small = PlayerVideo("small", "the network's own frames", made.frame)
+    small = PlayerVideo("small", "the network's own frames", generated.frame)
     return (
-        replace(made, frame=lambda t: film[t], num_frames=len(film)),
+        replace(generated, frame=lambda t: film[t], num_frames=len(film)),
         maps,
         small,
         replace(real, frame=lambda t: footage[first + t]),

@@ -16,16 +16,18 @@ from pipeline.io.split_table import read_index
 
 def run(clips: Path, dataset: Path, **others: Any) -> None:
     stored = [
-        row for row in read_index(dataset, "train").to_dict("records") if large_frames.numbers(clips / row["clip"])
+        row
+        for row in read_index(dataset, "train").to_dict("records")
+        if large_frames.stored_numbers(clips / row["clip"])
     ]
     last_of_sequence = {row["sequence"]: row for row in stored}
 
-    def large(clip: RealClip) -> RealClip:
+    def as_large_clip(clip: RealClip) -> RealClip:
         last = last_of_sequence.get(clip.frames.attributes["sequence"], stored[-1])
-        times = clip.times[: len(large_frames.numbers(clip.folder)) - clip.times.start]
+        times = clip.times[: len(large_frames.stored_numbers(clip.folder)) - clip.times.start]
         return LargeClip(clip.name, times, clip.given, clip.folder, clip.optical_flow, clips / last["clip"])
 
-    evaluate.run(clips, dataset=dataset, **others, scored_as=large)
+    evaluate.run(clips, dataset=dataset, **others, scored_as=as_large_clip)
 
 
 @dataclass(frozen=True)
@@ -42,7 +44,7 @@ class LargeClip(RealClip):
         return lru_cache(2)(lambda t: rgb[self.given + t])
 
     def baselines(self, stage: Path) -> dict[str, ReadFrame]:
-        """The enlarged frames of the generator, and a frozen frame."""
+        """Returns the enlarged frames of the generator, and a frozen frame."""
         small, last = super().open_synthesized(stage), large_frames.read(self.last_training_clip)[-1]
         size = last.shape[1::-1]
         return {

@@ -1,5 +1,6 @@
-"""Collects the references of a model with `clips.full_size`: large training frames, their maps, and what the generator
-makes of these.
+"""The stage `train` of a place. After the training, it collects the references of the model.
+
+These are large training frames, their maps, and what the generator makes of these.
 """
 
 from collections.abc import Iterator
@@ -21,7 +22,7 @@ from pipeline.params.preprocessing import MOST_REFERENCES
 from pipeline.progress import track
 from pipeline.runtime import torchrun
 from pipeline.trained.folder import REFERENCES
-from pipeline.trained.generate import generate, read_frame_maps
+from pipeline.trained.generate import FrameMaps, generate, read_frame_maps
 from pipeline.trained.generator import TrainedGenerator
 from pipeline.training import train
 from pipeline.training.validation import hold_out
@@ -31,21 +32,23 @@ WARM_UP = 3
 
 
 def run(clips: Path, maps: Maps, dataset: Path, out: Path, p: params.Train, device: str, **others: Any) -> None:
-    """The stage `train`."""
     training_clips, _ = hold_out(read_index(dataset, "train"), p.validation)
     frames = stored_frames(clips, training_clips)
     train.run(clips, maps, dataset=dataset, out=out, p=p, device=device, **others)
     if frames and torchrun.this_process().rank == 0:
         generator = TrainedGenerator(paths.networks(out), device)
-        collect(frames, clips, maps, generator, device, with_edges=not p.augmentation.drop_edges).save(
-            paths.networks(out) / REFERENCES
-        )
+        references = collect(frames, clips, maps, generator, device, with_edges=not p.augmentation.drop_edges)
+        references.save(paths.networks(out) / REFERENCES)
+
+
+def _without_edges(maps: FrameMaps) -> FrameMaps:
+    return {name: np.zeros_like(values) if name == "edge" else values for name, values in maps.items()}
 
 
 def stored_frames(clips: Path, rows: pd.DataFrame) -> list[tuple[str, int]]:
     """Returns the clip and the number of each large frame in these rows of the data set."""
     used = {row["clip"]: range(row["start"], row["start"] + row["num_frames"]) for row in rows.to_dict("records")}
-    frames = [(name, t) for name in used for t in large_frames.numbers(clips / name) if t in used[name]]
+    frames = [(name, t) for name in used for t in large_frames.stored_numbers(clips / name) if t in used[name]]
     if not frames and (clips / rows["clip"].iloc[0] / large_frames.FILE).is_file():
         raise InputError(
             "none of the training clips that are used has a frame at clips.full_size: lower clips.reference_every"
@@ -72,17 +75,17 @@ def collect(
 
     def examples() -> Iterator[TrainingFrame]:
         for name, t in track(chosen, "references", len(chosen)):
-            seen = list(read_frame_maps(maps.for_clip(name), range(max(0, t - WARM_UP), t + 1), generator))
+            inputs = list(read_frame_maps(maps.for_clip(name), range(max(0, t - WARM_UP), t + 1), generator))
             if not with_edges:
-                seen = [
-                    {name: np.zeros_like(one) if name == "edge" else one for name, one in each.items()} for each in seen
-                ]
-            *_, made = generate(generator, seen, device)
+                inputs = [_without_edges(frame_maps) for frame_maps in inputs]
+            *_, generated = generate(generator, inputs, device)
             filmed = arrays.reading(clips / name / "frames.zip")["rgb"]
-            picture = large_frames.read(clips / name)[large_frames.numbers(clips / name).index(t)]
+            picture = large_frames.read(clips / name)[large_frames.stored_numbers(clips / name).index(t)]
             before = max(0, t - 1)
             yield TrainingFrame(
-                picture, SmallFrame(made, seen[-1]["label"], seen[-1].get("instance")), filmed[before : before + 2]
+                picture,
+                SmallFrame(generated, inputs[-1]["label"], inputs[-1].get("instance")),
+                filmed[before : before + 2],
             )
 
-    return PlaceReferences.of(examples(), generator.kind.palette.things)
+    return PlaceReferences.from_examples(examples(), generator.kind.palette.things)

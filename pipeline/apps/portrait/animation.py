@@ -26,7 +26,7 @@ Always taking the nearest would flicker."""
 FAINT = 0.004
 """A picture is left out where its weight is lower."""
 Layers = tuple[list[int], np.ndarray, np.ndarray, np.ndarray]
-"""The numbers of the references, and the parts of a `Mix` with the channels last."""
+"""The numbers of the references, and the flows, weights and added colours of a `Mix`, with the channels last."""
 
 
 class Animation:
@@ -36,17 +36,21 @@ class Animation:
         self._small = frames_to_tensor(references.scaled(SIDE)).contiguous().to(self._device)
 
     def frames(self, landmarks: Iterable[Float[np.ndarray, "68 2"]]) -> Iterator[Picture]:
-        """Landmarks run from -1 to 1. A thread runs the network for the next frame while this one is put together."""
+        """Yields a frame for each set of landmarks, which run from -1 to 1.
+
+        A thread runs the network for the next frame while this one is put together.
+        """
 
         def mixes() -> Iterator[Layers]:
             choice = None
             for points in landmarks:
-                choice = self.chosen(points, choice)
-                yield self.mixed(points, choice)
+                choice = self.choose_references(points, choice)
+                yield self.predict_mix(points, choice)
 
-        return (self.composed(*layers) for layers in read_ahead(mixes()))
+        return (self.compose(*layers) for layers in read_ahead(mixes()))
 
-    def chosen(self, points: Float[np.ndarray, "68 2"], before: Choice | None) -> Choice:
+    def choose_references(self, points: Float[np.ndarray, "68 2"], before: Choice | None) -> Choice:
+        """Returns the references for these landmarks. `before` is the choice of the frame before."""
         distances = self.references.distances(points)
         nearest = distances.argmin(axis=1)
         if before is None:
@@ -56,11 +60,10 @@ class Animation:
         return np.where(changes, [new, nearest, FADE], [old, new, np.minimum(share + FADE, 1)]).T
 
     @torch.inference_mode()
-    def mixed(self, points: Float[np.ndarray, "68 2"], choice: Choice) -> Layers:
-        numbers, shares = (
-            choice[:, :2].astype(int).ravel().tolist(),
-            np.stack([1 - choice[:, 2], choice[:, 2]], axis=1).ravel(),
-        )
+    def predict_mix(self, points: Float[np.ndarray, "68 2"], choice: Choice) -> Layers:
+        """Runs the network, which says how to warp and weigh the chosen references."""
+        numbers = choice[:, :2].astype(int).ravel().tolist()
+        shares = np.stack([1 - choice[:, 2], choice[:, 2]], axis=1).ravel()
         flows = face_shape.flows(points, self.references.points[numbers]).transpose(0, 3, 1, 2)
         given = (
             face_shape.masks(points, SIDE).transpose(2, 0, 1) / np.float32(255),
@@ -71,25 +74,25 @@ class Animation:
         masks, *others = (torch.from_numpy(values).float().to(self._device)[None] for values in given)
         mix = self.network.mix(masks, self._small[[*numbers, -1]][None], *others)
         flows, weights, added = (
-            part[0].movedim(-3, -1).contiguous().cpu().numpy() for part in (mix.flows, mix.weights, mix.added)
+            output[0].movedim(-3, -1).contiguous().cpu().numpy() for output in (mix.flows, mix.weights, mix.added)
         )
         return numbers, flows, weights[..., 0], added
 
-    def composed(self, numbers: list[int], flows: np.ndarray, weights: np.ndarray, added: np.ndarray) -> Picture:
+    def compose(self, numbers: list[int], flows: np.ndarray, weights: np.ndarray, added: np.ndarray) -> Picture:
         """Does what `PortraitNetwork.forward` does, but warps bicubically, and each reference only where it shows."""
         size = self.side, self.side
         frame, covered = self.references.still.astype(np.float32), resized(weights[-1], size) + np.float32(1e-6)
         for number, flow, small in zip(numbers, flows, weights, strict=False):
-            if (part := self._shown(small)) is not None:
-                weight, places = resized(small, size)[part], self._pixels(flow)[part]
+            if (window := self._window_of(small)) is not None:
+                weight, places = resized(small, size)[window], self._source_pixels(flow)[window]
                 moved = sampled(self.references.rgb[number], places, cv2.INTER_CUBIC)
-                frame[part] = cv2.blendLinear(
-                    frame[part], moved.astype(np.float32), 1000 * covered[part], 1000 * weight
+                frame[window] = cv2.blendLinear(
+                    frame[window], moved.astype(np.float32), 1000 * covered[window], 1000 * weight
                 )
-                covered[part] += weight
+                covered[window] += weight
         return round_to_uint8(frame + resized(127.5 * added, size))
 
-    def _shown(self, weight: Float32[np.ndarray, "s s"]) -> Slices | None:
+    def _window_of(self, weight: Float32[np.ndarray, "s s"]) -> Slices | None:
         """Returns the rows and columns of the frame in which a weight counts."""
         left, top, width, height = Box.of_mask(weight > FAINT)
         rows, columns = (
@@ -98,5 +101,5 @@ class Animation:
         )
         return (rows, columns) if width else None
 
-    def _pixels(self, flow: Float32[np.ndarray, "s s 2"]) -> Float32[np.ndarray, "side side 2"]:
+    def _source_pixels(self, flow: Float32[np.ndarray, "s s 2"]) -> Float32[np.ndarray, "side side 2"]:
         return cv2.scaleAdd(resized(flow, (self.side, self.side)), self.side / 2, pixel_grid(self.side, self.side))

@@ -14,15 +14,18 @@ from pipeline.extraction.face_shape import Points
 
 Measures = Float[np.ndarray, "*faces 12"]
 ADVICE = (
-    *(
-        "moving from side to side",
-        "moving up and down",
-        "coming nearer and going back",
-        "tilting the head",
-        "turning the head",
-        "nodding",
-    ),
-    *("opening the mouth wide", "smiling", "smiling", "raising the upper lip", "blinking", "raising the brows"),
+    "moving from side to side",
+    "moving up and down",
+    "coming nearer and going back",
+    "tilting the head",
+    "turning the head",
+    "nodding",
+    "opening the mouth wide",
+    "smiling",
+    "smiling",
+    "raising the upper lip",
+    "blinking",
+    "raising the brows",
 )
 """For each measure, what to film to get more of it."""
 PLACE, SIZE, GAP, EYES = slice(0, 2), 2, 6, 10
@@ -46,13 +49,13 @@ FURTHER = 0.25
 """A driver has gone further than the footage if a measure is outside by this share of its filmed range."""
 
 
-def measures(points: Points) -> Measures:
+def measure_face(points: Points) -> Measures:
     """Returns the placement of a face, and eight distances in the upright face. They have the order of ADVICE."""
     shape, placement = face_shape.upright(points)
     x, y = shape[..., 0], shape[..., 1]
 
-    def between(axis: np.ndarray, one: list[int], other: list[int]) -> np.ndarray | float:
-        return axis[..., one].mean(axis=-1) - axis[..., other].mean(axis=-1)
+    def between(axis: np.ndarray, points_a: list[int], points_b: list[int]) -> np.ndarray | float:
+        return axis[..., points_a].mean(axis=-1) - axis[..., points_b].mean(axis=-1)
 
     turn = between(x, face_shape.NOSE_TIP, face_shape.BESIDE_EARS)
     nod = between(y, face_shape.NOSE_TIP, face_shape.BESIDE_EARS)
@@ -67,17 +70,19 @@ def measures(points: Points) -> Measures:
 
 
 class Driving:
+    """A linear model of a portrait's face, and the limits of the movements that were filmed."""
+
     def __init__(self, filmed: Float[np.ndarray, "t 68 2"]) -> None:
-        own = measures(filmed)
+        own = measure_face(filmed)
         shapes = face_shape.upright(filmed)[0].reshape(len(filmed), -1)
         self.median = np.median(own, axis=0)
         self.lowest, self.highest = own.min(axis=0), own.max(axis=0)
         self.lowest[GAP] = self.closed = min(float(np.quantile(own[:, GAP], CLOSED_QUANTILE)), CLOSED / 4)
-        terms = self._terms(own)
+        terms = self._regression_terms(own)
         # Ridge regression from the measures to the upright landmarks.
         self.to_shape = np.linalg.solve(terms.T @ terms + 1e-6 * len(own) * np.eye(terms.shape[1]), terms.T @ shapes)
         self.inverse_covariance = np.linalg.inv(np.cov(own[:, HEAD].T, bias=True) + 1e-4 * np.eye(HEAD.stop))
-        self.reach = max(float(np.quantile(self._distance(own), REACH_QUANTILE)), 1e-6)
+        self.reach = max(float(np.quantile(self._head_distance(own), REACH_QUANTILE)), 1e-6)
         self.frames = 0
         self.frames_further = 0
         """In how many of these frames a driver went further than the footage."""
@@ -87,29 +92,29 @@ class Driving:
     def landmarks(
         self, driver: Float[np.ndarray, "t 12"], known: Float[np.ndarray, "n 12"]
     ) -> Float[np.ndarray, "t 68 2"]:
-        """`driver`: the measures of the frames to make. `known`: those that show this driver at rest."""
+        """Returns the portrait's landmarks for the movements of another face, the driver.
+
+        `driver`: the measures of the frames to make. `known`: those that show this driver at rest.
+        """
         driver_median = np.median(known, axis=0)
         change = driver - driver_median
         change[:, PLACE] *= np.exp(self.median[SIZE] - driver_median[SIZE])
         wanted = self.median + change
-        wanted[:, GAP] = self.closed + np.maximum(
-            driver[:, GAP] - min(np.quantile(known[:, GAP], CLOSED_QUANTILE), CLOSED), 0
-        )
+        driver_closed = min(np.quantile(known[:, GAP], CLOSED_QUANTILE), CLOSED)
+        wanted[:, GAP] = self.closed + np.maximum(driver[:, GAP] - driver_closed, 0)
         opening = driver[:, EYES] / max(np.quantile(known[:, EYES], OPEN_QUANTILE), 1e-6)
         shut = np.interp(1 - opening, BLINK, (0, 1))
-        wanted[:, EYES] = (1 - shut) * np.maximum(self.median[EYES] * opening, self.lowest[EYES]) + shut * self.lowest[
-            EYES
-        ]
-
+        without_blink = np.maximum(self.median[EYES] * opening, self.lowest[EYES])
+        wanted[:, EYES] = (1 - shut) * without_blink + shut * self.lowest[EYES]
         within = wanted.clip(self.lowest, self.highest)
-        self._count(np.abs(wanted - within) / (self.highest - self.lowest + 0.02))
+        self._count_excess(np.abs(wanted - within) / (self.highest - self.lowest + 0.02))
         # Each measure of the head may be within its range, but not all of them at once.
         # Far movements slow down gradually.
-        distance = self._distance(wanted)[:, None] / self.reach + 1e-9
+        distance = self._head_distance(wanted)[:, None] / self.reach + 1e-9
         head = self.median[HEAD] + (wanted - self.median)[:, HEAD] / (1 + distance**4) ** 0.25
         within[:, HEAD] = head.clip(self.lowest[HEAD], self.highest[HEAD])
         return face_shape.apply_placement(
-            (self._terms(within) @ self.to_shape).reshape(-1, 68, 2), within[:, PLACEMENT]
+            (self._regression_terms(within) @ self.to_shape).reshape(-1, 68, 2), within[:, PLACEMENT]
         )
 
     def advice(self) -> str | None:
@@ -123,18 +128,19 @@ class Driving:
             f"next time, also film the person {most}"
         )
 
-    def _count(self, outside: Float[np.ndarray, "t 12"]) -> None:
+    def _count_excess(self, outside: Float[np.ndarray, "t 12"]) -> None:
         self.frames += len(outside)
-        for row in outside > FURTHER:
-            self.frames_further += bool(row.any())
-            advice = (ADVICE[n] for n in np.flatnonzero(row))
+        for is_outside in outside > FURTHER:
+            if is_outside.any():
+                self.frames_further += 1
+            advice = (ADVICE[n] for n in np.flatnonzero(is_outside))
             self.further.update(dict.fromkeys(advice, 1))  # two measures with the same advice count once
 
-    def _terms(self, values: Float[np.ndarray, "t 12"]) -> Float[np.ndarray, "t 9"]:
-        """The placement does not change the shape."""
+    def _regression_terms(self, values: Float[np.ndarray, "t 12"]) -> Float[np.ndarray, "t 9"]:
+        """Returns the inputs of the regression. The placement is none of them: it does not change the shape."""
         return np.concatenate([np.ones((len(values), 1)), (values - self.median)[:, SHAPE]], axis=1)
 
-    def _distance(self, values: Float[np.ndarray, "t 12"]) -> Float[np.ndarray, " t"]:
-        """How unusual the head is held (Mahalanobis)."""
+    def _head_distance(self, values: Float[np.ndarray, "t 12"]) -> Float[np.ndarray, " t"]:
+        """Returns how unusual the head is held (Mahalanobis)."""
         change = (values - self.median)[:, HEAD]
         return np.sqrt(np.einsum("ti,ij,tj->t", change, self.inverse_covariance, change))

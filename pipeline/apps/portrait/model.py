@@ -6,7 +6,7 @@ from functools import cached_property
 import numpy as np
 
 from pipeline.apps.portrait.animation import Animation
-from pipeline.apps.portrait.driving import Driving, measures
+from pipeline.apps.portrait.driving import Driving, measure_face
 from pipeline.apps.portrait.references import PortraitReferences
 from pipeline.apps.portrait.whole_frame import in_whole_frame
 from pipeline.clips import scene_cuts
@@ -32,33 +32,42 @@ class PortraitModel(MapModel):
         with arrays.temporary_folder() as temporary:
             maps = self.find_maps(frames, temporary, options.face)
             self.report_missing(maps, "the video")
-            theirs = measures(maps.files()["edges"]["landmarks"][:].astype(np.float64))
+            driver = measure_face(maps.files()["edges"]["landmarks"][:].astype(np.float64))
             cuts = arrays.reading(temporary / "frames.zip").attributes["cuts"]
-        driving, found = Driving(references.filmed), np.isfinite(theirs).all(axis=1)
-        shots = (theirs[shot][found[shot]] for shot in scene_cuts.shot_ranges(cuts, len(theirs)))
+        driving, has_face = Driving(references.filmed), np.isfinite(driver).all(axis=1)
+        shots = (driver[shot][has_face[shot]] for shot in scene_cuts.shot_ranges(cuts, len(driver)))
         landmarks = np.concatenate([driving.landmarks(shot, shot) for shot in shots if len(shot)])
         if advice := driving.advice():
             notice(advice)
-        made = self.animation.frames(landmarks[n] for n in np.maximum(found.cumsum() - 1, 0))  # a missing face is held
-        yield from track(in_whole_frame(made, references) if options.whole_frame else made, "generating", len(theirs))
+        generated = self.animation.frames(
+            landmarks[n] for n in np.maximum(has_face.cumsum() - 1, 0)
+        )  # a missing face is held
+        yield from track(
+            in_whole_frame(generated, references) if options.whole_frame else generated, "generating", len(driver)
+        )
 
     def generate(self, maps: GivenMaps, *, seed: int = 0, full_size: bool = False) -> Iterator[Picture]:
-        """The map of a frame is the person's own 68 landmarks, as x and y in pixels of the result."""
-        each = (
-            maps["landmarks"]
-            if isinstance(maps, Mapping)
-            else (one["landmarks"] if isinstance(one, Mapping) else one for one in maps)
+        """Yields a frame for each map.
+
+        The map of a frame is the person's own 68 landmarks, as x and y in pixels of the result.
+        """
+        landmarks: Iterable[np.ndarray]
+        if isinstance(maps, Mapping):
+            landmarks = maps["landmarks"]
+        else:
+            landmarks = (frame["landmarks"] if isinstance(frame, Mapping) else frame for frame in maps)
+        return self.animation.frames(
+            face_shape.from_pixels(_checked_landmarks(points), self.animation.side) for points in landmarks
         )
-        return self.animation.frames(face_shape.from_pixels(_checked(points), self.animation.side) for points in each)
 
     def _generate_clip(self, clip: StoredClip, frames: range, first_frames: np.ndarray | None) -> Iterator[Picture]:
-        """The clip shows the portrait's own face, so its landmarks are used as they are."""
+        """Yields the frames of a clip. It shows the portrait's own face, so its landmarks are used as they are."""
         side = arrays.reading(clip.folder / "frames.zip")["rgb"].shape[1]
         landmarks = clip.maps.files()["edges"]["landmarks"].take(frames)
         return self.animation.frames(face_shape.from_pixels(landmarks, side))
 
 
-def _checked(points: np.ndarray) -> np.ndarray:
+def _checked_landmarks(points: np.ndarray) -> np.ndarray:
     if np.shape(points) != (68, 2) or not np.isfinite(points).all():
         raise InputError(
             "a portrait needs 68 landmarks (x, y) for each frame, without NaN, "

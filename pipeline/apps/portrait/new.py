@@ -16,9 +16,18 @@ from pipeline.project.raw_data import footage_source
 LARGEST = 1024
 PORTRAIT_TRAINING: dict[str, Any] = {
     "generator": {"width": 16, "blocks": 2, "warping": False},
-    **{"earlier_phases": [], "steps": 500, "learning_rate": 0.002, "optimizer": "muon", "discriminators": False},
-    **{"window_frames": 1, "sequence_frames": 1, "batch_size": 1, "video_discriminator": {"strides": []}},
-    **{"weights": {"reconstruction": 10.0}, "save_every": 100, "preview_every": 250},
+    "earlier_phases": [],
+    "steps": 500,
+    "learning_rate": 0.002,
+    "optimizer": "muon",
+    "discriminators": False,
+    "window_frames": 1,
+    "sequence_frames": 1,
+    "batch_size": 1,
+    "video_discriminator": {"strides": []},
+    "weights": {"reconstruction": 10.0},
+    "save_every": 100,
+    "preview_every": 250,
 }
 QUICK_PORTRAIT = recipes.Recipe(pixels=0, train_frames=600, test_frames=60, train=PORTRAIT_TRAINING)
 GOOD_PORTRAIT = replace(QUICK_PORTRAIT, train_frames=3000)
@@ -38,7 +47,8 @@ def run(name: str, path: Path, *, quick: bool) -> None:
             f"{path} has {len(sequences)} videos, but a portrait is made of one: name that file, or use --task face"
         )
     print("finding the face", flush=True)
-    footage, recipe = open_sequence(sequences[0], raw_files.root(path)), QUICK_PORTRAIT if quick else GOOD_PORTRAIT
+    footage = open_sequence(sequences[0], raw_files.root(path))
+    recipe = QUICK_PORTRAIT if quick else GOOD_PORTRAIT
     assert footage.box
     clips, test_frames = choose_clips_and_test_frames(
         {sequences[0].name: footage}, recipe, all_params.default_section(params.Clips)

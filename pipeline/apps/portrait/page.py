@@ -11,7 +11,7 @@ from starlette.applications import Starlette
 
 from pipeline import visualize
 from pipeline.apps.portrait.animation import Animation
-from pipeline.apps.portrait.driving import HEAD, Driving, measures
+from pipeline.apps.portrait.driving import HEAD, Driving, measure_face
 from pipeline.apps.portrait.model import PortraitModel
 from pipeline.conditions.condition import TrainingStatistics
 from pipeline.conditions.landmarks import Landmarks
@@ -39,7 +39,8 @@ class LivePortrait:
     def __init__(self, name: str, animation: Animation, folder: Path, statistics: TrainingStatistics) -> None:
         """Writes the description and the example to `folder`."""
         self.animation, self.state = animation, dict[str, np.ndarray]()
-        self._driving, self._seen = Driving(animation.references.filmed), deque[np.ndarray](maxlen=REMEMBERED)
+        self._driving = Driving(animation.references.filmed)
+        self._seen = deque[np.ndarray](maxlen=REMEMBERED)
         example = animation.references.filmed[:EXAMPLE_FRAMES].astype(np.float32)
         inputs = {"landmarks": {"type": "float32", "count": len(example), "shape": [68, 2]}}
         self.about: dict[str, Any] = {
@@ -59,16 +60,15 @@ class LivePortrait:
 
     def frame(self, **maps: np.ndarray) -> Picture:
         points = maps["landmarks"].astype(np.float64)
-        self.state = {"choice": self.animation.chosen(points, self.state.get("choice"))}
-        return self.animation.composed(*self.animation.mixed(points, self.state["choice"]))
+        self.state = {"choice": self.animation.choose_references(points, self.state.get("choice"))}
+        return self.animation.compose(*self.animation.predict_mix(points, self.state["choice"]))
 
     def camera(self, rgb: Picture) -> tuple[dict[str, np.ndarray], Picture]:
         """Returns the portrait's landmarks for the face in the picture, and a drawing of them."""
-        now = measures(Landmarks.find_in_largest_face(rgb).astype(np.float64))
+        now = measure_face(Landmarks.find_in_largest_face(rgb).astype(np.float64))
         if self._seen:
             now[HEAD] = STEADY * self._seen[-1][HEAD] + (1 - STEADY) * now[HEAD]
         self._seen.append(now)
         (points,) = self._driving.landmarks(now[None], np.stack(self._seen))
-        return {"landmarks": points}, resized(
-            Landmarks().draw(face_shape.masks(points, 256))[0], (self.animation.side,) * 2
-        )
+        drawing = Landmarks().draw(face_shape.masks(points, 256))[0]
+        return {"landmarks": points}, resized(drawing, (self.animation.side,) * 2)

@@ -20,7 +20,7 @@ from pipeline.io import arrays
 from pipeline.io.images.pixels import resized
 from pipeline.trained.folder import REFERENCES
 
-COUNT = 80
+MOST_REFERENCES = 80
 """The largest number of references."""
 BACKGROUND_FRAMES = 40
 """At most this many frames give the background."""
@@ -40,7 +40,7 @@ class PortraitReferences:
     still: UInt8[np.ndarray, "side side 3"]
     """The median of the frames, which is the background where that stands still."""
     varies: Float32[np.ndarray, "small small"]
-    """0 where it does, up to 1."""
+    """0 where the background stands still, up to 1 where it moves."""
     whole: UInt8[np.ndarray, "h w 3"]
     """A frame before it was cropped."""
     box: Int[np.ndarray, " 4"]
@@ -49,8 +49,8 @@ class PortraitReferences:
     """The black bars that were cut off `whole`: top, bottom, left and right."""
 
     @classmethod
-    def of(cls, frames: TrainingFrames) -> "PortraitReferences":
-        described = describe(frames.points)
+    def from_frames(cls, frames: TrainingFrames) -> "PortraitReferences":
+        described = region_features(frames.points)
         from_median = np.asarray(
             sum(np.linalg.norm(region - np.median(region, axis=0), axis=1) for region in described)
         )
@@ -84,16 +84,12 @@ class PortraitReferences:
 
     @cached_property
     def _described(self) -> list[np.ndarray]:
-        return describe(self.points)
+        return region_features(self.points)
 
     def distances(self, points: Float[np.ndarray, "68 2"]) -> Float[np.ndarray, "3 n"]:
-        """For each region, how much each reference differs from these landmarks."""
-        return np.stack(
-            [
-                np.linalg.norm(known - own, axis=1)
-                for known, own in zip(self._described, describe(points[None]), strict=True)
-            ]
-        )
+        """Returns for each region, how much each reference differs from these landmarks."""
+        regions = zip(self._described, region_features(points[None]), strict=True)
+        return np.stack([np.linalg.norm(known - own, axis=1) for known, own in regions])
 
     def scaled(self, side: int) -> UInt8[np.ndarray, "more s s 3"]:
         """Returns the references, then the background."""
@@ -101,10 +97,13 @@ class PortraitReferences:
 
 
 def _farthest_points(described: list[np.ndarray], first: int) -> Int[np.ndarray, " n"]:
-    """Farthest point sampling: always adds the frame that is least like all before. The regions take turns."""
+    """Chooses frames by farthest point sampling: it always adds the one that is least like all before.
+
+    The regions take turns.
+    """
     chosen = [first]
     to_nearest = np.full((len(described), len(described[HEAD])), np.inf)
-    for region in ([HEAD, MOUTH, HEAD, MOUTH, EYE] * COUNT)[: COUNT - 1]:
+    for region in ([HEAD, MOUTH, HEAD, MOUTH, EYE] * MOST_REFERENCES)[: MOST_REFERENCES - 1]:
         to_last = [np.linalg.norm(values - values[chosen[-1]], axis=1) for values in described]
         to_nearest = np.minimum(to_nearest, to_last)
         chosen.append(int(to_nearest[region].argmax()))
@@ -112,15 +111,15 @@ def _farthest_points(described: list[np.ndarray], first: int) -> Int[np.ndarray,
 
 
 def _background(frames: TrainingFrames) -> tuple[np.ndarray, np.ndarray]:
-    """Returns `still` and `varies` of References."""
-    some = np.stack([frames.rgb(n) for n in range(0, len(frames), 1 + len(frames) // BACKGROUND_FRAMES)])
-    still = np.median(some, axis=0).astype(np.uint8)
-    differences = np.stack([resized(cv2.absdiff(rgb, still), (SIDE, SIDE)) for rgb in some])
+    """Returns `still` and `varies` of `PortraitReferences`."""
+    samples = np.stack([frames.rgb(n) for n in range(0, len(frames), 1 + len(frames) // BACKGROUND_FRAMES)])
+    still = np.median(samples, axis=0).astype(np.uint8)
+    differences = np.stack([resized(cv2.absdiff(rgb, still), (SIDE, SIDE)) for rgb in samples])
     mean_difference = differences.mean(axis=(0, 3)).astype(np.float32)
     return still, np.minimum(cv2.GaussianBlur(mean_difference, (0, 0), sigmaX=0.8) / MOVING, 1)
 
 
-def describe(points: Points) -> list[Float[np.ndarray, "faces _"]]:
+def region_features(points: Points) -> list[Float[np.ndarray, "faces _"]]:
     """Returns a feature vector for each region: HEAD, MOUTH and EYE.
     Vectors are near each other if the region looks alike.
 

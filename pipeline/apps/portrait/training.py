@@ -1,4 +1,4 @@
-"""Training windows of a portrait: a frame, its landmarks, and the references that suit them."""
+"""The stage `train` of a portrait. A window has a frame, its landmarks, and the references that suit them."""
 
 from functools import cached_property
 from pathlib import Path
@@ -24,7 +24,7 @@ LEAST_APART = 5
 
 
 def run(out: Path, **others: Any) -> None:
-    """The stage `train`."""
+    """Trains the network, and stores the references beside its weights and beside each checkpoint."""
     windows = train.run(out=out, network=PortraitNetwork, reader=PortraitWindows, **others)
     assert isinstance(windows, PortraitWindows)
     if torchrun.this_process().rank == 0:
@@ -35,11 +35,11 @@ def run(out: Path, **others: Any) -> None:
 class PortraitWindows(Windows):
     @cached_property
     def footage(self) -> TrainingFrames:
-        return TrainingFrames.clear(self.clips, self.maps, self.index)
+        return TrainingFrames.select_clear(self.clips, self.maps, self.index)
 
     @cached_property
     def references(self) -> PortraitReferences:
-        return PortraitReferences.of(self.footage)
+        return PortraitReferences.from_frames(self.footage)
 
     @cached_property
     def _pictures(self) -> np.ndarray:
@@ -47,15 +47,13 @@ class PortraitWindows(Windows):
 
     def __getitem__(self, number: int) -> Window:
         random = np.random.Generator(np.random.Philox(key=[self.p.seed, number]))
-        return single_frames(
-            default_collate(
-                self.own_share([self._frame(random) for _ in range(self.schedule[number].phase.batch_size)])
-            )
-        )
+        frames = [self._frame(random) for _ in range(self.schedule[number].phase.batch_size)]
+        return single_frames(default_collate(self.own_share(frames)))
 
     def _frame(self, random: np.random.Generator) -> dict[str, np.ndarray]:
         t = int(random.integers(len(self.footage)))
-        points, apart = self.footage.points[t], random.integers(LEAST_APART, LEAST_APART + 1 + len(self.footage) // 8)
+        points = self.footage.points[t]
+        apart = random.integers(LEAST_APART, LEAST_APART + 1 + len(self.footage) // 8)
         distances = self.references.distances(points) + 1e3 * (np.abs(self.references.numbers - t) <= apart)
         nearest = np.argsort(distances, axis=1)[:, np.arange(3) % distances.shape[1]]
         values = np.take_along_axis(distances, nearest, axis=1)

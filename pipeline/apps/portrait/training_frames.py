@@ -17,7 +17,7 @@ from pipeline.io.images.pixels import Picture, resized
 from pipeline.progress import notice, track
 from pipeline.weights.mediapipe import Square, network
 
-EVERY = 4
+HANDS_EVERY = 4
 """Hands are looked for in every fourth frame. The frames around one with a hand are left out, too."""
 PROBES = (-0.3, 0.5, 1.6), (0.3, 0.5, 1.6), (0.0, -0.1, 1.6)
 """The squares in which hands are looked for: x and y from the middle of the face, and the side, all in widths of the
@@ -36,10 +36,8 @@ class TrainingFrames:
     """From -1 to 1."""
 
     @classmethod
-    def clear(cls, clips: Path, maps: Maps, index: pd.DataFrame) -> "TrainingFrames":
-        """Returns the frames of these clips without those in which the face is covered, for example by a hand, or
-        blurred.
-        """
+    def select_clear(cls, clips: Path, maps: Maps, index: pd.DataFrame) -> "TrainingFrames":
+        """Returns the frames of these clips in which the face is neither blurred nor covered, as by a hand."""
         frames, points = [], []
         for clip, start, length in index[["clip", "start", "num_frames"]].itertuples(index=False):
             file = maps.for_clip(clip).files()["edges"]
@@ -67,8 +65,9 @@ def _is_clear(footage: TrainingFrames) -> Bool[np.ndarray, " n"]:
     for n in track(range(len(footage)), "looking for hands and blur", len(footage)):
         rgb = footage.rgb(n)
         points = face_shape.to_pixels(footage.points[n], len(rgb))
-        hands[n], detail[n] = n % EVERY == 0 and _has_hand(rgb, points), _detail(rgb, points)
-    clear = maximum_filter1d(hands, 4 * EVERY + 1) == 0
+        hands[n] = n % HANDS_EVERY == 0 and _has_hand(rgb, points)
+        detail[n] = _sharpness(rgb, points)
+    clear = maximum_filter1d(hands, 4 * HANDS_EVERY + 1) == 0
     if clear.sum() < len(clear) / 20:
         raise InputError(
             "a hand is before the face in nearly all frames, but a portrait needs frames without one: "
@@ -78,18 +77,16 @@ def _is_clear(footage: TrainingFrames) -> Bool[np.ndarray, " n"]:
 
 
 def _has_hand(rgb: Picture, points: Float[np.ndarray, "68 2"]) -> bool:
-    """MediaPipe's network for the points of a hand also says whether it sees one."""
+    """Returns whether a hand is near the face. MediaPipe's network for its points also says whether it sees one."""
     (x, y), width = points.mean(axis=0).tolist(), float(np.linalg.norm(points[16] - points[0]))
     squares = (Square(x + right * width, y + down * width, side * width) for right, down, side in PROBES)
     return any(network("hand_points").points(rgb, square)[1] > HAND for square in squares)
 
 
-def _detail(rgb: Picture, points: Float[np.ndarray, "68 2"]) -> float:
-    """The strength of fine edges in the box around the face."""
-    (left, top), (right, bottom) = (
-        points.min(axis=0).clip(0, len(rgb) - 2).astype(int),
-        points.max(axis=0).clip(0).astype(int),
-    )
+def _sharpness(rgb: Picture, points: Float[np.ndarray, "68 2"]) -> float:
+    """Returns the strength of fine edges in the box around the face."""
+    left, top = points.min(axis=0).clip(0, len(rgb) - 2).astype(int)
+    right, bottom = points.max(axis=0).clip(0).astype(int)
     face = cv2.cvtColor(rgb[top : bottom + 2, left : right + 2], cv2.COLOR_RGB2GRAY)
     smaller = resized(face, (min(len(face), 128),) * 2)  # with less noise, which would count as detail
     return float(np.abs(cv2.Laplacian(smaller, cv2.CV_32F)).mean())

@@ -22,15 +22,16 @@ FLOW_BLUR = 3
 
 
 def in_whole_frame(frames: Iterable[Picture], references: PortraitReferences) -> Iterator[Picture]:
-    """Near its border, each crop is warped until shoulders and hair meet those of the whole frame, and then
-    faded out.
+    """Yields each frame of the portrait inside the whole frame.
+
+    Near its border, each crop is warped until shoulders and hair meet those of the whole frame, and then faded out.
     """
     left, top, side, _ = references.box.tolist()
     box = np.s_[top : top + side, left : left + side]
     background = references.whole[box]
     small_background = _small_grey(background)
 
-    inside = _inside(references)
+    inside = _border_ramp(references)
     # 1 in the outer third of the band, 0 at its inner end
     warp_strength = (1 - _smooth_step(1.5 * inside - 0.5))[..., None]
     matte = resized(_smooth_step(2.5 * inside), (side, side))  # rises from 0 to 1 in the outer 40 % of the band
@@ -50,8 +51,8 @@ def _small_grey(rgb: Picture) -> np.ndarray:
     return warping.small_grey(resized(rgb, (SIDE, SIDE)))
 
 
-def _inside(references: PortraitReferences) -> np.ndarray:
-    """Rises from 0 at the border of the crop to 1 at the end of the band.
+def _border_ramp(references: PortraitReferences) -> np.ndarray:
+    """Returns a map that rises from 0 at the border of the crop to 1 at the end of the band.
 
     Where the whole frame ends, too, there is no band.
     """

@@ -37,21 +37,22 @@ NOISE = 8
 UNCHANGED = 0.8
 """A plain wall has too few features.
 Then the camera is taken to stand still if this share of the pixels is unchanged."""
-MOST_SWAY = 0.15
-"""A camera sways if the corners of its picture move by at most this share of the diagonal. Otherwise, it moves."""
+MOST_SHAKE = 0.15
+"""A camera only shakes if the corners of its picture move by at most this share of the diagonal.
+With more, it moves."""
 
 
 def camera_motion(before: Grey, now: Grey, scale: float) -> Homography:
-    """Takes frames that were shrunk by `scale`.
+    """Returns the homography between two whole frames, or the identity if none is found.
 
-    Returns the homography between the whole ones; the identity if none is found.
+    `before` and `now` are these frames, shrunk by `scale`.
     """
     height, width = now.shape
     start = grid(np.linspace(8, width - 9, 16), np.linspace(8, height - 9, 10)).reshape(-1, 2)
-    end, found = _lucas_kanade(before, now, start, winSize=(16, 16), minEigThreshold=1e-3)
-    if found.sum() < MIN_QUICK_POINTS:
+    end, is_tracked = _lucas_kanade(before, now, start, winSize=(16, 16), minEigThreshold=1e-3)
+    if is_tracked.sum() < MIN_QUICK_POINTS:
         return np.eye(3)
-    start, end = ((points[found] + 0.5) / scale - 0.5 for points in (start, end))
+    start, end = ((points[is_tracked] + 0.5) / scale - 0.5 for points in (start, end))
     # OpenCV's RANSAC has a fixed seed
     homography, inliers = cv2.findHomography(start, end, cv2.RANSAC, 0.5 / scale, maxIters=200)
     return np.eye(3) if homography is None or inliers.mean() < 0.25 else homography
@@ -78,51 +79,51 @@ def _background_points(grey: Grey, other: Grey, hidden: Area) -> tuple[np.ndarra
     start = pixel_grid(*grey.shape)[on_grid][~grown(hidden, WINDOW // 2)[on_grid]]
     if not len(start):
         return start, start
-    end, found = _lucas_kanade(grey, other, start, winSize=(WINDOW, WINDOW), maxLevel=4)
-    back, found_back = _lucas_kanade(other, grey, end, winSize=(WINDOW, WINDOW), maxLevel=4)
-    good = found & found_back & (np.linalg.norm(back - start, axis=-1) < INLIER)
+    end, is_tracked = _lucas_kanade(grey, other, start, winSize=(WINDOW, WINDOW), maxLevel=4)
+    back, is_tracked_back = _lucas_kanade(other, grey, end, winSize=(WINDOW, WINDOW), maxLevel=4)
+    good = is_tracked & is_tracked_back & (np.linalg.norm(back - start, axis=-1) < INLIER)
     return start[good], end[good]
 
 
 def _lucas_kanade(grey: Grey, other: Grey, points: np.ndarray, **options: Any) -> tuple[np.ndarray, np.ndarray]:
     """Returns where the points are in the other frame, and which of them were found."""
-    moved, found, _ = cv2.calcOpticalFlowPyrLK(grey, other, points, points.copy(), **options)
-    return moved, found.ravel() > 0
+    moved, status, _ = cv2.calcOpticalFlowPyrLK(grey, other, points, points.copy(), **options)
+    return moved, status.ravel() > 0
 
 
 class Stabilizer:
-    """Takes out the sway of a camera in the hand: all frames are seen as in one of them."""
+    """Takes out camera shake: all frames are seen as in one of them."""
 
     def __init__(self, reference: Picture, people: Area | None = None) -> None:
-        """`people`: where they are in the reference, at any size."""
+        """Finds the features of the reference. `people`: where they are in it, at any size."""
         self.size: tuple[int, int] = reference.shape[1::-1]
         self._small = fitting_size(self.size, SIDE)
-        self._grey = self._scaled(reference)
+        self._grey = self._small_grey(reference)
         self._free = self._outside(np.zeros((1, 1), bool) if people is None else people)
-        self._points, self._features = self._described(self._grey, None if people is None else self._free)
+        self._points, self._features = self._detect_features(self._grey, None if people is None else self._free)
 
     def find_beside(self, rgb: Picture, people: Area) -> Homography | None:
-        """Like `find`, but ignores only the people, and also holds if they fill most of the picture.
+        """Works like `find`, but ignores only the people, and also holds if they fill most of the picture.
 
         Features cluster in a few places, so they only give a first guess.
         Points from all over the picture then correct it.
         """
-        grey, free = self._scaled(rgb), self._outside(people)
+        grey, free = self._small_grey(rgb), self._outside(people)
         scale = self._small[0] / self.size[0]
         to_small = np.array([[scale, 0, (scale - 1) / 2], [0, scale, (scale - 1) / 2], [0, 0, 1]])
-        matched = self._matched(*self._described(grey, free))
+        matched = self._match_features(*self._detect_features(grey, free))
         guess = np.eye(3) if matched is None else to_small @ matched @ np.linalg.inv(to_small)
         moved, moved_free = (
-            cv2.warpPerspective(one, guess, self._small, borderMode=cv2.BORDER_REPLICATE) for one in (grey, free)
+            cv2.warpPerspective(image, guess, self._small, borderMode=cv2.BORDER_REPLICATE) for image in (grey, free)
         )
-        ends, starts = _background_points(self._grey, moved, (moved_free & self._free) * shown(guess, self._small) == 0)
-        found = (
-            _spread_fit(transformed(starts, np.linalg.inv(guess)), ends, grey.size)
-            if len(ends) >= LEAST_MATCHES
-            else None
+        ends, starts = _background_points(
+            self._grey, moved, (moved_free & self._free) * shown_area(guess, self._small) == 0
         )
-        if found is not None:
-            return self._if_sway(np.linalg.inv(to_small) @ found @ to_small)
+        homography = None
+        if len(ends) >= LEAST_MATCHES:
+            homography = _fit_motion(transformed(starts, np.linalg.inv(guess)), ends, grey.size)
+        if homography is not None:
+            return self._if_only_shake(np.linalg.inv(to_small) @ homography @ to_small)
         return np.eye(3) if self._is_still(grey, free & self._free) else None
 
     def find(self, rgb: Picture, ignored: Float[np.ndarray, "2 2"] | None = None) -> Homography | None:
@@ -131,12 +132,12 @@ class Stabilizer:
 
         `ignored`: two corners of a box around somebody, whose movement would be taken for that of the camera.
         """
-        grey, outside = self._scaled(rgb), np.ones(self._grey.shape, np.uint8)
+        grey, outside = self._small_grey(rgb), np.ones(self._grey.shape, np.uint8)
         if ignored is not None:
             top_left, bottom_right = (ignored * self._small[0] / self.size[0]).astype(int).tolist()
             cv2.rectangle(outside, top_left, bottom_right, 0, cv2.FILLED)
-        found = self._matched(*self._described(grey, outside))
-        return np.eye(3) if found is None and self._is_still(grey, outside) else found
+        homography = self._match_features(*self._detect_features(grey, outside))
+        return np.eye(3) if homography is None and self._is_still(grey, outside) else homography
 
     def _is_still(self, grey: Grey, free: np.ndarray) -> bool:
         return bool((cv2.absdiff(grey, self._grey)[free > 0] < NOISE).mean() > UNCHANGED) if free.any() else False
@@ -144,59 +145,57 @@ class Stabilizer:
     def _outside(self, people: Area) -> UInt8[np.ndarray, "h w"]:
         return cv2.resize(~people * np.uint8(255), self._small, interpolation=cv2.INTER_NEAREST)
 
-    def _matched(self, points: np.ndarray, features: np.ndarray) -> Homography | None:
+    def _match_features(self, points: np.ndarray, features: np.ndarray) -> Homography | None:
         if min(len(points), len(self._points)) < LEAST_MATCHES:
             return None
         pairs = cv2.BFMatcher(cv2.NORM_HAMMING, crossCheck=True).match(features, self._features)
         if len(pairs) < LEAST_MATCHES:
             return None
         own, theirs = points[[pair.queryIdx for pair in pairs]], self._points[[pair.trainIdx for pair in pairs]]
-        found, agree = cv2.findHomography(own, theirs, cv2.USAC_MAGSAC, 2.0 * self.size[0] / self._small[0])
-        if found is None or agree.sum() < LEAST_MATCHES:
+        homography, agree = cv2.findHomography(own, theirs, cv2.USAC_MAGSAC, 2.0 * self.size[0] / self._small[0])
+        if homography is None or agree.sum() < LEAST_MATCHES:
             return None
-        return self._if_sway(found)
+        return self._if_only_shake(homography)
 
-    def _if_sway(self, found: Homography) -> Homography | None:
+    def _if_only_shake(self, homography: Homography) -> Homography | None:
+        """Returns the homography if it is small enough to be camera shake, and else None."""
         corners = np.array([[0.0, 0], [1, 0], [0, 1], [1, 1]]) * self.size
-        return (
-            found
-            if np.linalg.norm(transformed(corners, found) - corners, axis=1).mean() <= MOST_SWAY * np.hypot(*self.size)
-            else None
-        )
+        movement = np.linalg.norm(transformed(corners, homography) - corners, axis=1).mean()
+        return homography if movement <= MOST_SHAKE * np.hypot(*self.size) else None
 
-    def _scaled(self, rgb: Picture) -> np.ndarray:
+    def _small_grey(self, rgb: Picture) -> np.ndarray:
         return cv2.cvtColor(resized(rgb, self._small), cv2.COLOR_RGB2GRAY)
 
-    def _described(self, grey: np.ndarray, mask: np.ndarray | None) -> tuple[np.ndarray, np.ndarray]:
+    def _detect_features(self, grey: np.ndarray, mask: np.ndarray | None) -> tuple[np.ndarray, np.ndarray]:
+        """Returns the places of the ORB features, in pixels of the whole frame, and their descriptors."""
         points, features = cv2.ORB.create(1000, nlevels=3).detectAndCompute(grey, mask)
-        return (np.array([point.pt for point in points]).reshape(-1, 2) + 0.5) * self.size[0] / self._small[
-            0
-        ] - 0.5, np.asarray(features)
+        in_small = np.array([point.pt for point in points]).reshape(-1, 2)
+        return (in_small + 0.5) * self.size[0] / self._small[0] - 0.5, np.asarray(features)
 
 
-def _spread_fit(starts: np.ndarray, ends: np.ndarray, pixels: int) -> Homography | None:
+def _fit_motion(starts: np.ndarray, ends: np.ndarray, pixels: int) -> Homography | None:
     """Returns a homography if the points that agree with it span the picture.
 
     Otherwise, the camera only shifts, turns and zooms.
     """
-    found, agree = cv2.findHomography(starts, ends, cv2.USAC_MAGSAC, 2 * INLIER)
-    if found is None or agree.sum() < LEAST_MATCHES:
+    homography, agree = cv2.findHomography(starts, ends, cv2.USAC_MAGSAC, 2 * INLIER)
+    if homography is None or agree.sum() < LEAST_MATCHES:
         return None
     if cv2.contourArea(cv2.convexHull(ends[agree.ravel() > 0])) >= SPANNED * pixels:
-        return found
+        return homography
     matrix, _ = cv2.estimateAffinePartial2D(starts, ends, ransacReprojThreshold=2 * INLIER)
     return None if matrix is None else np.vstack([matrix, (0, 0, 1)])
 
 
 def stabilized(rgb: Picture, homography: Homography, behind: Picture) -> Picture:
-    """Where the frame shows nothing, the result is `behind`."""
+    """Returns the frame without its camera shake. Where it shows nothing, the result is `behind`."""
     return cv2.warpPerspective(
         rgb, homography, rgb.shape[1::-1], behind.copy(), cv2.INTER_CUBIC, cv2.BORDER_TRANSPARENT
     )
 
 
-def shown(homography: Homography, size: tuple[int, int]) -> UInt8[np.ndarray, "h w"]:
-    """1 where a stabilized frame shows something."""
+def shown_area(homography: Homography, size: tuple[int, int]) -> UInt8[np.ndarray, "h w"]:
+    """Returns a mask that is 1 where a stabilized frame shows something."""
     return cv2.erode(
         cv2.warpPerspective(np.ones(size[::-1], np.uint8), homography, size, flags=cv2.INTER_NEAREST), np.ones((5, 5))
     )

@@ -30,9 +30,8 @@ def _bleeding(rgb: Picture, alpha: Mask) -> Picture:
     if is_near.any():
         box = Box.of_mask(is_near).slices
         share = cv2.merge([alpha[box].astype(np.float32)] * 3)
-        result[box] = round_to_uint8(smooth(rgb[box] * share, BLEED) / (smooth(share, BLEED) + 1e-6)) * (
-            is_near[box][..., None] > 0
-        )
+        means = round_to_uint8(smooth(rgb[box] * share, BLEED) / (smooth(share, BLEED) + 1e-6))
+        result[box] = means * (is_near[box][..., None] > 0)
     return result
 
 
@@ -59,7 +58,7 @@ def mean_around(rgb: Picture, weight: Mask, sigma: float) -> Float32[np.ndarray,
 
 
 def smooth(image: Float32[np.ndarray, "h w 3"], sigma: float) -> Float32[np.ndarray, "h w 3"]:
-    """A Gaussian blur, computed at a small size. That is faster, and the detail cannot be computed back."""
+    """Returns a Gaussian blur, computed at a small size. That is faster, and the detail cannot be computed back."""
     size, scale = image.shape[1::-1], max(sigma / 2, 1)
     small = resized(image, tuple(max(round(side / scale), 1) for side in size))
     return resized(cv2.GaussianBlur(small, (0, 0), sigma / scale), size)

@@ -76,9 +76,8 @@ def _plan_copies(canvas: Colours, unknown: Area, usable: Area, *, shrink: int) -
     near_first = np.argsort(distances * np.random.default_rng(0).random(len(corners)), kind="stable")
     corners = corners[near_first[: min(MAX_CANDIDATES, CANDIDATES_A_PIXEL * missing.sum() + PATCH**2)]]
     features = smooth_fill(resized(_features(canvas), size), trusted)
-    candidates = sliding_window_view(features, (PATCH, PATCH, 4))[corners[:, 0], corners[:, 1], 0].reshape(
-        len(corners), -1
-    )
+    windows = sliding_window_view(features, (PATCH, PATCH, 4))
+    candidates = windows[corners[:, 0], corners[:, 1], 0].reshape(len(corners), -1)
     squares = np.square(candidates).reshape(len(corners), -1, 4).sum(axis=-1)
     copies = []
     while missing.any():
@@ -117,7 +116,10 @@ def _square(corner: np.ndarray, side: int) -> tuple[slice, slice]:
 
 
 def _paste(canvas: Colours, unknown: Area, copies: list[tuple[np.ndarray, np.ndarray]], *, side: int) -> None:
-    """Each patch takes on the brightness of what it joins, and fades into earlier patches. Changes `canvas`."""
+    """Copies the patches to their new places.
+
+    Each patch takes on the brightness of what it joins, and fades into earlier patches. Changes `canvas`.
+    """
     original = canvas.copy()
     missing = unknown.copy()
     for source, target in copies:

@@ -18,7 +18,9 @@ FAINTEST = 0.07
 
 def darkening(rgb: Picture, background: Picture, blur: float) -> Weight:
     """Returns the share of the light that each pixel has lost. It is 0 where the hue differs. `blur` is in pixels."""
-    now, lit = (cv2.GaussianBlur(one.astype(np.float32), (0, 0), blur) + np.float32(BLACK) for one in (rgb, background))
+    now, lit = (
+        cv2.GaussianBlur(image.astype(np.float32), (0, 0), blur) + np.float32(BLACK) for image in (rgb, background)
+    )
     red, green, blue = cv2.split(np.log(lit / now))
     depth = (red + green + blue) / 3
     blue = np.maximum(blue, green + SKY * (blue - green))

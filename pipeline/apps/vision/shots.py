@@ -50,7 +50,7 @@ class Shot:
         return next(iter(self.read(range(t, t + 1))))
 
     def in_order(self, frames: range) -> Iterator[Picture]:
-        """Like `read`, but the frames may also go backwards."""
+        """Yields these frames like `read`, but they may also go backwards."""
         if frames.step == 1:
             yield from self.read(frames)
             return
@@ -86,8 +86,9 @@ def pixel_hash(image: np.ndarray) -> str:
 
 
 def code_of(module: str) -> dict[str, Any]:
-    """Returns a part of a track's key if somebody has edited the code that this module reaches, as for the result of a
-    stage.
+    """Returns key fields for the edits that somebody has made to the code that this module reaches.
+
+    They go into the key of a track, as they do for the result of a stage. Without edits, there are none.
     """
     edited = fingerprint.edited_modules(fingerprint.reached_modules(module))
     return {"edited": edited} if edited else {}

@@ -22,7 +22,7 @@ FAR, NEAR = 0.12, 0.02
 Far pixels are preferred: near ones may show a shadow, or a hand that was missed."""
 ENOUGH = 5, 2
 """How many frames must show a pixel from far, or else from near."""
-ROWS = 64
+STRIP_ROWS = 64
 """The median is taken in strips, to save memory."""
 
 
@@ -46,23 +46,29 @@ class BoxView:
         return self.person.depth(self.rgb.shape)
 
 
-def background(frames: Iterable[Sample]) -> Picture:
-    """Takes frames with the distance of each pixel from the person, which is 0 where a frame shows nothing."""
-    rgb, is_known = median(frames)
+def filled_background(frames: Iterable[Sample]) -> Picture:
+    """Returns the background, in which what was never seen is filled in.
+
+    Takes frames with the distance of each pixel from the person, which is 0 where a frame shows nothing.
+    """
+    rgb, is_known = median_background(frames)
     return tiled_fill(rgb, ~is_known)
 
 
-def median(frames: Iterable[Sample]) -> tuple[Picture, Area]:
-    """Like `background`, but fills nothing in. Also returns where enough frames show it."""
+def median_background(frames: Iterable[Sample]) -> tuple[Picture, Area]:
+    """Returns the median of the frames away from the person, and where enough frames show it.
+
+    Unlike `filled_background`, it fills nothing in.
+    """
     pictures, levels = [], []
     for rgb, distance in frames:
         pictures.append(rgb)
         levels.append((distance > NEAR).astype(np.uint8) + (distance > FAR))
     level = np.stack(levels)
     used = level > ((level == 2).sum(axis=0) >= ENOUGH[0])
-    strips = (slice(top, top + ROWS) for top in range(0, level.shape[1], ROWS))
+    strips = (slice(top, top + STRIP_ROWS) for top in range(0, level.shape[1], STRIP_ROWS))
     colours = np.concatenate(
-        [_median(np.stack([rgb[rows] for rgb in pictures], axis=-1), used[:, rows]) for rows in strips]
+        [_masked_median(np.stack([rgb[rows] for rgb in pictures], axis=-1), used[:, rows]) for rows in strips]
     )
     return colours, used.sum(axis=0) >= min(ENOUGH[1], len(pictures))
 
@@ -78,13 +84,13 @@ def without_shadows(frames: Sequence[Sample], people: Sequence[Skeleton]) -> Ite
     is_free = np.stack([resized(distance, small.shape[2:0:-1]) > NEAR for _, distance in frames])
     by_brightness = np.argsort(small.sum(axis=-1, dtype=np.int32) * is_free, axis=0, kind="stable")
     bright = np.take_along_axis(small, by_brightness[None, -min(ENOUGH[0], len(frames)), ..., None], axis=0)[0]
-    for (rgb, distance), one, free, person in zip(frames, small, is_free, people, strict=True):
-        dark = (shadows.darkening(one, bright, blur=1.0) > shadows.FAINTEST) & free
+    for (rgb, distance), small_rgb, free, person in zip(frames, small, is_free, people, strict=True):
+        dark = (shadows.darkening(small_rgb, bright, blur=1.0) > shadows.FAINTEST) & free
         shadow = resized(grown(ground.at_feet(dark, person.moved(scale, 0)), 2).astype(np.uint8), size) > 0
         is_far = ~shadow & (distance > 2 * NEAR)
         yield rgb, np.where(is_far, np.float32(1), distance.clip(0, FAR))
 
 
-def _median(colours: UInt8[np.ndarray, "h w 3 t"], used: Bool[np.ndarray, "t h w"]) -> Picture:
+def _masked_median(colours: UInt8[np.ndarray, "h w 3 t"], used: Bool[np.ndarray, "t h w"]) -> Picture:
     ordered = np.sort(np.where(np.moveaxis(used, 0, -1)[:, :, None], colours, 255), axis=-1, kind="stable")
     return np.take_along_axis(ordered, (used.sum(axis=0) // 2)[..., None, None], axis=-1)[..., 0]

@@ -18,7 +18,7 @@ MARGIN = 0.11
 
 
 def following(keypoints: Float32[np.ndarray, "t 137 3"]) -> Float[np.ndarray, "t 3"]:
-    """The box moves with the person, and slowly grows and shrinks so that they fit.
+    """Returns a box for each frame. It moves with the person, and slowly grows and shrinks so that they fit.
 
     It glides through frames without them.
     """
@@ -38,7 +38,7 @@ def following(keypoints: Float32[np.ndarray, "t 137 3"]) -> Float[np.ndarray, "t
     return np.column_stack([centre, heights.clip(16)])
 
 
-def into(box: PersonBox, width: int, height: int) -> Float[np.ndarray, "2 3"]:
+def frame_to_box(box: PersonBox, width: int, height: int) -> Float[np.ndarray, "2 3"]:
     """Returns the affine map from the whole frame to a picture of the box.
 
     A picture of another shape shows its middle.
@@ -50,15 +50,14 @@ def into(box: PersonBox, width: int, height: int) -> Float[np.ndarray, "2 3"]:
 def window(box: PersonBox, shape: tuple[int, ...]) -> Box:
     """Returns the pixels of the box that are inside a frame of this shape."""
     reach = box[2] * np.array([ASPECT, 1]) / 2
-    (left, top), (right, bottom) = (
-        np.array([box[:2] - reach, box[:2] + reach]).round().astype(int).clip(0, shape[1::-1]).tolist()
-    )
+    corners = np.array([box[:2] - reach, box[:2] + reach]).round().astype(int)
+    (left, top), (right, bottom) = corners.clip(0, shape[1::-1]).tolist()
     return Box(left, top, right - left, bottom - top)
 
 
 def cut(image: np.ndarray, box: PersonBox, width: int, height: int, margin: int = 0) -> np.ndarray:
-    """`margin`: more pixels on the left and on the right."""
-    matrix = into(box, width, height)
+    """Returns a picture of the box. `margin`: more pixels on the left and on the right."""
+    matrix = frame_to_box(box, width, height)
     matrix[0, 2] += margin
     smooth = cv2.GaussianBlur(image, (0, 0), 0.35 / matrix[0, 0]) if matrix[0, 0] < 0.7 else image
     return cv2.warpAffine(
@@ -66,17 +65,17 @@ def cut(image: np.ndarray, box: PersonBox, width: int, height: int, margin: int 
     )
 
 
-def out_of(
+def points_in_frame(
     points: Float[np.ndarray, "t n 2"], boxes: Float[np.ndarray, "t 3"], width: int, height: int
 ) -> Float[np.ndarray, "t n 2"]:
     """Returns the places in the whole frame of points in pictures of the boxes."""
-    matrices = np.stack([into(box, width, height) for box in boxes])
+    matrices = np.stack([frame_to_box(box, width, height) for box in boxes])
     return (points - matrices[:, None, :, 2]) / matrices[:, :1, :1]
 
 
-def keypoints_in(
+def keypoints_in_box(
     keypoints: Float32[np.ndarray, "*people 137 3"], box: PersonBox, width: int, height: int
 ) -> Float32[np.ndarray, "*people 137 3"]:
-    matrix, score = into(box, width, height), keypoints[..., 2:]
+    matrix, score = frame_to_box(box, width, height), keypoints[..., 2:]
     places = keypoints[..., :2] @ matrix[:, :2].T + matrix[:, 2]
     return np.concatenate([np.where(score > 0, places, 0), score], axis=-1).astype(np.float32)

@@ -13,7 +13,7 @@ import numpy as np
 from jaxtyping import Float, Float32
 
 from pipeline.apps.person.figure import skeleton
-from pipeline.apps.person.figure.skeleton import END, NEEDED, RADIUS, START, Skeleton
+from pipeline.apps.person.figure.skeleton import END, RADIUS, START, USED_POINTS, Skeleton
 from pipeline.clips.sources import Footage
 from pipeline.errors import InputError
 from pipeline.frame_lists import consecutive_ranges
@@ -64,14 +64,14 @@ class Sighting:
     """The logarithm of the colour at each bone."""
 
     @classmethod
-    def of(cls, keypoints: np.ndarray, rgb: Picture) -> "Sighting":
-        (body,) = skeleton.of_frames(keypoints[None])
+    def from_keypoints(cls, keypoints: np.ndarray, rgb: Picture) -> "Sighting":
+        (body,) = skeleton.smooth_skeletons(keypoints[None])
         return cls(keypoints, body, np.log(np.median(body.colours(rgb), axis=1) + np.float32(DARK)))
 
     @property
     def points(self) -> Float[np.ndarray, "n 2"]:
         """See `tracking.DetectedPoints`."""
-        places = self.keypoints[NEEDED, :2]
+        places = self.keypoints[USED_POINTS, :2]
         return np.stack([places.min(axis=0), places.max(axis=0), *places])
 
     @property
@@ -85,11 +85,13 @@ Track = dict[int, Sighting]
 """By the number of the frame."""
 
 
-def sightings(footage: Footage, frames: Sequence[int], title: str) -> Iterator[tuple[int, Picture, list[Sighting]]]:
+def find_sightings(
+    footage: Footage, frames: Sequence[int], title: str
+) -> Iterator[tuple[int, Picture, list[Sighting]]]:
     """Yields each of these frames with its picture and everybody in it."""
     people = People(guess_outside=True)
     for t, rgb in zip(frames, track(read_ahead(footage.pictures_at(frames)), title, len(frames)), strict=True):
-        yield t, rgb, [Sighting.of(keypoints, rgb) for keypoints, _ in people.find(rgb)]
+        yield t, rgb, [Sighting.from_keypoints(keypoints, rgb) for keypoints, _ in people.find(rgb)]
 
 
 def survey(footage: Footage, marked: Marked | None) -> Track:
@@ -99,20 +101,20 @@ def survey(footage: Footage, marked: Marked | None) -> Track:
     frames.update(near_ends, (footage.num_frames - t for t in near_ends))
     if marked:
         frames.add(marked.frame)
-    return one_person(
-        {t: people for t, _, people in sightings(footage, sorted(frames), "looking for the person")}, marked
+    return identify_person(
+        {t: people for t, _, people in find_sightings(footage, sorted(frames), "looking for the person")}, marked
     )
 
 
-def one_person(found: Mapping[int, Sequence[Sighting]], marked: Marked | None) -> Track:
-    """Takes everybody in each frame. Frames that show only others are not in the result."""
+def identify_person(everybody: Mapping[int, Sequence[Sighting]], marked: Marked | None) -> Track:
+    """Returns the track of the person, given everybody in each frame. Frames that show only others are left out."""
     # then other colours only come from a turn, or from what they hold
-    is_alone = all(len(people) < 2 for people in found.values())
-    tracks = _tracks(found, is_alone=is_alone)
+    is_alone = all(len(people) < 2 for people in everybody.values())
+    tracks = _link_tracks(everybody, is_alone=is_alone)
     if not tracks:
         return {}
     differences = _differences(tracks)
-    sizes = _heights(tracks) * [len(one) for one in tracks]
+    sizes = _heights(tracks) * [len(candidate) for candidate in tracks]
     first = _marked_track(tracks, marked) if marked else int(np.argmax((1 - differences / ALIKE).clip(0) @ sizes))
     costs = np.where(differences <= ALIKE, differences + PLACE_COST * _distances(tracks), np.inf)
     person, to_person = dict(tracks[first]), costs[first]
@@ -122,7 +124,7 @@ def one_person(found: Mapping[int, Sequence[Sighting]], marked: Marked | None) -
         if np.isinf(to_person[nearest]):
             break
         remaining.remove(nearest)
-        if not _jumps(person, tracks[nearest]):
+        if not _is_too_far(person, tracks[nearest]):
             person = tracks[nearest] | person
             to_person = np.minimum(to_person, costs[nearest])
     person = dict(sorted(person.items()))
@@ -130,25 +132,30 @@ def one_person(found: Mapping[int, Sequence[Sighting]], marked: Marked | None) -
 
 
 def _without_outliers(person: Track) -> Track:
-    """Where two people overlap, the pose can slide onto the other one for a while.
+    """Drops the frames in which the clothes differ from those around that time.
 
-    Its clothes then differ from those around that time.
+    Where two people overlap, the pose can slide onto the other one for a while.
     """
     differences = {}
-    for t, one in person.items():
+    for t, sighting in person.items():
         around = {other: person[other] for other in range(t - AROUND, t + AROUND + 1) if other in person}
-        differences[t] = _differences([around, {t: one}])[0, 1]
+        differences[t] = _differences([around, {t: sighting}])[0, 1]
     limit = max(SMALLEST_OUTLIER, OUTLIER * np.median([*differences.values()]))
-    return {t: one for t, one in person.items() if differences[t] <= limit}
+    return {t: sighting for t, sighting in person.items() if differences[t] <= limit}
 
 
-def _tracks(found: Mapping[int, Sequence[Sighting]], *, is_alone: bool) -> list[Track]:
-    """A track ends at a gap, and where the clothes change at once. Somebody else may be there after that."""
-    linked = (one for frames in consecutive_ranges(found) for one in tracking.track({t: found[t] for t in frames}))
+def _link_tracks(everybody: Mapping[int, Sequence[Sighting]], *, is_alone: bool) -> list[Track]:
+    """Links the sightings of successive frames to tracks.
+
+    A track ends at a gap, and where the clothes change at once. Somebody else may be there after that.
+    """
+    linked = (
+        chain for frames in consecutive_ranges(everybody) for chain in tracking.track({t: everybody[t] for t in frames})
+    )
     tracks = list[Track]()
-    for one in linked:
-        for t, now in one.items():
-            if t - 1 not in one or (not is_alone and _differences([{t: one[t - 1]}, {t: now}])[0, 1] > ALIKE):
+    for chain in linked:
+        for t, now in chain.items():
+            if t - 1 not in chain or (not is_alone and _differences([{t: chain[t - 1]}, {t: now}])[0, 1] > ALIKE):
                 tracks.append({})
             tracks[-1][t] = now
     return tracks
@@ -156,8 +163,10 @@ def _tracks(found: Mapping[int, Sequence[Sighting]], *, is_alone: bool) -> list[
 
 def _differences(tracks: Sequence[Track]) -> Float[np.ndarray, "n n"]:
     """Compares the clothes and the height of each track with those of each other one."""
-    clothes = np.stack([np.median([one.clothes for one in some.values()], axis=0) for some in tracks])
-    weights = np.stack([np.mean([one.weights for one in some.values()], axis=0) for some in tracks])
+    clothes = np.stack(
+        [np.median([sighting.clothes for sighting in candidate.values()], axis=0) for candidate in tracks]
+    )
+    weights = np.stack([np.mean([sighting.weights for sighting in candidate.values()], axis=0) for candidate in tracks])
     rows = []
     for own, own_weights in zip(clothes, weights, strict=True):
         change, shared = clothes - own, np.minimum(weights, own_weights) + 1e-9
@@ -168,18 +177,20 @@ def _differences(tracks: Sequence[Track]) -> Float[np.ndarray, "n n"]:
 
 
 def _distances(tracks: Sequence[Track]) -> Float[np.ndarray, "n n"]:
-    """From the end of the earlier track to the start of the later one, relative to the person's height."""
-    starts, ends = (np.array([one[which(one)].body.points[NECK] for one in tracks]) for which in (min, max))
-    times, gaps = np.array([min(one) for one in tracks]), np.abs(ends[:, None] - starts)
+    """Returns how far each later track starts from the end of each earlier one, relative to the height."""
+    starts, ends = (
+        np.array([candidate[end(candidate)].body.points[NECK] for candidate in tracks]) for end in (min, max)
+    )
+    times, gaps = np.array([min(candidate) for candidate in tracks]), np.abs(ends[:, None] - starts)
     return np.where(times[:, None] < times, gaps, gaps.T) / _heights(tracks)
 
 
 def _heights(tracks: Sequence[Track]) -> Float[np.ndarray, " n"]:
-    return np.array([np.median([one.body.height for one in some.values()]) for some in tracks])
+    return np.array([np.median([sighting.body.height for sighting in candidate.values()]) for candidate in tracks])
 
 
 def _marked_track(tracks: Sequence[Track], marked: Marked) -> int:
-    bodies = {n: one[marked.frame].body for n, one in enumerate(tracks) if marked.frame in one}
+    bodies = {n: candidate[marked.frame].body for n, candidate in enumerate(tracks) if marked.frame in candidate}
     fitting = [n for n, body in bodies.items() if body.fits(marked.mask > 127)]
     if not fitting:
         raise InputError(
@@ -189,12 +200,15 @@ def _marked_track(tracks: Sequence[Track], marked: Marked) -> int:
     return max(fitting, key=lambda n: bodies[n].colours(marked.mask[..., None]).mean())
 
 
-def _jumps(person: Track, other: Track) -> bool:
-    """Whether the other track is ever too far from where the person was last seen, or is seen next."""
+def _is_too_far(person: Track, other: Track) -> bool:
+    """Returns whether the other track is ever too far from where the person was last seen, or is seen next."""
     known, torso = np.array(list(person)), [NECK, MIDDLE_OF_HIPS]
-    for t, one in other.items():
+    for t, sighting in other.items():
         nearest = int(known[np.abs(known - t).argmin()])
         body = person[nearest].body
-        if np.abs(body.points[torso] - one.body.points[torso]).mean() > (JUMP + SPEED * abs(nearest - t)) * body.height:
+        if (
+            np.abs(body.points[torso] - sighting.body.points[torso]).mean()
+            > (JUMP + SPEED * abs(nearest - t)) * body.height
+        ):
             return True
     return False

@@ -33,15 +33,16 @@ BOX_DECIMALS = 3
 """Boxes are stored with this precision."""
 
 
-def share_of(screen: Colour, rgb: np.ndarray) -> np.ndarray:
-    """Returns how much of the screen's colour is in each pixel: 1 for the screen itself, 0 or less for grey and for
-    other colours.
+def screen_share(screen: Colour, rgb: np.ndarray) -> np.ndarray:
+    """Returns how much of the screen's colour is in each pixel.
+
+    That is 1 for the screen itself, and 0 or less for grey and for other colours.
     """
     high = screen == screen.max()
     return (rgb[..., high].min(axis=-1).astype(np.float32) - rgb[..., ~high].max(axis=-1)) / np.ptp(screen)
 
 
-def screen_for(colours: UInt8[np.ndarray, "n 3"]) -> Colour:
+def choose_screen(colours: UInt8[np.ndarray, "n 3"]) -> Colour:
     """Returns the screen that is least like these colours of a person."""
     return min(SCREENS, key=lambda screen: round(float((_spill(screen, colours) > SURE[0] * np.ptp(screen)).mean()), 2))
 
@@ -56,29 +57,28 @@ def _spill(screen: Colour, rgb: np.ndarray) -> np.ndarray:
 
 
 def before_screen(rgb: Picture, cover: Float32[np.ndarray, "h w"], screen: Colour) -> Picture:
+    """Returns the picture before the screen. `cover`: how much of each pixel the person covers."""
     return cv2.blendLinear(rgb, np.broadcast_to(screen, rgb.shape).copy(), cover, 1 - cover)
 
 
-def keyed(rgb: Picture, behind: Picture, screen: Colour) -> Picture:
+def replace_screen(rgb: Picture, behind: Picture, screen: Colour) -> Picture:
     """Replaces the screen, and takes its colour out of the person's outline."""
-    colours, cover = _unmixed(rgb, screen)
+    colours, cover = _unmix_screen(rgb, screen)
     return cv2.blendLinear(colours, behind, cover, 1 - cover)
 
 
-def layer(rgb: Picture, box: boxes.PersonBox, window: Box, screen: Colour) -> Float32[np.ndarray, "h w 4"]:
-    """Returns a picture of the box in a window of the whole frame: its colours, multiplied by its matte, and that
-    matte.
-    """
-    back = cv2.invertAffineTransform(boxes.into(box, *rgb.shape[1::-1]))
+def as_layer(rgb: Picture, box: boxes.PersonBox, window: Box, screen: Colour) -> Float32[np.ndarray, "h w 4"]:
+    """Returns a picture of the box in a window of the whole frame, as RGBA with premultiplied colours."""
+    back = cv2.invertAffineTransform(boxes.frame_to_box(box, *rgb.shape[1::-1]))
     back[:, 2] -= window.left, window.top
     large = cv2.warpAffine(rgb, back, (window.width, window.height), flags=cv2.INTER_CUBIC, borderValue=screen.tolist())
-    colours, cover = _unmixed(large, screen)
+    colours, cover = _unmix_screen(large, screen)
     return cv2.cvtColor(colours, cv2.COLOR_RGB2RGBA) * cover[..., None]
 
 
-def _unmixed(rgb: Picture, screen: Colour) -> tuple[Picture, Float32[np.ndarray, "h w"]]:
+def _unmix_screen(rgb: Picture, screen: Colour) -> tuple[Picture, Float32[np.ndarray, "h w"]]:
     """Returns the colours of the person, and how much of each pixel they cover."""
-    share = share_of(screen, rgb).clip(0, SURE[1])[..., None]
+    share = screen_share(screen, rgb).clip(0, SURE[1])[..., None]
     cover = np.interp(share[..., 0], SURE, (1, 0)).astype(np.float32)
     colours, high = (rgb - share * screen) / (1 - share), screen == screen.max()
     near_outline = 1 - cv2.erode(cover, np.ones((max(3, len(rgb) // 80 | 1),) * 2, np.uint8))
@@ -86,10 +86,10 @@ def _unmixed(rgb: Picture, screen: Colour) -> tuple[Picture, Float32[np.ndarray,
     return round_to_uint8(colours - spill[..., None] * high.astype(np.float32)), cover
 
 
-def laid_over(background: Picture, rgb: Picture, box: boxes.PersonBox, screen: Colour) -> Picture:
+def paste_into_frame(background: Picture, rgb: Picture, box: boxes.PersonBox, screen: Colour) -> Picture:
     """Puts a picture of the box into the whole frame, without its screen."""
     size, whole = rgb.shape[1::-1], background.copy()
-    back = cv2.invertAffineTransform(boxes.into(box, *size))
+    back = cv2.invertAffineTransform(boxes.frame_to_box(box, *size))
     corners = np.array([(0, 0), size]) @ back[:, :2].T + back[:, 2]
     (left, top), (right, bottom) = corners.astype(int).clip(0, background.shape[1::-1]).tolist()
     if left < right and top < bottom:
@@ -97,7 +97,7 @@ def laid_over(background: Picture, rgb: Picture, box: boxes.PersonBox, screen: C
         large = cv2.warpAffine(
             rgb, back, (right - left, bottom - top), flags=cv2.INTER_CUBIC, borderValue=screen.tolist()
         )
-        whole[top:bottom, left:right] = keyed(large, whole[top:bottom, left:right], screen)
+        whole[top:bottom, left:right] = replace_screen(large, whole[top:bottom, left:right], screen)
     return whole
 
 
@@ -114,26 +114,30 @@ class Backdrop:
 
     @classmethod
     def of(cls, clip: Path) -> "Backdrop | None":
-        """Returns None for other clips."""
+        """Reads the backdrop of a clip. Returns None if the clip is not one of a cut-out person."""
         if not (clip / FILE).is_file():
             return None
         file = arrays.reading(clip / FILE)
-        about = file.attributes
+        attributes = file.attributes
         return cls(
-            file["background"][0], np.array(about["screen"], np.uint8), np.array(about["boxes"]), about.get("bars", ())
+            file["background"][0],
+            np.array(attributes["screen"], np.uint8),
+            np.array(attributes["boxes"]),
+            attributes.get("bars", ()),
         )
 
     def write(self, clip: Path, frames: range, real: Iterable[Picture] = ()) -> None:
-        about = {
+        attributes = {
             "screen": self.screen.tolist(),
             "boxes": self.boxes[frames.start : frames.stop].round(BOX_DECIMALS).tolist(),
         }
         arrays.write(
-            clip / FILE, about | ({"bars": self.bars} if self.bars else {}), background=[self.background], rgb=real
+            clip / FILE, attributes | ({"bars": self.bars} if self.bars else {}), background=[self.background], rgb=real
         )
 
     def whole(self, rgb: Picture, t: int) -> Picture:
-        return with_bars(laid_over(self.background, rgb, self.boxes[t], self.screen), self.bars)
+        """Returns frame t: the picture of its box before the background, with the bars."""
+        return with_bars(paste_into_frame(self.background, rgb, self.boxes[t], self.screen), self.bars)
 
     def made(self, synthesized: Path, first: int) -> Callable[[int], Picture]:
         """Opens the whole frames of a synthesized clip. `first` is the frame of this scene with which it begins."""
@@ -142,8 +146,8 @@ class Backdrop:
         return lambda t: self.whole(arrays.reading(synthesized / "frames.zip")["rgb"][t], first + t)
 
     def on_black(self, rgb: Picture, t: int) -> Picture:
-        """For the drawing of a pose."""
-        back = cv2.invertAffineTransform(boxes.into(self.boxes[t], *rgb.shape[1::-1]))
+        """Puts a picture of the box into a black whole frame. That is for the drawing of a pose."""
+        back = cv2.invertAffineTransform(boxes.frame_to_box(self.boxes[t], *rgb.shape[1::-1]))
         return with_bars(cv2.warpAffine(rgb, back, self.background.shape[1::-1]), self.bars)
 
 
@@ -154,18 +158,18 @@ def statistics(dataset: str, source: params.Source) -> dict[str, np.ndarray]:
     """
     folder = paths.stage(dataset, "clips")
     clips = [folder / row["clip"] for row in manifest.clips(folder, "train")]
-    scene = Backdrop.of(clips[0])
-    if not scene:
+    backdrop = Backdrop.of(clips[0])
+    if not backdrop:
         return {}
     all_boxes = np.concatenate([arrays.reading(clip / FILE).attributes["boxes"] for clip in clips])
     height, width = arrays.reading(clips[0] / "frames.zip")["rgb"].shape[1:3]
-    statistics = {
-        "background": scene.background,
-        "screen": scene.screen,
+    values = {
+        "background": backdrop.background,
+        "screen": backdrop.screen,
         "boxes": all_boxes,
         "box_size": np.array((width, height)),
     }
-    return statistics | ({"bars": np.array(scene.bars)} if scene.bars else {})
+    return values | ({"bars": np.array(backdrop.bars)} if backdrop.bars else {})
 
 
 def real_frames(clip: Path) -> arrays.ArrayView:
@@ -175,11 +179,11 @@ def real_frames(clip: Path) -> arrays.ArrayView:
 
 def before_background(clip: Path, times: range, margin: int) -> Iterator[Picture]:
     """Yields the box of each frame with the real background, wider by `margin` pixels on both sides."""
-    scene, frames = Backdrop.of(clip), arrays.reading(clip / "frames.zip")["rgb"]
-    assert scene
+    backdrop, frames = Backdrop.of(clip), arrays.reading(clip / "frames.zip")["rgb"]
+    assert backdrop
     height, width = frames.shape[1:3]
     for t in times:
-        behind = boxes.cut(scene.background, scene.boxes[t], width, height, margin)
+        behind = boxes.cut(backdrop.background, backdrop.boxes[t], width, height, margin)
         middle = np.s_[:, margin : margin + width]
-        behind[middle] = keyed(frames[t], behind[middle], scene.screen)
+        behind[middle] = replace_screen(frames[t], behind[middle], backdrop.screen)
         yield behind

@@ -17,7 +17,7 @@ from pipeline.vision.masks import Area
 from pipeline.vision.warping import sampled
 
 HEAD, TORSO, RIGHT_ARM, LEFT_ARM, RIGHT_LEG, LEFT_LEG = PARTS = range(6)
-OF_HEAD = [NOSE, *EYES, *EARS]
+HEAD_POINTS = [NOSE, *EYES, *EARS]
 FEET = [21, 19, 24, 22]
 """The heel and the big toe of each foot."""
 MIRRORED = [0, 1, 5, 6, 7, 2, 3, 4, 8, 12, 13, 14, 9, 10, 11, 16, 15, 18, 17, 22, 23, 24, 19, 20, 21]
@@ -49,8 +49,13 @@ BONES = (
 PART, START, END, RADIUS, BEYOND = (
     np.array(column, np.float32 if n > 2 else int) for n, column in enumerate(zip(*BONES, strict=True))
 )
-NEEDED = sorted({*START.tolist(), *END.tolist(), *OF_HEAD, *FEET})
-PARENTS = {NECK: NECK, **dict.fromkeys([*OF_HEAD, 2, 5, MIDDLE_OF_HIPS], NECK), 9: MIDDLE_OF_HIPS, 12: MIDDLE_OF_HIPS}
+USED_POINTS = sorted({*START.tolist(), *END.tolist(), *HEAD_POINTS, *FEET})
+PARENTS = {
+    NECK: NECK,
+    **dict.fromkeys([*HEAD_POINTS, 2, 5, MIDDLE_OF_HIPS], NECK),
+    9: MIDDLE_OF_HIPS,
+    12: MIDDLE_OF_HIPS,
+}
 PARENTS |= {bone.end: bone.start for bone in BONES[2:]} | {21: 14, 24: 11}
 """A missing point moves with its parent. Each comes after its own parent."""
 
@@ -82,7 +87,7 @@ Pixels = Complex64[np.ndarray, "h w"]
 class Skeleton:
     points: Complex64[np.ndarray, "25"]
     height: float
-    """Of the person if they stood upright, in pixels."""
+    """The height of the person if they stood upright, in pixels."""
 
     def moved(self, factor: float, offset: complex) -> "Skeleton":
         return Skeleton((self.points * factor + offset).astype(np.complex64), float(self.height * factor))
@@ -96,17 +101,17 @@ class Skeleton:
         return complex(self.points[FEET].real.mean(), self.points[FEET].imag.max())
 
     def distances(self, pixels: Pixels) -> Float32[np.ndarray, "bones h w"]:
-        """From the surface of each bone, relative to the height. They are negative inside."""
+        """Returns each pixel's distance from each bone's surface, relative to the height; negative inside."""
         start, along = self._bones()
         nearest = start + along * self._position(pixels).clip(0, 1 + BEYOND[:, None, None])
         return np.abs(pixels - nearest) / np.float32(self.height) - RADIUS[:, None, None]
 
     def depth(self, shape: tuple[int, ...]) -> Float32[np.ndarray, "_ _"]:
-        """The smallest of the `distances`, for each pixel of a picture."""
-        return enlarged(self.distances(pixels_of(shape, STEP)).min(axis=0), shape)
+        """Returns the smallest of the `distances`, for each pixel of a picture."""
+        return enlarged(self.distances(pixel_centres(shape, STEP)).min(axis=0), shape)
 
-    def shares(self, pixels: Pixels) -> Float32[np.ndarray, "bones h w"]:
-        """How much each pixel belongs to each bone. The shares of a pixel add up to 1."""
+    def bone_weights(self, pixels: Pixels) -> Float32[np.ndarray, "bones h w"]:
+        """Returns how much each pixel belongs to each bone. The shares of a pixel add up to 1."""
         distances = self.distances(pixels) / RADIUS[:, None, None]
         distances[HEAD] -= CHIN
         weights = np.exp((distances.min(axis=0) - distances) / np.float32(SOFTNESS))
@@ -118,17 +123,16 @@ class Skeleton:
         direction = np.where(along == 0, 1j, along / (np.abs(along) + 1e-6))
         spots = start + along * SPOTS.real + direction * 1j * SPOTS.imag * RADIUS[:, None, None] * self.height
         smooth = cv2.blur(image, (round(SPOT_SIZE * self.height) | 1,) * 2)
-        return np.atleast_3d(
-            sampled(smooth, np.dstack([spots[:, 0].real, spots[:, 0].imag]).astype(np.float32))
-        ).astype(np.float32)
+        places = np.dstack([spots[:, 0].real, spots[:, 0].imag]).astype(np.float32)
+        return np.atleast_3d(sampled(smooth, places)).astype(np.float32)
 
     def fits(self, outline: Area) -> bool:
-        """Whether an outline has a part of the head and of the torso. Limbs may be hidden."""
+        """Returns whether an outline has a part of the head and of the torso. Limbs may be hidden."""
         covered = self.colours(outline[..., None] * np.uint8(255)).mean(axis=(1, 2)) / 255
         return bool(covered[[HEAD, TORSO]].min() >= LEAST_COVERED)
 
-    def carried(self, pixels: Pixels, other: "Skeleton") -> Complex64[np.ndarray, "bones h w"]:
-        """Where each bone takes the pixels in the other pose.
+    def transfer(self, pixels: Pixels, other: "Skeleton") -> Complex64[np.ndarray, "bones h w"]:
+        """Returns where each bone takes the pixels in the other pose.
 
         Bones stretch, but keep their thickness. The head is rigid.
         """
@@ -141,21 +145,21 @@ class Skeleton:
         return other_start + other_along * position + (pixels - start - along * position) * turn
 
     def _around_head(self) -> Complex64[np.ndarray, " n"]:
-        return (self.points[OF_HEAD] - self.points[OF_HEAD].mean()) / self.height
+        return (self.points[HEAD_POINTS] - self.points[HEAD_POINTS].mean()) / self.height
 
     def _bones(self) -> tuple[Complex64[np.ndarray, "bones 1 1"], Complex64[np.ndarray, "bones 1 1"]]:
-        """The start of each bone, and the vector to its end. The head is a point."""
+        """Returns the start of each bone, and the vector to its end. The head is a point."""
         start, along = self.points[START], self.points[END] - self.points[START]
-        start[HEAD], along[HEAD] = (self.points[OF_HEAD].mean() + self.points[list(EARS)].mean()) / 2, 0
+        start[HEAD], along[HEAD] = (self.points[HEAD_POINTS].mean() + self.points[list(EARS)].mean()) / 2, 0
         return start[:, None, None], along[:, None, None]
 
     def _position(self, pixels: Pixels) -> Float32[np.ndarray, "bones h w"]:
-        """Along each bone: 0 at its start, and 1 at its end."""
+        """Returns where each pixel lies along each bone: 0 at its start, and 1 at its end."""
         start, along = self._bones()
         return ((pixels - start) * along.conj()).real / (np.abs(along) ** 2 + 1e-6)
 
 
-def of_frames(keypoints: Float32[np.ndarray, "t 137 3"]) -> list[Skeleton]:
+def smooth_skeletons(keypoints: Float32[np.ndarray, "t 137 3"]) -> list[Skeleton]:
     """Returns skeletons that move smoothly, also through frames in which points are missing."""
     places, is_seen = keypoints[:, BODY, 0] + 1j * keypoints[:, BODY, 1], keypoints[:, BODY, 2] > 0
 
@@ -163,43 +167,44 @@ def of_frames(keypoints: Float32[np.ndarray, "t 137 3"]) -> list[Skeleton]:
         return np.interp(range(len(values)), np.flatnonzero(known), values[known]) if known.any() else 0 * values
 
     points = np.zeros_like(places)
-    points[:] = in_all_frames((places * is_seen).sum(axis=1) / is_seen.sum(axis=1).clip(1), is_seen.sum(axis=1) > 0)[
-        :, None
-    ]
+    centres = (places * is_seen).sum(axis=1) / is_seen.sum(axis=1).clip(1)
+    points[:] = in_all_frames(centres, is_seen.sum(axis=1) > 0)[:, None]
     for n, parent in PARENTS.items():  # a point that is never seen stays at its parent
         points[:, n] = points[:, parent] + in_all_frames(places[:, n] - points[:, parent], is_seen[:, n])
     points = scipy.ndimage.gaussian_filter1d(points, JITTER, axis=0, mode="nearest")
     legs = [np.abs(np.diff(points[:, hip : hip + 3])).sum(axis=1) for hip in (9, 12)]
     torso = np.abs(points[:, NECK] - points[:, MIDDLE_OF_HIPS])
     heights = (torso + np.max([*legs, torso], axis=0)) / TORSO_AND_LEG
-    heights = scipy.ndimage.gaussian_filter1d(
-        scipy.ndimage.percentile_filter(heights, 80, 45, mode="nearest"), 10, mode="nearest"
-    )
+    heights = scipy.ndimage.percentile_filter(heights, 80, 45, mode="nearest")
+    heights = scipy.ndimage.gaussian_filter1d(heights, 10, mode="nearest")
     return list(map(Skeleton, points, heights.clip(8).tolist()))
 
 
-def of_parts(values: Float32[np.ndarray, "bones h w"]) -> Float32[np.ndarray, "parts h w"]:
+def sum_by_body_part(values: Float32[np.ndarray, "bones h w"]) -> Float32[np.ndarray, "parts h w"]:
     """Adds up the bones of each part."""
     return np.stack([values[part == PART].sum(axis=0) for part in PARTS])
 
 
-def unusual(colours: Float32[np.ndarray, "t bones spots c"]) -> Float32[np.ndarray, "t bones"]:
-    """In levels: how much more than usual a spot of each bone differs from its median, as when a ball is before it."""
+def unusualness(colours: Float32[np.ndarray, "t bones spots c"]) -> Float32[np.ndarray, "t bones"]:
+    """Returns how much more than usual a spot of each bone differs from its median, in levels.
+
+    That is high when something, such as a ball, is before the bone.
+    """
     differences = np.abs(colours - np.median(colours, axis=0)).max(axis=-1)
     return (differences - 2 * np.median(differences, axis=0)).clip(0).max(axis=-1)
 
 
 def share_seen(keypoints: Float32[np.ndarray, "137 3"]) -> float:
-    """The share of the points that are inside the picture: 1 if the person is seen from head to feet."""
-    return float((keypoints[NEEDED, 2] >= MIN_SCORE).mean())
+    """Returns the share of the points that are inside the picture: 1 if the person is seen from head to feet."""
+    return float((keypoints[USED_POINTS, 2] >= MIN_SCORE).mean())
 
 
-def pixels_of(shape: tuple[int, ...], step: int = 1) -> Pixels:
-    """The centres of squares of `step` pixels that cover a picture."""
+def pixel_centres(shape: tuple[int, ...], step: int = 1) -> Pixels:
+    """Returns the centres of squares of `step` pixels that cover a picture."""
     y, x = (np.arange(0, side, step) + (step - 1) / 2 for side in shape[:2])
     return (x + 1j * y[:, None]).astype(np.complex64)
 
 
 def enlarged(values: np.ndarray, shape: tuple[int, ...]) -> np.ndarray:
-    """Interpolates values at `pixels_of(shape, STEP)` for all pixels."""
+    """Interpolates values at `pixel_centres(shape, STEP)` for all pixels."""
     return cv2.resize(values, None, fx=STEP, fy=STEP)[: shape[0], : shape[1]]

@@ -14,7 +14,7 @@ BLURS = (2.0, 0.8)
 """Blurred images find a larger motion, and sharp ones a more exact one."""
 
 
-def some_points(area: Area) -> Points:
+def spread_points(area: Area) -> Points:
     """Returns x and y of evenly spread pixels of an area."""
     points = np.argwhere(area)[:, ::-1].astype(np.float32)
     return points[np.linspace(0, len(points) - 1, min(len(points), MOST_POINTS)).astype(int)]

@@ -56,7 +56,7 @@ FRESH_SIGMA = 2.4
 class BackgroundKeyframe:
     picture: Picture
     layout: GuideLayout
-    """Without its objects."""
+    """The frame without its objects."""
     shown: Guide
     """The guide of the real pixels in the picture."""
     warp_blur: Float32[np.ndarray, "h w"]
@@ -66,7 +66,7 @@ class BackgroundKeyframe:
 
 @dataclass(frozen=True)
 class PixelCandidate:
-    """Real pixels that a part of the keyframe could take."""
+    """Real pixels that a region of the keyframe could take."""
 
     guide: Guide
     cost_factor: Float32[np.ndarray, "h w"] | float
@@ -87,14 +87,14 @@ class Compositor:
     def keyframe(
         self, layout: GuideLayout, last: BackgroundKeyframe | None = None, flow: Flow | None = None
     ) -> BackgroundKeyframe:
-        """`flow` leads from this frame to the `last` keyframe."""
+        """Makes the keyframe for a frame. `flow` leads from this frame to the `last` keyframe."""
         visible = (~layout.near_objects).astype(np.float32)  # behind objects, any background will do
         layout = layout.background()
         colours, candidates = layout.rgb, []
         if last and flow is not None:
             old = warped(resized(last.picture, self.references.guide_size).astype(np.float32), flow)
             colours = mixed(colours, old, stays_inside(flow).astype(np.float32))
-            candidates.append(_carried(last, flow))
+            candidates.append(_warped_candidate(last, flow))
         wanted = layout.guide(colours)
         candidates += self._piece_candidates(wanted, layout, visible > 0)
         patches = self._patches.cover(wanted, np.ones_like(layout.objects))
@@ -103,24 +103,26 @@ class Compositor:
             PixelCandidate(patches.small(self.references.guides), PATCH_COST, lambda box: of_patches[box.slices])
         )
 
-        weights = _choose(candidates, wanted, visible, PATCH_PENALTY * self.references.generator_error)
-        shown = np.einsum("nhw,nhwc->hwc", weights, np.stack([one.guide for one in candidates]))
-        warp_blur = np.sum([weight * one.warp_blur for one, weight in zip(candidates, weights, strict=True)], axis=0)
+        weights = _candidate_weights(candidates, wanted, visible, PATCH_PENALTY * self.references.generator_error)
+        shown = np.einsum("nhw,nhwc->hwc", weights, np.stack([candidate.guide for candidate in candidates]))
+        warp_blur = np.sum(
+            [weight * candidate.warp_blur for candidate, weight in zip(candidates, weights, strict=True)], axis=0
+        )
         picture = self._composed(candidates, weights)
-        picture += COLOUR_SHARE * self._missing(picture, layout, visible, COLOUR_SIGMA)
+        picture += COLOUR_SHARE * self._colour_correction(picture, layout, visible, COLOUR_SIGMA)
         wrong = resized(blurred(wrong_class(shown, wanted, visible).astype(np.float32), 0.8), self.references.size)
         picture = mixed(picture, enlarged(layout.rgb, self.references.size), wrong)
         unknown = self._may_fall_back and is_unknown(shown, wanted, visible, was_unknown=bool(last and last.is_unknown))
         return BackgroundKeyframe(round_to_uint8(picture), layout, shown, warp_blur, unknown)
 
-    def patched(self, picture: Colours, layout: GuideLayout, opacity: Weight) -> Colours:
+    def add_patches(self, picture: Colours, layout: GuideLayout, opacity: Weight) -> Colours:
         """Lays patches over a large frame. Where they do not fit, it is the enlarged frame."""
         if not opacity.any():
             return picture
         wanted, size = layout.guide(layout.rgb), self.references.size
         patches = self._patches.cover(wanted, grown(opacity > 0, 1))
         fresh = patches.large(self.references)
-        fresh += self._missing(fresh, layout, opacity, FRESH_SIGMA)
+        fresh += self._colour_correction(fresh, layout, opacity, FRESH_SIGMA)
         misfit = blurred(
             squared_difference(patches.small(self.references.guides)[..., SHAPES], layout.shapes) * opacity, 1.5
         )
@@ -128,18 +130,15 @@ class Compositor:
         return mixed(picture, fresh, resized(opacity, size))
 
     def _piece_candidates(self, wanted: Guide, layout: GuideLayout, visible: Area) -> list[PixelCandidate]:
-        regions, candidates = [region for region in _regions(layout) if (region & visible).any()], []
-        for region, piece in zip(
-            regions, self._pieces.best(wanted, [region & visible for region in regions]), strict=True
-        ):
+        regions = [region for region in _regions(layout) if (region & visible).any()]
+        pieces = self._pieces.best(wanted, [region & visible for region in regions])
+        candidates = []
+        for region, piece in zip(regions, pieces, strict=True):
             points = piece.points(*region.shape)
             usable = grown(region, 3) & is_inside(points, region.shape)
             guide = sampled(self.references.guides[piece.reference], points)
-            candidates.append(
-                PixelCandidate(
-                    guide, np.where(usable, 1, np.inf).astype(np.float32), partial(piece.large, self.references)
-                )
-            )
+            cost_factor = np.where(usable, 1, np.inf).astype(np.float32)
+            candidates.append(PixelCandidate(guide, cost_factor, partial(piece.large, self.references)))
         return candidates
 
     def _composed(self, candidates: list[PixelCandidate], weights: Float32[np.ndarray, "n h w"]) -> Colours:
@@ -151,7 +150,7 @@ class Compositor:
                 picture[box.slices] += candidate.large(box) * weight[box.slices][..., None]
         return picture
 
-    def _missing(self, picture: Colours, layout: GuideLayout, used: Weight, sigma: float) -> Colours:
+    def _colour_correction(self, picture: Colours, layout: GuideLayout, used: Weight, sigma: float) -> Colours:
         """Returns the blurred difference of the generated frame and a large picture. `used`: where both are valid."""
         missing = (layout.rgb - resized(picture, self.references.guide_size)) * used[..., None]
         return enlarged(blurred(missing, sigma) / (blurred(used, sigma)[..., None] + 0.01), self.references.size)
@@ -163,21 +162,22 @@ def _regions(layout: GuideLayout) -> list[Area]:
     for label in np.unique(layout.label):
         area = layout.label == label
         # a pole or a marking does not divide a region
-        count, parts = cv2.connectedComponents(grown(area, 2).astype(np.uint8))
-        regions += [region for n in range(1, count) if (region := area & (parts == n)).sum() >= SMALLEST_REGION]
+        count, components = cv2.connectedComponents(grown(area, 2).astype(np.uint8))
+        regions += [region for n in range(1, count) if (region := area & (components == n)).sum() >= SMALLEST_REGION]
     largest = sorted(regions, key=lambda region: -region.sum())[:MOST_REGIONS]
     return [np.ones_like(layout.objects), *(grown(region, 2) for region in largest)]
 
 
-def _carried(last: BackgroundKeyframe, flow: Flow) -> PixelCandidate:
-    warp_blur = warped(last.warp_blur, flow) + BLUR_PER_KEYFRAME + BLUR_PER_ZOOM * zoom_of(flow)
+def _warped_candidate(last: BackgroundKeyframe, flow: Flow) -> PixelCandidate:
+    """Returns the last keyframe, moved by the flow, as a candidate."""
+    warp_blur = warped(last.warp_blur, flow) + BLUR_PER_KEYFRAME + BLUR_PER_ZOOM * log_zoom(flow)
     factor = np.where(stays_inside(flow), CARRIED_COST * np.exp(np.minimum(warp_blur, 10)), np.inf).astype(np.float32)
     return PixelCandidate(
         warped(last.shown, flow), factor, lambda box: warped(last.picture, flow, cv2.INTER_CUBIC)[box.slices], warp_blur
     )
 
 
-def zoom_of(flow: Flow) -> Float32[np.ndarray, "h w"]:
+def log_zoom(flow: Flow) -> Float32[np.ndarray, "h w"]:
     """Returns the logarithm of the largest stretch, across or down, of a picture that is warped by this flow.
 
     0 if it shrinks.
@@ -186,7 +186,7 @@ def zoom_of(flow: Flow) -> Float32[np.ndarray, "h w"]:
     return blurred(-np.log(step.clip(0.1, 1)), 2)
 
 
-def _choose(
+def _candidate_weights(
     candidates: list[PixelCandidate], wanted: Guide, visible: Weight, patch_penalty: float
 ) -> Float32[np.ndarray, "n h w"]:
     """Returns the weight of each candidate; patches are the last.
@@ -194,10 +194,10 @@ def _choose(
     The misfit is smoothed, so that one of them wins a larger area; only its border is soft.
     """
     costs = []
-    for one in candidates:
-        misfit = squared_difference(one.guide, wanted) * visible
-        of_objects = np.square(one.guide[..., OBJECTS])
-        costs.append((blurred(misfit, 4) + blurred(misfit, 1) / 2 + 4 * of_objects + FLOOR) * one.cost_factor)
+    for candidate in candidates:
+        misfit = squared_difference(candidate.guide, wanted) * visible
+        of_objects = np.square(candidate.guide[..., OBJECTS])
+        costs.append((blurred(misfit, 4) + blurred(misfit, 1) / 2 + 4 * of_objects + FLOOR) * candidate.cost_factor)
     costs[-1] += patch_penalty
     best = np.argmin(costs, axis=0)
     weights = np.stack([cv2.blur((best == n).astype(np.float32), (3, 3)) for n in range(len(candidates))])

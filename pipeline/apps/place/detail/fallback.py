@@ -1,5 +1,6 @@
-"""Says where the enlarged frame is better than real pixels: in a place that no reference shows, and where they have the
-wrong class.
+"""Says where the enlarged frame is better than real pixels.
+
+That is in a place that no reference shows, and where the real pixels have the wrong class.
 
 A pixel shows one or the other. A mix of both has each wheel and window twice.
 """
@@ -22,7 +23,7 @@ Classes that were found in the footage can look alike."""
 
 
 def has_learned(references: PlaceReferences) -> bool:
-    """Whether the generator explains half of the variance of its own training frames.
+    """Returns whether the generator explains half of the variance of its own training frames.
 
     Otherwise, any real pixels look better.
     """
@@ -30,7 +31,9 @@ def has_learned(references: PlaceReferences) -> bool:
 
 
 def is_unknown(shown: Guide, wanted: Guide, visible: Weight, *, was_unknown: bool) -> bool:
-    """Whether the references lack this place. `shown`: the guide of the real pixels. `visible`: 0 behind objects.
+    """Returns whether the references lack this place.
+
+    `shown`: the guide of the real pixels. `visible`: 0 behind objects.
 
     misfit = sqrt(share of the pixels with a wrong class * |a - b|^2 / (|a|^2 + |b|^2)), where a and b are the structure
     of both guides

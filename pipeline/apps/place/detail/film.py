@@ -15,7 +15,7 @@ import numpy as np
 from jaxtyping import Float32
 
 from pipeline.apps.place.detail import motion
-from pipeline.apps.place.detail.background import BackgroundKeyframe, Compositor, zoom_of
+from pipeline.apps.place.detail.background import BackgroundKeyframe, Compositor, log_zoom
 from pipeline.apps.place.detail.guides import GuideLayout, SmallFrame, blurred, enlarged, ramp, squared_difference
 from pipeline.apps.place.detail.objects import ObjectPainter
 from pipeline.apps.place.detail.references import PlaceReferences
@@ -53,28 +53,28 @@ class Warped:
     """1 where it is wrong, because the flow has missed something."""
 
     @classmethod
-    def of(cls, keyframe: BackgroundKeyframe) -> "Warped":
+    def from_keyframe(cls, keyframe: BackgroundKeyframe) -> "Warped":
         return cls(keyframe.picture.astype(np.float32), np.zeros_like(keyframe.warp_blur))
 
 
 def film(references: PlaceReferences, frames: Iterable[SmallFrame]) -> Iterator[Picture]:
     """Yields a frame at the size of the references for each small one."""
-    steps = _steps(references, frames)
+    steps = _with_flow(references, frames)
     if not (first := next(steps, None)):
         return
     compositor, objects = Compositor(references), ObjectPainter(references)
 
-    def finished(step: GeneratedStep, background: Warped) -> Picture:
+    def finish_frame(step: GeneratedStep, background: Warped) -> Picture:
         without_view = ramp(blurred(objects.place(step.layout).astype(np.float32), 0.8), 0.1, 0.5)
         fresh = np.maximum(background.occlusion * ~step.layout.near_objects, without_view)
-        picture = compositor.patched(background.picture, step.layout, fresh)
+        picture = compositor.add_patches(background.picture, step.layout, fresh)
         objects.draw(picture)
         return round_to_uint8(picture)
 
     last = compositor.keyframe(first.layout)
     waiting = [first]  # it falls back together with the frames after it, or a single sharp frame would flash
     while (group := list(islice(steps, KEYFRAME_EVERY))) or waiting:
-        to_last = list(accumulate((step.flow for step in group), _chained))
+        to_last = list(accumulate((step.flow for step in group), _chain_flows))
         following = compositor.keyframe(group[-1].layout, last, to_last[-1]) if group else last
         if last.is_unknown or following.is_unknown:
             notice(
@@ -83,22 +83,22 @@ def film(references: PlaceReferences, frames: Iterable[SmallFrame]) -> Iterator[
             )
             yield from (enlarged(step.generated, references.size) for step in waiting + group)
         else:
-            yield from (finished(step, Warped.of(last)) for step in waiting)
-            yield from map(finished, group, _backgrounds(group, last, following, to_last))
+            yield from (finish_frame(step, Warped.from_keyframe(last)) for step in waiting)
+            yield from map(finish_frame, group, _backgrounds(group, last, following, to_last))
         last, waiting = following, []
 
 
 def _backgrounds(
     group: list[GeneratedStep], last: BackgroundKeyframe, following: BackgroundKeyframe, to_last: list[Flow]
 ) -> Iterator[Warped]:
-    to_next = list(accumulate((inverse(step.flow) for step in group[:0:-1]), _chained))[::-1]
+    to_next = list(accumulate((inverse(step.flow) for step in group[:0:-1]), _chain_flows))[::-1]
     for n, step in enumerate(group[:-1]):
         share = (n + 1) / len(group)
-        yield _between(step.layout.background(), (last, to_last[n], 1 - share), (following, to_next[n], share))
-    yield Warped.of(following)
+        yield _mix_keyframes(step.layout.background(), (last, to_last[n], 1 - share), (following, to_next[n], share))
+    yield Warped.from_keyframe(following)
 
 
-def _steps(references: PlaceReferences, frames: Iterable[SmallFrame]) -> Iterator[GeneratedStep]:
+def _with_flow(references: PlaceReferences, frames: Iterable[SmallFrame]) -> Iterator[GeneratedStep]:
     camera = motion.LabelFlow(references.motion)
     before: tuple[SmallFrame, GuideLayout] | None = None
     for frame in frames:
@@ -108,29 +108,29 @@ def _steps(references: PlaceReferences, frames: Iterable[SmallFrame]) -> Iterato
         elif frame.filmed is None or before[0].filmed is None:
             flow = camera.flow(layout, before[1])
         else:
-            flow = motion.measured(frame.filmed, before[0].filmed, layout.objects | before[1].objects)
+            flow = motion.measure_flow(frame.filmed, before[0].filmed, layout.objects | before[1].objects)
         yield GeneratedStep(frame.rgb, layout, flow)
         before = frame, layout
 
 
-def _chained(further: Flow, first: Flow) -> Flow:
+def _chain_flows(further: Flow, first: Flow) -> Flow:
     return first + warped(further, first)
 
 
-def _between(layout: GuideLayout, *sides: tuple[BackgroundKeyframe, Flow, float]) -> Warped:
+def _mix_keyframes(layout: GuideLayout, *sides: tuple[BackgroundKeyframe, Flow, float]) -> Warped:
     """Mixes two keyframes, each with the flow to it and its share.
 
     The one that fits better, and is stretched less, counts more.
     """
     pictures, errors, weights = [], [], []
-    thin = _thin(layout)
+    thin = _thin_contrast(layout)
     thin_limit = THIN_CHANGED + np.square(STANDS_OUT * _texture(layout))
     for keyframe, flow, share in sides:
         outside = blurred((~stays_inside(flow)).astype(np.float32), 1)
         change = blurred(squared_difference(warped(keyframe.layout.shapes, flow), layout.shapes), 1)
-        thin_change = blurred(np.square(warped(_thin(keyframe.layout), flow) - thin), 1)
+        thin_change = blurred(np.square(warped(_thin_contrast(keyframe.layout), flow) - thin), 1)
         errors.append(change / ALL_CHANGED + thin_change / thin_limit + 2 * outside)
-        weights.append(share**2 * np.exp(-2 * zoom_of(flow)) / (1 + blurred(change, 3) / CHANGED + 8 * outside) ** 3)
+        weights.append(share**2 * np.exp(-2 * log_zoom(flow)) / (1 + blurred(change, 3) / CHANGED + 8 * outside) ** 3)
         pictures.append(warped(keyframe.picture, flow, cv2.INTER_CUBIC).astype(np.float32))
     of_second = weights[1] / (weights[0] + weights[1])
     is_wrong = (1 - of_second) * errors[0] + of_second * errors[1] > 1
@@ -139,7 +139,7 @@ def _between(layout: GuideLayout, *sides: tuple[BackgroundKeyframe, Flow, float]
     return Warped(picture, occlusion)
 
 
-def _thin(layout: GuideLayout) -> Float32[np.ndarray, "h w"]:
+def _thin_contrast(layout: GuideLayout) -> Float32[np.ndarray, "h w"]:
     """Returns how much lighter or darker each pixel is than most of those around it.
 
     That is 0 at the border of a large area.
@@ -149,6 +149,6 @@ def _thin(layout: GuideLayout) -> Float32[np.ndarray, "h w"]:
 
 
 def _texture(layout: GuideLayout) -> Float32[np.ndarray, "h w"]:
-    """In levels: the median of the fine detail around each pixel. A single line does not raise it."""
+    """Returns the median of the fine detail around each pixel, in levels. A single line does not raise it."""
     grey = layout.rgb.mean(axis=-1)
     return cv2.medianBlur(round_to_uint8(4 * np.abs(grey - blurred(grey, 1))), 21) / np.float32(4)

@@ -58,9 +58,9 @@ class GuideLayout:
     objects: Area
 
     @classmethod
-    def of(cls, frame: SmallFrame, size: tuple[int, int], object_classes: Sequence[int]) -> "GuideLayout":
-        ids = frame.label, np.zeros_like(frame.label) if frame.instance is None else frame.instance
-        label, instance = (cv2.resize(one, size, interpolation=cv2.INTER_NEAREST_EXACT) for one in ids)
+    def from_frame(cls, frame: SmallFrame, size: tuple[int, int], object_classes: Sequence[int]) -> "GuideLayout":
+        ids = frame.label, (np.zeros_like(frame.label) if frame.instance is None else frame.instance)
+        label, instance = (cv2.resize(id_map, size, interpolation=cv2.INTER_NEAREST_EXACT) for id_map in ids)
         return cls(resized(frame.rgb, size).astype(np.float32), label, instance, np.isin(label, object_classes))
 
     @property
@@ -96,9 +96,9 @@ def blurred(image: np.ndarray, sigma: float) -> np.ndarray:
     return cv2.GaussianBlur(image, (0, 0), sigma)
 
 
-def squared_difference(one: np.ndarray, other: np.ndarray) -> Float32[np.ndarray, "*_"]:
-    """Sums over the last axis."""
-    difference = one - other
+def squared_difference(first: np.ndarray, second: np.ndarray) -> Float32[np.ndarray, "*_"]:
+    """Returns the squared difference, summed over the last axis."""
+    difference = first - second
     return np.einsum("...c,...c->...", difference, difference)
 
 

@@ -24,7 +24,7 @@ INERTIA = 0.6
 """The share of its speed and turn that the camera keeps from one frame to the next. Found labels flicker."""
 
 
-def measured(frame: Picture, before: Picture, objects: Area) -> Flow:
+def measure_flow(frame: Picture, before: Picture, objects: Area) -> Flow:
     """Returns the flow between two real frames, at the size of `objects`.
 
     Behind these, it is continued from the sides.
@@ -50,8 +50,8 @@ class MeanFlow:
     """The last one is for all other classes."""
 
     @classmethod
-    def of(cls, examples: Iterable[tuple[GuideLayout, Flow, Picture]]) -> "MeanFlow":
-        """Takes frames with their flow and their real pixels.
+    def from_examples(cls, examples: Iterable[tuple[GuideLayout, Flow, Picture]]) -> "MeanFlow":
+        """Averages the flow of frames, each given with its flow and its real pixels.
 
         The flow counts where they have texture, which is where it can be seen.
         """
@@ -90,7 +90,7 @@ class LabelFlow:
         visible = ~(frame.near_objects | before.near_objects)
         if np.array_equal(now.label, earlier.label) or not visible.any():
             return np.zeros_like(mean)  # the camera stands
-        points = alignment.some_points(visible)
+        points = alignment.spread_points(visible)
         x, y = points.astype(int).T
         basis = np.concatenate([mean[y, x, :, None], np.broadcast_to(np.eye(2), (len(points), 2, 2))], axis=-1)
         change = alignment.fit(

@@ -66,11 +66,11 @@ class Outline:
     colours: Float32[np.ndarray, "side side 3"]
 
     @classmethod
-    def of(cls, label: int, area: Area, rgb: Colours) -> "Outline":
+    def from_area(cls, label: int, area: Area, rgb: Colours) -> "Outline":
         box = Box.of_mask(area)
         shape, colours = (
-            cv2.resize(one[box.slices], (THUMBNAIL,) * 2, interpolation=cv2.INTER_AREA)
-            for one in (area.astype(np.float32), rgb)
+            cv2.resize(image[box.slices], (THUMBNAIL,) * 2, interpolation=cv2.INTER_AREA)
+            for image in (area.astype(np.float32), rgb)
         )
         return cls(label, area, box.centre + np.outer([-0.5, 0.5], box.size), shape, colours)
 
@@ -93,12 +93,12 @@ class Outline:
         return int(columns[np.argmin(self.area.sum(axis=0)[columns] / self.size[1] + 2 * from_middle**2)])
 
     def divided(self, cuts: list[float], rgb: Colours) -> list["Outline"]:
-        """Returns the parts between these columns. Cars that touch have one outline."""
+        """Returns the segments between these columns. Cars that touch have one outline."""
         number = np.searchsorted(cuts, np.arange(self.area.shape[1]) + 0.5)
         return [
-            Outline.of(self.label, part, rgb)
+            Outline.from_area(self.label, segment, rgb)
             for n in range(len(cuts) + 1)
-            if (part := self.area & (number == n)).sum() >= SMALLEST
+            if (segment := self.area & (number == n)).sum() >= SMALLEST
         ]
 
 
@@ -111,18 +111,22 @@ class ObjectView:
 
 
 @dataclass(frozen=True)
-class Placed:
+class PlacedObject:
+    """An object of the frame, and the view that is drawn for it."""
+
     outline: Outline
     view: ObjectView
 
 
-def outlines(layout: GuideLayout, rgb: Colours) -> Iterator[Outline]:
+def find_outlines(layout: GuideLayout, rgb: Colours) -> Iterator[Outline]:
     ids = np.where(layout.objects, layout.label.astype(np.int64) << 32 | layout.instance, -1)
-    for one in np.unique(ids[layout.objects]).tolist():
-        area = ids == one
-        count, parts = cv2.connectedComponents(grown(area, 1).astype(np.uint8))
+    for object_id in np.unique(ids[layout.objects]).tolist():
+        area = ids == object_id
+        count, components = cv2.connectedComponents(grown(area, 1).astype(np.uint8))
         yield from (
-            Outline.of(one >> 32, part, rgb) for n in range(1, count) if (part := area & (parts == n)).sum() >= SMALLEST
+            Outline.from_area(object_id >> 32, component, rgb)
+            for n in range(1, count)
+            if (component := area & (components == n)).sum() >= SMALLEST
         )
 
 
@@ -133,85 +137,90 @@ class ObjectPainter:
         self._references = references
         self._views: dict[int, list[ObjectView]] = {}
         for n, (layout, colours) in enumerate(zip(references.layouts, references.colours, strict=True)):
-            for outline in outlines(layout, colours):
+            for outline in find_outlines(layout, colours):
                 self._views.setdefault(outline.label, []).append(ObjectView(n, outline))
-        self._placed = list[Placed]()
+        self._placed = list[PlacedObject]()
 
     def place(self, layout: GuideLayout) -> Area:
         """Chooses the views for the next frame.
 
         Returns the objects that no view fits, and the parts that their views lack.
         """
-        placed = [one for outline in outlines(layout, layout.rgb) for one in self._with_views(outline, layout.rgb)]
+        placed = [
+            placed_object
+            for outline in find_outlines(layout, layout.rgb)
+            for placed_object in self._with_views(outline, layout.rgb)
+        ]
         # nearer ones stand lower, and are drawn later
-        self._placed = sorted(placed, key=lambda one: one.outline.corners[1, 1])
+        self._placed = sorted(placed, key=lambda placed_object: placed_object.outline.corners[1, 1])
         without_view = layout.objects.copy()
-        for one in placed:
-            lacking = one.outline.area & (self._matte(one.outline, one.view) < 0.5)
-            radius = SLIVER[one.outline.kind]
-            without_view &= ~one.outline.area | (
-                lacking & (dilated(eroded(lacking.astype(np.uint8), radius), radius + 1) > 0)
-            )
+        for placed_object in placed:
+            lacking = placed_object.outline.area & (self._matte(placed_object.outline, placed_object.view) < 0.5)
+            radius = SLIVER[placed_object.outline.kind]
+            is_thick = dilated(eroded(lacking.astype(np.uint8), radius), radius + 1) > 0
+            without_view &= ~placed_object.outline.area | (lacking & is_thick)
         return without_view
 
     def draw(self, picture: Colours) -> None:
-        for one in self._placed:
+        for placed in self._placed:
             box = Box.of_points(
-                one.outline.corners * self._references.scale,
+                placed.outline.corners * self._references.scale,
                 picture.shape,
                 margin=4 * float(self._references.scale.max()),
             )
-            picture[box.slices] = self._drawn(picture, box, one.outline, one.view)
+            picture[box.slices] = self._drawn(picture, box, placed.outline, placed.view)
 
-    def _with_views(self, outline: Outline, rgb: Colours) -> list[Placed]:
-        """An outline is divided between the objects that were there in the frame before, or else if it is too wide for
-        any view.
+    def _with_views(self, outline: Outline, rgb: Colours) -> list[PlacedObject]:
+        """Returns the objects in an outline, each with its view.
+
+        An outline is divided between the objects that were there in the frame before, or else if it is too wide for any
+        view.
         """
-        before = [one.outline for one in self._placed if one.outline.label == outline.label]
-        inside = [one.corners[:, 0] for one in before if outline.area[*one.corners.mean(axis=0).astype(int)[::-1]]]
+        before = [earlier.outline for earlier in self._placed if earlier.outline.label == outline.label]
+        inside = [
+            earlier.corners[:, 0] for earlier in before if outline.area[*earlier.corners.mean(axis=0).astype(int)[::-1]]
+        ]
         cuts = [(left[1] + right[0]) / 2 for left, right in pairwise(sorted(inside, key=sum))]
-        placed = list[Placed]()
-        for part in outline.divided(sorted(cuts), rgb):
-            found = [self._with_view(part)]
-            if not found[0] and part.size[0] > 1.5 * part.size[1]:
-                found = [self._with_view(half) for half in part.divided([part.split_column()], rgb)]
-            placed += filter(None, found)
+        placed = list[PlacedObject]()
+        for segment in outline.divided(sorted(cuts), rgb):
+            matches = [self._with_view(segment)]
+            if not matches[0] and segment.size[0] > 1.5 * segment.size[1]:
+                matches = [self._with_view(half) for half in segment.divided([segment.split_column()], rgb)]
+            placed += filter(None, matches)
         return placed
 
-    def _with_view(self, outline: Outline) -> Placed | None:
-        before = self._before(outline)
+    def _with_view(self, outline: Outline) -> PlacedObject | None:
+        before = self._in_frame_before(outline)
         views = self._views.get(outline.label, [])
-        costs = [_cost(view, outline, before.view if before else None) for view in views]
+        costs = [_view_cost(view, outline, before.view if before else None) for view in views]
         if not np.isfinite(costs).any():
             return None
         view = views[np.argmin(costs)]
         if not before:
-            return Placed(outline, view)
+            return PlacedObject(outline, view)
         moved = outline.corners - before.outline.corners
         shift = moved.mean(axis=0)
         growth = (moved - shift) * (RIGID_GAIN if outline.kind == "rigid" else 1)
         outline = replace(
             outline, corners=before.outline.corners + growth + shift * np.clip(np.abs(shift) / JITTER, 0.3, 1)
         )
-        return Placed(outline, view)
+        return PlacedObject(outline, view)
 
-    def _before(self, outline: Outline) -> Placed | None:
-        """Returns the same object in the frame before: the nearest of its class, unless that is further than its own
-        size.
-        """
-        same = [one for one in self._placed if one.outline.label == outline.label]
-        distances = [np.abs(one.outline.corners - outline.corners).max() for one in same]
+    def _in_frame_before(self, outline: Outline) -> PlacedObject | None:
+        """Returns the same object in the frame before: the nearest of its class, if it is within its own size."""
+        same = [earlier for earlier in self._placed if earlier.outline.label == outline.label]
+        distances = [np.abs(earlier.outline.corners - outline.corners).max() for earlier in same]
         return same[np.argmin(distances)] if same and min(distances) < outline.size.max() else None
 
     def _drawn(self, picture: Colours, box: Box, outline: Outline, view: ObjectView) -> Colours:
-        opacity = np.minimum(self._matte(outline, view), _soft(grown(outline.area, 2)))
+        opacity = np.minimum(self._matte(outline, view), _soft_matte(grown(outline.area, 2)))
         large = cv2.resize(opacity, self._references.size)[box.slices]
         return mixed(picture[box.slices], _piece(outline, view).large(self._references, box).astype(np.float32), large)
 
     @staticmethod
     def _matte(outline: Outline, view: ObjectView) -> Weight:
         """Returns where the view is, once it is laid on the outline."""
-        return sampled(_soft(view.outline.area), _piece(outline, view).points(*outline.area.shape))
+        return sampled(_soft_matte(view.outline.area), _piece(outline, view).points(*outline.area.shape))
 
 
 def _piece(outline: Outline, view: ObjectView) -> Piece:
@@ -223,13 +232,13 @@ def _piece(outline: Outline, view: ObjectView) -> Piece:
     )
 
 
-def _soft(area: Area) -> Weight:
+def _soft_matte(area: Area) -> Weight:
     """Returns a matte that is a little larger than the area."""
     return ramp(blurred(area.astype(np.float32), 0.8), 0.15, 0.5)
 
 
-def _cost(view: ObjectView, outline: Outline, current: ObjectView | None) -> float:
-    """Infinite if the view does not fit."""
+def _view_cost(view: ObjectView, outline: Outline, current: ObjectView | None) -> float:
+    """Returns how badly a view suits an outline. That is infinite if it does not fit."""
     real, is_kept = view.outline, view is current
     needed = (KEPT_FIT if is_kept else NEW_FIT)[outline.kind]
     zoom = np.log(outline.size / real.size)

@@ -16,7 +16,7 @@ from pipeline.vision.masks import Area, Colours
 
 PATCH, STEP = 8, 4
 """The side of a patch, and the distance between two."""
-ROWS = 5
+SEARCH_ROWS = 5
 """A patch is searched this many rows above and below its place. There, things have the right size."""
 COMPONENTS = 31
 """Patches are compared by this many principal components."""
@@ -38,7 +38,7 @@ class Patches:
     shifts: Float32[np.ndarray, "n 2"]
     """From each patch to its source."""
 
-    def laid(self, images: np.ndarray | list[np.ndarray], scale: np.ndarray) -> np.ndarray:
+    def blend(self, images: np.ndarray | list[np.ndarray], scale: np.ndarray) -> np.ndarray:
         """Lays the patches of these images of the references on each other.
 
         `scale`: their pixels for one of a guide.
@@ -56,25 +56,26 @@ class Patches:
         for n, (x, y), (from_x, from_y) in zip(
             self.references.tolist(), targets.tolist(), sources.tolist(), strict=True
         ):
-            total[y : y + side[1], x : x + side[0]] += (
-                images[n][from_y : from_y + side[1], from_x : from_x + side[0]] * windows
-            )
+            patch = images[n][from_y : from_y + side[1], from_x : from_x + side[0]]
+            total[y : y + side[1], x : x + side[0]] += patch * windows
             weight[y : y + side[1], x : x + side[0]] += window
         return total / weight[..., None]
 
     def small(self, images: np.ndarray) -> np.ndarray:
-        return self.laid(images, np.ones(2))
+        return self.blend(images, np.ones(2))
 
     def large(self, references: PlaceReferences) -> Colours:
-        return self.laid(references.pictures, references.scale)
+        return self.blend(references.pictures, references.scale)
 
 
 class PatchSearch:
     def __init__(self, references: PlaceReferences) -> None:
         windows = sliding_window_view(references.guides, (PATCH, PATCH), axis=(1, 2))
-        some = windows[:, ::7, ::11].reshape(-1, windows[0, 0, 0].size)
-        self._basis = np.linalg.eigh(np.cov(some, rowvar=False, dtype=np.float32))[1][:, -COMPONENTS:].copy()
-        self._codes = np.stack([self._encoded(one) for one in windows], axis=1)  # y reference x component
+        samples = windows[:, ::7, ::11].reshape(-1, windows[0, 0, 0].size)
+        self._basis = np.linalg.eigh(np.cov(samples, rowvar=False, dtype=np.float32))[1][:, -COMPONENTS:].copy()
+        self._codes = np.stack(
+            [self._encoded(of_reference) for of_reference in windows], axis=1
+        )  # y reference x component
         coarse = self._codes[:, :, ::2]
         self._table = np.concatenate([-2 * coarse, np.square(coarse).sum(axis=-1, keepdims=True)], axis=-1)
         self._last = np.array(references.guide_size) - PATCH
@@ -86,8 +87,8 @@ class PatchSearch:
         codes = self._encoded(sliding_window_view(wanted, (PATCH, PATCH), axis=(0, 1))[corners[:, 1], corners[:, 0]])
         sources = self._nearest(codes, corners)
         for _ in range(3):
-            sources = self._improved(sources, codes, corners)
-        shifts = sources[:, :2] - corners + self._fractions(sources, codes)
+            sources = self._propagate(sources, codes, corners)
+        shifts = sources[:, :2] - corners + self._subpixel_shifts(sources, codes)
         return Patches(corners, sources[:, 2], shifts.astype(np.float32))
 
     def _encoded(self, windows: np.ndarray) -> Float32[np.ndarray, "*_ components"]:
@@ -97,14 +98,14 @@ class PatchSearch:
         """Searches every second column of the rows around each patch, by one matrix product for a row of patches."""
         sources = np.zeros((len(corners), 3), int)
         for y in np.unique(corners[:, 1]):
-            in_row, top = corners[:, 1] == y, max(0, y - ROWS)
-            near = self._table[top : y + ROWS + 1]
+            in_row, top = corners[:, 1] == y, max(0, y - SEARCH_ROWS)
+            near = self._table[top : y + SEARCH_ROWS + 1]
             costs = np.pad(codes[in_row], ((0, 0), (0, 1)), constant_values=1) @ near.reshape(-1, COMPONENTS + 1).T
             row, reference, column = np.unravel_index(costs.argmin(axis=1), near.shape[:3])
             sources[in_row] = np.column_stack([2 * column, top + row, reference])
         return sources
 
-    def _improved(self, sources: Sources, codes: np.ndarray, corners: Corners) -> Sources:
+    def _propagate(self, sources: Sources, codes: np.ndarray, corners: Corners) -> Sources:
         """Tries the source of each neighbour, and a shift by one pixel to each side."""
         number_at = np.full(self._last + 1, -1)
         number_at[*corners.T] = np.arange(len(corners))
@@ -116,13 +117,11 @@ class PatchSearch:
             for tried, discount in ((sources + step, 1.0), (continued, NEIGHBOUR_DISCOUNT)):
                 tried[:, :2] = tried[:, :2].clip(0, self._last)
                 tried_costs = self._costs(tried, codes) * discount
-                sources, costs = (
-                    np.where((tried_costs < costs)[:, None], tried, sources),
-                    np.minimum(tried_costs, costs),
-                )
+                sources = np.where((tried_costs < costs)[:, None], tried, sources)
+                costs = np.minimum(tried_costs, costs)
         return sources
 
-    def _fractions(self, sources: Sources, codes: np.ndarray) -> np.ndarray:
+    def _subpixel_shifts(self, sources: Sources, codes: np.ndarray) -> np.ndarray:
         """Returns the shift by less than a pixel at the lowest point of a parabola through three costs.
 
         It joins the parts of a line.
@@ -139,9 +138,6 @@ class PatchSearch:
 
 
 def _touches(area: Area, corners: Corners) -> np.ndarray:
-    return (
-        cv2.dilate(area.astype(np.uint8), np.ones((PATCH, PATCH), np.uint8), anchor=(0, 0))[
-            corners[:, 1], corners[:, 0]
-        ]
-        > 0
-    )
+    """Returns for each patch whether it has a pixel of the area."""
+    reached = cv2.dilate(area.astype(np.uint8), np.ones((PATCH, PATCH), np.uint8), anchor=(0, 0))
+    return reached[corners[:, 1], corners[:, 0]] > 0

@@ -41,7 +41,7 @@ class Piece:
         return cv2.transform(pixel_grid(height, width), self.affine)
 
     def large(self, references: PlaceReferences, box: Box) -> np.ndarray:
-        """Returns this part of the large frame."""
+        """Returns the pixels of the piece for a box of the large frame."""
         to_large = np.diag([*references.scale, 1.0])
         to_large[:2, 2] = (references.scale - 1) / 2  # whole numbers are the centres of pixels
         affine = to_large[:2] @ np.vstack([self.affine, [0, 0, 1]]) @ np.linalg.inv(to_large)
@@ -72,6 +72,7 @@ class PieceSearch:
         self._shift_cost = 1 + 0.5 * np.square(self._shifts / REACH).sum(axis=-1, dtype=np.float32)
 
     def best(self, wanted: Guide, regions: list[Area]) -> list[Piece]:
+        """Returns the piece that fits best for each region."""
         if not regions:
             return []
         half = cv2.pyrDown(wanted)
@@ -83,14 +84,14 @@ class PieceSearch:
         for n, region in enumerate(regions):
             costs = (fft.irfft2(products[:, :, n], self._shape, axes=(0, 1)) + OUTSIDE) * self._shift_cost[..., None]
             y, x, choice = np.unravel_index(costs.argmin(), costs.shape)
-            found = self._choices[choice]
-            affine = found.affine.copy()
+            chosen = self._choices[choice]
+            affine = chosen.affine.copy()
             affine[:, 2] += affine[:, :2] @ self._shifts[y, x]
-            pieces.append(self._aligned(Piece(found.reference, affine), wanted, region))
+            pieces.append(self._aligned(Piece(chosen.reference, affine), wanted, region))
         return pieces
 
     def _aligned(self, piece: Piece, wanted: Guide, region: Area) -> Piece:
-        points = alignment.some_points(region)
+        points = alignment.spread_points(region)
         centre = points.mean(axis=0)
         basis = np.zeros((len(points), 2, 6), np.float32)
         basis[:, 0, :3] = basis[:, 1, 3:] = np.column_stack([points - centre, np.ones(len(points))])
@@ -98,9 +99,8 @@ class PieceSearch:
             np.delete(guide, OBJECTS, axis=-1) for guide in (self._references.guides[piece.reference], wanted)
         )
         start = points @ piece.affine[:, :2].T + piece.affine[:, 2]
-        change = alignment.fit(source, target, points=points, start=start, basis=basis, stiffness=STIFFNESS).reshape(
-            2, 3
-        )
+        change = alignment.fit(source, target, points=points, start=start, basis=basis, stiffness=STIFFNESS)
+        change = change.reshape(2, 3)
         change[:, 2] -= change[:, :2] @ centre
         return Piece(piece.reference, piece.affine + change)
 

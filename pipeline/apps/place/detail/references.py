@@ -36,15 +36,17 @@ class PlaceReferences:
     motion: MeanFlow
 
     @classmethod
-    def of(cls, examples: Iterable[TrainingFrame], object_classes: Sequence[int]) -> "PlaceReferences":
+    def from_examples(cls, examples: Iterable[TrainingFrame], object_classes: Sequence[int]) -> "PlaceReferences":
         pictures, frames, moving = [], [], []
         for example in examples:
-            layout = GuideLayout.of(example.frame, fitting_size(example.frame.label.shape[::-1], SIDE), object_classes)
+            layout = GuideLayout.from_frame(
+                example.frame, fitting_size(example.frame.label.shape[::-1], SIDE), object_classes
+            )
             before, after = example.moving
-            moving.append((layout, motion.measured(after, before, layout.objects), after))
+            moving.append((layout, motion.measure_flow(after, before, layout.objects), after))
             pictures.append(example.picture)
             frames.append(example.frame)
-        return cls(pictures, frames, list(object_classes), MeanFlow.of(moving))
+        return cls(pictures, frames, list(object_classes), MeanFlow.from_examples(moving))
 
     @property
     def size(self) -> tuple[int, int]:
@@ -65,7 +67,7 @@ class PlaceReferences:
         return np.divide(self.size, self.guide_size, dtype=np.float32)
 
     def layout(self, frame: SmallFrame) -> GuideLayout:
-        return GuideLayout.of(frame, self.guide_size, self.object_classes)
+        return GuideLayout.from_frame(frame, self.guide_size, self.object_classes)
 
     @cached_property
     def layouts(self) -> list[GuideLayout]:

@@ -98,7 +98,7 @@ class WindowAttention(nn.Module):
         query, key, value = qkv.chunk(3, dim=2)
         query = apply_2d(self.pool, query)
         window_height = len(query) // rows
-        query, key, value = (_partition(part, rows, columns) for part in (query, key, value))
+        query, key, value = (_partition(tokens, rows, columns) for tokens in (query, key, value))
         x = F.scaled_dot_product_attention(query, key, value)
         x = rearrange(x, "(rows columns) heads (h w) d -> (rows h) (columns w) (heads d)", rows=rows, h=window_height)
         return self.proj(x[: height // self.query_stride, : width // self.query_stride])

@@ -51,7 +51,7 @@ class MaskDecoder(nn.Module):
     def forward(
         self, features: ImageFeatures, positions: ImageTokens, prompt: Tokens, *, to_pointer: nn.Module
     ) -> MaskCandidates:
-        """`features.coarse` must include the dense prompt.
+        """Predicts four masks for a prompt. `features.coarse` must include the dense prompt.
 
         `to_pointer` projects a mask's output token to its object pointer.
         """

@@ -56,13 +56,13 @@ class Sam2(nn.Module):
         return model
 
     def encode_image(self, rgb: Picture) -> ImageFeatures:
-        """The height and width must be multiples of 32."""
+        """Returns the features of an image, whose height and width must be multiples of 32."""
         image = torch.from_numpy((rgb - MEAN) / STD).to(self.device)
         fine, middle, coarse = self.vision_encoder(image)
         return ImageFeatures(self.mask_decoder.conv_s0(fine), self.mask_decoder.conv_s1(middle), coarse)
 
     def encode_memory(self, features: ImageFeatures, mask: Float[Tensor, "h w"]) -> Float[Tensor, "n 64"]:
-        """`mask` has the image's size, and values from 0 to 1."""
+        """Returns the memory of a frame. `mask` has the image's size, and values from 0 to 1."""
         return self.memory_encoder(features.coarse, mask).flatten(0, 1)
 
     def track(self, features: ImageFeatures, memories: Sequence[Tensor], pointers: Sequence[Tensor]) -> MaskCandidates:

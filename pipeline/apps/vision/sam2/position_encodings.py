@@ -27,8 +27,9 @@ def sine_encoding_1d(positions: Float[Tensor, " n"]) -> Float[Tensor, "n 256"]:
 
 
 def rope(x: Float[Tensor, "*frames n 256"]) -> Float[Tensor, "*frames n 256"]:
-    """Rotary position embedding (RoPE) of a square of tokens: rotates each pair of channels in proportion to the column
-    or row.
+    """Applies the rotary position embedding (RoPE) to a square of tokens.
+
+    It rotates each pair of channels in proportion to the column or row.
     """
     pairs = torch.view_as_complex(x.view(*x.shape[:-1], 128, 2))
     rotated = pairs * _rotations(math.isqrt(x.shape[-2]), x.device)
@@ -42,6 +43,6 @@ def _rotations(side: int, device: torch.device) -> Complex[Tensor, "n 128"]:
 
 
 def _angles(positions: Float[Tensor, "*tokens"], count: int) -> Float[Tensor, "*tokens count"]:
-    """angle[i] = position / 10000 ** (i / count)"""
+    """Returns angle[i] = position / 10000 ** (i / count)."""
     exponents = torch.arange(count, device=positions.device) / count
     return positions[..., None] / 10_000**exponents

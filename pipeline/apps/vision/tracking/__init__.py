@@ -6,4 +6,5 @@ mask_track.py    propagates each mask in both directions, and stores the result:
 tracker.py       takes one step: SAM 2 sees a window around the object. redetection.py searches for one that is lost.
 memory_bank.py   what SAM 2 remembers of the object.
 matte.py         makes the edge of a coarse mask soft, and fits it to the footage.
+steady_matte.py  keeps that edge from flickering.
 """

@@ -20,9 +20,10 @@ class CoarseMask:
     logits: Int8[np.ndarray, "_ _"]
     """They cover the window at a low resolution, and are positive in the object."""
     coverage: float
+    """The confidence, from 0 to 1: see `shots.LOST`."""
 
     @classmethod
-    def of(cls, window: Box, logits: Float[np.ndarray, "_ _"], coverage: float) -> "CoarseMask":
+    def from_logits(cls, window: Box, logits: Float[np.ndarray, "_ _"], coverage: float) -> "CoarseMask":
         return cls(window, np.clip(np.round(logits * STEPS), -127, 127).astype(np.int8), coverage)
 
     @classmethod
@@ -34,7 +35,7 @@ class CoarseMask:
         return bool(self.logits.max() > 0)
 
     def enlarged(self) -> Float[np.ndarray, "h w"]:
-        """The logit of each pixel of the window."""
+        """Returns the logit of each pixel of the window."""
         return cv2.resize(
             self.logits.astype(np.float32) / STEPS,
             (self.window.width, self.window.height),
@@ -47,16 +48,16 @@ class CoarseMask:
         return pixels
 
 
-def packed(masks: Sequence[CoarseMask]) -> Track:
+def pack_masks(masks: Sequence[CoarseMask]) -> Track:
     return {
-        "windows": np.array([one.window for one in masks], np.int32),
-        "shapes": np.array([one.logits.shape for one in masks], np.int32),
-        "logits": np.concatenate([one.logits.ravel() for one in masks]),
-        "coverage": np.array([one.coverage for one in masks]),
+        "windows": np.array([mask.window for mask in masks], np.int32),
+        "shapes": np.array([mask.logits.shape for mask in masks], np.int32),
+        "logits": np.concatenate([mask.logits.ravel() for mask in masks]),
+        "coverage": np.array([mask.coverage for mask in masks]),
     }
 
 
-def unpacked(track: Track) -> list[CoarseMask]:
+def unpack_masks(track: Track) -> list[CoarseMask]:
     logits = np.split(track["logits"], np.cumsum(track["shapes"].prod(axis=1))[:-1])
-    rows = zip(track["windows"].tolist(), logits, track["shapes"], track["coverage"].tolist(), strict=True)
-    return [CoarseMask(Box(*window), values.reshape(shape), coverage) for window, values, shape, coverage in rows]
+    fields = zip(track["windows"].tolist(), logits, track["shapes"], track["coverage"].tolist(), strict=True)
+    return [CoarseMask(Box(*window), values.reshape(shape), coverage) for window, values, shape, coverage in fields]

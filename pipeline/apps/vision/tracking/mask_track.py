@@ -16,7 +16,7 @@ from jaxtyping import Bool
 
 from pipeline import weights
 from pipeline.apps.vision.shots import CHUNK, LOST, Shot, code_of, load_arrays, pixel_hash, save_arrays
-from pipeline.apps.vision.tracking.coarse_mask import CoarseMask, packed, unpacked
+from pipeline.apps.vision.tracking.coarse_mask import CoarseMask, pack_masks, unpack_masks
 from pipeline.apps.vision.tracking.matte import matte
 from pipeline.hashing import key_of
 from pipeline.io.images.pixels import Picture
@@ -32,13 +32,15 @@ DROPPED = 0.25
 
 @dataclass
 class Sweep:
+    """The tracking from one mask in one direction, and how far it has come."""
+
     marked: int
     """The frame of its mask."""
     frames: range
     """Away from the mask, without the mask's own frame."""
     nearest: int
     """How many of the frames are nearest to this mask. The others are nearer to an empty one."""
-    found: list[CoarseMask] = field(default_factory=list)
+    masks: list[CoarseMask] = field(default_factory=list)
     is_unbroken: bool = True
     """Whether the object has been visible and sure in all frames so far."""
     tracker: Any = None
@@ -47,12 +49,12 @@ class Sweep:
 
     @property
     def is_finished(self) -> bool:
-        return len(self.found) == len(self.frames)
+        return len(self.masks) == len(self.frames)
 
 
 class MaskTrack:
     def __init__(self, masks: Mapping[int, Mask], shot: Shot, *, still: bool = False) -> None:
-        """`masks` are by frame, counted from the start of the footage.
+        """Plans the sweeps. `masks` are by frame, counted from the start of the footage.
 
         With `still`, each frame has its nearest mask as it is.
         """
@@ -60,7 +62,7 @@ class MaskTrack:
         self._masks = dict(sorted(masks.items()))
         self._shot = shot
         self._shape = next(iter(masks.values())).shape
-        self._sweeps = [] if still else _plan(self._masks, shot.frames)
+        self._sweeps = [] if still else _plan_sweeps(self._masks, shot.frames)
         followed = {t for sweep in self._sweeps for t in sweep.frames}
         self._known: dict[int, Mask | CoarseMask] = {
             t: self._masks[self._nearest(t)] for t in shot.frames if t not in followed
@@ -83,13 +85,13 @@ class MaskTrack:
         return t in self._known
 
     def mask(self, t: int) -> Mask:
-        """0 or 255."""
+        """Returns the hard mask of frame t, with the values 0 and 255."""
         known = self._known[t]
         pixels = known.pixels(self._shape) if isinstance(known, CoarseMask) else _inside(known)
         return pixels * np.uint8(255)
 
     def coverage(self, t: int) -> float:
-        """How sure the outline is, from 0 to 1. Below LOST, somebody should check the frame."""
+        """Returns how sure the outline is, from 0 to 1. Below LOST, somebody should check the frame."""
         known = self._known[t]
         return known.coverage if isinstance(known, CoarseMask) else 1.0
 
@@ -109,22 +111,22 @@ class MaskTrack:
             )
         chunk = sweep.frames[sweep.steps : sweep.steps + CHUNK]
         for _, rgb in zip(chunk, self._shot.in_order(chunk), strict=True):
-            found = sweep.tracker.step(rgb)
+            masks = sweep.tracker.step(rgb)
             sweep.steps += 1
             if sweep.steps == len(sweep.frames):
-                found += sweep.tracker.finish()
-            frames = self._add(sweep, found)
+                masks += sweep.tracker.finish()
+            frames = self._add(sweep, masks)
             if sweep.is_finished:
-                save_arrays(self._shot.store, next(self._keys(sweep)), packed(sweep.found))
+                save_arrays(self._shot.store, next(self._keys(sweep)), pack_masks(sweep.masks))
             yield from frames
 
-    def _add(self, sweep: Sweep, found: list[CoarseMask]) -> range:
+    def _add(self, sweep: Sweep, masks: list[CoarseMask]) -> range:
         """Appends to a sweep, and returns the newly known frames."""
-        frames = sweep.frames[len(sweep.found) :][: len(found)]
-        for t, coarse in zip(frames, found, strict=True):
-            sweep.found.append(coarse)
+        frames = sweep.frames[len(sweep.masks) :][: len(masks)]
+        for t, coarse in zip(frames, masks, strict=True):
+            sweep.masks.append(coarse)
             sweep.is_unbroken &= coarse.is_visible and coarse.coverage >= LOST
-            if len(sweep.found) <= sweep.nearest or sweep.is_unbroken:
+            if len(sweep.masks) <= sweep.nearest or sweep.is_unbroken:
                 self._known[t] = coarse
             else:
                 self._known[t] = CoarseMask.absent(DROPPED if coarse.is_visible else 1.0)
@@ -153,16 +155,17 @@ class MaskTrack:
         """
         tracks = (load_arrays(self._shot.store, key) for key in self._keys(sweep))
         if self._shot.store and (track := next(filter(None, tracks), None)):
-            found = unpacked(track)
-            last = found[len(sweep.frames) - 1]
-            if len(found) == len(sweep.frames) or not last.is_visible or last.coverage >= LOST:
-                self._add(sweep, found[len(sweep.found) : len(sweep.frames)])
+            masks = unpack_masks(track)
+            last = masks[len(sweep.frames) - 1]
+            if len(masks) == len(sweep.frames) or not last.is_visible or last.coverage >= LOST:
+                self._add(sweep, masks[len(sweep.masks) : len(sweep.frames)])
 
 
 def start_tracker(rgb: Picture, pixels: Bool[np.ndarray, "h w"], device: str) -> Any:
-    """The module is imported by its name, like a back-end.
+    """Returns a `MaskTracker` for the object at these pixels.
 
-    So PyTorch and the device only count in the keys of data sets with things.
+    Its module is imported by its name, like a back-end. So PyTorch and the device only count in the keys of data sets
+    with things.
     """
     return import_module(TRACKER).MaskTracker(rgb, pixels, device)
 
@@ -171,8 +174,8 @@ def _inside(mask: Mask) -> Bool[np.ndarray, "h w"]:
     return np.asarray(mask > mask.max() // 2)
 
 
-def _plan(masks: dict[int, Mask], frames: range) -> list[Sweep]:
-    """A frame halfway between two masks belongs to the earlier one."""
+def _plan_sweeps(masks: dict[int, Mask], frames: range) -> list[Sweep]:
+    """Returns the sweeps from all masks. A frame halfway between two masks belongs to the earlier one."""
     sweeps = []
     for marked in (t for t, mask in masks.items() if mask.any()):
         for step, end in ((1, frames.stop), (-1, frames.start - 1)):
@@ -182,6 +185,6 @@ def _plan(masks: dict[int, Mask], frames: range) -> list[Sweep]:
                 sweeps.append(Sweep(marked, away, nearest=len(away)))
                 continue
             between = range(marked + step, neighbour, step)
-            own = (len(between) + (step == 1)) // 2
+            own = (len(between) + 1) // 2 if step == 1 else len(between) // 2
             sweeps.append(Sweep(marked, between[:own] if masks[neighbour].any() else between, own))
     return [sweep for sweep in sweeps if sweep.frames]

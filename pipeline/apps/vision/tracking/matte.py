@@ -19,7 +19,7 @@ from pipeline.vision.boxes import Box
 from pipeline.vision.masks import Mask
 
 SPECK = 0.01
-"""A part or a hole is a speck if it has less than this share of the object's area."""
+"""A component or a hole is a speck if it has less than this share of the object's area."""
 BAND = 0.7
 """How far the edge may be from SAM's outline, in cells of its logits."""
 WIDEST_BAND = 0.006
@@ -51,7 +51,7 @@ def matte(rgb: Picture, coarse: CoarseMask) -> Mask:
 
 
 def _alpha(rgb: Picture, pixels: Bool[np.ndarray, "h w"], band: float) -> Float[np.ndarray, "h w"]:
-    """`band` is in pixels."""
+    """Returns the matte from 0 to 1. `band`: how many pixels the edge may be from the outline."""
     hard = pixels.astype(np.float32)
     outline = cv2.GaussianBlur(hard, (0, 0), max(SHARP, band / 4))
     depth = cv2.GaussianBlur(hard, (0, 0), band)
@@ -91,8 +91,9 @@ def _local_colours(
 def without_specks(
     logits: Float[np.ndarray, "h w"], clicked: Sequence[tuple[float, float]] = ()
 ) -> Float[np.ndarray, "h w"]:
-    """Removes tiny parts and fills tiny holes, except at the clicked points, which are in fractions of the width and
-    height.
+    """Removes tiny components and fills tiny holes, except at the clicked points.
+
+    These are in fractions of the width and height.
     """
     height, width = logits.shape
     smallest = SPECK * np.count_nonzero(logits > 0)

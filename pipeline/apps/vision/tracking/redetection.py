@@ -45,7 +45,7 @@ class MaskCandidate:
         return float(min(self.prediction.iou, 1 / (1 + np.exp(-self.prediction.object_score))))
 
     def as_mask(self, coverage: float) -> CoarseMask:
-        return CoarseMask.of(self.window, self.prediction.logits, coverage)
+        return CoarseMask.from_logits(self.window, self.prediction.logits, coverage)
 
 
 def window_size(box: Box, shape: Sequence[int]) -> Float[np.ndarray, "2"]:
@@ -62,7 +62,7 @@ def detect(
     prediction = memory.predict(rgb[window.slices])
     if prediction.object_score <= least_score:
         return None
-    pixels = CoarseMask.of(window, prediction.logits, 1.0).pixels(rgb.shape)
+    pixels = CoarseMask.from_logits(window, prediction.logits, 1.0).pixels(rgb.shape)
     return MaskCandidate(window, prediction, pixels, Box.of_mask(pixels)) if pixels.any() else None
 
 
@@ -93,13 +93,13 @@ class Template:
 
 
 class Redetector:
-    """Each frame gets a look at one tile, or at the last place.
+    """Searches for a lost object. Each frame gets a look at one tile, or at the last place.
 
     For a small object, it also gets one where the colours fit best.
     """
 
     def __init__(self, memory: memory_bank.MemoryBank, template: Template, *, last: Box, shape: Sequence[int]) -> None:
-        """`memory` and `template` are of the whole object.
+        """Plans the search. `memory` and `template` are those of the whole object.
 
         SAM does not recognise it by the sliver that was seen last.
         """
@@ -117,10 +117,10 @@ class Redetector:
     def find(self, rgb: Picture) -> MaskCandidate | None:
         self.best_confidence = 0.0
         for window in self._likely_windows(rgb):
-            found = detect(self.memory, rgb, window)
-            if found and found.prediction.object_score >= FOUND_SCORE and found.prediction.iou >= FOUND_IOU:
-                return found
-            self.best_confidence = max(self.best_confidence, found.confidence if found else 0.0)
+            candidate = detect(self.memory, rgb, window)
+            if candidate and candidate.prediction.object_score >= FOUND_SCORE and candidate.prediction.iou >= FOUND_IOU:
+                return candidate
+            self.best_confidence = max(self.best_confidence, candidate.confidence if candidate else 0.0)
         return None
 
     def _likely_windows(self, rgb: Picture) -> Iterator[Box]:
@@ -134,7 +134,7 @@ class Redetector:
 
 
 def _tiles(size: np.ndarray, overlap: np.ndarray, shape: Sequence[int]) -> Iterator[Box]:
-    """They cover the frame, and are about as large as `size`."""
+    """Yields tiles that cover the frame, and are about as large as `size`."""
     frame = np.array([shape[1], shape[0]])
     counts = np.maximum(np.round(frame / size), 1).astype(int)
     for index in np.ndindex(*counts):

@@ -52,15 +52,15 @@ class Selector:
         """Returns the whole object at this pixel."""
         click = self._click(x, y)
         logits = without_specks(self._segment((click,), None).cpu().numpy(), [click[:2]])
-        return matte(self._rgb, CoarseMask.of(self._frame, logits, 1.0))
+        return matte(self._rgb, CoarseMask.from_logits(self._frame, logits, 1.0))
 
     @torch.inference_mode()
     def corrected(self, mask: Mask, x: float, y: float) -> Mask:
-        """A click outside the mask adds to it, and one inside takes away.
+        """Returns the mask after a click: one outside adds to it, and one inside takes away.
 
         Only the piece at the click changes: corrections stay.
         """
-        pixel = _pixel(mask, x, y)
+        pixel = _nearest_pixel(mask, x, y)
         if not mask.any():
             candidate = self(x, y)
             return _without_crumbs(candidate, ~_piece_at(candidate > 127, pixel))
@@ -81,14 +81,14 @@ class Selector:
 
         It may be empty.
         """
-        pixel = _pixel(mask, x, y)
+        pixel = _nearest_pixel(mask, x, y)
         candidates = self._model.segment(self._features, [self._click(x, y)])
         parts = (np.minimum(mask, _without_holes(self._matte(logits))) for logits in candidates.logits)
         pieces = (part * _piece_at(part > 127, pixel) for part in parts)
-        smaller = (
+        small_enough = (
             piece for piece in pieces if np.count_nonzero(piece > 127) < LARGEST_PART * np.count_nonzero(mask > 127)
         )
-        return max(smaller, key=np.count_nonzero, default=np.zeros_like(mask))
+        return max(small_enough, key=np.count_nonzero, default=np.zeros_like(mask))
 
     def _part_at(self, inside: Bool[np.ndarray, "h w"], pixel: tuple[int, int]) -> Bool[np.ndarray, "h w"]:
         """Returns the best of SAM's candidates that is only a part of the mask.
@@ -106,7 +106,7 @@ class Selector:
         return (x + 0.5) / self._rgb.shape[1], (y + 0.5) / self._rgb.shape[0], True
 
     def _matte(self, logits: Float[Tensor, "h w"]) -> Mask:
-        return matte(self._rgb, CoarseMask.of(self._frame, logits.cpu().numpy(), 1.0))
+        return matte(self._rgb, CoarseMask.from_logits(self._frame, logits.cpu().numpy(), 1.0))
 
     def _segment(self, clicks: tuple[Click, ...], before: Tensor | None) -> Float[Tensor, "h w"]:
         """Corrects the mask `before`. Without one, returns the largest plausible candidate."""
@@ -120,14 +120,14 @@ class Selector:
         return candidates.logits[1 + int((pixels.sum(axis=(1, 2)) * is_whole).argmax())]
 
 
-def _pixel(mask: Mask, x: float, y: float) -> tuple[int, int]:
+def _nearest_pixel(mask: Mask, x: float, y: float) -> tuple[int, int]:
     """Returns the nearest row and column."""
     height, width = mask.shape
     return min(max(round(y), 0), height - 1), min(max(round(x), 0), width - 1)
 
 
 def _without_holes(mask: Mask) -> Mask:
-    """SAM leaves the eyes and glasses out of a face."""
+    """Fills the holes of a mask, because SAM leaves the eyes and glasses out of a face."""
     square = np.ones((HOLE_GAP, HOLE_GAP), np.uint8)
     closed = cv2.morphologyEx((mask > 127).astype(np.uint8), cv2.MORPH_CLOSE, square)
     contours, _ = cv2.findContours(closed, cv2.RETR_EXTERNAL, cv2.CHAIN_APPROX_SIMPLE)

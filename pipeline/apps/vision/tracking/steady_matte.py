@@ -43,10 +43,10 @@ class SteadyMattes:
         self._next: int | None = None
 
     def at(self, t: int, matte_of: Callable[[int, Picture], Mask]) -> Mask:
-        """`matte_of` gives the matte of a single frame."""
+        """Returns the steady matte of frame t. `matte_of` gives the matte of a single frame."""
         with self._lock:
             kept = self._kept = {s: self._kept.get(s) or self._read(s, matte_of) for s in frames_around(t, self._shot)}
-        return _averaged(*kept[t], [other for s, other in kept.items() if s != t])
+        return _temporal_mean(*kept[t], [other for s, other in kept.items() if s != t])
 
     def _read(self, t: int, matte_of: Callable[[int, Picture], Mask]) -> tuple[Picture, Mask]:
         if t != self._next:  # a jump in a video takes long
@@ -57,7 +57,7 @@ class SteadyMattes:
         return rgb, matte_of(t, rgb)
 
 
-def _averaged(rgb: Picture, matte: Mask, others: Sequence[tuple[Picture, Mask]]) -> Mask:
+def _temporal_mean(rgb: Picture, matte: Mask, others: Sequence[tuple[Picture, Mask]]) -> Mask:
     result, shift = matte.copy(), max(round(MOST_SHIFT * max(matte.shape)), 1)
     if not matte.any():
         return result

@@ -46,7 +46,7 @@ BORDER = 0.01
 
 @dataclass(frozen=True)
 class TrackerState:
-    """After a frame in which the object was visible."""
+    """What the tracker knows after a frame in which the object was visible."""
 
     memory: memory_bank.MemoryBank
     box: Box
@@ -56,12 +56,19 @@ class TrackerState:
     full_size: Float[np.ndarray, "2"]
     """The largest recent width and height of the box."""
 
-    def after(self, found: MaskCandidate) -> "TrackerState":
-        """Unsure frames are not remembered: they would teach SAM the wrong object."""
-        memory = self.memory.after(found.prediction) if found.confidence >= LOST else self.memory
-        velocity = (self.velocity + found.box.centre - self.box.centre) / 2
+    def after(self, candidate: MaskCandidate) -> "TrackerState":
+        """Returns the state after one more frame.
+
+        Unsure frames are not remembered: they would teach SAM the wrong object.
+        """
+        memory = self.memory.after(candidate.prediction) if candidate.confidence >= LOST else self.memory
+        velocity = (self.velocity + candidate.box.centre - self.box.centre) / 2
         return TrackerState(
-            memory, found.box, found.window, velocity, np.maximum(found.box.size, FORGETTING * self.full_size)
+            memory,
+            candidate.box,
+            candidate.window,
+            velocity,
+            np.maximum(candidate.box.size, FORGETTING * self.full_size),
         )
 
     def next_window(self, shape: Sequence[int]) -> Box:
@@ -70,7 +77,7 @@ class TrackerState:
         return self.window if (np.abs(wanted.gaps(self.window)) < SLACK * np.tile(wanted.size, 2)).all() else wanted
 
     def is_leaving(self, frame: Box) -> bool:
-        """Whether it is at a border, and most of it will be outside.
+        """Returns whether the object is at a border, and most of it will be outside.
 
         Touching is not enough: a portrait always touches the bottom.
         """
@@ -80,7 +87,7 @@ class TrackerState:
         return bool((is_mostly_outside & (gaps <= BORDER * frame.size.max())).any())
 
     def is_jump(self, box: Box) -> bool:
-        """Whether the box is too far away or too large to be surely the same object."""
+        """Returns whether the box is too far away or too large to be surely the same object."""
         distance = np.abs(box.centre - self.box.centre - self.velocity)
         return bool((distance > (box.size + self.box.size) / 2).any() or box.size.prod() > JUMP * self.full_size.prod())
 
@@ -100,11 +107,11 @@ class MaskTracker:
     def step(self, rgb: Picture) -> list[CoarseMask]:
         """Takes the next frame, and returns the next masks. Those of a lost object come up to LOOK_BACK frames late."""
         if self._redetector is None:
-            if found := self._track(self._state, rgb):
-                return [self._accept(rgb, found)]
+            if candidate := self._track(self._state, rgb):
+                return [self._accept(rgb, candidate)]
             self._redetector = Redetector(*self._whole, last=self._state.box, shape=self._shape)
-        if found := self._redetector.find(rgb):
-            return self._resume(self._redetector.memory, found)
+        if candidate := self._redetector.find(rgb):
+            return self._resume(self._redetector.memory, candidate)
         has_left = self._state.is_leaving(self._frame) and self._redetector.best_confidence < LOST
         self._waiting.append((rgb, CoarseMask.absent(1.0 if has_left else UNSURE)))
         return [self._waiting.pop(0)[1]] if len(self._waiting) > LOOK_BACK else []
@@ -114,26 +121,28 @@ class MaskTracker:
         return [coarse for _, coarse in self._waiting]
 
     def _track(self, state: TrackerState, rgb: Picture) -> MaskCandidate | None:
-        found = detect(state.memory, rgb, state.next_window(self._shape))
+        candidate = detect(state.memory, rgb, state.next_window(self._shape))
         # the window cuts it off
-        if found and ((found.box.gaps(found.window) == 0) & (found.window.gaps(self._frame) > 0)).any():
-            return detect(state.memory, rgb, window_around(found.box, self._shape)) or found
-        return found
+        if candidate and ((candidate.box.gaps(candidate.window) == 0) & (candidate.window.gaps(self._frame) > 0)).any():
+            return detect(state.memory, rgb, window_around(candidate.box, self._shape)) or candidate
+        return candidate
 
-    def _accept(self, rgb: Picture, found: MaskCandidate) -> CoarseMask:
-        coverage = UNSURE if self._state.is_jump(found.box) else found.confidence
-        self._state = self._state.after(found)
-        if coverage >= LOST and found.box.size.prod() >= WHOLE * self._state.full_size.prod():
-            self._whole = self._state.memory, Template(rgb, found.pixels)
-        return found.as_mask(coverage)
+    def _accept(self, rgb: Picture, candidate: MaskCandidate) -> CoarseMask:
+        coverage = UNSURE if self._state.is_jump(candidate.box) else candidate.confidence
+        self._state = self._state.after(candidate)
+        if coverage >= LOST and candidate.box.size.prod() >= WHOLE * self._state.full_size.prod():
+            self._whole = self._state.memory, Template(rgb, candidate.pixels)
+        return candidate.as_mask(coverage)
 
-    def _resume(self, memory: memory_bank.MemoryBank, found: MaskCandidate) -> list[CoarseMask]:
+    def _resume(self, memory: memory_bank.MemoryBank, candidate: MaskCandidate) -> list[CoarseMask]:
         """Goes on with an object that was found again.
 
         It may be another one, so the frames in which it comes back are unsure.
         """
-        self._state = state = replace(self._state, memory=memory, box=found.box, velocity=np.zeros(2)).after(found)
-        masks = [*self.finish(), found.as_mask(UNSURE)]
+        self._state = state = replace(self._state, memory=memory, box=candidate.box, velocity=np.zeros(2)).after(
+            candidate
+        )
+        masks = [*self.finish(), candidate.as_mask(UNSURE)]
         for index in reversed(range(len(self._waiting))):
             earlier = self._track(state, self._waiting[index][0])
             if earlier is None:

@@ -27,9 +27,9 @@ def pose(arm=0.5, leg=0.15, x=90.0):
 
 
 def keypoints(person):
-    found = np.zeros((POINTS, 3), np.float32)
-    found[:25] = np.column_stack([person.points.real, person.points.imag, np.ones(25)])
-    return found
+    values = np.zeros((POINTS, 3), np.float32)
+    values[:25] = np.column_stack([person.points.real, person.points.imag, np.ones(25)])
+    return values
 
 
 def drawn(person, shape=SHAPE):

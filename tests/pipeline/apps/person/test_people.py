@@ -17,7 +17,7 @@ import vid2vid
 from pipeline import paths, weights
 from pipeline.__main__ import main
 from pipeline.apps.person.figure import tracked
-from pipeline.apps.person.figure.screen import Backdrop, share_of
+from pipeline.apps.person.figure.screen import Backdrop, screen_share
 from pipeline.clips.fit import with_bars
 from pipeline.io import arrays, manifest, video
 from pipeline.params.file import load
@@ -41,7 +41,7 @@ def less_work_for_networks():
         key = network, sha256(image.tobytes()).digest()
         if key not in outputs:
             outputs[key] = compute(network, image)
-        return [one.copy() for one in outputs[key]]
+        return [output.copy() for output in outputs[key]]
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(Network, "run", remembered)
@@ -122,7 +122,7 @@ def test_a_person_is_cut_out_and_put_back(project, monkeypatch, real_pixels):
     monkeypatch.setattr(local_page, "serve", visit)
     monkeypatch.setattr(play, "_convert", lambda *_: None)
     main(["play", "model", "--port", "0"])
-    assert share_of(scene.screen, made[6]).max() < 0.3
+    assert screen_share(scene.screen, made[6]).max() < 0.3
 
 
 def test_somebody_without_feet_who_comes_late_and_leaves_early(project, monkeypatch):

@@ -166,6 +166,7 @@ def test_the_button_of_play_renders_what_was_drawn(trained, tmp_path, serve, chr
 
     inputs = json.loads((tmp_path / "model.json").read_text())["inputs"]
     sent = np.frombuffer(
-        request.value.post_data_buffer, [(name, one["type"], tuple(one["shape"])) for name, one in inputs.items()]
+        request.value.post_data_buffer,
+        [(name, description["type"], tuple(description["shape"])) for name, description in inputs.items()],
     )
     assert [names[label[-2, SMALL["width"] // 2]] for label in sent["label"]] == ["vegetation"] * TEST_FRAMES

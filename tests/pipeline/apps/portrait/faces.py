@@ -35,7 +35,9 @@ def filmed(num_frames: int = 60) -> np.ndarray:
     random = np.random.default_rng(0)
     ranges = {"x": (-0.1, 0.1), "roll": (-0.1, 0.1), "turn": (-0.1, 0.1), "gap": (-0.1, 0.2), "eyes": (0.3, 2.0)}
     each = ({name: random.uniform(*ends) for name, ends in ranges.items()} for _ in range(num_frames))
-    return np.stack([face(**one | {"gap": max(one["gap"], 0), "eyes": min(one["eyes"], 1)}) for one in each])
+    return np.stack(
+        [face(**settings | {"gap": max(settings["gap"], 0), "eyes": min(settings["eyes"], 1)}) for settings in each]
+    )
 
 
 def picture(points: np.ndarray) -> np.ndarray:

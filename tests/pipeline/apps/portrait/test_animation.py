@@ -21,13 +21,13 @@ from tests.pipeline.apps.portrait.faces import SIDE, face, filmed, picture, writ
 
 
 def clear(root, index) -> training_frames.TrainingFrames:
-    return training_frames.TrainingFrames.clear(root / "clips", Maps(edges=root / "edges"), index)
+    return training_frames.TrainingFrames.select_clear(root / "clips", Maps(edges=root / "edges"), index)
 
 
 @pytest.fixture(scope="module")
 def references(tmp_path_factory) -> PortraitReferences:
     root = tmp_path_factory.mktemp("portrait")
-    PortraitReferences.of(clear(root, write_clips(root, {"train": filmed()}))).save(root)
+    PortraitReferences.from_frames(clear(root, write_clips(root, {"train": filmed()}))).save(root)
     return PortraitReferences.load(root)
 
 
@@ -64,7 +64,7 @@ def test_frames_are_those_that_the_training_sees(references):
     )
     assert (
         cv2.PSNR(
-            animation.composed(*animation.mixed(points, choice)),
+            animation.compose(*animation.predict_mix(points, choice)),
             cv2.resize(trained, (SIDE, SIDE), interpolation=cv2.INTER_AREA),
         )
         > 36

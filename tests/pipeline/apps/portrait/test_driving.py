@@ -1,7 +1,7 @@
 import numpy as np
 import pytest
 
-from pipeline.apps.portrait.driving import EYES, GAP, Driving, measures
+from pipeline.apps.portrait.driving import EYES, GAP, Driving, measure_face
 from pipeline.extraction import face_shape
 from tests.pipeline.apps.portrait.faces import face, filmed
 
@@ -13,7 +13,7 @@ def driven(*changes: dict) -> tuple[np.ndarray, Driving]:
     """The driver mostly keeps still, and then makes these movements."""
     driving, theirs = (
         Driving(filmed()),
-        measures(np.stack([face(**OTHER)] * 20 + [face(**OTHER | one) for one in changes])),
+        measure_face(np.stack([face(**OTHER)] * 20 + [face(**OTHER | change) for change in changes])),
     )
     return driving.landmarks(theirs, theirs)[19:], driving
 
@@ -21,20 +21,20 @@ def driven(*changes: dict) -> tuple[np.ndarray, Driving]:
 def test_the_portrait_keeps_its_own_shape_and_makes_the_movement():
     (still, tilted, moved), driving = driven({"roll": 0.04}, {"x": 7.0})
     np.testing.assert_allclose(face_shape.upright(still)[0], face_shape.upright(face())[0], atol=0.06)
-    assert (measures(tilted) - measures(still))[3] == pytest.approx(0.04, abs=0.005)
+    assert (measure_face(tilted) - measure_face(still))[3] == pytest.approx(0.04, abs=0.005)
     assert (moved - still)[:, 0].mean() == pytest.approx(7 * 0.4 / 70, rel=0.25) and driving.advice() is None
 
 
 def test_the_mouth_closes_and_blinks_arrive():
     (closed, opened, blink), _ = driven({"gap": 0.1}, {"eyes": 0.45})
-    assert measures(closed)[GAP] == pytest.approx(0, abs=0.005) and measures(opened)[GAP] > 0.12
+    assert measure_face(closed)[GAP] == pytest.approx(0, abs=0.005) and measure_face(opened)[GAP] > 0.12
     assert opened[8, 1] - closed[8, 1] == pytest.approx(0.4 * 0.1, rel=0.35)  # the chin follows
-    assert measures(blink)[EYES] == pytest.approx(measures(filmed())[:, EYES].min(), abs=0.005)
+    assert measure_face(blink)[EYES] == pytest.approx(measure_face(filmed())[:, EYES].min(), abs=0.005)
 
 
 def test_movements_stay_within_the_footage_and_a_notice_says_what_to_film():
     made, driving = driven(*[{"roll": 0.8}] * 3)
-    assert 0.05 < measures(made)[-1, 3] <= 0.1
+    assert 0.05 < measure_face(made)[-1, 3] <= 0.1
     assert driving.advice().startswith("in 3 of 23 frames") and driving.advice().endswith(
         "film the person tilting the head"
     )

@@ -57,7 +57,7 @@ class StandIn:
     def step(self, rgb: np.ndarray) -> list[CoarseMask]:
         t = int(rgb[0, 0, 0])
         self.trackers.seen.append(t)
-        visible = CoarseMask.of(Box(t, self.row, 1, 1), np.ones((1, 1)), 0.9)
+        visible = CoarseMask.from_logits(Box(t, self.row, 1, 1), np.ones((1, 1)), 0.9)
         due, self.due = self.due, [CoarseMask.absent(0.25) if t in self.trackers.hidden else visible]
         return due
 
@@ -173,7 +173,7 @@ def test_frames_that_a_longer_run_has_filled_in_backwards_are_not_reused(
             return (
                 []
                 if self.due
-                else [CoarseMask.of(Box(one, self.row, 1, 1), np.ones((1, 1)), coverage) for one in frames]
+                else [CoarseMask.from_logits(Box(one, self.row, 1, 1), np.ones((1, 1)), coverage) for one in frames]
             )
 
     monkeypatch.setattr(

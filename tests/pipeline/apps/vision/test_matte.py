@@ -13,7 +13,7 @@ THING, WALL = np.array([220, 40, 40]), np.array([30, 90, 200])
 def left_of(x: float) -> CoarseMask:
     """SAM's outline of a thing that fills the picture up to this column."""
     centres = (np.arange(WIDTH // CELL) + 0.5) * CELL
-    return CoarseMask.of(Box(0, 0, WIDTH, HEIGHT), np.tile((x - centres) / 4, (HEIGHT // CELL, 1)), 1.0)
+    return CoarseMask.from_logits(Box(0, 0, WIDTH, HEIGHT), np.tile((x - centres) / 4, (HEIGHT // CELL, 1)), 1.0)
 
 
 def filmed(blur: float, wall: np.ndarray = WALL) -> tuple[np.ndarray, np.ndarray]:

@@ -67,8 +67,8 @@ def own(frames: Sequence[np.ndarray], mask: np.ndarray) -> Iterator[np.ndarray]:
 def test_the_network_computes_the_same_as_transformers(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(layers, "HAS_INT8", False)
     frames, masks = zip(*(ball_at(x, memory_bank.SIDE) for x in (100, 120, 140)), strict=True)
-    for found, expected in zip(own(frames, masks[0]), published(frames, masks[0]), strict=True):
-        assert np.abs(found - expected).max() < 0.3  # transformers keeps memories as bfloat16
+    for actual, expected in zip(own(frames, masks[0]), published(frames, masks[0]), strict=True):
+        assert np.abs(actual - expected).max() < 0.3  # transformers keeps memories as bfloat16
 
 
 @pytest.mark.skipif(not layers.HAS_INT8, reason="this processor computes in float32")
@@ -80,8 +80,8 @@ def test_8_bits_follow_a_real_face_as_the_published_network_does() -> None:
     mask = Selector(frames[0])(memory_bank.SIDE / 2, memory_bank.SIDE / 2) > 0
     assert 0.01 < mask.mean() < 0.8
     overlaps = [
-        overlap(found > 0, expected > 0)
-        for found, expected in zip(own(frames, mask), published(frames, mask), strict=True)
+        overlap(actual > 0, expected > 0)
+        for actual, expected in zip(own(frames, mask), published(frames, mask), strict=True)
     ]
     assert min(overlaps) > 0.98
 

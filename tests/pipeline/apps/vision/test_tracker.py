@@ -41,10 +41,10 @@ def unsure_frames(places: Sequence[Place]) -> list[int]:
     """Also checks that the square is found in all frames that show it."""
     first, *frames = map(frame, places)
     tracker = MaskTracker(first, first[..., 0] > 0, "cpu")
-    found: list[CoarseMask] = [coarse for rgb in frames for coarse in tracker.step(rgb)] + tracker.finish()
-    for rgb, coarse in zip(frames, found, strict=True):
+    masks: list[CoarseMask] = [coarse for rgb in frames for coarse in tracker.step(rgb)] + tracker.finish()
+    for rgb, coarse in zip(frames, masks, strict=True):
         assert np.array_equal(coarse.pixels(rgb.shape), rgb[..., 0] > 0)
-    return [t for t, coarse in enumerate(found, 1) if coarse.coverage < LOST]
+    return [t for t, coarse in enumerate(masks, 1) if coarse.coverage < LOST]
 
 
 def test_a_thing_that_has_left_the_picture_is_surely_absent() -> None:

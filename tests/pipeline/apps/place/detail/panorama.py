@@ -47,4 +47,4 @@ def references(*, car=None):
     for left in range(2, 60, 8):
         (before, _), (large, frame) = view(left - 1, car=car), view(left, car=car)
         examples.append(TrainingFrame(large, frame, np.stack([before, large])))
-    return PlaceReferences.of(examples, [CAR])
+    return PlaceReferences.from_examples(examples, [CAR])

@@ -7,7 +7,7 @@ import numpy as np
 import pytest
 
 from pipeline.apps.place.detail.background import Compositor
-from pipeline.apps.place.detail.film import KEYFRAME_EVERY, _between, film
+from pipeline.apps.place.detail.film import KEYFRAME_EVERY, _mix_keyframes, film
 from pipeline.apps.place.detail.guides import SmallFrame, enlarged
 from pipeline.apps.place.detail.motion import LabelFlow
 from pipeline.apps.place.detail.references import PlaceReferences
@@ -21,8 +21,8 @@ def street():
     return references(car=10)
 
 
-def error(one, other):
-    return np.abs(one.astype(float) - other).mean()
+def error(picture, other):
+    return np.abs(picture.astype(float) - other).mean()
 
 
 def is_red(rgb):
@@ -100,5 +100,5 @@ def test_a_marking_that_the_flow_misses_gets_patches_but_a_railing_does_not(stre
         return street.layout(SmallFrame(rgb, np.zeros((HEIGHT, WIDTH), np.uint8)))
 
     side = Compositor(street).keyframe(layout(0)), np.zeros((HEIGHT, WIDTH, 2), np.float32), 0.5
-    occlusion = _between(layout(2), side, side).occlusion
+    occlusion = _mix_keyframes(layout(2), side, side).occlusion
     assert occlusion[20, 10] == 1 and not occlusion[20, 44:58].any()
