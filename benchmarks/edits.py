@@ -65,7 +65,7 @@ def trained(filmed: Sequence[np.ndarray], keyframes: Mapping[int, np.ndarray]) -
 
 
 def compared(grey: list[np.ndarray], true: list[np.ndarray], network: LookNetwork) -> list[list[str]]:
-    keyframes, rows, seconds = {t: Keyframe.of(grey[t], true[t]) for t in KEYFRAMES}, [], []
+    keyframes, rows, seconds = {t: Keyframe.from_saved(grey[t], true[t]) for t in KEYFRAMES}, [], []
     shot = Shot(range(FRAMES), lambda span: grey[span.start : span.stop])
     methods = {
         "flow alone": Look(no_network, keyframes, shot),

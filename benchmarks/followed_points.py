@@ -57,13 +57,15 @@ def errors(dataset: str, clip: str, entry: params.Entry) -> tuple[float, float]:
 
 def write_frames(generated: Path, clip: Path, out: Path) -> None:
     """Of a cut-out person, the box is cut out of the finished frames."""
-    made, scene = arrays.reading(generated / "frames.zip"), Backdrop.of(clip)
+    made, scene = arrays.reading(generated / "frames.zip"), Backdrop.read(clip)
     if not scene:
         return out.symlink_to((generated / "frames.zip").resolve())
     first = made.attributes["first_frame"] - arrays.reading(clip / "frames.zip").attributes["first_frame"]
-    whole, (length, height, width, _) = replace(scene, bars=()).made(generated, first), made["rgb"].shape
+    whole, (length, height, width, _) = replace(scene, bars=()).open_synthesized(generated, first), made["rgb"].shape
     arrays.write(
-        out, made.attributes, rgb=(boxes.cut(whole(t), scene.boxes[first + t], width, height) for t in range(length))
+        out,
+        made.attributes,
+        rgb=(boxes.crop_to_box(whole(t), scene.boxes[first + t], width, height) for t in range(length)),
     )
 
 

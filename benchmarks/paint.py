@@ -213,7 +213,7 @@ def cases(folder: Path) -> Iterator[tuple[str, Case]]:
 
 
 def keyframes_of(case: Case) -> dict[int, Keyframe]:
-    return {t: replace(Keyframe.of(case.filmed[t], case.right[t]), carry="auto") for t in case.keyframes}
+    return {t: replace(Keyframe.from_saved(case.filmed[t], case.right[t]), carry="auto") for t in case.keyframes}
 
 
 def shot_of(case: Case, store: Store | None = None) -> Shot:
@@ -224,7 +224,7 @@ def painted_result(case: Case) -> list[Drawn]:
     """Takes the keyframes apart, as a run does."""
     with TemporaryDirectory() as folder:
         shot = shot_of(case, Store(Path(folder)))
-        return list(ShotEdit.of(keyframes_of(case), shot).render(no_network, shot.frames))
+        return list(ShotEdit.from_keyframes(keyframes_of(case), shot).render(no_network, shot.frames))
 
 
 def look_alone(case: Case) -> list[str]:

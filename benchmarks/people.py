@@ -42,7 +42,8 @@ def main() -> None:
         made, real, around = frames_of(name)
         size = round(boxes.ASPECT * np.median(around[:, 2])), round(np.median(around[:, 2]))
         in_box = [
-            [boxes.cut(rgb, box, *size) for rgb, box in zip(frames, around, strict=True)] for frames in (made, real)
+            [boxes.crop_to_box(rgb, box, *size) for rgb, box in zip(frames, around, strict=True)]
+            for frames in (made, real)
         ]
         rows += [[name, "whole frame", *scores(name, made, real)], [name, "box", *scores(name, *in_box)]]
     print_table(["data set", "part", "distance", "sharpness", "PSNR", "flicker, relative to the real video"], rows)
@@ -51,10 +52,10 @@ def main() -> None:
 def frames_of(name: str) -> tuple[list[np.ndarray], list[np.ndarray], np.ndarray]:
     """Returns the generated and the real frames of the first test clip, and the boxes around the person."""
     stage = {one: paths.stage(name, one) for one in ("clips", "dataset", "synthesize", "pose")}
-    clip = WholeClip.of(real_clips(stage["clips"], None, stage["dataset"], stage["synthesize"])[0])
+    clip = WholeClip.from_clip(real_clips(stage["clips"], None, stage["dataset"], stage["synthesize"])[0])
     made = list(map(clip.open_synthesized(stage["synthesize"]), range(len(clip.times))))
     if isinstance(clip, WholeClip):
-        return made, list(map(clip.rgb, range(len(made)))), clip.scene.boxes[clip.times]
+        return made, list(map(clip.rgb, range(len(made)))), clip.backdrop.boxes[clip.times]
     source, first = load(paths.PARAMS).entry(name).source, clip.frames.attributes["first_frame"] + clip.times.start
     assert isinstance(source, params.Videos)
     path = raw_files.root(params.raw_path(source) or paths.DATA) / next(iter(raw_files.read(paths.files_table(name))))
@@ -62,7 +63,7 @@ def frames_of(name: str) -> tuple[list[np.ndarray], list[np.ndarray], np.ndarray
     factor = len(filmed[0]) / len(made[0])
     size = round(made[0].shape[1] * factor), len(filmed[0])
     keypoints = arrays.reading(stage["pose"] / clip.name / "pose.zip")["keypoints"].take(clip.times)[:, 0]
-    around = boxes.following(keypoints * np.array([factor, factor, 1], np.float32))
+    around = boxes.follow_person(keypoints * np.array([factor, factor, 1], np.float32))
     return [resized(rgb, size) for rgb in made], [fit_picture(rgb, *size) for rgb in filmed], around
 
 

@@ -21,8 +21,8 @@ from benchmarks.measure import print_table
 from pipeline import paths
 from pipeline.apps.place import large_frames
 from pipeline.apps.place import training as place_references
-from pipeline.apps.place.detail.film import film
-from pipeline.apps.place.detail.guides import SmallFrame, enlarged
+from pipeline.apps.place.detail.film import render_film
+from pipeline.apps.place.detail.guides import SmallPlaceFrame, enlarged
 from pipeline.apps.place.detail.references import PlaceReferences
 from pipeline.conditions.maps import Maps
 from pipeline.evaluation import motion_distance
@@ -36,7 +36,7 @@ from pipeline.trained.loading import load
 from pipeline.vision import warping
 
 Video = Sequence[np.ndarray]
-Case = tuple[PlaceReferences, dict[str, list[SmallFrame]], Video]
+Case = tuple[PlaceReferences, dict[str, list[SmallPlaceFrame]], Video]
 """References, the small frames by what they were made from, and the real video."""
 
 LARGEST = 960
@@ -63,7 +63,7 @@ def rows(name: str, all_references: bool) -> Iterator[list[str]]:
     references, inputs, real = of_dataset(name, all_references)
     for source, frames in inputs.items():
         start = time.process_time()
-        made = list(film(references, frames))
+        made = list(render_film(references, frames))
         seconds = (time.process_time() - start) / len(made)
         yield [name, source, "enlarged", *scores([enlarged(one.rgb, references.size) for one in frames], real), ""]
         yield [name, source, "full size", *scores(made, real), f"{seconds:.2f}"]
@@ -74,7 +74,7 @@ def of_dataset(name: str, all_references: bool = False) -> Case:
     all_maps = Maps(**{one.stage: paths.stage(name, one.stage) for one in model.kind})
     stored = place_references.stored_frames(clips, read_index(index, "train"))
     used = stored if all_references else stored[: len(stored) // 2]
-    references = place_references.collect(used, clips, all_maps, model.generator, "cpu", with_edges=False)
+    references = place_references.collect_references(used, clips, all_maps, model.generator, "cpu", with_edges=False)
     size = fitting_size(references.size, LARGEST)
     references = replace(references, pictures=[resized(picture, size) for picture in references.pictures])
 
@@ -83,8 +83,8 @@ def of_dataset(name: str, all_references: bool = False) -> Case:
     maps = all_maps.for_clip(test).read(range(len(filmed)))
     plain = model.generate(maps | {"edge": np.zeros_like(maps["edge"])})
     inputs = {
-        "labels alone": list(map(SmallFrame, plain, maps["label"], maps["instance"])),
-        "a video": list(map(SmallFrame, model.generate(maps), maps["label"], maps["instance"], filmed)),
+        "labels alone": list(map(SmallPlaceFrame, plain, maps["label"], maps["instance"])),
+        "a video": list(map(SmallPlaceFrame, model.generate(maps), maps["label"], maps["instance"], filmed)),
     }
     return references, inputs, [resized(rgb, size) for rgb in large_frames.read(clips / test)]
 
@@ -133,7 +133,7 @@ def long_film(name: str, seconds: int) -> Iterator[list[str]]:
     real_cloud = cloud_of([network(rgb[None]) for rgb in truth])
     # no cut renews the picture
     there_and_back = inputs["labels alone"][: rate + 1] + inputs["labels alone"][rate - 1 : 0 : -1]
-    frames = film(references, cycle(there_and_back))
+    frames = render_film(references, cycle(there_and_back))
     for second in range(1, seconds + 1):
         some = [rgb for t, rgb in enumerate(islice(frames, rate)) if t % 5 == 0]
         frechet = (

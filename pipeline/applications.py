@@ -42,15 +42,15 @@ HOOKS: dict[str | None, dict[str, str]] = {
         "train": "training:run",
         "model": "model:PortraitModel",
         "report": "report:run",
-        "page": "page:served",
+        "page": "page:make_application",
     },
     "person": {
         "new": "new:run",
-        "needs": ":needs",
+        "needs": "needs:needs",
         "trial": "clips:trial_frames",
         "clips": "clips:run_sequence",
         "train": "training:run",
-        "model": "model:CutOutModel",
+        "model": "model:PersonModel",
         "statistics": "figure.screen:statistics",
         "export": "figure.screen:before_background",
         "evaluate": "scores:run",
@@ -65,7 +65,7 @@ HOOKS: dict[str | None, dict[str, str]] = {
         "report": "report:run",
     },
 }
-"""`module:function`, inside pipeline/apps/APPLICATION/. Without a module, the function is in `__init__.py`."""
+"""`module:function`, inside pipeline/apps/APPLICATION/."""
 
 OF_TASK = {"edit": "edit", "portrait": "portrait", "person": "person", "street": "place"}
 """By the value of `vid2vid new --task`. A new street is only a place if it gets `clips.full_size`."""
@@ -83,7 +83,7 @@ class Needs:
 def hook_name(application: str | None, hook: str) -> str | None:
     """Returns `module:function`, or None if the application does this as the pipeline does."""
     name = HOOKS.get(application, {}).get(hook)
-    return f"pipeline.apps.{application}.{name}".replace(".:", ":") if name else None
+    return f"pipeline.apps.{application}.{name}" if name else None
 
 
 def hook_module(application: str | None, hook: str) -> str | None:

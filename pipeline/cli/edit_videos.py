@@ -25,7 +25,10 @@ def _add_edit(commands: Commands) -> None:
 
 def _add_keys(commands: Commands) -> None:
     keys = add_command(
-        commands, "keys", "pipeline.apps.edit.new:keys", "list the keyframes of an edit, or write more frames to edit"
+        commands,
+        "keys",
+        "pipeline.apps.edit.keyframes_command:list_and_add_keyframes",
+        "list the keyframes of an edit, or write more frames to edit",
     )
     keys.add_argument("dataset")
     keys.add_argument(

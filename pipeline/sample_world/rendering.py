@@ -60,7 +60,7 @@ def render_world(
         )
 
 
-def depth(
+def render_depth(
     times: range, *, city: int, seed: int, num_frames: int, width: int, height: int, strides: Sequence[int] = ()
 ) -> Iterator[Float32[np.ndarray, "h w 1"]]:
     """Yields the depth of some frames of `render`: metres along the camera's axis, at the centres of the pixels."""

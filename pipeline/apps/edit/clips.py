@@ -150,7 +150,7 @@ class _ClipWriter:
     def write_shot(self, keyframes: dict[int, Keyframe], shot: Shot) -> None:
         """Writes the test clip of a shot, and training clips for its look."""
         things = [FollowedThing(thing, shot) for thing in self.marked.things] if self.marked else ()
-        edit = ShotEdit.of(keyframes, shot, things=things)
+        edit = ShotEdit.from_keyframes(keyframes, shot, things=things)
         edit.things.require_colours()
         descriptions = [f"the keyframe at frame {shot.numbers[t]} has {edit.describe_keyframe(t)}" for t in keyframes]
         notice_all(descriptions)
@@ -275,4 +275,4 @@ def _open_keyframes(
 def _keyframe_of_pair(recording: Recording, truth: Recording, t: int) -> Keyframe:
     source, saved = read_frame(recording, t), resized(read_frame(truth, t), recording.size)
     is_compressed = isinstance(truth, Video) and equal_share(source, saved) <= 0.5
-    return Keyframe.of(source, saved, SavedAs.COMPRESSED if is_compressed else SavedAs.LOSSLESS)
+    return Keyframe.from_saved(source, saved, SavedAs.COMPRESSED if is_compressed else SavedAs.LOSSLESS)

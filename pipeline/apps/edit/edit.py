@@ -62,7 +62,7 @@ class ShotEdit:
     things: Things = field(default_factory=Things)
 
     @classmethod
-    def of(
+    def from_keyframes(
         cls, keyframes: Keyframes, shot: Shot, cut_off: Sequence[Keyframe] = (), things: Sequence[FollowedThing] = ()
     ) -> "ShotEdit":
         """Splits keyframes into layers. Local changes are followed through the shot, to see which are paint.

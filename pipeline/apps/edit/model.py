@@ -53,7 +53,9 @@ class EditModel(Model):
         """
         segment = StoredSegment(clip.folder)
         shot, network = segment.shot(clip.root, self.device), self.network(segment.attributes["side"])
-        edit = ShotEdit.of(segment.keyframes(), shot, things=[FollowedThing(thing, shot) for thing in segment.things()])
+        edit = ShotEdit.from_keyframes(
+            segment.keyframes(), shot, things=[FollowedThing(thing, shot) for thing in segment.things()]
+        )
         edit.has_look |= segment.attributes["is_pair"]  # it has no keyframes: the network works alone
         coverage, invented = list[dict[str, float]](), list[float]()
         attributes = dict(made_by)
@@ -139,7 +141,7 @@ class EditModel(Model):
                 edit = (
                     replace(fallback_edit, shot=shot)
                     if fallback_edit
-                    else ShotEdit.of(own_keyframes, shot, cut_off, followed)
+                    else ShotEdit.from_keyframes(own_keyframes, shot, cut_off, followed)
                 )
                 rendered = _render_with_warnings(edit, network, shot.frames, Warnings(followed))
                 for t, drawn in zip(shot.frames, rendered, strict=True):

@@ -11,7 +11,7 @@ import numpy as np
 
 from pipeline import fingerprint, hashing, paths
 from pipeline.apps.edit.things.footage import THUMBNAIL, Thumbnails
-from pipeline.apps.vision.shots import code_of, load_arrays, pixel_hash, save_arrays
+from pipeline.apps.vision.shots import edited_code_fields, load_arrays, pixel_hash, save_arrays
 from pipeline.clips import scene_cuts
 from pipeline.io.folders import file_version
 from pipeline.io.images.pixels import Picture, resized
@@ -86,4 +86,6 @@ def footage_files(recording: Recording) -> list[Path]:
 def _cache_key(recording: Recording, settings: object) -> str:
     files = [(str(file.resolve()), file_version(file)) for file in footage_files(recording) if file.exists()]
     libraries = fingerprint.library_versions(fingerprint.reached_modules(__name__))
-    return hashing.key_of({"survey": VERSION, "files": files, "settings": settings, **libraries, **code_of(__name__)})
+    return hashing.key_of(
+        {"survey": VERSION, "files": files, "settings": settings, **libraries, **edited_code_fields(__name__)}
+    )

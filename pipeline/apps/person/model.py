@@ -40,7 +40,7 @@ class PosesInScene(Maps):
         self.backdrop = backdrop
 
 
-class CutOutModel(MapModel):
+class PersonModel(MapModel):
     @cached_property
     def references(self) -> PersonReferences | None:
         file = self.folder.networks / REFERENCES
@@ -53,13 +53,13 @@ class CutOutModel(MapModel):
 
     def maps_of_clip(self, clip: str) -> Maps:
         maps = super().maps_of_clip(clip)
-        backdrop = Backdrop.of(paths.stage(self.name, "clips") / clip)
+        backdrop = Backdrop.read(paths.stage(self.name, "clips") / clip)
         return PosesInScene(maps, backdrop) if backdrop else maps
 
     def backdrop(self, width: int, height: int) -> Callable[[Picture], Picture]:
         """Replaces the screen by the background where the person usually stands."""
         statistics = self.folder.training_statistics(self.kind)
-        behind = boxes.cut(statistics["background"], np.median(statistics["boxes"], axis=0), width, height)
+        behind = boxes.crop_to_box(statistics["background"], np.median(statistics["boxes"], axis=0), width, height)
         return lambda rgb: screen.replace_screen(rgb, behind, statistics["screen"])
 
     def _fit(self, maps: Maps, preprocessing: Preprocessing, folder: Path) -> Maps:
@@ -73,7 +73,7 @@ class CutOutModel(MapModel):
         fitted = fit_poses(maps.files()["pose"], trained, cuts=cuts, size=box_size, width=background.shape[1])
 
         people = np.asarray(fitted.arrays["keypoints"])
-        around = boxes.following(_hold_last_pose(people[:, 0]))
+        around = boxes.follow_person(_hold_last_pose(people[:, 0]))
         in_boxes = (
             boxes.keypoints_in_box(keypoints, box, *box_size) for keypoints, box in zip(people, around, strict=True)
         )
@@ -96,7 +96,7 @@ class CutOutModel(MapModel):
         )
 
     def _shown(self, clip: StoredClip, frames: range, made: Iterator[Picture], out: Path) -> Iterator[Picture]:
-        backdrop = Backdrop.of(clip.folder)
+        backdrop = Backdrop.read(clip.folder)
         assert backdrop, "each clip of a cut-out person has a scene"
         with ExitStack() as stack:
             writer = None

@@ -19,10 +19,10 @@ def _as_whole_frames(
     videos: tuple[PlayerVideo, ...], clip: Path, synthesized: Path, first: int
 ) -> tuple[PlayerVideo, ...]:
     generated, maps, real = videos
-    backdrop, filmed = Backdrop.of(clip), real_frames(clip)
+    backdrop, filmed = Backdrop.read(clip), real_frames(clip)
     assert backdrop, "each clip of a cut-out person has a scene"
     return (
-        replace(generated, frame=backdrop.made(synthesized, first)),
+        replace(generated, frame=backdrop.open_synthesized(synthesized, first)),
         replace(maps, frame=lambda t: backdrop.on_black(maps.frame(t), first + t)),
         replace(real, frame=lambda t: with_bars(filmed[first + t], backdrop.bars)),
     )

@@ -12,17 +12,17 @@ from pipeline.io.images.pixels import Picture
 
 
 def run(**others: Any) -> None:
-    evaluate.run(**others, scored_as=WholeClip.of)
+    evaluate.run(**others, scored_as=WholeClip.from_clip)
 
 
 @dataclass(frozen=True)
 class WholeClip(RealClip):
-    scene: Backdrop
+    backdrop: Backdrop
 
     @classmethod
-    def of(cls, clip: RealClip) -> RealClip:
+    def from_clip(cls, clip: RealClip) -> RealClip:
         """Returns the clip with whole frames. The stored optical flow is that of the box, so it is left out."""
-        backdrop = Backdrop.of(clip.folder)
+        backdrop = Backdrop.read(clip.folder)
         return (
             cls(clip.name, clip.times, clip.given, clip.folder, None, replace(backdrop, bars=())) if backdrop else clip
         )
@@ -31,5 +31,5 @@ class WholeClip(RealClip):
         return real_frames(self.folder)[self.times[t]]
 
     def open_synthesized(self, stage: Path) -> ReadFrame:
-        generated = self.scene.made(stage / self.name, self.times.start - self.given)
+        generated = self.backdrop.open_synthesized(stage / self.name, self.times.start - self.given)
         return lru_cache(2)(lambda t: generated(self.given + t))

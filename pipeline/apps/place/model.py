@@ -15,8 +15,8 @@ import numpy as np
 
 from pipeline import paths
 from pipeline.apps.place import large_frames
-from pipeline.apps.place.detail.film import film
-from pipeline.apps.place.detail.guides import SmallFrame
+from pipeline.apps.place.detail.film import render_film
+from pipeline.apps.place.detail.guides import SmallPlaceFrame
 from pipeline.apps.place.detail.references import PlaceReferences
 from pipeline.conditions.maps import Maps
 from pipeline.io import arrays
@@ -107,7 +107,7 @@ class PlaceModel(MapModel):
     ) -> Iterator[Picture]:
         real: Iterable[Picture | None] = repeat(None) if filmed is None else filmed
         frames = (
-            SmallFrame(rgb, frame_maps["label"], frame_maps.get("instance"), seen)
+            SmallPlaceFrame(rgb, frame_maps["label"], frame_maps.get("instance"), seen)
             for rgb, frame_maps, seen in zip(made, maps, real, strict=False)
         )
-        return film(self.references, frames)
+        return render_film(self.references, frames)

@@ -12,7 +12,7 @@ import pandas as pd
 
 from pipeline import params, paths
 from pipeline.apps.place import large_frames
-from pipeline.apps.place.detail.guides import SmallFrame
+from pipeline.apps.place.detail.guides import SmallPlaceFrame
 from pipeline.apps.place.detail.references import PlaceReferences, TrainingFrame
 from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError
@@ -37,7 +37,9 @@ def run(clips: Path, maps: Maps, dataset: Path, out: Path, p: params.Train, devi
     train.run(clips, maps, dataset=dataset, out=out, p=p, device=device, **others)
     if frames and torchrun.this_process().rank == 0:
         generator = TrainedGenerator(paths.networks(out), device)
-        references = collect(frames, clips, maps, generator, device, with_edges=not p.augmentation.drop_edges)
+        references = collect_references(
+            frames, clips, maps, generator, device, with_edges=not p.augmentation.drop_edges
+        )
         references.save(paths.networks(out) / REFERENCES)
 
 
@@ -56,7 +58,7 @@ def stored_frames(clips: Path, rows: pd.DataFrame) -> list[tuple[str, int]]:
     return frames
 
 
-def collect(
+def collect_references(
     frames: list[tuple[str, int]],
     clips: Path,
     maps: Maps,
@@ -84,7 +86,7 @@ def collect(
             before = max(0, t - 1)
             yield TrainingFrame(
                 picture,
-                SmallFrame(generated, inputs[-1]["label"], inputs[-1].get("instance")),
+                SmallPlaceFrame(generated, inputs[-1]["label"], inputs[-1].get("instance")),
                 filmed[before : before + 2],
             )
 

@@ -28,7 +28,7 @@ STEADY = 0.6
 """How much the head keeps of its last place and turn in each picture. The expression follows at once."""
 
 
-def served(model: PortraitModel, folder: Path) -> Starlette:
+def make_application(model: PortraitModel, folder: Path) -> Starlette:
     live = LivePortrait(model.name, model.animation, folder, model.folder.training_statistics(model.kind))
     return application(folder, live.camera, Player(live))
 

@@ -30,7 +30,7 @@ def _bleeding(rgb: Picture, alpha: Mask) -> Picture:
     if is_near.any():
         box = Box.of_mask(is_near).slices
         share = cv2.merge([alpha[box].astype(np.float32)] * 3)
-        means = round_to_uint8(smooth(rgb[box] * share, BLEED) / (smooth(share, BLEED) + 1e-6))
+        means = round_to_uint8(fast_blur(rgb[box] * share, BLEED) / (fast_blur(share, BLEED) + 1e-6))
         result[box] = means * (is_near[box][..., None] > 0)
     return result
 
@@ -54,10 +54,10 @@ def _with_own_colours(rgb: Picture, alpha: Mask) -> Picture:
 
 def mean_around(rgb: Picture, weight: Mask, sigma: float) -> Float32[np.ndarray, "h w 3"]:
     share = cv2.merge([weight + np.float32(0.01)] * 3)
-    return smooth(rgb * share, sigma) / smooth(share, sigma)
+    return fast_blur(rgb * share, sigma) / fast_blur(share, sigma)
 
 
-def smooth(image: Float32[np.ndarray, "h w 3"], sigma: float) -> Float32[np.ndarray, "h w 3"]:
+def fast_blur(image: Float32[np.ndarray, "h w 3"], sigma: float) -> Float32[np.ndarray, "h w 3"]:
     """Returns a Gaussian blur, computed at a small size. That is faster, and the detail cannot be computed back."""
     size, scale = image.shape[1::-1], max(sigma / 2, 1)
     small = resized(image, tuple(max(round(side / scale), 1) for side in size))

@@ -85,7 +85,7 @@ def pixel_hash(image: np.ndarray) -> str:
     return hashlib.sha256(str(image.shape).encode() + image.tobytes()).hexdigest()
 
 
-def code_of(module: str) -> dict[str, Any]:
+def edited_code_fields(module: str) -> dict[str, Any]:
     """Returns key fields for the edits that somebody has made to the code that this module reaches.
 
     They go into the key of a track, as they do for the result of a stage. Without edits, there are none.

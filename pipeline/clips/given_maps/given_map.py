@@ -48,7 +48,7 @@ class GivenMap:
     def _read(self, frames: range) -> tuple[tuple[int, int], Iterator[Values]]:
         """Returns the width and height of the footage, and the maps of these frames."""
         if street := self.sequence.parameters.get("render"):
-            return (street["width"], street["height"]), sample_world.depth(frames, **street)
+            return (street["width"], street["height"]), sample_world.render_depth(frames, **street)
         pairs = pair_with_frames(self.sequence, self.root, self.files)
         return pairs.size, pairs.read(frames, grey=self.name in params.DEPTH_MAPS)
 

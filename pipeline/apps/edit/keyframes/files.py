@@ -132,7 +132,7 @@ def read_keyframe(path: Path, recording: Recording, t: int) -> KeyframeFile:
         how = SavedAs.RESAMPLED
     else:
         how = SavedAs.LOSSLESS
-    keyframe = Keyframe.of(small_source, saved, how, others)
+    keyframe = Keyframe.from_saved(small_source, saved, how, others)
     return KeyframeFile(path, t, keyframe if compared == size else keyframe.transferred_to(source), notices)
 
 

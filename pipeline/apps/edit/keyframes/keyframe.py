@@ -88,7 +88,7 @@ class Keyframe:
         return cls(source, source, np.zeros(source.shape[:2], np.uint8), "paint")
 
     @classmethod
-    def of(
+    def from_saved(
         cls, source: Picture, saved: Picture, how: SavedAs = SavedAs.LOSSLESS, other_readings: Sequence[Picture] = ()
     ) -> "Keyframe":
         """Keeps the edit in `saved`, and nothing else. `other_readings`: the same frame, as other readers return it.

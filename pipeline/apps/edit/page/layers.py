@@ -225,7 +225,7 @@ class ShotLayers:
     def _split_keyframes(self, keyframes: tuple[Hashable, ...]) -> PageJob | None:
         def split(job: PageJob) -> ShotEdit:
             unlimited = {t: replace(keyframe, limits=()) for t, keyframe in self.keyframes.items()}
-            return ShotEdit.of(unlimited, self._cancellable_shot(job), things=self.things)
+            return ShotEdit.from_keyframes(unlimited, self._cancellable_shot(job), things=self.things)
 
         job_id = "split", keyframes, tuple(thing.version for thing in self.things)
         return (

@@ -18,7 +18,7 @@ from pipeline import progress
 from pipeline.apps.edit.paint.decal import Decal, Region, gradient_length, log_grey, ramp
 from pipeline.apps.edit.paint.surface import MATCH, SurfaceFrame, SurfaceTracker, correlation
 from pipeline.apps.vision.camera import camera_motion
-from pipeline.apps.vision.shots import CHUNK, Shot, Track, code_of, load_arrays, pixel_hash, save_arrays
+from pipeline.apps.vision.shots import CHUNK, Shot, Track, edited_code_fields, load_arrays, pixel_hash, save_arrays
 from pipeline.hashing import key_of
 from pipeline.prefetch import read_ahead
 from pipeline.vision.masks import dilated
@@ -93,7 +93,7 @@ def _cache_key(region: Region, shot: Shot) -> str:
         "key": region.t - shot.frames.start,
         "mask": pixel_hash(region.mask),
     }
-    return key_of(fields | code_of(__name__))
+    return key_of(fields | edited_code_fields(__name__))
 
 
 def is_surface(region: Region, track: Track, shot: Shot) -> bool:

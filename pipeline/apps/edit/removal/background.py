@@ -25,7 +25,7 @@ from pipeline.apps.edit.removal.cast_shadows import CastShadows
 from pipeline.apps.edit.removal.filling import FilledHole, Filling
 from pipeline.apps.edit.removal.patches import Margins, Window
 from pipeline.apps.edit.removal.source_search import SourceSearch
-from pipeline.apps.vision.shots import Shot, code_of, pixel_hash
+from pipeline.apps.vision.shots import Shot, edited_code_fields, pixel_hash
 from pipeline.hashing import key_of
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.io.outputs import link_or_copy
@@ -149,7 +149,7 @@ def _cache_key(hole: Hole, shot: Shot) -> str:
             "masks": hashes,
             "plates": plates,
             **shadows,
-            **code_of(__name__),
+            **edited_code_fields(__name__),
         }
     )
 

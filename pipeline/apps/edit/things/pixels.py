@@ -4,7 +4,7 @@ import cv2
 import numpy as np
 
 from pipeline.apps.edit.grade import LUT, NODES
-from pipeline.apps.vision.cut_outs import mean_around, smooth
+from pipeline.apps.vision.cut_outs import fast_blur, mean_around
 from pipeline.io.images.pixels import LUMA, Picture, round_to_uint8
 from pipeline.vision.boxes import Box
 from pipeline.vision.masks import Mask, composited
@@ -55,7 +55,7 @@ def blurred_inside(rgb: Picture, matte: Mask, least_area: float, strength: float
         box = Box.of_mask(matte, round(2 * margin + sigma)).slices
         distance = cv2.distanceTransform((matte[box] == 0).astype(np.uint8), cv2.DIST_L2, 3)
         result[box] = composited(
-            rgb[box], smooth(rgb[box].astype(np.float32), sigma), round_to_uint8(255 * (2 - distance / margin))
+            rgb[box], fast_blur(rgb[box].astype(np.float32), sigma), round_to_uint8(255 * (2 - distance / margin))
         )
     return result
 

@@ -17,7 +17,7 @@ MARGIN = 0.11
 """Around the keypoints, relative to that height: hair and shoes."""
 
 
-def following(keypoints: Float32[np.ndarray, "t 137 3"]) -> Float[np.ndarray, "t 3"]:
+def follow_person(keypoints: Float32[np.ndarray, "t 137 3"]) -> Float[np.ndarray, "t 3"]:
     """Returns a box for each frame. It moves with the person, and slowly grows and shrinks so that they fit.
 
     It glides through frames without them.
@@ -55,7 +55,7 @@ def window(box: PersonBox, shape: tuple[int, ...]) -> Box:
     return Box(left, top, right - left, bottom - top)
 
 
-def cut(image: np.ndarray, box: PersonBox, width: int, height: int, margin: int = 0) -> np.ndarray:
+def crop_to_box(image: np.ndarray, box: PersonBox, width: int, height: int, margin: int = 0) -> np.ndarray:
     """Returns a picture of the box. `margin`: more pixels on the left and on the right."""
     matrix = frame_to_box(box, width, height)
     matrix[0, 2] += margin

@@ -132,7 +132,7 @@ class PersonCutter:
 
     @cached_property
     def boxes(self) -> Float[np.ndarray, "t 3"]:
-        return boxes.following(np.stack([seen.keypoints for seen in self.seen]))
+        return boxes.follow_person(np.stack([seen.keypoints for seen in self.seen]))
 
     @cached_property
     def least_seen(self) -> float:

@@ -36,7 +36,7 @@ class NearestPersonCutter(PersonCutter):
 
 
 def _box_corners(keypoints: np.ndarray) -> np.ndarray:
-    box = boxes.following(keypoints[None])[0]
+    box = boxes.follow_person(keypoints[None])[0]
     centre, reach = box[:2], box[2] * np.array([boxes.ASPECT, 1]) / 2
     return np.array([centre - reach, centre + reach])
 

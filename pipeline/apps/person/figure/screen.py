@@ -113,7 +113,7 @@ class Backdrop:
     """They are outside of the background."""
 
     @classmethod
-    def of(cls, clip: Path) -> "Backdrop | None":
+    def read(cls, clip: Path) -> "Backdrop | None":
         """Reads the backdrop of a clip. Returns None if the clip is not one of a cut-out person."""
         if not (clip / FILE).is_file():
             return None
@@ -139,7 +139,7 @@ class Backdrop:
         """Returns frame t: the picture of its box before the background, with the bars."""
         return with_bars(paste_into_frame(self.background, rgb, self.boxes[t], self.screen), self.bars)
 
-    def made(self, synthesized: Path, first: int) -> Callable[[int], Picture]:
+    def open_synthesized(self, synthesized: Path, first: int) -> Callable[[int], Picture]:
         """Opens the whole frames of a synthesized clip. `first` is the frame of this scene with which it begins."""
         if (synthesized / PERSON_FILE).is_file():
             return lambda t: with_bars(arrays.reading(synthesized / PERSON_FILE)["rgb"][t], self.bars)
@@ -158,7 +158,7 @@ def statistics(dataset: str, source: params.Source) -> dict[str, np.ndarray]:
     """
     folder = paths.stage(dataset, "clips")
     clips = [folder / row["clip"] for row in manifest.clips(folder, "train")]
-    backdrop = Backdrop.of(clips[0])
+    backdrop = Backdrop.read(clips[0])
     if not backdrop:
         return {}
     all_boxes = np.concatenate([arrays.reading(clip / FILE).attributes["boxes"] for clip in clips])
@@ -179,11 +179,11 @@ def real_frames(clip: Path) -> arrays.ArrayView:
 
 def before_background(clip: Path, times: range, margin: int) -> Iterator[Picture]:
     """Yields the box of each frame with the real background, wider by `margin` pixels on both sides."""
-    backdrop, frames = Backdrop.of(clip), arrays.reading(clip / "frames.zip")["rgb"]
+    backdrop, frames = Backdrop.read(clip), arrays.reading(clip / "frames.zip")["rgb"]
     assert backdrop
     height, width = frames.shape[1:3]
     for t in times:
-        behind = boxes.cut(backdrop.background, backdrop.boxes[t], width, height, margin)
+        behind = boxes.crop_to_box(backdrop.background, backdrop.boxes[t], width, height, margin)
         middle = np.s_[:, margin : margin + width]
         behind[middle] = replace_screen(frames[t], behind[middle], backdrop.screen)
         yield behind

@@ -79,7 +79,7 @@ class TrackedPersonCutter:
         }
         with arrays.writing(clip / screen.PERSON_FILE, attributes, fast=True) as writer:
             for (t, rgb), in_box in zip(track(real, f"storing {clip.name}", len(frames)), in_boxes, strict=True):
-                picture = boxes.cut(rgb, self._cutter.boxes[t], *size)
+                picture = boxes.crop_to_box(rgb, self._cutter.boxes[t], *size)
                 alpha = matte(picture, replace(self._outlines.get(t, CoarseMask.absent(0.0)), window=Box(0, 0, *size)))
                 writer.append("rgba", as_rgba(picture, alpha))
                 writer.append("points", np.stack([in_box.points.real, in_box.points.imag], axis=-1))
@@ -195,7 +195,7 @@ class TrackedPersonCutter:
         return self._cutter.stabilize(t, image, image if behind is None else behind)
 
     def _in_box(self, image: np.ndarray, t: int) -> np.ndarray:
-        return boxes.cut(image, self._cutter.boxes[t], *self._cutter.box_size)
+        return boxes.crop_to_box(image, self._cutter.boxes[t], *self._cutter.box_size)
 
     def _in_frame(self, in_box: Area, t: int) -> Area:
         matrix = boxes.frame_to_box(self._cutter.boxes[t], *in_box.shape[::-1])

@@ -16,7 +16,7 @@ from jaxtyping import Float32
 
 from pipeline.apps.place.detail import motion
 from pipeline.apps.place.detail.background import BackgroundKeyframe, Compositor, log_zoom
-from pipeline.apps.place.detail.guides import GuideLayout, SmallFrame, blurred, enlarged, ramp, squared_difference
+from pipeline.apps.place.detail.guides import GuideLayout, SmallPlaceFrame, blurred, enlarged, ramp, squared_difference
 from pipeline.apps.place.detail.objects import ObjectPainter
 from pipeline.apps.place.detail.references import PlaceReferences
 from pipeline.io.images.pixels import Picture, resized, round_to_uint8
@@ -57,7 +57,7 @@ class Warped:
         return cls(keyframe.picture.astype(np.float32), np.zeros_like(keyframe.warp_blur))
 
 
-def film(references: PlaceReferences, frames: Iterable[SmallFrame]) -> Iterator[Picture]:
+def render_film(references: PlaceReferences, frames: Iterable[SmallPlaceFrame]) -> Iterator[Picture]:
     """Yields a frame at the size of the references for each small one."""
     steps = _with_flow(references, frames)
     if not (first := next(steps, None)):
@@ -98,9 +98,9 @@ def _backgrounds(
     yield Warped.from_keyframe(following)
 
 
-def _with_flow(references: PlaceReferences, frames: Iterable[SmallFrame]) -> Iterator[GeneratedStep]:
+def _with_flow(references: PlaceReferences, frames: Iterable[SmallPlaceFrame]) -> Iterator[GeneratedStep]:
     camera = motion.LabelFlow(references.motion)
-    before: tuple[SmallFrame, GuideLayout] | None = None
+    before: tuple[SmallPlaceFrame, GuideLayout] | None = None
     for frame in frames:
         layout = references.layout(frame)
         if not before:

@@ -39,7 +39,7 @@ _CODES *= CLASS_LEVELS / np.linalg.norm(_CODES, axis=1, keepdims=True)
 
 
 @dataclass(frozen=True)
-class SmallFrame:
+class SmallPlaceFrame:
     rgb: Picture
     """What the generator has made of the maps."""
     label: UInt8[np.ndarray, "h w"]
@@ -58,7 +58,7 @@ class GuideLayout:
     objects: Area
 
     @classmethod
-    def from_frame(cls, frame: SmallFrame, size: tuple[int, int], object_classes: Sequence[int]) -> "GuideLayout":
+    def from_frame(cls, frame: SmallPlaceFrame, size: tuple[int, int], object_classes: Sequence[int]) -> "GuideLayout":
         ids = frame.label, (np.zeros_like(frame.label) if frame.instance is None else frame.instance)
         label, instance = (cv2.resize(id_map, size, interpolation=cv2.INTER_NEAREST_EXACT) for id_map in ids)
         return cls(resized(frame.rgb, size).astype(np.float32), label, instance, np.isin(label, object_classes))

@@ -10,7 +10,7 @@ import numpy as np
 from jaxtyping import Float32, UInt8
 
 from pipeline.apps.place.detail import motion
-from pipeline.apps.place.detail.guides import SIDE, GuideLayout, SmallFrame, squared_difference
+from pipeline.apps.place.detail.guides import SIDE, GuideLayout, SmallPlaceFrame, squared_difference
 from pipeline.apps.place.detail.motion import MeanFlow
 from pipeline.errors import as_input_error
 from pipeline.io.images.pixels import Picture, decode_jpeg, encode_jpeg, fitting_size, resized
@@ -22,7 +22,7 @@ class TrainingFrame:
 
     picture: Picture
     """At the size of the footage."""
-    frame: SmallFrame
+    frame: SmallPlaceFrame
     moving: UInt8[np.ndarray, "2 h w 3"]
     """Two successive real frames there, of any size."""
 
@@ -30,7 +30,7 @@ class TrainingFrame:
 @dataclass(frozen=True)
 class PlaceReferences:
     pictures: list[Picture]
-    frames: list[SmallFrame]
+    frames: list[SmallPlaceFrame]
     object_classes: list[int]
     """The ids of the classes that move on their own, such as cars."""
     motion: MeanFlow
@@ -66,7 +66,7 @@ class PlaceReferences:
         """Large pixels for one of a guide, across and down."""
         return np.divide(self.size, self.guide_size, dtype=np.float32)
 
-    def layout(self, frame: SmallFrame) -> GuideLayout:
+    def layout(self, frame: SmallPlaceFrame) -> GuideLayout:
         return GuideLayout.from_frame(frame, self.guide_size, self.object_classes)
 
     @cached_property
@@ -107,7 +107,7 @@ class PlaceReferences:
     @classmethod
     def load(cls, file: Path) -> "PlaceReferences":
         with as_input_error(f"{file} is damaged: train or export the model again"), np.load(file) as stored:
-            frames = list(map(SmallFrame, stored["generated"], stored["label"], stored["instance"]))
+            frames = list(map(SmallPlaceFrame, stored["generated"], stored["label"], stored["instance"]))
             pictures = [decode_jpeg(stored[f"jpeg_{n}"]) for n in range(len(frames))]
             mean_flow = MeanFlow(stored["moving_classes"], stored["usual_flows"].astype(np.float32))
             return cls(pictures, frames, stored["object_classes"].tolist(), mean_flow)

@@ -15,7 +15,7 @@ import numpy as np
 from jaxtyping import Bool
 
 from pipeline import weights
-from pipeline.apps.vision.shots import CHUNK, LOST, Shot, code_of, load_arrays, pixel_hash, save_arrays
+from pipeline.apps.vision.shots import CHUNK, LOST, Shot, edited_code_fields, load_arrays, pixel_hash, save_arrays
 from pipeline.apps.vision.tracking.coarse_mask import CoarseMask, pack_masks, unpack_masks
 from pipeline.apps.vision.tracking.matte import matte
 from pipeline.hashing import key_of
@@ -142,7 +142,7 @@ class MaskTrack:
             "mask": pixel_hash(self._masks[sweep.marked]),
             "frame": sweep.marked - shot.frames.start,
             "weights": weights.named(WEIGHTS).sha256,
-            "code": [code_of(__name__), code_of(TRACKER)],
+            "code": [edited_code_fields(__name__), edited_code_fields(TRACKER)],
         }
         for length in range(len(sweep.frames), len(shot.frames)):
             yield key_of({**start, "direction": sweep.frames.step, "length": length, "outlines": TRACK_VERSION})

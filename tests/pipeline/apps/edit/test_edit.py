@@ -37,9 +37,9 @@ def vignetted(rgb: np.ndarray) -> np.ndarray:
 
 
 def edit_of(pictures: dict[int, np.ndarray], carry: str = "auto", shot: Shot = SHOT) -> ShotEdit:
-    return ShotEdit.of(
+    return ShotEdit.from_keyframes(
         {
-            t: replace(Keyframe.of(FILMED[t], passing(picture, LENGTH)[t]), carry=carry)
+            t: replace(Keyframe.from_saved(FILMED[t], passing(picture, LENGTH)[t]), carry=carry)
             for t, picture in pictures.items()
         },
         shot,
@@ -117,9 +117,10 @@ def test_the_look_does_not_learn_the_paint_of_a_draft():
 
 def test_a_trimmed_copy_keeps_the_grade_of_a_keyframe_that_is_cut_off():
     grade, word = (
-        replace(Keyframe.of(FILMED[0], passing(one, 1)[0]), carry="auto") for one in (graded(WALL), painted(WALL))
+        replace(Keyframe.from_saved(FILMED[0], passing(one, 1)[0]), carry="auto")
+        for one in (graded(WALL), painted(WALL))
     )
-    (drawn,) = ShotEdit.of({0: word}, SHOT, cut_off=[grade]).render(no_network, range(3, 4))
+    (drawn,) = ShotEdit.from_keyframes({0: word}, SHOT, cut_off=[grade]).render(no_network, range(3, 4))
     assert cv2.PSNR(drawn.rgb, passing(graded(painted(WALL)), 4)[3]) > 38
 
 

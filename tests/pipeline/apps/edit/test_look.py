@@ -21,7 +21,7 @@ def rendered(
     keyframes: list[int], network: EditNetwork, side: int = 160, frames: range = range(LENGTH)
 ) -> list[np.ndarray]:
     shot = Shot(range(LENGTH), lambda span: FILMED[span.start : span.stop])
-    look = Look(LookNetwork(network, side), {t: Keyframe.of(FILMED[t], TRUE[t]) for t in keyframes}, shot)
+    look = Look(LookNetwork(network, side), {t: Keyframe.from_saved(FILMED[t], TRUE[t]) for t in keyframes}, shot)
     return [drawn.rgb for drawn in render([look], shot, frames)]
 
 

@@ -80,12 +80,12 @@ def test_a_person_is_cut_out_and_put_back(project, monkeypatch, real_pixels):
 
     clips = paths.stage("ben", "clips")
     clip = clips / manifest.clips(clips, "test")[0]["clip"]
-    scene, last = Backdrop.of(clip), arrays.reading(clip / "frames.zip")["rgb"][-1]
+    scene, last = Backdrop.read(clip), arrays.reading(clip / "frames.zip")["rgb"][-1]
     assert cv2.PSNR(scene.background, np.median(filmed, axis=0).astype(np.uint8)) > 30
     assert cv2.PSNR(scene.whole(last, -1)[16:-8], filmed[-1]) > cv2.PSNR(scene.background, filmed[-1]) + 1
     assert json.loads((paths.stage("ben", "evaluate") / "metrics.json").read_text())["vid2vid"]["psnr"] > 18
     assert next(video.frames(paths.stage("ben", "synthesize") / clip.name / "video.mp4")).shape == (260, 748, 3)
-    whole = scene.made(paths.stage("ben", "synthesize") / clip.name, 0)(0)
+    whole = scene.open_synthesized(paths.stage("ben", "synthesize") / clip.name, 0)(0)
     assert (
         np.array_equal(
             whole, scene.whole(arrays.reading(paths.stage("ben", "synthesize") / clip.name / "frames.zip")["rgb"][0], 0)

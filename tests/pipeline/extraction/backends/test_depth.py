@@ -39,7 +39,7 @@ def flicker(found, truth):
 
 
 def exact_and_disturbed(seed, frames=40):
-    depth = sample_world.depth(range(frames), city=2, seed=seed, num_frames=frames, width=96, height=48)
+    depth = sample_world.render_depth(range(frames), city=2, seed=seed, num_frames=frames, width=96, height=48)
     truth = 1 / np.stack(list(depth))[..., 0]
     scale, shift = np.random.default_rng(seed).uniform((0.5, -0.1), (2, 0.1), (frames, 2)).T[..., None, None]
     return truth, (scale * truth + shift).astype(np.float32)

@@ -29,9 +29,10 @@ def edited(settings, keyframes=None, frames=ALWAYS, masks=None, filmed=FILMED):
         "square", params.Thing.model_validate(settings), dict(enumerate(MASKS)) if masks is None else masks, frames
     )
     keyframes = {
-        t: Keyframe(filmed[t], rgb, Keyframe.of(filmed[t], rgb).changed, "auto") for t, rgb in (keyframes or {}).items()
+        t: Keyframe(filmed[t], rgb, Keyframe.from_saved(filmed[t], rgb).changed, "auto")
+        for t, rgb in (keyframes or {}).items()
     }
-    edit = ShotEdit.of(keyframes, shot, things=[FollowedThing(thing, shot)])
+    edit = ShotEdit.from_keyframes(keyframes, shot, things=[FollowedThing(thing, shot)])
     return edit, [drawn.rgb for drawn in edit.render(lambda rgb: np.zeros(rgb.shape, np.float32), shot.frames)]
 
 
@@ -216,8 +217,8 @@ def test_a_translucent_stroke_lies_on_the_lower_layers_in_its_own_frame_too():
     thing = FollowedThing(
         MarkedThing("wall", params.Thing(do="colour", colour="#2060ff", still=True), {0: everywhere}), shot
     )
-    below = next(ShotEdit.of({}, shot, things=[thing]).render(np.zeros_like, shot.frames)).rgb
-    edit = ShotEdit.of({1: replace(Keyframe.unedited(filmed[1]), strokes=strokes)}, shot, things=[thing])
+    below = next(ShotEdit.from_keyframes({}, shot, things=[thing]).render(np.zeros_like, shot.frames)).rgb
+    edit = ShotEdit.from_keyframes({1: replace(Keyframe.unedited(filmed[1]), strokes=strokes)}, shot, things=[thing])
     for drawn in edit.render(np.zeros_like, shot.frames):
         assert cv2.absdiff(drawn.rgb, with_strokes(below, strokes))[33:57, 93:117].max() <= 3
 
@@ -232,7 +233,7 @@ def test_few_frames_are_in_memory_at_once():
 
     shot = Shot(range(70), read)
     thing = FollowedThing(MarkedThing("square", params.Thing(do="blur", still=True), {0: MASKS[0]}), shot)
-    for _ in ShotEdit.of({}, shot, things=[thing]).render(np.zeros_like, shot.frames):
+    for _ in ShotEdit.from_keyframes({}, shot, things=[thing]).render(np.zeros_like, shot.frames):
         most = max(most, len(alive))
     assert most <= 5
 

@@ -54,14 +54,17 @@ def test_a_person_comes_back_from_the_screen_without_a_halo(shirt):
     person, box = np.full_like(WALL, shirt), np.array([300.0, 180, 200])
     colour = screen.choose_screen(person[0])
     whole = screen.paste_into_frame(
-        WALL, boxes.cut(screen.before_screen(person, cover, colour), box, 96, 128), box, colour
+        WALL, boxes.crop_to_box(screen.before_screen(person, cover, colour), box, 96, 128), box, colour
     ).astype(int)
     np.testing.assert_array_equal(
         whole[cv2.dilate(cover, np.ones((5, 5))) == 0], WALL[cv2.dilate(cover, np.ones((5, 5))) == 0]
     )
     assert np.abs(whole[150:210, 275:325] - shirt).max() <= 2
     on_grey = screen.paste_into_frame(
-        np.full_like(WALL, 128), boxes.cut(screen.before_screen(person, cover, colour), box, 96, 128), box, colour
+        np.full_like(WALL, 128),
+        boxes.crop_to_box(screen.before_screen(person, cover, colour), box, 96, 128),
+        box,
+        colour,
     )
     assert screen.screen_share(colour, on_grey).max() < 0.05
 
@@ -70,7 +73,7 @@ def test_the_box_holds_a_walker_and_glides_through_a_gap():
     keypoints = np.zeros((40, POINTS, 3), np.float32)
     for t in [*range(15), *range(20, 40)]:
         keypoints[t, [0, 1, 8, 11]] = [(100 + 5 * t, y, 1) for y in (50, 80, 140, 250)]
-    around = boxes.following(keypoints)
+    around = boxes.follow_person(keypoints)
     np.testing.assert_allclose(around[10:30, 0], 100 + 5 * np.arange(10, 30), atol=0.1)
     inside = boxes.keypoints_in_box(keypoints[25], around[25], 96, 128)[[0, 11]]
     assert 8 < inside[0, 1] < 16 and 115 < inside[1, 1] < 124
@@ -83,7 +86,7 @@ def test_the_bars_come_back_and_cover_the_person(tmp_path):
     grey, white = np.full((40, 30, 3), 100, np.uint8), np.full((80, 60, 3), 255, np.uint8)
     larger_than_the_frame = np.array([[15.0, 20.0, 80.0]])
     screen.Backdrop(grey, screen.SCREENS[0], larger_than_the_frame, bars=(2, 4, 6, 8)).write(tmp_path, range(1))
-    scene, expected = screen.Backdrop.of(tmp_path), np.pad(white[:40, :30], ((2, 4), (6, 8), (0, 0)))
+    scene, expected = screen.Backdrop.read(tmp_path), np.pad(white[:40, :30], ((2, 4), (6, 8), (0, 0)))
     assert np.array_equal(scene.whole(white, 0), expected) and np.array_equal(scene.on_black(white, 0), expected)
 
 

@@ -3,7 +3,7 @@
 import cv2
 import numpy as np
 
-from pipeline.apps.place.detail.guides import SmallFrame
+from pipeline.apps.place.detail.guides import SmallPlaceFrame
 from pipeline.apps.place.detail.references import PlaceReferences, TrainingFrame
 
 WIDTH, HEIGHT, SCALE = 64, 40, 4
@@ -38,7 +38,7 @@ def view(left, *, car=None, unseen=False, filmed=False):
     if unseen:
         label[4:16, 20:40], large[4 * SCALE : 16 * SCALE, 20 * SCALE : 40 * SCALE] = UNSEEN, YELLOW
     small = cv2.resize(large, (WIDTH, HEIGHT), interpolation=cv2.INTER_AREA)
-    return large, SmallFrame(cv2.GaussianBlur(small, (0, 0), 1), label, None, small if filmed else None)
+    return large, SmallPlaceFrame(cv2.GaussianBlur(small, (0, 0), 1), label, None, small if filmed else None)
 
 
 def references(*, car=None):

@@ -1,0 +1,30 @@
+"""Rules of CONTRIBUTING.md that ruff does not check."""
+
+import ast
+from collections import Counter
+
+from pipeline import source_code
+
+TREES = {module: source_code.syntax_tree(module) for module in source_code.all_modules()}
+COPIED_TO_USERS = "pipeline.trained.onnx.run_model"
+
+
+def nodes(*kinds):
+    return [(module, node) for module, tree in TREES.items() for node in ast.walk(tree) if isinstance(node, kinds)]
+
+
+def test_a_class_name_occurs_once():
+    names = Counter(node.name.lstrip("_") for module, node in nodes(ast.ClassDef) if module != COPIED_TO_USERS)
+    assert [name for name, count in names.items() if count > 1] == []
+
+
+def test_packages_define_no_functions():
+    packages = [module for module in TREES if source_code.module_file(module).name == "__init__.py"]
+    assert [name for name in packages if any(isinstance(node, ast.FunctionDef) for node in TREES[name].body)] == []
+
+
+def test_conditional_expressions_are_not_nested():
+    def is_nested(outer):
+        return any(isinstance(node, ast.IfExp) and node is not outer for node in ast.walk(outer))
+
+    assert [f"{module}:{node.lineno}" for module, node in nodes(ast.IfExp) if is_nested(node)] == []
