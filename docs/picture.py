@@ -53,7 +53,7 @@ def highway() -> None:
     model = load("demo-street")
     example = examples.from_dataset(model.name, model.kind)
     maps, car = example.maps, {name: values[0] for name, values in example.objects.items()}
-    box, num_frames = Box.of_mask(car["instance"]), len(maps["label"])
+    box, num_frames = Box.around_mask(car["instance"]), len(maps["label"])
     for t, nearness in enumerate(np.linspace(1.25, 0.9, num_frames)):
         size = np.round(box.size * nearness).astype(int)
         bottom_middle = np.array(VANISHING_POINT) + nearness * np.array(CAR_POSITION)

@@ -52,7 +52,7 @@ HOOKS: dict[str | None, dict[str, str]] = {
         "train": "training:run",
         "model": "model:PersonModel",
         "statistics": "figure.screen:statistics",
-        "export": "figure.screen:before_background",
+        "export": "figure.screen:frames_on_background",
         "evaluate": "scores:run",
         "report": "report:run",
     },

@@ -42,7 +42,10 @@ def _require_own(package: str) -> None:
 
 
 def _prefer_own_models() -> None:
-    """See models/__init__.py: a module of the user may have the name of one that a model needs."""
+    """Puts our folder `models` before a folder of the user with that name.
+
+    See models/__init__.py: a module of the user may have the name of one that a model needs.
+    """
     models = import_module("models")
     models.__path__ = sorted(models.__path__, key=lambda folder: not Path(folder, "__init__.py").is_file())
 

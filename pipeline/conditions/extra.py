@@ -59,7 +59,7 @@ class ExtraMapCondition(Condition):
         return f"{self.title} with {self.channels} channel{'s' if self.channels > 1 else ''}"
 
     @classmethod
-    def of_clips(
+    def from_clips(
         cls, name: str, p: params.ExtraMap, clips: Sequence[Path], training: Sequence[Path]
     ) -> "ExtraMapCondition":
         """Returns the condition for the files of all `clips`, with the range of those for `training`.
@@ -109,7 +109,7 @@ class ExtraMapCondition(Condition):
         if folder.parent.parts[-2:] == ("extra_maps", name):
             return cls.load(folder.parent)
         file = folder / f"{name}.zip"
-        return cls.of_clips(name, params.ExtraMap(backend="given"), [file], [file])
+        return cls.from_clips(name, params.ExtraMap(backend="given"), [file], [file])
 
     def description(self) -> dict[str, Any]:
         return {f"extra_maps/{self.name}": replace(self, stretch=False).as_json()}

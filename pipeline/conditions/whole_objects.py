@@ -122,7 +122,7 @@ def list_objects(maps: dict[str, np.ndarray], excerpt: int, palette: Palette) ->
 
 def _is_single(inside: Bool[np.ndarray, "h w"], widest: float) -> bool:
     """Returns whether a mask can be one object, by its size, holes and shape. `widest`: the largest width / height."""
-    _, _, width, height = Box.of_mask(inside)
+    _, _, width, height = Box.around_mask(inside)
     has_holes = scipy.ndimage.binary_fill_holes(inside).sum() > MOST_COVERED * inside.sum()
     return bool(inside.sum() >= LEAST_PIXELS and not has_holes and 1 / LONGEST <= width / height <= widest)
 
@@ -134,7 +134,7 @@ def _hull(inside: Bool[np.ndarray, "h w"]) -> Bool[np.ndarray, "h w"]:
 
 def _normalized_shape(inside: Bool[np.ndarray, "h w"]) -> Bool[np.ndarray, "side side"]:
     """Scales an object until it fits into the middle of a square."""
-    left, top, width, height = Box.of_mask(inside)
+    left, top, width, height = Box.around_mask(inside)
     scale = SHAPE / max(width, height)
     shift = [(SHAPE - 1) / 2 - scale * (start + (side - 1) / 2) for start, side in ((left, width), (top, height))]
     return cv2.warpAffine(inside.astype(np.float32), np.column_stack([scale * np.eye(2), shift]), (SHAPE, SHAPE)) > 0.5

@@ -15,17 +15,19 @@ GivenMaps = dict[tuple[str, str], GivenMap]
 
 
 def find_given_maps(entry: params.Entry, files: Sequence[str]) -> GivenMaps:
-    """Finds the maps with the back-end `find_given_maps` among the raw files."""
-    words = {name: p.options.get("named") or name for name, p in entry.extra_maps.items() if p.backend == "given"}
-    sequences = {sequence.name: sequence for sequence in find_sequences(entry.source, sorted(files))} if words else {}
+    """Finds the files of the maps whose back-end is `given`, among the raw files."""
+    settings = {name: p for name, p in entry.extra_maps.items() if p.backend == "given"}
+    if not settings:
+        return {}
+    sequences = {sequence.name: sequence for sequence in find_sequences(entry.source, sorted(files))}
     root = raw_files.root(params.raw_path(entry.source) or Path()).resolve()
-    return {
-        (name, sequence_name): GivenMap(name, sequences[sequence_name], root, map_files, entry.clips)
-        for name, word in words.items()
-        for sequence_name, map_files in find_map_files(
-            str(word), entry.source, [*sequences.values()], root, files
-        ).items()
-    }
+    given_maps = {}
+    for name, p in settings.items():
+        name_in_files = str(p.options.get("named") or name)
+        by_sequence = find_map_files(name_in_files, entry.source, [*sequences.values()], root, files)
+        for sequence_name, map_files in by_sequence.items():
+            given_maps[name, sequence_name] = GivenMap(name, sequences[sequence_name], root, map_files, entry.clips)
+    return given_maps
 
 
 def require_given(given_maps: GivenMaps, name: str, sequence: str) -> GivenMap:

@@ -281,7 +281,7 @@ class MapJobs(JobKind):
         for name, p in self.entry.extra_maps.items():
             splits = {output / name / row["clip"] / f"{name}.zip": row["split"] for row in self.upstream.clips}
             training = [file for file, split in splits.items() if split == "train"]
-            ExtraMapCondition.of_clips(name, p, list(splits), training).save(output / name)
+            ExtraMapCondition.from_clips(name, p, list(splits), training).save(output / name)
 
     @staticmethod
     def keys_of_clips(rows: list[Row]) -> dict[str, str]:

@@ -201,4 +201,4 @@ def _chosen_modules(stage: Stage, entry: params.Entry, sections: dict[str, param
     if stage.per == "sequence":
         return {entry.source.kind: sources.module_name(entry.source.kind)}
     chosen = (section for section in sections.values() if isinstance(section, params.Backend))
-    return {section.backend: backends.module_of(section) for section in chosen if section.backend}
+    return {section.backend: backends.backend_module(section) for section in chosen if section.backend}

@@ -57,11 +57,11 @@ def _unnamed_weights(dataset: str, all_params: Params, stages: set[str]) -> Iter
         patterns += read_constant(module_name(entry.source.kind), "WEIGHTS", ())
     for section in backends.chosen(entry):
         if params.section_name(type(section)) in stages:
-            patterns += read_constant(backends.module_of(section), "WEIGHTS", ())
+            patterns += read_constant(backends.backend_module(section), "WEIGHTS", ())
     if stages & {"evaluate", "tables"}:
         patterns += [metric.weights for metric in entry.evaluate.asked_metrics()]
         if "pck" in entry.evaluate.metrics:
-            patterns += read_constant(backends.built_in()[f"pose_{entry.evaluate.pck_backend}"], "WEIGHTS", ())
+            patterns += read_constant(backends.built_in_modules()[f"pose_{entry.evaluate.pck_backend}"], "WEIGHTS", ())
     for pattern in patterns:
         yield from fnmatch.filter(weights.table(), pattern)
 

@@ -28,7 +28,9 @@ CHECKED = {
 
 def table() -> str:
     """Returns what released.csv should contain. A module that is not in it counts as edited."""
-    versions = {module: source_code.read_constant(module, "VERSION", 1) for module in backends.built_in().values()}
+    versions = {
+        module: source_code.read_constant(module, "VERSION", 1) for module in backends.built_in_modules().values()
+    }
     rows = (
         f"{module},{fingerprint.module_hash(module)},{versions.get(module, '')}\n"
         for module in source_code.all_modules()
@@ -36,12 +38,12 @@ def table() -> str:
     return "module,hash,version\n" + "".join(rows)
 
 
-def in_doubt() -> dict[str, list[str]]:
+def unconfirmed_backends() -> dict[str, list[str]]:
     """Returns the unchecked back-ends that still have their released version, with their changed modules."""
     with fingerprint.RELEASED.open(newline="", encoding="utf-8") as file:
         released = {row["module"]: int(row.get("version") or 1) for row in csv.DictReader(file)}
     doubts = {}
-    for name, module in backends.built_in().items():
+    for name, module in backends.built_in_modules().items():
         if name not in CHECKED and source_code.read_constant(module, "VERSION", 1) <= released.get(module, 0):
             stage_modules = fingerprint.reached_modules(f"pipeline.extraction.{module.split('.')[-2]}")
             if changed := fingerprint.edited_modules(set(fingerprint.reached_modules(module)) - set(stage_modules)):
@@ -50,7 +52,11 @@ def in_doubt() -> dict[str, list[str]]:
 
 
 def main() -> None:
-    doubts = {name: changed for name, changed in in_doubt().items() if name not in os.environ.get("SAME", "").split()}
+    doubts = {
+        name: changed
+        for name, changed in unconfirmed_backends().items()
+        if name not in os.environ.get("SAME", "").split()
+    }
     unanswered = []
     for name, changed in doubts.items():
         print(f"No stored project runs the back-end {name}, and its code has changed: {', '.join(changed)}")

@@ -79,7 +79,7 @@ def _warp_function(flow: warping.Flow) -> Callable[[np.ndarray], np.ndarray]:
     """
     steps = flow * cv2.INTER_TAB_SIZE
     if np.array_equal(steps, np.rint(steps)):
-        return partial(warping.sampled, points=flow + warping.pixel_grid(*flow.shape[:2]))
+        return partial(warping.sample_at, points=flow + warping.pixel_grid(*flow.shape[:2]))
     import torch  # slow, and the scores of an edit do without it
 
     from models.warp import warp

@@ -60,12 +60,12 @@ def score(
         _require_suitable(metric, clips, p)
     comparisons = {clip.name: Comparison(clip, videos, p, device, labels, only) for clip in clips}
 
-    def of_each_clip(title: str, function: Callable[[Comparison], Any]) -> list[Any]:
+    def map_clips(title: str, function: Callable[[Comparison], Any]) -> list[Any]:
         calls = {name: partial(_call, function, c, device=device) for name, c in comparisons.items()}
         return for_clips(title, calls, count_pixels(clips))
 
     functions = list(dict.fromkeys(metric.function for metric in chosen if not metric.pool))
-    rows = [row for result in of_each_clip("scores", partial(_score_clip, functions)) for row in result["rows"]]
+    rows = [row for result in map_clips("scores", partial(_score_clip, functions)) for row in result["rows"]]
     methods = dict.fromkeys(row["method"] for row in rows)  # without duplicates, in order
     scores = {method: _mean_scores([row for row in rows if row["method"] == method]) for method in methods}
     test: dict[str, Any] = {
@@ -76,7 +76,7 @@ def score(
     for metric in chosen:
         count = test["frames"]
         if metric.pool:
-            results = of_each_clip(metric.key, _import_function(metric.function))
+            results = map_clips(metric.key, _import_function(metric.function))
             samples = {
                 method: np.array([sample for result in results for sample in result[method]]) for method in methods
             }

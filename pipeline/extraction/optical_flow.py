@@ -20,7 +20,7 @@ from pipeline.extraction.backends.optical_flow import KnownMotion, Measure, Moti
 from pipeline.io import arrays, stored_flow
 from pipeline.prefetch import background_writer, read_ahead
 from pipeline.progress import track
-from pipeline.vision.warping import bands, pixel_grid, sampled
+from pipeline.vision.warping import bands, pixel_grid, sample_at
 
 ROUNDING = 1 / 16
 """Flow is rounded to multiples of this many pixels, so that files are smaller."""
@@ -151,12 +151,12 @@ def confidence(
     levels = np.empty((height, width), np.uint8)
     for rows in bands(height, width):
         points = forward[rows] + pixel_grid(height, width)[rows]  # where each pixel was in the earlier frame
-        difference = (frame[rows] - sampled(colours, points)) / np.float32(127.5)
+        difference = (frame[rows] - sample_at(colours, points)) / np.float32(127.5)
         error = np.einsum("hwc,hwc->hw", difference, difference)
         if backward is None:
             levels[rows] = np.minimum(256 / (1 + error / np.float32(ERROR)), 255)
             continue
-        round_trip = forward[rows] + sampled(backward, points)
+        round_trip = forward[rows] + sample_at(backward, points)
         distance = np.hypot(round_trip[..., 0], round_trip[..., 1])
         trust = 1 / (1 + np.maximum(error / np.float32(ERROR), distance))
         x, y = cv2.split(points)

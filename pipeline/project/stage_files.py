@@ -106,7 +106,7 @@ def _modules(stage: Stage) -> list[str]:
     roots = [module for application in applications.HOOKS for module in root_modules(stage, application)]
     if stage.per == "sequence":
         roots += map(sources.module_name, params.SOURCE_KINDS)
-    roots += [module for module in backends.built_in().values() if module.split(".")[-2] == stage.name]
+    roots += [module for module in backends.built_in_modules().values() if module.split(".")[-2] == stage.name]
     return fingerprint.reached_modules(*filter(source_code.module_file, roots))  # applications may have been removed
 
 

@@ -7,7 +7,7 @@ import numpy as np
 from pipeline.sample_world.canvas import Canvas, Colour, Texture, mix, noise, shuffled
 from pipeline.sample_world.labels import BUILDING, DOOR, ROOF, SHOP_SIGN, WINDOW
 from pipeline.sample_world.light import Light
-from pipeline.sample_world.scene import Panel, beside, facing
+from pipeline.sample_world.scene import Panel, facing, wall_placement
 
 WIDTH = 12
 _GROUND_FLOOR, _FLOOR = 3.9, 3.15  # heights
@@ -45,12 +45,12 @@ def house_panels(x: float, near: float, floors: int, light: Light) -> list[Panel
     side = 1 if x > 0 else -1  # of the street: right or left
     height, far = _GROUND_FLOOR + floors * _FLOOR, near + WIDTH
     lit, middle = light.beside(x), x + side * 5.5
-    along, _, (_, _, start) = beside(x, 0, near, far, height)
+    along, _, (_, _, start) = wall_placement(x, 0, near, far, height)
     roof = (along, (-1.3 * side, -2.2, 0), (x + 1.3 * side, height + 2.2, start))
     return [
-        Panel(beside(x, 0, near, far, height), f"front.{floors}", BUILDING, lit),
+        Panel(wall_placement(x, 0, near, far, height), f"front.{floors}", BUILDING, lit),
         Panel(facing(middle, 0, near, 11, height), f"blind.{floors}", BUILDING, light.to_camera),
-        Panel(beside(x - 0.2 * side, height - 0.35, near, far, 0.6), "cornice", BUILDING, lit),
+        Panel(wall_placement(x - 0.2 * side, height - 0.35, near, far, 0.6), "cornice", BUILDING, lit),
         Panel(roof, "roof", ROOF, lit),
         Panel(
             facing(middle, height, near, 11, 2.2), "gable.right" if side > 0 else "gable.left", ROOF, light.to_camera

@@ -27,7 +27,7 @@ def facing(x: float, bottom: float, z: float, width: float, height: float) -> Pl
     return (width, 0, 0), (0, -height, 0), (x - width / 2, bottom + height, z)
 
 
-def beside(x: float, bottom: float, near: float, far: float, height: float) -> Place:
+def wall_placement(x: float, bottom: float, near: float, far: float, height: float) -> Place:
     """Returns the place of an upright texture along the left (x < 0) or right side of the street.
 
     It reaches from z = `near` to `far`, and faces the middle.

@@ -13,7 +13,7 @@ from pipeline.sample_world import cars, furniture, houses, labels, nature, peopl
 from pipeline.sample_world.city import City, build_city
 from pipeline.sample_world.ground import BLOCK_METRES
 from pipeline.sample_world.raster import VIEW_METRES
-from pipeline.sample_world.scene import Camera, Panel, Prop, World, beside, lying
+from pipeline.sample_world.scene import Camera, Panel, Prop, World, lying, wall_placement
 
 _KERB_METRES = 0.13  # height
 _GARDEN_METRES = 9  # depth of a garden between pavement and house
@@ -89,14 +89,14 @@ def _ground(style: City, *, crossing: bool) -> Iterator[Panel]:
     yield Panel(lying(-lawn, -pavement, 0, BLOCK_METRES, _KERB_METRES), "grass", labels.TERRAIN, up)
     yield Panel(lying(pavement, lawn, 0, BLOCK_METRES, _KERB_METRES), "grass", labels.TERRAIN, up)
     for x in (-road, road):
-        yield Panel(beside(x, 0, 0, BLOCK_METRES, _KERB_METRES), "kerb", labels.SIDEWALK, style.light.beside(x))
+        yield Panel(wall_placement(x, 0, 0, BLOCK_METRES, _KERB_METRES), "kerb", labels.SIDEWALK, style.light.beside(x))
 
 
 def _garden(rng: np.random.Generator, side: int, near: int, style: City) -> list[Panel]:
     """Returns what stands between the pavement and a house that is set back."""
     texture, label = (("hedge", labels.VEGETATION), ("wall", labels.WALL), ("fence", labels.FENCE))[rng.integers(3)]
     far, x = near + houses.WIDTH, side * style.pavement
-    barrier = Panel(beside(x + 0.05 * side, 0.1, near, far, 1.4), texture, label, style.light.beside(side))
+    barrier = Panel(wall_placement(x + 0.05 * side, 0.1, near, far, 1.4), texture, label, style.light.beside(side))
     crown, z = rng.uniform(3.5, 5), near + rng.uniform(4, 9)
     tree = nature.tree_panels(x + side * rng.uniform(3, 5.5), z, crown, crown, style.light)
     return [barrier, *style.light.shadow_of_wall(x, near, far, 1.5), *tree]

@@ -20,7 +20,7 @@ class Box(NamedTuple):
     height: int
 
     @classmethod
-    def between(cls, top_left: np.ndarray, bottom_right: np.ndarray) -> "Box":
+    def from_corners(cls, top_left: np.ndarray, bottom_right: np.ndarray) -> "Box":
         """Returns the box between two points (x, y). The second one is not part of the box."""
         return cls(*map(int, top_left), *map(int, bottom_right - top_left))
 
@@ -30,21 +30,21 @@ class Box(NamedTuple):
         limit = np.array([shape[1], shape[0]])
         size = np.clip(np.round(size), 1, limit)
         corner = np.clip(np.round(centre - size / 2), 0, limit - size)
-        return cls.between(corner, corner + size)
+        return cls.from_corners(corner, corner + size)
 
     @classmethod
-    def of_mask(cls, mask: np.ndarray, margin: int = 0) -> "Box":
+    def around_mask(cls, mask: np.ndarray, margin: int = 0) -> "Box":
         """Returns the box of the pixels that are not 0. The margin ends at the border of the picture."""
         left, top, width, height = cv2.boundingRect(mask.astype(np.uint8, copy=False))
         corners = np.array([[left - margin, top - margin], [left + width + margin, top + height + margin]])
-        return cls.between(*corners.clip(0, mask.shape[::-1]))
+        return cls.from_corners(*corners.clip(0, mask.shape[::-1]))
 
     @classmethod
-    def of_points(cls, points: np.ndarray, shape: Sequence[int], margin: float = 0) -> "Box":
+    def around_points(cls, points: np.ndarray, shape: Sequence[int], margin: float = 0) -> "Box":
         """Returns the part of a picture that holds these points (x, y). It may be empty."""
         points = points.reshape(-1, 2)
         corners = np.array([points.min(axis=0) - margin, points.max(axis=0) + margin + 1])
-        return cls.between(*corners.clip(0, (shape[1], shape[0])).astype(int))
+        return cls.from_corners(*corners.clip(0, (shape[1], shape[0])).astype(int))
 
     @property
     def slices(self) -> Slices:

@@ -30,13 +30,13 @@ def grown(area: Area, pixels: int) -> Area:
 
 
 def within_distance(mask: Mask, pixels: float) -> Mask:
-    """Like `grown`, but for any fraction of a pixel. The two round differently, and stored results depend on that."""
+    """Grows a mask by any fraction of a pixel. `grown` rounds differently, and stored results depend on that."""
     distance = cv2.distanceTransform((mask == 0).astype(np.uint8), cv2.DIST_L2, 3)
     return (distance <= pixels) * np.uint8(255)
 
 
 def distance_to(area: Area) -> Float32[np.ndarray, "_ _"]:
-    """In pixels. It is finite, but larger than any picture, if the area is empty."""
+    """Returns the distance of each pixel to the area. If that is empty, it is larger than any picture."""
     return np.minimum(cv2.distanceTransform((~area).astype(np.uint8), cv2.DIST_L2, 5), np.float32(1e4))
 
 
@@ -46,10 +46,10 @@ def deepest_point(mask: Mask) -> tuple[int, int]:
     return x - 1, y - 1
 
 
-def mixed(below: Colours, above: Colours, opacity: Weight) -> Colours:
+def blend(below: Colours, above: Colours, opacity: Weight) -> Colours:
     return cv2.blendLinear(below, above, 1 - opacity, opacity)
 
 
 def composited(below: Picture, above: np.ndarray, matte: Mask) -> Picture:
-    """`mixed` in 8 bits."""
-    return round_to_uint8(mixed(below.astype(np.float32), above.astype(np.float32), matte / np.float32(255)))
+    """Blends two pictures of 8 bits by a matte."""
+    return round_to_uint8(blend(below.astype(np.float32), above.astype(np.float32), matte / np.float32(255)))

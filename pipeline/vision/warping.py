@@ -32,7 +32,7 @@ def optical_flow(start: Grey, end: Grey) -> Flow:
     return cv2.DISOpticalFlow.create(cv2.DISOPTICAL_FLOW_PRESET_MEDIUM).calc(start, end, None)  # type: ignore[call-overload]
 
 
-def sampled(
+def sample_at(
     image: np.ndarray, points: Points, interpolation: int = cv2.INTER_LINEAR, border: int = cv2.BORDER_REPLICATE
 ) -> np.ndarray:
     """Returns the value at each of an image of points. By default, the border of the image is repeated."""
@@ -44,7 +44,7 @@ def warped(image: np.ndarray, flow: Flow, interpolation: int = cv2.INTER_LINEAR)
     if flow.shape[:2] != image.shape[:2]:
         scale = np.divide(image.shape[1::-1], flow.shape[1::-1], dtype=np.float32)
         flow = resized(flow * scale, image.shape[1::-1])
-    return sampled(image, flow + pixel_grid(*image.shape[:2]), interpolation)
+    return sample_at(image, flow + pixel_grid(*image.shape[:2]), interpolation)
 
 
 def similarity(first: Grey, second: Grey, *, blur: float, levels: float) -> Weight:
@@ -80,7 +80,7 @@ def grid(x: np.ndarray, y: np.ndarray) -> Points:
     return np.stack(np.meshgrid(x, y), axis=-1).astype(np.float32)
 
 
-def transformed(points: Float[np.ndarray, "*n 2"], homography: Homography) -> Float[np.ndarray, "*n 2"]:
+def apply_homography(points: Float[np.ndarray, "*n 2"], homography: Homography) -> Float[np.ndarray, "*n 2"]:
     return cv2.perspectiveTransform(points.reshape(-1, 1, 2), homography).reshape(points.shape)
 
 
@@ -104,4 +104,4 @@ def inverse(flow: Flow) -> Flow:
 
 def warped_ids(ids: Integer[np.ndarray, "h w"], flow: Float[np.ndarray, "h w 2"]) -> Integer[np.ndarray, "h w"]:
     """Warps label or instance ids without mixing them. Pixels that come from outside the frame are 0."""
-    return sampled(ids, flow + pixel_grid(*ids.shape), cv2.INTER_NEAREST, cv2.BORDER_CONSTANT)
+    return sample_at(ids, flow + pixel_grid(*ids.shape), cv2.INTER_NEAREST, cv2.BORDER_CONSTANT)

@@ -224,7 +224,7 @@ class ShotEdit:
         if not self.luts:
             return region.edited
         lut, inside = Grade(self.luts).lut_at(region.t), region.mask > 0
-        box = Box.of_mask(region.mask).slices
+        box = Box.around_mask(region.mask).slices
         ungraded = region.source.copy()
         ungraded[box] = lut.inverse(region.edited[box], start=region.source[box])
         error = np.abs(lut(ungraded[box]) - region.edited[box])[inside[box]].mean()
@@ -298,7 +298,7 @@ def _fit_luts(splits: Mapping[int, SplitKeyframe]) -> dict[int, LUT]:
 
 
 def _region_name(mask: Mask, t: int, shot: Shot, others: Sequence[Region]) -> str:
-    left, top, width, height = Box.of_mask(mask)
+    left, top, width, height = Box.around_mask(mask)
     name = f"paint at ({left + width // 2}, {top + height // 2}) in frame {shot.numbers[t] if shot.numbers else t}"
     return f"{name}, number {len(others) + 1}" if any(region.name == name for region in others) else name
 

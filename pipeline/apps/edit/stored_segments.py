@@ -53,7 +53,7 @@ def write(
         stored |= paint_arrays(keyframes)
         attributes["carry"] = [(t, keyframe.carry) for t, keyframe in keyframes.items()]
     if marked:
-        things = [thing.within(frames) for thing in marked.things]
+        things = [thing.restrict_to_shot(frames) for thing in marked.things]
         stored |= {"masks": masks_of(things), "thumbnails": [*marked.thumbnails[frames.start : frames.stop]]}
         attributes["things"] = to_json(things)
     arrays.write(clip / FILE, attributes, **stored)

@@ -32,7 +32,7 @@ from pipeline.apps.person.mannequin import Layer, Mannequin
 from pipeline.apps.person.references import PersonReferences
 from pipeline.io.images.pixels import Picture, resized, round_to_uint8
 from pipeline.vision.masks import Colours, Weight, dilated, eroded
-from pipeline.vision.warping import sampled
+from pipeline.vision.warping import sample_at
 
 ROUND_TRIP_TOLERANCE = 0.016
 """Relative to the height: a pixel that is carried back to this far from its place counts a third."""
@@ -153,6 +153,6 @@ def _light_correction(layer: Layer, expected: Layer, person: Skeleton) -> Colour
 
 
 def _bent(picture: UInt8[np.ndarray, "_ _ 4"], source: Pixels, shape: tuple[int, ...]) -> UInt8[np.ndarray, "_ _ 4"]:
-    return sampled(
+    return sample_at(
         picture, enlarged(np.dstack([source.real, source.imag]), shape), cv2.INTER_CUBIC, cv2.BORDER_CONSTANT
     )

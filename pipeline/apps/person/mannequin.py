@@ -25,7 +25,7 @@ from pipeline.apps.person.figure.skeleton import (
 from pipeline.apps.person.references import PersonReferences
 from pipeline.apps.vision.inpainting import smooth_fill
 from pipeline.io.images.pixels import resized
-from pipeline.vision.warping import sampled
+from pipeline.vision.warping import sample_at
 
 Layer = Float32[np.ndarray, "_ _ 4"]
 """Colours that are multiplied by the matte, and the matte, in levels."""
@@ -91,4 +91,4 @@ class Mannequin:
 def _sample_at(small: np.ndarray, pixels: Complex64[np.ndarray, "_ _"]) -> np.ndarray:
     """Samples an image that has the values at `pixel_centres(shape, STEP)`."""
     points = (np.dstack([pixels.real, pixels.imag]) - np.float32((STEP - 1) / 2)) / STEP
-    return sampled(small, points, border=cv2.BORDER_CONSTANT)
+    return sample_at(small, points, border=cv2.BORDER_CONSTANT)

@@ -14,7 +14,7 @@ from pipeline.extraction import face_shape
 from pipeline.io.images.pixels import Picture, resized, round_to_uint8
 from pipeline.prefetch import read_ahead
 from pipeline.vision.boxes import Box, Slices
-from pipeline.vision.warping import pixel_grid, sampled
+from pipeline.vision.warping import pixel_grid, sample_at
 
 Choice = Float[np.ndarray, "3 3"]
 """For each region: the old reference, the new one, and the share of the new one."""
@@ -85,7 +85,7 @@ class Animation:
         for number, flow, small in zip(numbers, flows, weights, strict=False):
             if (window := self._window_of(small)) is not None:
                 weight, places = resized(small, size)[window], self._source_pixels(flow)[window]
-                moved = sampled(self.references.rgb[number], places, cv2.INTER_CUBIC)
+                moved = sample_at(self.references.rgb[number], places, cv2.INTER_CUBIC)
                 frame[window] = cv2.blendLinear(
                     frame[window], moved.astype(np.float32), 1000 * covered[window], 1000 * weight
                 )
@@ -94,7 +94,7 @@ class Animation:
 
     def _window_of(self, weight: Float32[np.ndarray, "s s"]) -> Slices | None:
         """Returns the rows and columns of the frame in which a weight counts."""
-        left, top, width, height = Box.of_mask(weight > FAINT)
+        left, top, width, height = Box.around_mask(weight > FAINT)
         rows, columns = (
             slice(start * self.side // SIDE, -(-(start + length) * self.side // SIDE))
             for start, length in ((top, height), (left, width))

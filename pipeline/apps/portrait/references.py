@@ -129,15 +129,21 @@ def region_features(points: Points) -> list[Float[np.ndarray, "faces _"]]:
     size = np.exp(placement[:, 2, None, None])
     centre = points[:, STEADY].mean(axis=1, keepdims=True)
     head_pose = (points[:, STEADY] - centre) / size
-    head = _joined(2 * _flat(head_pose), 0.7 * _flat(centre / size))
+    head = _concatenate_features(2 * _flat(head_pose), 0.7 * _flat(centre / size))
 
     y = shape[..., 1:]
     lip_gap = y[:, face_shape.INNER_LOWER_LIP] - y[:, face_shape.INNER_UPPER_LIP[::-1]]
-    mouth = _joined(4 * _flat(_centred(shape[:, ALL_LIPS])), 2 * _flat(lip_gap))
+    mouth = _concatenate_features(4 * _flat(_subtract_mean(shape[:, ALL_LIPS])), 2 * _flat(lip_gap))
 
     eye_opening = y[:, face_shape.BELOW_UPPER_EYELIDS] - y[:, face_shape.UPPER_EYELIDS]
-    eyes = _joined(4 * _flat(_centred(shape[:, EYES])), 8 * _flat(eye_opening), 2 * _flat(shape[:, BROWS]))
-    return [_joined(head, mouth / 8), _joined(mouth, head / 3), _joined(eyes, head / 2)]
+    eyes = _concatenate_features(
+        4 * _flat(_subtract_mean(shape[:, EYES])), 8 * _flat(eye_opening), 2 * _flat(shape[:, BROWS])
+    )
+    return [
+        _concatenate_features(head, mouth / 8),
+        _concatenate_features(mouth, head / 3),
+        _concatenate_features(eyes, head / 2),
+    ]
 
 
 def _flat(points: Float[np.ndarray, "faces n axes"]) -> Float[np.ndarray, "faces _"]:
@@ -145,9 +151,9 @@ def _flat(points: Float[np.ndarray, "faces n axes"]) -> Float[np.ndarray, "faces
     return points.reshape(len(points), -1) / np.sqrt(points.shape[1])
 
 
-def _centred(points: Points) -> Points:
+def _subtract_mean(points: Points) -> Points:
     return points - points.mean(axis=1, keepdims=True)
 
 
-def _joined(*features: np.ndarray) -> np.ndarray:
+def _concatenate_features(*features: np.ndarray) -> np.ndarray:
     return np.concatenate(features, axis=1)

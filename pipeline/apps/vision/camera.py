@@ -13,7 +13,7 @@ from jaxtyping import Float, UInt8
 
 from pipeline.io.images.pixels import Picture, fitting_size, resized
 from pipeline.vision.masks import Area, grown
-from pipeline.vision.warping import Flow, Grey, Homography, grid, pixel_grid, transformed
+from pipeline.vision.warping import Flow, Grey, Homography, apply_homography, grid, pixel_grid
 
 POINTS_A_ROW = 32
 """The homography is fitted to a grid of points."""
@@ -67,7 +67,7 @@ def camera_flow(grey: Grey, other: Grey, hidden: Area) -> Flow:
     if len(start) >= MIN_HOMOGRAPHY_POINTS:
         homography, _ = cv2.findHomography(start, end, cv2.RANSAC, INLIER)
         if homography is not None:
-            return transformed(pixels, homography) - pixels
+            return apply_homography(pixels, homography) - pixels
     matrix, _ = cv2.estimateAffinePartial2D(start, end, ransacReprojThreshold=INLIER)
     return np.zeros_like(pixels) if matrix is None else cv2.transform(pixels, matrix) - pixels
 
@@ -121,7 +121,7 @@ class Stabilizer:
         )
         homography = None
         if len(ends) >= LEAST_MATCHES:
-            homography = _fit_motion(transformed(starts, np.linalg.inv(guess)), ends, grey.size)
+            homography = _fit_motion(apply_homography(starts, np.linalg.inv(guess)), ends, grey.size)
         if homography is not None:
             return self._if_only_shake(np.linalg.inv(to_small) @ homography @ to_small)
         return np.eye(3) if self._is_still(grey, free & self._free) else None
@@ -160,7 +160,7 @@ class Stabilizer:
     def _if_only_shake(self, homography: Homography) -> Homography | None:
         """Returns the homography if it is small enough to be camera shake, and else None."""
         corners = np.array([[0.0, 0], [1, 0], [0, 1], [1, 1]]) * self.size
-        movement = np.linalg.norm(transformed(corners, homography) - corners, axis=1).mean()
+        movement = np.linalg.norm(apply_homography(corners, homography) - corners, axis=1).mean()
         return homography if movement <= MOST_SHAKE * np.hypot(*self.size) else None
 
     def _small_grey(self, rgb: Picture) -> np.ndarray:

@@ -28,7 +28,7 @@ def _bleeding(rgb: Picture, alpha: Mask) -> Picture:
     """Returns the mean colours of the cut-out up to BLEED pixels around it, and black elsewhere."""
     result, is_near = np.zeros_like(rgb), cv2.dilate(alpha, np.ones((2 * BLEED + 1,) * 2, np.uint8))
     if is_near.any():
-        box = Box.of_mask(is_near).slices
+        box = Box.around_mask(is_near).slices
         share = cv2.merge([alpha[box].astype(np.float32)] * 3)
         means = round_to_uint8(fast_blur(rgb[box] * share, BLEED) / (fast_blur(share, BLEED) + 1e-6))
         result[box] = means * (is_near[box][..., None] > 0)
@@ -44,7 +44,7 @@ def _with_own_colours(rgb: Picture, alpha: Mask) -> Picture:
     result, is_soft = rgb.copy(), cv2.inRange(alpha, np.array(1), np.array(254))
     if is_soft.any():
         sigma = max(EDGE_REACH * max(alpha.shape), 1)
-        box = Box.of_mask(is_soft, round(2 * sigma)).slices
+        box = Box.around_mask(is_soft, round(2 * sigma)).slices
         where = is_soft[box] > 0
         inside, outside = (mean_around(rgb[box], weight, sigma)[where] for weight in (alpha[box], ~alpha[box]))
         share = alpha[box][where][:, None] / np.float32(255)

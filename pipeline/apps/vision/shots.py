@@ -49,7 +49,7 @@ class Shot:
     def frame(self, t: int) -> Picture:
         return next(iter(self.read(range(t, t + 1))))
 
-    def in_order(self, frames: range) -> Iterator[Picture]:
+    def read_any_direction(self, frames: range) -> Iterator[Picture]:
         """Yields these frames like `read`, but they may also go backwards."""
         if frames.step == 1:
             yield from self.read(frames)

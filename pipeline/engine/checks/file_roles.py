@@ -21,7 +21,9 @@ from pipeline.io.palettes import class_lists
 from pipeline.io.path_forms import without_ending
 from pipeline.progress import notice_all
 
-FOOTAGE, LEFT_OUT, UNUSED = "footage", "footage that is left out", "not used"
+FOOTAGE = "footage"
+LEFT_OUT = "footage that is left out"
+UNUSED = "not used"
 MOST_LINES = {FOOTAGE: 5, UNUSED: 6}
 """Other roles have up to three lines."""
 
@@ -29,7 +31,7 @@ TABLES = (*LISTS, ".tsv", ".parquet", ".xlsx", ".xls", ".ods", ".list", ".seqmap
 PROSE = re.compile(r"readme|licen[cs]e|copying|changelog", re.IGNORECASE)
 SPLIT = re.compile(r"(?<![a-z])(split|fold|subset|partition)s?(?![a-z])", re.IGNORECASE)
 OPENED = 100
-"""Only so many files are searched for the words of a split. There may be one for each frame."""
+"""At most this number of files are searched for the words of a split. There may be one for each frame."""
 
 Source = params.Frames | params.Videos | params.FaceForensics
 Roles = dict[str, list[str]]

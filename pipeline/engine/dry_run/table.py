@@ -25,7 +25,8 @@ def rerun_message(step: StageForecast) -> str:
     """
     if not (step.missing and step.record):
         return ""
-    return f"{step.target} {'may run' if step.is_guess else 'runs'} again, because {why(step)}"
+    verb = "may run again" if step.is_guess else "runs again"
+    return f"{step.target} {verb}, because {why(step)}"
 
 
 def why(step: StageForecast) -> str:

@@ -18,8 +18,8 @@ BACKENDS: dict[str, dict[str, Any]] = {
 LABELS = "segmentation.zip"
 
 
-def true_labels(clips: Path) -> Path | None:
-    """Returns a folder like that of the stage `segmentation`, or None if the sample has no true labels.
+def write_true_labels(clips: Path) -> Path | None:
+    """Writes a folder like that of the stage `segmentation`, and returns it. None if the sample has no true labels.
 
     Each frame gets the nearest true label of its clip. A clip without any gets those of another.
     """

@@ -153,7 +153,7 @@ class Trial:
         if self.entry.segmentation.weights_from != self.dataset:
             folders["segmentation_model"] = self._model_of_other_data_set()
         # The segmentation model has learned nothing yet, and would give the instances nothing to find.
-        if stage == "instances" and "clips" in folders and (true := stand_ins.true_labels(folders["clips"])):
+        if stage == "instances" and "clips" in folders and (true := stand_ins.write_true_labels(folders["clips"])):
             folders["segmentation"] = true
         return {name: folders[name] for name in self._stages_read_by(stage) if name in folders}
 
@@ -230,7 +230,7 @@ class Trial:
 
     def _use_stand_in(self, stage: str) -> str:
         """Lets later stages run although this one has failed. Returns a note on how, or an empty one."""
-        if stage == "segmentation" and (true := stand_ins.true_labels(self.outputs["clips"])):
+        if stage == "segmentation" and (true := stand_ins.write_true_labels(self.outputs["clips"])):
             self.outputs[stage] = true
             return "later stages take the true labels"
         if settings := stand_ins.BACKENDS.get(stage):

@@ -23,13 +23,13 @@ loading.py finds and builds them.
 
 from pipeline.extraction.backends.loading import (
     FOLDER,
-    built_in,
+    backend_module,
+    built_in_modules,
     check_options,
     chosen,
     has_options,
     load,
     missing_libraries,
-    module_of,
     own_hash,
     raised_versions,
     uses_segmentation_model,
@@ -37,13 +37,13 @@ from pipeline.extraction.backends.loading import (
 
 __all__ = [
     "FOLDER",
-    "built_in",
+    "backend_module",
+    "built_in_modules",
     "check_options",
     "chosen",
     "has_options",
     "load",
     "missing_libraries",
-    "module_of",
     "own_hash",
     "raised_versions",
     "uses_segmentation_model",

@@ -49,7 +49,9 @@ def load(section: params.Backend, **passed: Any) -> Any:
 
 def _import_build(section: params.Backend) -> Any:
     module = (
-        _own_files.import_file(section.own_file) if section.own_file else importlib.import_module(module_of(section))
+        _own_files.import_file(section.own_file)
+        if section.own_file
+        else importlib.import_module(backend_module(section))
     )
     return module.build
 
@@ -68,17 +70,17 @@ def uses_segmentation_model(section: params.Segmentation) -> bool:
     )
 
 
-def built_in() -> dict[str, str]:
+def built_in_modules() -> dict[str, str]:
     """Returns the module of each back-end, by a name such as `edges_canny`."""
     files = sorted(FOLDER.glob("*/[!_]*.py"))
     return {f"{file.parent.name}_{file.stem}": f"{PACKAGE}.{file.parent.name}.{file.stem}" for file in files}
 
 
 def raised_versions() -> dict[str, int]:
-    """Returns the versions above 1, by the names of `built_in`. A project has them under `versions` in params.yaml."""
+    """Returns the versions above 1, by the name of the back-end, as `versions` in params.yaml has them."""
     return {
         name: version
-        for name, module in built_in().items()
+        for name, module in built_in_modules().items()
         if (version := source_code.read_constant(module, "VERSION", 1)) > 1
     }
 
@@ -89,7 +91,7 @@ def chosen(entry: params.Entry) -> list[params.Backend]:
     return [section for section in sections if isinstance(section, params.Backend) and section.backend]
 
 
-def module_of(section: params.Backend) -> str:
+def backend_module(section: params.Backend) -> str:
     """Returns the name of the back-end's module; for a user's file, that of its contract.
 
     Raises InputError if there is none.
@@ -107,7 +109,7 @@ def module_of(section: params.Backend) -> str:
 
 def missing_libraries(section: params.Backend) -> list[str]:
     """Returns the missing libraries of the back-end, with how to install them."""
-    versions = fingerprint.library_versions(fingerprint.reached_modules(module_of(section)))
+    versions = fingerprint.library_versions(fingerprint.reached_modules(backend_module(section)))
     missing = [name for name, version in versions.items() if version == fingerprint.NOT_INSTALLED]
     return [
         f"{name}: {'see docs/reference/backends.md' if name in BUILT_FROM_SOURCE else f'pip install {name}'}"
@@ -119,7 +121,7 @@ def has_options(section: params.Backend) -> bool:
     """Returns whether options are given or required. `check_options` imports the back-end, which may take seconds."""
     if section.options or section.own_file:
         return True
-    definitions = source_code.syntax_tree(module_of(section)).body
+    definitions = source_code.syntax_tree(backend_module(section)).body
     build = next(node.args for node in definitions if isinstance(node, ast.FunctionDef) and node.name == "build")
     required = build.args[: len(build.args) - len(build.defaults)]
     required += [keyword for keyword, default in zip(build.kwonlyargs, build.kw_defaults, strict=True) if not default]

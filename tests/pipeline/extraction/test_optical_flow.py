@@ -13,7 +13,7 @@ from pipeline.extraction.backends.optical_flow import opencv_dis, ptlflow, torch
 from pipeline.extraction.backends.optical_flow._network import measure_with
 from pipeline.extraction.optical_flow import confidence, measure_motions, run_clip
 from pipeline.io import arrays
-from pipeline.vision.warping import sampled
+from pipeline.vision.warping import sample_at
 
 
 def texture(height=64, width=96, seed=0):
@@ -55,7 +55,7 @@ def test_sampling_equals_warping_in_the_model():
     )
     position = np.stack(np.meshgrid(np.arange(30), np.arange(20)), axis=-1).astype(np.float32) + flow
     expected = warp(torch.from_numpy(image).permute(2, 0, 1)[None], torch.from_numpy(flow).permute(2, 0, 1)[None])
-    np.testing.assert_allclose(sampled(image, position), expected[0].permute(1, 2, 0), atol=1e-4)
+    np.testing.assert_allclose(sample_at(image, position), expected[0].permute(1, 2, 0), atol=1e-4)
 
 
 def test_without_motion_confidence_equals_the_mask_of_vid2vid():

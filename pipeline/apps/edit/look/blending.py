@@ -85,13 +85,15 @@ def blend(rgb: Picture, change: Change, keyframes: list[FollowedKeyframe]) -> tu
 
     # Where a trusted keyframe is not edited, the frame stays as it is, whatever the network says.
     may_change = 1 - trust * sum(weight * keyframe.warped(keyframe.residual.unedited) for weight, keyframe in weights)
-    coarse = sum(weighted(keyframe.warped(keyframe.residual.coarse), trust * weight) for weight, keyframe in weights)
-    smooth_change = weighted(change + resized(np.asarray(coarse), change.shape[1::-1]), may_change)
+    coarse = sum(
+        multiply_by_weight(keyframe.warped(keyframe.residual.coarse), trust * weight) for weight, keyframe in weights
+    )
+    smooth_change = multiply_by_weight(change + resized(np.asarray(coarse), change.shape[1::-1]), may_change)
     result = cv2.add(resized(smooth_change, size), rgb, dtype=cv2.CV_32F)
 
     for weight, keyframe in zip(_fine_weights(keyframes) * may_change, keyframes, strict=True):
         if weight.max() > LEAST_WEIGHT:
-            result += weighted(keyframe.warped(keyframe.residual.fine, cv2.INTER_CUBIC), weight)
+            result += multiply_by_weight(keyframe.warped(keyframe.residual.fine, cv2.INTER_CUBIC), weight)
 
     changes = np.minimum(resized(change_strength(smooth_change), trust.shape[::-1]) / VISIBLE_CHANGE, 1)
     return round_to_uint8(result), float(np.average(trust, weights=changes + UNCHANGED_WEIGHT))
@@ -119,6 +121,6 @@ def _fine_weights(keyframes: list[FollowedKeyframe]) -> Float32[np.ndarray, "key
     return (weights / weights.sum(axis=0) * np.minimum(DETAIL_GAIN * quality, 1)).astype(np.float32)
 
 
-def weighted(image: np.ndarray, weight: Weight) -> Change:
+def multiply_by_weight(image: np.ndarray, weight: Weight) -> Change:
     """Multiplies an image by a weight, which may be smaller. OpenCV is several times as fast as NumPy at that."""
     return cv2.multiply(image, cv2.merge([resized(weight, image.shape[1::-1])] * 3), dtype=cv2.CV_32F)

@@ -83,7 +83,7 @@ class _SegmentDrawer:
         else:
             grey_before, change_before = self._before
             if self._segment.first_keyframe is not None:
-                step = step or FlowStep.between(grey_before, grey)
+                step = step or FlowStep.from_frames(grey_before, grey)
                 self._forwards.advance(grey, step)
             to_before = step.to_before if step else optical_flow(grey, grey_before)
             change = _smoothed(change, change_before, grey, grey_before, to_before)

@@ -43,7 +43,7 @@ class FlowStep:
     from_before: Flow
 
     @classmethod
-    def between(cls, before: Grey, now: Grey) -> "FlowStep":
+    def from_frames(cls, before: Grey, now: Grey) -> "FlowStep":
         return cls(optical_flow(now, before), optical_flow(before, now))
 
     def reversed(self) -> "FlowStep":
@@ -96,7 +96,7 @@ def follow_backwards(
         chain, later = FlowChain(keyframe), keyframe
         for t in track(reversed(range(length)), progress, length):
             grey = _load_and_delete(folder / f"{t}.npz")["grey"]
-            step = FlowStep.between(grey, later)
+            step = FlowStep.from_frames(grey, later)
             _save_flows(folder / f"{t + 1}.npz", chain.current, step)
             chain.advance(grey, step.reversed())
             later = grey

@@ -7,7 +7,7 @@ import numpy as np
 import torch
 
 from models.edit_network import EditNetwork
-from pipeline.apps.edit.look.blending import Change, weighted
+from pipeline.apps.edit.look.blending import Change, multiply_by_weight
 from pipeline.io.images.pixels import Picture, change_strength, fitting_size, resized
 
 LEAST_CHANGE = 0.75
@@ -29,4 +29,4 @@ class LookNetwork:
         edited = (image + self.network.change(image)).clamp(-1, 1)
         change = (127.5 * (edited - image))[0].movedim(0, -1).contiguous().cpu().numpy()
         kept = np.clip(cv2.blur(change_strength(change), (5, 5)) / LEAST_CHANGE - 1, 0, 1)
-        return weighted(change, kept)
+        return multiply_by_weight(change, kept)

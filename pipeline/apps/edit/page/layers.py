@@ -68,7 +68,7 @@ class ShotLayers:
         """
         self.shot, self._context, self._want = shot, context, context.jobs.want
         self._id = shot.content, shot.frames
-        self.things = [self._follow_thing(thing.within(shot.frames)) for thing in saved.things]
+        self.things = [self._follow_thing(thing.restrict_to_shot(shot.frames)) for thing in saved.things]
 
         own_jobs = {t: job for t, job in keyframes.items() if t in shot.frames}
         settings = saved.source.model_dump(include={"carry", "carry_at", "places"})

@@ -66,7 +66,7 @@ def logo_at(region: Mask, strokes: Strokes, logos: Sequence[Logo]) -> tuple[Logo
         inside = placed[..., 3] > 0
         if region[inside].any() and np.abs(placed[inside].astype(int) - strokes[inside]).max() <= 1:
             return logo, inside * np.uint8(255)
-    box = Box.of_mask(region)
+    box = Box.around_mask(region)
     left, top, right, bottom = box.left - 0.5, box.top - 0.5, box.left + box.width - 0.5, box.top + box.height - 0.5
     corners = (left, top), (right, top), (right, bottom), (left, bottom)
     return Logo.from_picture(drawing.erased(strokes, ~region)[box.slices], corners), region

@@ -85,7 +85,7 @@ def _describe_things(preview: EditPreview, shots: list[ShotLayers]) -> Iterator[
 def _describe_regions(layers: ShotLayers) -> Iterator[dict[str, Any]]:
     for region in (region for region in layers.edit.regions if region.frames):
         known, track = layers.paint[region.name].result or (range(0), {"coverage": []})
-        box = Box.of_mask(region.mask)
+        box = Box.around_mask(region.mask)
         painted = region.edited[box.slices][region.mask[box.slices] > 0]
         yield {
             "kind": "paint",

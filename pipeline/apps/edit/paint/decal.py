@@ -12,7 +12,7 @@ from pipeline.apps.vision.shots import Track
 from pipeline.io.images.pixels import Picture
 from pipeline.vision.boxes import Box, Slices
 from pipeline.vision.masks import Colours, Mask, Weight, dilated, eroded
-from pipeline.vision.warping import Points, grid, sampled
+from pipeline.vision.warping import Points, grid, sample_at
 
 BLACK = 12.0
 """In levels. Added before ratios are taken, so that noise in the dark does not count as light."""
@@ -233,9 +233,9 @@ class Decal:
         """The names of the things whose mattes hide it."""
         self.region, self.track, self.first = region, track, first
         self.patch = Patch.around(region.mask)
-        left, top, width, height = Box.of_mask(region.mask)
+        left, top, width, height = Box.around_mask(region.mask)
         corners = np.array([[left, top], [left + width, top + height]])
-        self.box = Box.of_points(corners, region.mask.shape, BORDER).slices
+        self.box = Box.around_points(corners, region.mask.shape, BORDER).slices
         self.pixels = pixel_coordinates(self.box)
         self.mask = (region.mask[self.box] > 0).astype(np.float32)
         self.source, self.below, edited = (
@@ -256,7 +256,7 @@ class Decal:
         return Warp(self.patch, self.at("mesh", t))
 
     def bits_at(self, name: str, t: int, points: Points) -> Weight:
-        """Returns the bits `hidden` or `find_shadow` of frame t at points of the keyframe."""
+        """Returns the bits `hidden` or `shadow` of frame t at points of the keyframe."""
         return self.patch.at(np.unpackbits(self.at(name, t), axis=-1).astype(np.float32), points)
 
     def sample(
@@ -268,7 +268,7 @@ class Decal:
         """
         if scale < 0.9:
             image = blurred(image, 0.45 * np.sqrt(1 / max(scale, 0.05) ** 2 - 1))
-        return sampled(image, points - self.pixels[0, 0], cv2.INTER_CUBIC, border)
+        return sample_at(image, points - self.pixels[0, 0], cv2.INTER_CUBIC, border)
 
     def visibility(self, t: int, filmed: Picture, points: Points, scale: float) -> tuple[Weight, Colours]:
         """Returns 1 where a box of frame t shows the surface, and the share of the light that shadows leave there.

@@ -18,7 +18,7 @@ from pipeline.apps.vision.shots import Shot, Track
 from pipeline.io.images.pixels import Picture, round_to_uint8
 from pipeline.vision.boxes import Box
 from pipeline.vision.masks import Weight
-from pipeline.vision.warping import is_inside, sampled
+from pipeline.vision.warping import is_inside, sample_at
 
 SAME_REGION, SAME_PAINT = 0.4, 0.7
 """Two keyframes have the same region if this share of the smaller one lies on the other; the same paint at this
@@ -84,7 +84,7 @@ def _aligned_mesh(decal: Decal, other: Decal, warp: Warp) -> Mesh:
 def _make_link(decal: Decal, other: Decal, warp: Warp) -> Link:
     points, source = warp.to_frame(decal.pixels), other.region.source
     visible = (
-        decal.visibility(other.region.t, sampled(source, points), decal.pixels, 1.0)[0]
+        decal.visibility(other.region.t, sample_at(source, points), decal.pixels, 1.0)[0]
         if decal.at("opacity", other.region.t) > 0.5
         else 1
     )
@@ -188,7 +188,7 @@ def _add_stroke(frame: Drawn, t: int, decal: Decal) -> None:
 
 
 def _add_paint(rgb: Picture, frame: Drawn, t: int, *, decal: Decal, warp: Warp, weight: Weight) -> None:
-    box = Box.of_points(warp.to_frame(decal.pixels[::4, ::4].copy()), rgb.shape).slices
+    box = Box.around_points(warp.to_frame(decal.pixels[::4, ::4].copy()), rgb.shape).slices
     if min(rgb[box].shape[:2]) > 1 and weight.any() and decal.at("opacity", t) > 0:
         points = warp.to_keyframe(pixel_coordinates(box))
         change = decal.change_in(frame, t, box=box, points=points, scale=warp.scales[1])

@@ -14,7 +14,7 @@ from jaxtyping import Float, Float32, UInt8
 
 from pipeline.vision.boxes import Box
 from pipeline.vision.masks import Weight
-from pipeline.vision.warping import Points, grid, is_inside, pixel_grid, sampled, transformed
+from pipeline.vision.warping import Points, apply_homography, grid, is_inside, pixel_grid, sample_at
 
 Plane = Float32[np.ndarray, "_ _"]
 Mesh = Float32[np.ndarray, "_ _ 2"]
@@ -63,7 +63,7 @@ class Patch:
 
     @classmethod
     def around(cls, mask: UInt8[np.ndarray, "h w"]) -> "Patch":
-        left, top, width, height = Box.of_mask(mask)
+        left, top, width, height = Box.around_mask(mask)
         margin = max(LEAST_MARGIN, round(MARGIN * max(width, height)))
         step = max(1.0, (max(width, height) + 2 * margin) / PATCH_SIDE)
         columns, rows = (BLOCK * round((side + 2 * margin) / step / BLOCK) for side in (width, height))
@@ -95,7 +95,7 @@ class Patch:
         rows, columns = values.shape[:2]
         scale = np.array([(columns - 1) / (self.width - 1), (rows - 1) / (self.height - 1)]) / self.step
         matrix = np.column_stack([np.diag(scale), -scale * (self.left, self.top)])
-        return sampled(values, cv2.transform(points, matrix))
+        return sample_at(values, cv2.transform(points, matrix))
 
 
 class Warp:
@@ -106,14 +106,14 @@ class Warp:
         fitted = cv2.findHomography(patch.nodes.reshape(-1, 2), mesh.reshape(-1, 2))[0]
         self.homography = np.eye(3) if fitted is None else fitted
         self.inverse = cv2.invert(self.homography)[1]
-        self.bend = transformed(mesh, self.inverse) - patch.nodes
+        self.bend = apply_homography(mesh, self.inverse) - patch.nodes
 
     def to_frame(self, points: Points) -> Points:
-        return transformed(points + self.patch.at(self.bend, points), self.homography)
+        return apply_homography(points + self.patch.at(self.bend, points), self.homography)
 
     def to_keyframe(self, points: Points) -> Points:
         """Returns where points of the frame lie in the keyframe. The bend is inverted by two fixed-point steps."""
-        flat = transformed(points, self.inverse)
+        flat = apply_homography(points, self.inverse)
         rough = flat - self.patch.at(self.bend, flat)
         return flat - self.patch.at(self.bend, rough)
 
@@ -133,7 +133,7 @@ class Warp:
         The second is negative if the surface shows its back.
         """
         centre = self.patch.nodes.mean(axis=(0, 1))
-        moved = transformed(centre + np.array([[0, 0], [4, 0], [0, 4]], np.float32), self.homography)
+        moved = apply_homography(centre + np.array([[0, 0], [4, 0], [0, 4]], np.float32), self.homography)
         jacobian = np.nan_to_num(moved[1:] - moved[0]) / 4
         larger, smaller = np.linalg.svd(jacobian, compute_uv=False)
         return max(float(larger), 1e-3), float(smaller * np.sign(np.linalg.det(jacobian)))
@@ -153,11 +153,11 @@ class Warp:
         if not inside.any():
             return np.zeros((*inside.shape, 3), np.float32), inside
         spacing = self.patch.step * max(self.scales[1], 0)
-        box = Box.of_points(points, frame.shape, 4 * spacing + 2)
+        box = Box.around_points(points, frame.shape, 4 * spacing + 2)
         crop, points = frame[box.slices], points - np.array([box.left, box.top], np.float32)
         while spacing > 3 and min(crop.shape[:2]) > 4:
             crop, points, spacing = cv2.pyrDown(crop), points / 2, spacing / 2
-        return sampled(blurred(crop.astype(np.float32), 0.55 * max(spacing, 1)), points), inside
+        return sample_at(blurred(crop.astype(np.float32), 0.55 * max(spacing, 1)), points), inside
 
 
 def robust_affine(start: Points, flow: Points, trust: Float[np.ndarray, " n"]) -> Float[np.ndarray, "2 3"]:
@@ -222,7 +222,7 @@ class MeshFit:
             step -= cv2.solve(matrix + prior, gradient + pull + prior @ step, flags=cv2.DECOMP_CHOLESKY)[1].ravel()
             shift = cv2.merge(list(step.reshape(2, *patch.nodes.shape[:2]).astype(np.float32)))
             if iteration < ITERATIONS - 1:
-                moved = sampled(now, pixel_grid(*now.shape) + patch.at(shift, patch.pixels), cv2.INTER_CUBIC)
+                moved = sample_at(now, pixel_grid(*now.shape) + patch.at(shift, patch.pixels), cv2.INTER_CUBIC)
         return Warp(patch, warp.to_frame(patch.nodes + shift * np.float32(patch.step)))
 
     def _normal_equations(

@@ -27,7 +27,7 @@ from pipeline.apps.edit.paint.mesh import MeshFit, Patch, Plane, Warp, blurred, 
 from pipeline.io.images.pixels import Picture, fitting_size, resized
 from pipeline.vision.boxes import Box
 from pipeline.vision.masks import Colours, Weight, dilated, eroded
-from pipeline.vision.warping import Homography, Points, grid, sampled, transformed
+from pipeline.vision.warping import Homography, Points, apply_homography, grid, sample_at
 
 Features = tuple[Points, Float32[np.ndarray, "_ 128"]]
 
@@ -208,7 +208,7 @@ class SurfaceTracker:
     def step(self, frame: SurfaceFrame, camera: Homography) -> None:
         """Moves `last` on to this frame."""
         last = self.last
-        carried = transformed(last.warp.mesh, camera)
+        carried = apply_homography(last.warp.mesh, camera)
         guess = Warp(self.patch, carried + self.velocity)
         guess = guess if guess.is_plausible else last.warp
         now = self._align(frame.rgb, self._correct_guess(frame.rgb, guess), last)
@@ -321,18 +321,18 @@ class SurfaceTracker:
 
     @cached_property
     def _features(self) -> Features:
-        box = Box.of_points(self.patch.nodes, self.source.shape)
+        box = Box.around_points(self.patch.nodes, self.source.shape)
         points, descriptors = find_features(self.source[box.slices])
         return points + np.array([box.left, box.top], np.float32), descriptors
 
     def _search(self, frame: SurfaceFrame, guess: Warp) -> Iterator[Warp]:
         """Yields where the surface may be: first by its appearance near the guess, then by its features anywhere."""
         patch = self.patch
-        left, top, width, height = Box.of_mask(dilated(self.painted, 12))
+        left, top, width, height = Box.around_mask(dilated(self.painted, 12))
         wider = grid(
             np.arange(-patch.width, 2 * patch.width, 2) + 0.5, np.arange(-patch.height, 2 * patch.height, 2) + 0.5
         )
-        around = sampled(frame.rgb, transformed(patch.to_keyframe(wider), guess.homography)).astype(np.float32)
+        around = sample_at(frame.rgb, apply_homography(patch.to_keyframe(wider), guess.homography)).astype(np.float32)
         wanted = resized(
             with_light(self.last.memory, self.last.light)[top : top + height, left : left + width],
             (width // 2, height // 2),
@@ -340,7 +340,7 @@ class SurfaceTracker:
         _, best, _, (x, y) = cv2.minMaxLoc(cv2.matchTemplate(around, wanted, cv2.TM_CCOEFF_NORMED))
         if best > 2 * MATCH:
             shift = (wider[y, x] - np.array([left, top], np.float32)) * patch.step
-            yield Warp(patch, transformed(patch.nodes + shift, guess.homography))
+            yield Warp(patch, apply_homography(patch.nodes + shift, guess.homography))
         points, descriptors = self._features
         if len(points) < LEAST_FEATURES or len(frame.features[0]) < LEAST_FEATURES:
             return

@@ -22,7 +22,7 @@ from pipeline.apps.vision.shots import CHUNK, Shot, Track, edited_code_fields, l
 from pipeline.hashing import key_of
 from pipeline.prefetch import read_ahead
 from pipeline.vision.masks import dilated
-from pipeline.vision.warping import grid, is_inside, sampled
+from pipeline.vision.warping import grid, is_inside, sample_at
 
 TRACK_VERSION = 2
 """Raise it when a change of the code changes tracks, so that stored ones are not used."""
@@ -129,7 +129,7 @@ class _TrackingPass:
 
     def advance(self, number: int, title: str) -> None:
         frames, self.frames = self.frames[:number], self.frames[number:]
-        prefetched = read_ahead(map(SurfaceFrame, frames, self._shot.in_order(frames)))
+        prefetched = read_ahead(map(SurfaceFrame, frames, self._shot.read_any_direction(frames)))
         for frame in progress.track(prefetched, title, len(frames)):
             camera = np.eye(3) if self._before is None else camera_motion(self._before.small, frame.small, frame.scale)
             for keyframe, tracker, record in zip(self._keyframes, self._trackers, self._records, strict=True):
@@ -173,7 +173,7 @@ def _track_entry(tracker: SurfaceTracker) -> Track:
 
 
 def _on_grid(image: np.ndarray, side: int) -> np.ndarray:
-    return sampled(image, grid(np.linspace(0, image.shape[1] - 1, side), np.linspace(0, len(image) - 1, side)))
+    return sample_at(image, grid(np.linspace(0, image.shape[1] - 1, side), np.linspace(0, len(image) - 1, side)))
 
 
 def _with_opacity_and_coverage(track: Track) -> Track:

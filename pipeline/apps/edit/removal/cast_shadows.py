@@ -22,7 +22,7 @@ from pipeline.apps.vision.shadows import darkening, touching
 from pipeline.io.images.pixels import Picture, fitting_size, resized, round_to_uint8
 from pipeline.vision.boxes import Box
 from pipeline.vision.masks import Area, Weight, dilated, distance_to, eroded, grown
-from pipeline.vision.warping import Flow, inverse, pixel_grid, sampled, stays_inside
+from pipeline.vision.warping import Flow, inverse, pixel_grid, sample_at, stays_inside
 
 SIDE = 320
 """In pixels: the longer side of the small frames."""
@@ -120,13 +120,13 @@ class CastShadows:
         for step in range(1, STEPS[-1] + 1):
             if (other := t + direction * step) not in self._frames:
                 return
-            points = points + sampled(self._at(other + (direction < 0)).flows[direction], points)
+            points = points + sample_at(self._at(other + (direction < 0)).flows[direction], points)
             if step in STEPS or other in (self._frames[0], self._frames[-1]):
                 small = self._at(other)
                 is_seen = stays_inside(points - grid) & (
-                    sampled(small.hidden.view(np.uint8), points, cv2.INTER_NEAREST) == 0
+                    sample_at(small.hidden.view(np.uint8), points, cv2.INTER_NEAREST) == 0
                 )
-                yield cv2.transform(sampled(small.rgb, points), np.diag(now.light / small.light)), is_seen
+                yield cv2.transform(sample_at(small.rgb, points), np.diag(now.light / small.light)), is_seen
 
     def _shadow_of_object(self, t: int, n: int) -> Area:
         dark, body = self._dark[t], self._at(t).casting[n]
@@ -140,7 +140,7 @@ class CastShadows:
         ]
         keeps_place = dark & (np.sum(around, axis=0) >= len(others) / 2)
         count, labels = cv2.connectedComponents(dark.astype(np.uint8))
-        box = Box.of_mask(body)
+        box = Box.around_mask(body)
         is_low = np.arange(len(body))[:, None] >= box.top + (1 - HIGHEST) * box.height
         areas, kept, low = (np.bincount(labels[where], minlength=count) for where in (dark, keeps_place, dark & is_low))
         is_whole = (kept > areas / 2) & (areas <= LARGEST_AREA_RATIO * body.sum())
@@ -157,7 +157,7 @@ class CastShadows:
 
         It also stays at its height, as the shadow of a jump does.
         """
-        before, after = (Box.of_mask(self._at(t).casting[n]) for t in (start, end))
+        before, after = (Box.around_mask(self._at(t).casting[n]) for t in (start, end))
         if not (before.width and after.width):
             return np.zeros_like(area)
         scale = float(np.clip(np.sqrt(after.size.prod() / before.size.prod()), 0.5, 2))

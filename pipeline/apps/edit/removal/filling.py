@@ -24,7 +24,7 @@ from pipeline.apps.edit.removal.source_search import AROUND_HOLE, SourceSearch
 from pipeline.apps.vision.inpainting import textured_fill
 from pipeline.io.images.pixels import Picture, round_to_uint8
 from pipeline.vision.boxes import Box
-from pipeline.vision.masks import Area, Colours, grown, mixed
+from pipeline.vision.masks import Area, Colours, blend, grown
 
 CONTEXT = 5
 """Invented texture is taken from up to this many times as far from the mask as the ring reaches."""
@@ -122,7 +122,7 @@ class Filling:
             invention = estimate_background(
                 t, window, sources=inventions, crops=self._invented, wanted=at_gaps, light=light
             )
-            colours = mixed(invention.colours, colours, np.where(invention.found, opacity, np.float32(1)))
+            colours = blend(invention.colours, colours, np.where(invention.found, opacity, np.float32(1)))
             covered = is_filmed | invention.found
         as_filmed = ~covered | window.painted
         colours = cv2.copyTo(window.rgb.astype(np.float32), as_filmed.view(np.uint8), colours)

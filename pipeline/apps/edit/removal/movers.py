@@ -16,7 +16,7 @@ from pipeline.apps.edit.removal.source_map import SearchFrame, SourceMap
 from pipeline.apps.vision.inpainting import smooth_fill
 from pipeline.io.images.pixels import resized
 from pipeline.vision.masks import Area, grown
-from pipeline.vision.warping import Flow, Grey, Homography, is_inside, pixel_grid, similarity, transformed, warped
+from pipeline.vision.warping import Flow, Grey, Homography, apply_homography, is_inside, pixel_grid, similarity, warped
 
 REACH = 40
 """The mover's motion is measured up to this far from the hole."""
@@ -57,7 +57,7 @@ def find_mover(view: SearchFrame, before: SearchFrame, motion: BackgroundMotion)
     if matrix is None:
         return None
     pixels = pixel_grid(*grey.shape)
-    flows = transformed(pixels, matrix) - pixels, motion.flow
+    flows = apply_homography(pixels, matrix) - pixels, motion.flow
     as_mover, as_background = (similarity(grey, warped(grey_before, flow), blur=1.5, levels=12) for flow in flows)
     hidden_before = [warped(before.hidden.view(np.uint8), flow) > 0 for flow in flows]
     known = ~grown(view.hidden | hidden_before[0] | hidden_before[1], 2)
@@ -77,7 +77,7 @@ def mover_sources(t: int, step: int, *, wanted: Area, movers: PerFrame[Mover]) -
     for other, matrix, mover in _chained_motions(t, step, movers):
         if not len(points):
             break
-        moved = transformed(points, matrix)
+        moved = apply_homography(points, matrix)
         inside = is_inside(moved, wanted.shape)
         points, moved = points[inside], moved[inside]
         x, y = np.rint(moved).astype(int).T

@@ -12,8 +12,8 @@ from pipeline.apps.edit.removal.source_map import DIFFERENT, NOWHERE, SourceMap
 from pipeline.apps.vision.inpainting import smooth_fill
 from pipeline.io.images.pixels import Picture, change_strength, resized, round_to_uint8
 from pipeline.vision.boxes import Box
-from pipeline.vision.masks import Area, Colours, Weight, distance_to, mixed
-from pipeline.vision.warping import pixel_grid, sampled
+from pipeline.vision.masks import Area, Colours, Weight, blend, distance_to
+from pipeline.vision.warping import pixel_grid, sample_at
 
 GROWTH = 1 / 170
 FEATHER = 1 / 280
@@ -58,7 +58,7 @@ class Window:
     """Here, `rgb` has the pixels of a plate."""
 
     def around_mask(self, margin: int) -> "Window":
-        box = Box.of_mask(self.mask, margin)
+        box = Box.around_mask(self.mask, margin)
         rgb, mask, others, painted = (
             image[box.slices].copy() for image in (self.rgb, self.mask, self.others, self.painted)
         )
@@ -95,7 +95,7 @@ def estimate_background(
     frame, offset = sources.at(small_points, nearest=small_points)
     frame[~wanted] = NOWHERE
     colours = crops.colours(frame, points + cv2.transform(offset, np.diag(scale)), light)
-    doubtful = sampled(sources.doubtful.astype(np.uint8), small_points, cv2.INTER_NEAREST) > 0
+    doubtful = sample_at(sources.doubtful.astype(np.uint8), small_points, cv2.INTER_NEAREST) > 0
     return BackgroundEstimate(colours, frame != NOWHERE, np.maximum(np.abs(frame - t), 1), doubtful)
 
 
@@ -106,7 +106,7 @@ def merge_estimates(earlier: BackgroundEstimate, later: BackgroundEstimate, *, w
     share = cv2.blur(odds / (1 + odds), (fade, fade)).clip(1e-3, 1 - 1e-3)
     earlier_weight = (1 - share) * fading_weight(earlier.found, wanted, fade)
     later_weight = share * fading_weight(later.found, wanted, fade)
-    return mixed(earlier.colours, later.colours, later_weight / np.maximum(earlier_weight + later_weight, 1e-12))
+    return blend(earlier.colours, later.colours, later_weight / np.maximum(earlier_weight + later_weight, 1e-12))
 
 
 def _doubt_of_later(earlier: BackgroundEstimate, later: BackgroundEstimate, blur: int) -> Float32[np.ndarray, "h w"]:
@@ -134,7 +134,7 @@ def with_mover(
     agreed = (earlier.found | later.found) & ~earlier.doubtful & ~later.doubtful
     without_specks = cv2.blur(agreed.astype(np.float32), (fade, fade)) > 0.5
     opacity = fading_weight(without_specks & (earlier.found | later.found), wanted, fade // 2)
-    return mixed(background, merge_estimates(earlier, later, wanted=wanted, fade=fade), opacity)
+    return blend(background, merge_estimates(earlier, later, wanted=wanted, fade=fade), opacity)
 
 
 def fading_weight(has_source: Area, wanted: Area, pixels: int) -> Weight:
@@ -156,7 +156,7 @@ def blend_into_window(window: Window, background: Colours) -> Picture:
     background = background + _smooth_correction(difference, weight, margins)
     opacity = np.clip((margins.patch - distance) / (margins.patch - margins.solid), 0, 1)
     opacity[window.painted | (window.others & (distance > MIN_WIDTH))] = 0
-    return round_to_uint8(mixed(colours, background, opacity))
+    return round_to_uint8(blend(colours, background, opacity))
 
 
 def _smooth_correction(difference: Colours, weight: Weight, margins: Margins) -> Colours:

@@ -13,7 +13,7 @@ from numcodecs.blosc import Blosc
 from pipeline.apps.edit.removal.source_map import NOWHERE
 from pipeline.io.images.pixels import Picture
 from pipeline.vision.boxes import Box
-from pipeline.vision.warping import Flow, sampled
+from pipeline.vision.warping import Flow, sample_at
 
 T = TypeVar("T")
 
@@ -68,7 +68,7 @@ class Crops:
         box = self._boxes[t]
         crop = np.memmap(self._folder / str(t), np.uint8, "r", shape=(box.height, box.width, 3))
         rows = np.resize(points, (-(-len(points) // ROW_LENGTH), ROW_LENGTH, 2))
-        return sampled(crop, cv2.subtract(rows, (box.left, box.top)), cv2.INTER_CUBIC)  # type: ignore[call-overload]
+        return sample_at(crop, cv2.subtract(rows, (box.left, box.top)), cv2.INTER_CUBIC)  # type: ignore[call-overload]
 
 
 def _pixels_by_frame(frame: np.ndarray) -> Iterator[tuple[int, np.ndarray]]:

@@ -12,7 +12,7 @@ from jaxtyping import Float32
 
 from pipeline.io.images.pixels import Picture, change_strength
 from pipeline.vision.masks import Area, Colours, distance_to, grown
-from pipeline.vision.warping import Flow, pixel_grid, sampled, stays_inside, warped
+from pipeline.vision.warping import Flow, pixel_grid, sample_at, stays_inside, warped
 
 NOWHERE = -1
 DIFFERENT = 14.0
@@ -57,7 +57,7 @@ class SourceMap:
         nearest, rounding = self._nearest(points)
         frame, offset = self.at(points, nearest)
         frame[~stays_inside(nearest - grid)] = NOWHERE
-        doubtful = sampled(self.doubtful.view(np.uint8), nearest, cv2.INTER_NEAREST) > 0
+        doubtful = sample_at(self.doubtful.view(np.uint8), nearest, cv2.INTER_NEAREST) > 0
         return SourceMap(frame, offset + flow, doubtful, rounding)
 
     def _nearest(self, points: Flow) -> tuple[Flow, Flow]:
@@ -69,7 +69,7 @@ class SourceMap:
         rounding = nearest - points
         rounded = (self.rounding[..., 0] != 0) | (self.rounding[..., 1] != 0)
         # elsewhere, rint is right
-        where = np.flatnonzero(sampled(grown(rounded, 2).view(np.uint8), nearest, cv2.INTER_NEAREST))
+        where = np.flatnonzero(sample_at(grown(rounded, 2).view(np.uint8), nearest, cv2.INTER_NEAREST))
         x, y = points.reshape(-1, 2).take(where, axis=0).T
         columns = np.floor(x) + np.array([[0], [1], [0], [1]], np.float32)
         rows = np.floor(y) + np.array([[0], [0], [1], [1]], np.float32)
@@ -86,10 +86,10 @@ class SourceMap:
 
         Offsets to different frames are never mixed.
         """
-        frame = sampled(self.frame, nearest, cv2.INTER_NEAREST)
-        mixed = np.abs(sampled(self.frame, points, cv2.INTER_LINEAR) - frame) > 1e-3
-        offset = sampled(self.offset, points, cv2.INTER_LINEAR)
-        return frame, _replace_in_area(offset, sampled(self.offset, nearest, cv2.INTER_NEAREST), mixed)
+        frame = sample_at(self.frame, nearest, cv2.INTER_NEAREST)
+        mixed = np.abs(sample_at(self.frame, points, cv2.INTER_LINEAR) - frame) > 1e-3
+        offset = sample_at(self.offset, points, cv2.INTER_LINEAR)
+        return frame, _replace_in_area(offset, sample_at(self.offset, nearest, cv2.INTER_NEAREST), mixed)
 
     def with_source(self, t: int, area: Area, doubtful: Area) -> "SourceMap":
         """Returns the map with its own frame t as the source in the area."""

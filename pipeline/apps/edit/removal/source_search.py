@@ -88,7 +88,7 @@ class SourceSearch:
         scale = np.divide(size, fitting_size(size, SIDE))
         top_left = np.clip((least - AROUND_SOURCES) * scale, 0, np.subtract(size, 1)).astype(int)
         bottom_right = np.clip((most + AROUND_SOURCES) * scale, top_left + 1, size).astype(int)
-        return Box.between(top_left, bottom_right)
+        return Box.from_corners(top_left, bottom_right)
 
     def _sweep(self, frames: range, maps: PerFrame[SourceMap]) -> Iterator[int]:
         """Yields the number of each frame when its map is stored."""

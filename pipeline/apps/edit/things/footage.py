@@ -50,7 +50,7 @@ class MarkedFootage:
                     f"but this video begins at frame {kept[0]}"
                 )
                 raise InputError(f"{problem} and ends at {kept[-1]}: edit the whole footage, and trim the result")
-        things = [thing.within(kept).moved(-start, size) for thing in self.things]
+        things = [thing.restrict_to_shot(kept).moved(-start, size) for thing in self.things]
         return MarkedFootage(
             things, thumbnails, [range(max(shot.start - start, 0), min(shot.stop, kept.stop) - start) for shot in shots]
         )

@@ -27,7 +27,7 @@ SQUARES, SQUARE_GREYS = 48, (200, 150)
 def with_lut(rgb: Picture, lut: LUT, matte: Mask) -> Picture:
     result = rgb.copy()
     if matte.any():
-        box = Box.of_mask(matte).slices
+        box = Box.around_mask(matte).slices
         result[box] = composited(rgb[box], lut(rgb[box]), matte[box])
     return result
 
@@ -52,7 +52,7 @@ def blurred_inside(rgb: Picture, matte: Mask, least_area: float, strength: float
     result, size = rgb.copy(), max(cv2.countNonZero(matte), least_area) ** 0.5
     if matte.any():
         sigma, margin = strength * max(BLUR * size, LEAST_BLUR), blur_margin(size)
-        box = Box.of_mask(matte, round(2 * margin + sigma)).slices
+        box = Box.around_mask(matte, round(2 * margin + sigma)).slices
         distance = cv2.distanceTransform((matte[box] == 0).astype(np.uint8), cv2.DIST_L2, 3)
         result[box] = composited(
             rgb[box], fast_blur(rgb[box].astype(np.float32), sigma), round_to_uint8(255 * (2 - distance / margin))

@@ -27,7 +27,7 @@ class MarkedThing:
     frames: range = ALWAYS
     """Where something is done with it."""
 
-    def within(self, shot: range) -> "MarkedThing":
+    def restrict_to_shot(self, shot: range) -> "MarkedThing":
         """Returns the thing with only the masks of this shot.
 
         Without any, it is not in the shot. A still mask also holds across cuts.
@@ -48,7 +48,7 @@ class FollowedThing:
 
     def __init__(self, thing: MarkedThing, shot: Shot) -> None:
         self.name, self.settings, self.frames, self.shot = thing.name, thing.settings, thing.frames, shot
-        self.masks = thing.within(shot.frames).masks
+        self.masks = thing.restrict_to_shot(shot.frames).masks
         """Those that were given. Without any, it is not in this shot."""
         self._steady = SteadyMattes(shot)
 

@@ -21,7 +21,7 @@ from pipeline.io.keypoints import POINTS
 from pipeline.prefetch import read_ahead
 from pipeline.progress import notice, track
 from pipeline.vision.masks import Area
-from pipeline.vision.warping import Homography, transformed
+from pipeline.vision.warping import Homography, apply_homography
 from pipeline.weights.mediapipe import Square, network
 
 SHAKE_EVERY = 2
@@ -127,7 +127,7 @@ class PersonCutter:
         interpolated = [np.interp(range(len(people)), list(measured), entry) for entry in entries]
         homographies = np.stack(interpolated, axis=1).reshape(-1, 3, 3)
         for keypoints, homography in zip(people, homographies, strict=True):
-            keypoints[:, :2] = np.where(keypoints[:, 2:] > 0, transformed(keypoints[:, :2], homography), 0)
+            keypoints[:, :2] = np.where(keypoints[:, 2:] > 0, apply_homography(keypoints[:, :2], homography), 0)
         return list(map(FrameObservation, homographies, people))
 
     @cached_property
@@ -210,7 +210,7 @@ class PersonCutter:
         people = boxes.keypoints_in_box(seen.keypoints, box, width, height)[None]
         if not seen.keypoints.any():
             people = people[:0]
-        return screen.before_screen(square[inside], cover, self.backdrop.screen), people
+        return screen.composite_on_screen(square[inside], cover, self.backdrop.screen), people
 
     def write(self, clip: Path, frames: range, is_test: bool) -> None:
         """Writes the file of the clip's `Backdrop`. A test clip also gets its whole frames."""

@@ -86,7 +86,7 @@ def follow_outline(
                 logits, background_in_mask(CoarseMask.from_logits(window, logits, 1.0).pixels(shape), view, worn)
             )
         fits = view.person.fits(CoarseMask.from_logits(window, logits, 1.0).pixels(shape))
-        memory = memory.after(replace(prediction, logits=logits)) if fits else first
+        memory = memory.with_frame(replace(prediction, logits=logits)) if fits else first
         yield CoarseMask.from_logits(window, logits, float(fits))
 
 

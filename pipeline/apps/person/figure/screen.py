@@ -56,7 +56,7 @@ def _spill(screen: Colour, rgb: np.ndarray) -> np.ndarray:
     return np.maximum(rgb[..., high].min(axis=-1) - rgb[..., ~high].mean(axis=-1, dtype=np.float32), 0)
 
 
-def before_screen(rgb: Picture, cover: Float32[np.ndarray, "h w"], screen: Colour) -> Picture:
+def composite_on_screen(rgb: Picture, cover: Float32[np.ndarray, "h w"], screen: Colour) -> Picture:
     """Returns the picture before the screen. `cover`: how much of each pixel the person covers."""
     return cv2.blendLinear(rgb, np.broadcast_to(screen, rgb.shape).copy(), cover, 1 - cover)
 
@@ -177,7 +177,7 @@ def real_frames(clip: Path) -> arrays.ArrayView:
     return arrays.reading(clip / (FILE if (clip / FILE).is_file() else "frames.zip"))["rgb"]
 
 
-def before_background(clip: Path, times: range, margin: int) -> Iterator[Picture]:
+def frames_on_background(clip: Path, times: range, margin: int) -> Iterator[Picture]:
     """Yields the box of each frame with the real background, wider by `margin` pixels on both sides."""
     backdrop, frames = Backdrop.read(clip), arrays.reading(clip / "frames.zip")["rgb"]
     assert backdrop

@@ -14,7 +14,7 @@ from jaxtyping import Complex64, Float32, UInt8
 from pipeline.io.keypoints import BODY, EARS, EYES, MIDDLE_OF_HIPS, NECK, NOSE
 from pipeline.vision.body_tracking import MIN_SCORE
 from pipeline.vision.masks import Area
-from pipeline.vision.warping import sampled
+from pipeline.vision.warping import sample_at
 
 HEAD, TORSO, RIGHT_ARM, LEFT_ARM, RIGHT_LEG, LEFT_LEG = PARTS = range(6)
 HEAD_POINTS = [NOSE, *EYES, *EARS]
@@ -124,7 +124,7 @@ class Skeleton:
         spots = start + along * SPOTS.real + direction * 1j * SPOTS.imag * RADIUS[:, None, None] * self.height
         smooth = cv2.blur(image, (round(SPOT_SIZE * self.height) | 1,) * 2)
         places = np.dstack([spots[:, 0].real, spots[:, 0].imag]).astype(np.float32)
-        return np.atleast_3d(sampled(smooth, places)).astype(np.float32)
+        return np.atleast_3d(sample_at(smooth, places)).astype(np.float32)
 
     def fits(self, outline: Area) -> bool:
         """Returns whether an outline has a part of the head and of the torso. Limbs may be hidden."""

@@ -57,7 +57,7 @@ class TrackedPersonCutter:
         keypoints = boxes.keypoints_in_box(
             self._cutter.seen[t].keypoints, self._cutter.boxes[t], *self._cutter.box_size
         )
-        return screen.before_screen(picture, cover, self._backdrop.screen), keypoints[None]
+        return screen.composite_on_screen(picture, cover, self._backdrop.screen), keypoints[None]
 
     def write(self, clip: Path, frames: range, is_test: bool) -> None:
         """Writes a clip's backdrop, and for a training clip also person.zip.

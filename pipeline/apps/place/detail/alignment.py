@@ -5,7 +5,7 @@ from jaxtyping import Float, Float32
 
 from pipeline.apps.place.detail.guides import blurred
 from pipeline.vision.masks import Area
-from pipeline.vision.warping import Points, sampled
+from pipeline.vision.warping import Points, sample_at
 
 MOST_POINTS = 3000
 STEPS = 4
@@ -44,6 +44,6 @@ def fit(
         hessian = jacobian.T @ jacobian / len(points) + np.diag(stiffness)
         for _ in range(STEPS):
             moved = (start + basis @ parameters).astype(np.float32)
-            residual = target[y, x] - sampled(moving, moved[None])[0]
+            residual = target[y, x] - sample_at(moving, moved[None])[0]
             parameters += np.linalg.solve(hessian, jacobian.T @ residual.ravel() / len(points) - stiffness * parameters)
     return parameters

@@ -27,8 +27,8 @@ from pipeline.apps.place.detail.pieces import PieceSearch
 from pipeline.apps.place.detail.references import PlaceReferences
 from pipeline.io.images.pixels import Picture, resized, round_to_uint8
 from pipeline.vision.boxes import Box
-from pipeline.vision.masks import Area, Colours, Weight, grown, mixed
-from pipeline.vision.warping import Flow, is_inside, sampled, stays_inside, warped
+from pipeline.vision.masks import Area, Colours, Weight, blend, grown
+from pipeline.vision.warping import Flow, is_inside, sample_at, stays_inside, warped
 
 MOST_REGIONS, SMALLEST_REGION = 10, 150
 """Only this many regions get a piece, if they have so many pixels."""
@@ -93,7 +93,7 @@ class Compositor:
         colours, candidates = layout.rgb, []
         if last and flow is not None:
             old = warped(resized(last.picture, self.references.guide_size).astype(np.float32), flow)
-            colours = mixed(colours, old, stays_inside(flow).astype(np.float32))
+            colours = blend(colours, old, stays_inside(flow).astype(np.float32))
             candidates.append(_warped_candidate(last, flow))
         wanted = layout.guide(colours)
         candidates += self._piece_candidates(wanted, layout, visible > 0)
@@ -111,7 +111,7 @@ class Compositor:
         picture = self._composed(candidates, weights)
         picture += COLOUR_SHARE * self._colour_correction(picture, layout, visible, COLOUR_SIGMA)
         wrong = resized(blurred(wrong_class(shown, wanted, visible).astype(np.float32), 0.8), self.references.size)
-        picture = mixed(picture, enlarged(layout.rgb, self.references.size), wrong)
+        picture = blend(picture, enlarged(layout.rgb, self.references.size), wrong)
         unknown = self._may_fall_back and is_unknown(shown, wanted, visible, was_unknown=bool(last and last.is_unknown))
         return BackgroundKeyframe(round_to_uint8(picture), layout, shown, warp_blur, unknown)
 
@@ -126,8 +126,8 @@ class Compositor:
         misfit = blurred(
             squared_difference(patches.small(self.references.guides)[..., SHAPES], layout.shapes) * opacity, 1.5
         )
-        fresh = mixed(enlarged(layout.rgb, size), fresh, resized(ramp(misfit, 2 * FRESH_MISFIT, FRESH_MISFIT), size))
-        return mixed(picture, fresh, resized(opacity, size))
+        fresh = blend(enlarged(layout.rgb, size), fresh, resized(ramp(misfit, 2 * FRESH_MISFIT, FRESH_MISFIT), size))
+        return blend(picture, fresh, resized(opacity, size))
 
     def _piece_candidates(self, wanted: Guide, layout: GuideLayout, visible: Area) -> list[PixelCandidate]:
         regions = [region for region in _regions(layout) if (region & visible).any()]
@@ -136,7 +136,7 @@ class Compositor:
         for region, piece in zip(regions, pieces, strict=True):
             points = piece.points(*region.shape)
             usable = grown(region, 3) & is_inside(points, region.shape)
-            guide = sampled(self.references.guides[piece.reference], points)
+            guide = sample_at(self.references.guides[piece.reference], points)
             cost_factor = np.where(usable, 1, np.inf).astype(np.float32)
             candidates.append(PixelCandidate(guide, cost_factor, partial(piece.large, self.references)))
         return candidates
@@ -146,7 +146,7 @@ class Compositor:
         for candidate, small in zip(candidates, weights, strict=True):
             if small.any():
                 weight = resized(small, self.references.size)
-                box = Box.of_mask(weight > 0)
+                box = Box.around_mask(weight > 0)
                 picture[box.slices] += candidate.large(box) * weight[box.slices][..., None]
         return picture
 

@@ -21,7 +21,7 @@ from pipeline.apps.place.detail.objects import ObjectPainter
 from pipeline.apps.place.detail.references import PlaceReferences
 from pipeline.io.images.pixels import Picture, resized, round_to_uint8
 from pipeline.progress import notice
-from pipeline.vision.masks import Colours, Weight, grown, mixed
+from pipeline.vision.masks import Colours, Weight, blend, grown
 from pipeline.vision.warping import Flow, inverse, stays_inside, warped
 
 KEYFRAME_EVERY = 6
@@ -135,7 +135,7 @@ def _mix_keyframes(layout: GuideLayout, *sides: tuple[BackgroundKeyframe, Flow, 
     of_second = weights[1] / (weights[0] + weights[1])
     is_wrong = (1 - of_second) * errors[0] + of_second * errors[1] > 1
     occlusion = cv2.blur(grown(is_wrong, 2).astype(np.float32), (3, 3)).round(3)
-    picture = mixed(pictures[0], pictures[1], resized(of_second, pictures[0].shape[1::-1]))
+    picture = blend(pictures[0], pictures[1], resized(of_second, pictures[0].shape[1::-1]))
     return Warped(picture, occlusion)
 
 

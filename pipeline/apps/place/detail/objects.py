@@ -15,8 +15,8 @@ from pipeline.apps.place.detail.guides import GuideLayout, blurred, ramp
 from pipeline.apps.place.detail.pieces import Piece
 from pipeline.apps.place.detail.references import PlaceReferences
 from pipeline.vision.boxes import Box
-from pipeline.vision.masks import Area, Colours, Weight, dilated, eroded, grown, mixed
-from pipeline.vision.warping import sampled
+from pipeline.vision.masks import Area, Colours, Weight, blend, dilated, eroded, grown
+from pipeline.vision.warping import sample_at
 
 SMALLEST = 12
 """In pixels. Smaller objects are made of patches."""
@@ -67,7 +67,7 @@ class Outline:
 
     @classmethod
     def from_area(cls, label: int, area: Area, rgb: Colours) -> "Outline":
-        box = Box.of_mask(area)
+        box = Box.around_mask(area)
         shape, colours = (
             cv2.resize(image[box.slices], (THUMBNAIL,) * 2, interpolation=cv2.INTER_AREA)
             for image in (area.astype(np.float32), rgb)
@@ -92,7 +92,7 @@ class Outline:
         from_middle = 2 * (columns - left) / (right - left) - 1
         return int(columns[np.argmin(self.area.sum(axis=0)[columns] / self.size[1] + 2 * from_middle**2)])
 
-    def divided(self, cuts: list[float], rgb: Colours) -> list["Outline"]:
+    def split_at_columns(self, cuts: list[float], rgb: Colours) -> list["Outline"]:
         """Returns the segments between these columns. Cars that touch have one outline."""
         number = np.searchsorted(cuts, np.arange(self.area.shape[1]) + 0.5)
         return [
@@ -163,7 +163,7 @@ class ObjectPainter:
 
     def draw(self, picture: Colours) -> None:
         for placed in self._placed:
-            box = Box.of_points(
+            box = Box.around_points(
                 placed.outline.corners * self._references.scale,
                 picture.shape,
                 margin=4 * float(self._references.scale.max()),
@@ -182,10 +182,10 @@ class ObjectPainter:
         ]
         cuts = [(left[1] + right[0]) / 2 for left, right in pairwise(sorted(inside, key=sum))]
         placed = list[PlacedObject]()
-        for segment in outline.divided(sorted(cuts), rgb):
+        for segment in outline.split_at_columns(sorted(cuts), rgb):
             matches = [self._with_view(segment)]
             if not matches[0] and segment.size[0] > 1.5 * segment.size[1]:
-                matches = [self._with_view(half) for half in segment.divided([segment.split_column()], rgb)]
+                matches = [self._with_view(half) for half in segment.split_at_columns([segment.split_column()], rgb)]
             placed += filter(None, matches)
         return placed
 
@@ -215,12 +215,12 @@ class ObjectPainter:
     def _drawn(self, picture: Colours, box: Box, outline: Outline, view: ObjectView) -> Colours:
         opacity = np.minimum(self._matte(outline, view), _soft_matte(grown(outline.area, 2)))
         large = cv2.resize(opacity, self._references.size)[box.slices]
-        return mixed(picture[box.slices], _piece(outline, view).large(self._references, box).astype(np.float32), large)
+        return blend(picture[box.slices], _piece(outline, view).large(self._references, box).astype(np.float32), large)
 
     @staticmethod
     def _matte(outline: Outline, view: ObjectView) -> Weight:
         """Returns where the view is, once it is laid on the outline."""
-        return sampled(_soft_matte(view.outline.area), _piece(outline, view).points(*outline.area.shape))
+        return sample_at(_soft_matte(view.outline.area), _piece(outline, view).points(*outline.area.shape))
 
 
 def _piece(outline: Outline, view: ObjectView) -> Piece:

@@ -15,7 +15,7 @@ from pipeline.apps.place.detail.guides import OBJECT_LEVELS, OBJECTS, Guide
 from pipeline.apps.place.detail.references import PlaceReferences
 from pipeline.vision.boxes import Box
 from pipeline.vision.masks import Area
-from pipeline.vision.warping import Points, pixel_grid, sampled
+from pipeline.vision.warping import Points, pixel_grid, sample_at
 
 Affine = Float[np.ndarray, "2 3"]
 """Leads from (x, y, 1) in the frame to (x, y) in a reference."""
@@ -112,8 +112,8 @@ class PieceSearch:
         """Returns r, r^2 and 1. All are 0 outside the reference."""
         guide = self._references.guides[piece.reference]
         points = piece.points(*guide.shape[:2])
-        half = cv2.pyrDown(sampled(guide, points))
-        inside = cv2.pyrDown(sampled(np.ones_like(guide[..., 0]), points, border=cv2.BORDER_CONSTANT))
+        half = cv2.pyrDown(sample_at(guide, points))
+        inside = cv2.pyrDown(sample_at(np.ones_like(guide[..., 0]), points, border=cv2.BORDER_CONSTANT))
         return np.dstack([half, np.square(half).sum(axis=-1), np.ones_like(inside)]) * inside[..., None]
 
     def _spectrum(self, planes: np.ndarray) -> np.ndarray:

@@ -110,7 +110,7 @@ class MaskTrack:
                 self._shot.frame(sweep.marked), _inside(self._masks[sweep.marked]), self._shot.device
             )
         chunk = sweep.frames[sweep.steps : sweep.steps + CHUNK]
-        for _, rgb in zip(chunk, self._shot.in_order(chunk), strict=True):
+        for _, rgb in zip(chunk, self._shot.read_any_direction(chunk), strict=True):
             masks = sweep.tracker.step(rgb)
             sweep.steps += 1
             if sweep.steps == len(sweep.frames):

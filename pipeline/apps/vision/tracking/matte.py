@@ -41,7 +41,7 @@ GAIN = 1.2
 def matte(rgb: Picture, coarse: CoarseMask) -> Mask:
     result = np.zeros(rgb.shape[:2], np.uint8)
     pixels = coarse.pixels(rgb.shape)
-    inner = Box.of_mask(pixels)
+    inner = Box.around_mask(pixels)
     if inner.width:
         cell = np.sqrt(coarse.window.size.prod() / coarse.logits.size)
         band = max(min(BAND * cell, WIDEST_BAND * max(rgb.shape)), 1.5)

@@ -63,7 +63,7 @@ def detect(
     if prediction.object_score <= least_score:
         return None
     pixels = CoarseMask.from_logits(window, prediction.logits, 1.0).pixels(rgb.shape)
-    return MaskCandidate(window, prediction, pixels, Box.of_mask(pixels)) if pixels.any() else None
+    return MaskCandidate(window, prediction, pixels, Box.around_mask(pixels)) if pixels.any() else None
 
 
 class Template:
@@ -73,7 +73,7 @@ class Template:
     """
 
     def __init__(self, rgb: Picture, pixels: Bool[np.ndarray, "h w"]) -> None:
-        self.box = Box.of_mask(pixels)
+        self.box = Box.around_mask(pixels)
         self._scale = min(TEMPLATE_SIDE / max(self.box.width, self.box.height), LARGEST_SCALE)
         self._colours = self._reduced(rgb[self.box.slices])
         self._weights = self._reduced(pixels[self.box.slices].astype(np.float32))

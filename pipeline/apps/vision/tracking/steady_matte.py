@@ -61,7 +61,7 @@ def _temporal_mean(rgb: Picture, matte: Mask, others: Sequence[tuple[Picture, Ma
     result, shift = matte.copy(), max(round(MOST_SHIFT * max(matte.shape)), 1)
     if not matte.any():
         return result
-    box = Box.of_mask(matte, 2 * shift).slices
+    box = Box.around_mask(matte, 2 * shift).slices
     total, weights = matte[box].astype(np.float32), np.ones(matte[box].shape, np.float32)
     for other_rgb, other_matte in others:
         difference = cv2.absdiff(rgb[box], other_rgb[box]).astype(np.float32)

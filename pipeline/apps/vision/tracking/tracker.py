@@ -56,12 +56,12 @@ class TrackerState:
     full_size: Float[np.ndarray, "2"]
     """The largest recent width and height of the box."""
 
-    def after(self, candidate: MaskCandidate) -> "TrackerState":
+    def advance(self, candidate: MaskCandidate) -> "TrackerState":
         """Returns the state after one more frame.
 
         Unsure frames are not remembered: they would teach SAM the wrong object.
         """
-        memory = self.memory.after(candidate.prediction) if candidate.confidence >= LOST else self.memory
+        memory = self.memory.with_frame(candidate.prediction) if candidate.confidence >= LOST else self.memory
         velocity = (self.velocity + candidate.box.centre - self.box.centre) / 2
         return TrackerState(
             memory,
@@ -96,7 +96,7 @@ class MaskTracker:
     def __init__(self, rgb: Picture, pixels: Bool[np.ndarray, "h w"], device: str) -> None:
         self._shape = pixels.shape
         self._frame = Box(0, 0, pixels.shape[1], pixels.shape[0])
-        box = Box.of_mask(pixels)
+        box = Box.around_mask(pixels)
         window = window_around(box, self._shape)
         memory = memory_bank.MemoryBank(rgb[window.slices], pixels[window.slices], device)
         self._state = TrackerState(memory, box, window, np.zeros(2), box.size)
@@ -129,7 +129,7 @@ class MaskTracker:
 
     def _accept(self, rgb: Picture, candidate: MaskCandidate) -> CoarseMask:
         coverage = UNSURE if self._state.is_jump(candidate.box) else candidate.confidence
-        self._state = self._state.after(candidate)
+        self._state = self._state.advance(candidate)
         if coverage >= LOST and candidate.box.size.prod() >= WHOLE * self._state.full_size.prod():
             self._whole = self._state.memory, Template(rgb, candidate.pixels)
         return candidate.as_mask(coverage)
@@ -139,15 +139,14 @@ class MaskTracker:
 
         It may be another one, so the frames in which it comes back are unsure.
         """
-        self._state = state = replace(self._state, memory=memory, box=candidate.box, velocity=np.zeros(2)).after(
-            candidate
-        )
+        restarted = replace(self._state, memory=memory, box=candidate.box, velocity=np.zeros(2))
+        self._state = state = restarted.advance(candidate)
         masks = [*self.finish(), candidate.as_mask(UNSURE)]
         for index in reversed(range(len(self._waiting))):
             earlier = self._track(state, self._waiting[index][0])
             if earlier is None:
                 break
             masks[index] = earlier.as_mask(UNSURE)
-            state = state.after(earlier)
+            state = state.advance(earlier)
         self._redetector, self._waiting = None, []
         return masks

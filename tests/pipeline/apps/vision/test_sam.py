@@ -60,7 +60,7 @@ def own(frames: Sequence[np.ndarray], mask: np.ndarray) -> Iterator[np.ndarray]:
     memory = memory_bank.MemoryBank(frames[0], mask, "cpu")
     for rgb in frames[1:]:
         prediction = memory.predict(rgb)
-        memory = memory.after(prediction)
+        memory = memory.with_frame(prediction)
         yield prediction.logits
 
 

@@ -6,7 +6,7 @@ from pipeline.apps.person.figure import background, boxes, screen
 from pipeline.apps.vision.camera import Stabilizer
 from pipeline.apps.vision.inpainting import tiled_fill
 from pipeline.io.keypoints import POINTS
-from pipeline.vision.warping import transformed
+from pipeline.vision.warping import apply_homography
 
 WALL = cv2.resize(
     np.random.default_rng(0).integers(0, 256, (45, 80, 3), np.uint8), (640, 360), interpolation=cv2.INTER_CUBIC
@@ -17,7 +17,7 @@ def test_camera_shake_is_found_but_a_pan_and_an_empty_wall_are_not():
     shake, steady = cv2.getRotationMatrix2D((300, 200), 1.5, 1.01), Stabilizer(WALL)
     places = np.array([[100.0, 100], [500, 300]])
     homography = steady.find(cv2.warpAffine(WALL, shake, (640, 360)))
-    np.testing.assert_allclose(transformed(places @ shake[:, :2].T + shake[:, 2], homography), places, atol=0.7)
+    np.testing.assert_allclose(apply_homography(places @ shake[:, :2].T + shake[:, 2], homography), places, atol=0.7)
     assert steady.find(np.roll(WALL, 200, axis=1)) is None and steady.find(0 * WALL) is None
 
 
@@ -54,7 +54,7 @@ def test_a_person_comes_back_from_the_screen_without_a_halo(shirt):
     person, box = np.full_like(WALL, shirt), np.array([300.0, 180, 200])
     colour = screen.choose_screen(person[0])
     whole = screen.paste_into_frame(
-        WALL, boxes.crop_to_box(screen.before_screen(person, cover, colour), box, 96, 128), box, colour
+        WALL, boxes.crop_to_box(screen.composite_on_screen(person, cover, colour), box, 96, 128), box, colour
     ).astype(int)
     np.testing.assert_array_equal(
         whole[cv2.dilate(cover, np.ones((5, 5))) == 0], WALL[cv2.dilate(cover, np.ones((5, 5))) == 0]
@@ -62,7 +62,7 @@ def test_a_person_comes_back_from_the_screen_without_a_halo(shirt):
     assert np.abs(whole[150:210, 275:325] - shirt).max() <= 2
     on_grey = screen.paste_into_frame(
         np.full_like(WALL, 128),
-        boxes.crop_to_box(screen.before_screen(person, cover, colour), box, 96, 128),
+        boxes.crop_to_box(screen.composite_on_screen(person, cover, colour), box, 96, 128),
         box,
         colour,
     )
@@ -99,7 +99,7 @@ def test_the_camera_shake_of_an_upright_picture_is_found_beside_somebody_who_fil
     )
     steady, corners = Stabilizer(first, body), np.array([[0.0, 0], [360, 0], [0, 640], [360, 640]])
     np.testing.assert_allclose(
-        transformed(transformed(corners, shake), steady.find_beside(later, body)), corners, atol=0.5
+        apply_homography(apply_homography(corners, shake), steady.find_beside(later, body)), corners, atol=0.5
     )
     assert steady.find_beside(np.roll(first, 250, axis=0), body) is None
     np.testing.assert_array_equal(
