@@ -121,9 +121,10 @@ def _draw_sheet_metal(paint: Colour, length: float, belt: float, columns: int, c
         [(0, 0.38), (corner, 0.24), (length - corner, 0.24), (length, 0.38), (length, belt), (0, belt)], paint
     )
     height = np.linspace(1, 0, 64, dtype=np.float32)[:, None]
-    canvas.shade(
-        0.72 + 0.42 * height + 0.3 * np.exp(-(((height - 0.72) / 0.05) ** 2)) + 0.25 * np.clip(height - 0.9, 0, 1) / 0.1
-    )
+    gradient = 0.72 + 0.42 * height
+    streak = 0.3 * np.exp(-(((height - 0.72) / 0.05) ** 2))  # a narrow bright line at 72% of the height
+    top_edge = 0.25 * np.clip(height - 0.9, 0, 1) / 0.1  # rises from 0 to 0.25 in the top tenth
+    canvas.shade(gradient + streak + top_edge)
     return canvas
 
 

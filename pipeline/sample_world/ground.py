@@ -33,8 +33,9 @@ def _draw_road(rng: np.random.Generator, half_width: float, lane: float, *, cros
         for stripe in np.arange(0.5, 2 * half_width - 0.5):
             canvas.rectangle(stripe, 10, stripe + 0.5, 13.4, white, ROAD_MARKING)
     across = np.linspace(-1, 1, 512, dtype=np.float32)  # from the left to the right border
-    wear = 1 - 0.06 * np.exp(-(((np.abs(np.abs(across * half_width) - lane / 2) - 0.75) / 0.3) ** 2))
-    gutter = 1 - 0.2 * np.clip((np.abs(across) - 0.95) / 0.05, 0, 1)
+    from_lane_centre = np.abs(np.abs(across * half_width) - lane / 2)  # in metres
+    wear = 1 - 0.06 * np.exp(-(((from_lane_centre - 0.75) / 0.3) ** 2))  # dark tracks 0.75 m to each side
+    gutter = 1 - 0.2 * np.clip((np.abs(across) - 0.95) / 0.05, 0, 1)  # up to a fifth darker at the borders
     canvas.shade((1 + 0.025 * noise(rng, 512, 512, 0.3) + 0.02 * noise(rng, 512, 512, 1.3)) * wear * gutter)
     return canvas.texture()
 

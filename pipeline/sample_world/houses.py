@@ -10,7 +10,10 @@ from pipeline.sample_world.light import Light
 from pipeline.sample_world.scene import Panel, facing, wall_placement
 
 WIDTH = 12
-_GROUND_FLOOR, _FLOOR = 3.9, 3.15  # heights
+_GROUND_FLOOR = 3.9
+"""In metres: the height of the ground floor."""
+_FLOOR = 3.15
+"""In metres: the height of each floor above it."""
 _WALLS: list[Colour] = [(206, 108, 80), (226, 178, 92), (222, 206, 172), (216, 150, 138)]
 _WALLS += [(142, 178, 196), (164, 188, 146), (170, 82, 64), (216, 214, 208)]
 _ACCENTS: list[Colour] = [(156, 44, 42), (36, 96, 84), (44, 72, 128), (206, 140, 44), (104, 60, 88), (58, 116, 140)]

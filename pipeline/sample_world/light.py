@@ -56,7 +56,8 @@ class Light:
         right, forward = self.shadow
         # so that the shadow is `width` wide, at a right angle to its direction
         aside = width / np.hypot(right, forward)
-        corner = (x + right * bottom + forward * aside / 2, _ABOVE_GROUND, z + forward * bottom - right * aside / 2)
+        start_x, start_z = x + right * bottom, z + forward * bottom  # where the shadow of the lower end falls
+        corner = (start_x + forward * aside / 2, _ABOVE_GROUND, start_z - right * aside / 2)
         down = (right * (top - bottom), 0, forward * (top - bottom))
         return self._shadow(((-forward * aside, 0, right * aside), down, corner), texture)
 
@@ -96,7 +97,8 @@ def draw_textures(crown: Texture, darkness: float) -> dict[str, Texture]:
     Alpha is the share of the light that a shadow takes away: up to `darkness` where the sun does not reach.
     """
     across, down = np.linspace(-1, 1, 64), np.linspace(0, 1, 64)[:, None]
-    squares, rise = across**2, np.clip((1 - np.abs(across)) / 0.2, 0, 1)
+    squares = across**2
+    rise = np.clip((1 - np.abs(across)) / 0.2, 0, 1)  # 0 at both borders, and 1 from a tenth of the width inwards
     shadows = {
         "contact": 0.8 * np.minimum(2.2 * np.outer(1 - squares, 1 - squares), 1),
         "edge": np.tile(darkness * np.clip((1 - down) / 0.04, 0, 1), 64),

@@ -47,6 +47,7 @@ def _draw_sky(rng: np.random.Generator, zenith: Colour, horizon: Colour, cloudin
     x = np.linspace(-1, 1, 1024, dtype=np.float32) * distance * 45
     places = np.mod(x, 255), np.mod(np.broadcast_to(distance * 30, x.shape), 255)  # on the sheet, which repeats
     sheet = cv2.GaussianBlur(cv2.remap(noise(rng, 256, 256, 1.6), *places, cv2.INTER_LINEAR), (0, 0), 2.0)
+    # the opacity of the clouds: at most 0.85, and less in the lowest fifth of the sky
     cover = 0.85 * np.clip((sheet - 1 + 1.6 * cloudiness) * 0.8, 0, 1) * np.clip(height * 5, 0.15, 1)
     white = np.clip(0.93 + 0.06 * cv2.GaussianBlur(sheet, (0, 0), 6.0), 0.8, 1.05)[..., None] * (250, 249, 246)
     blue = np.array(horizon) + np.subtract(zenith, horizon) * height[..., None] ** 0.6
@@ -72,7 +73,9 @@ def _draw_crown(rng: np.random.Generator) -> Texture:
     leaves = leaves / leaves.std()
     canvas = Canvas(1, 1, (256, 256), (92, 138, 48))
     rows = np.linspace(0, 1, 256, dtype=np.float32)[:, None]
-    canvas.shade((1.25 + 0.22 * light - 0.5 * rows) * (1 + 0.14 * leaves) * (0.9 + 0.15 * np.clip(inside, 0, 1)))
+    lighting = 1.25 + 0.22 * light - 0.5 * rows  # darker towards the bottom
+    dark_rim = 0.9 + 0.15 * np.clip(inside, 0, 1)
+    canvas.shade(lighting * (1 + 0.14 * leaves) * dark_rim)
     canvas.rgba[inside + 0.16 * leaves <= 0.1] = 0
     return canvas.texture()
 

@@ -140,9 +140,10 @@ class World:
         angle, pivot = panels["swing"][:, None] * wave, panels["pivot"][:, None] * (0, 0, 1)
         x, y, z = panels["place"].transpose(2, 0, 1)
         y = y - pivot
-        turned = np.stack(
-            [x, z * np.sin(angle) + y * np.cos(angle) + pivot, z * np.cos(angle) - y * np.sin(angle)], axis=1
-        )
+        # a panel swings around an axis along x, at the height of its pivot
+        turned_y = z * np.sin(angle) + y * np.cos(angle) + pivot
+        turned_z = z * np.cos(angle) - y * np.sin(angle)
+        turned = np.stack([x, turned_y, turned_z], axis=1)
         moved = panels["start"] + panels["velocity"] * time + panels["amplitude"] * wave - position
         turned[:, :, 2] += np.where(panels["far_away"][:, None], 0, moved)
         return self.camera.matrix(time, width, height) @ turned

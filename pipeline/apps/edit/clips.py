@@ -230,7 +230,8 @@ def _read_neighbours(recording: Recording, shot: range, t: int) -> list[Picture]
 def require_same_frames(truth: Recording, recording: Recording) -> Recording:
     """Returns `truth`, or raises InputError if its length or shape is not that of the footage."""
     (width, height), name = recording.size, truth.path
-    if len(truth) != len(recording) or abs(truth.size[0] * height / (truth.size[1] * width) - 1) > 0.01:
+    stretch = abs(truth.size[0] * height / (truth.size[1] * width) - 1)  # 0 for the same aspect ratio
+    if len(truth) != len(recording) or stretch > 0.01:
         sizes = [f"{len(video)} frames of {video.size[0]}x{video.size[1]}" for video in (truth, recording)]
         raise InputError(
             f"{name} has {sizes[0]}, but the footage has {sizes[1]}: save both with the same frames and shape"

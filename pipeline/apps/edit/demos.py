@@ -10,7 +10,10 @@ from pipeline.apps.edit import new
 from pipeline.io import video
 from pipeline.io.recording import read_frame
 
-MARKED_FRAME, CLICK_ON_WOMAN = 50, (535.0, 350.0)
+MARKED_FRAME = 50
+"""The frame of the video in which the woman is marked."""
+CLICK_ON_WOMAN = (535.0, 350.0)
+"""In pixels: x and y of a point on her in that frame."""
 
 
 def add(name: str, path: Path) -> None:

@@ -19,11 +19,17 @@ SIZE = 33
 """The LUT has this many entries for each of red, green and blue, as is usual in .cube files."""
 NODES = np.stack(np.meshgrid(*[np.linspace(0, 255, SIZE, dtype=np.float32)] * 3, indexing="ij"), axis=-1)
 """The colours that have an entry."""
-CURVE_KNOTS, GRID_KNOTS = 33, 7
-"""A grade is fitted as a matrix, tone curves with this many knots, and a coarse grid for what these two miss."""
-CURVE_STIFFNESS, GRID_STIFFNESS, GRID_DECAY = 3.0, 0.3, 0.02
-"""Weights of the penalties for bent curves, for a bent grid, and for a grid far from 0, as if they were that many
-samples each."""
+CURVE_KNOTS = 33
+"""The number of knots of a tone curve.
+A grade is fitted as a matrix, tone curves, and a coarse grid for what these two miss."""
+GRID_KNOTS = 7
+"""The number of knots along each axis of that grid."""
+CURVE_STIFFNESS = 3.0
+"""The weight of the penalty for bent curves, as a number of samples."""
+GRID_STIFFNESS = 0.3
+"""The weight of the penalty for a bent grid, as a number of samples."""
+GRID_DECAY = 0.02
+"""The weight of the penalty for a grid far from 0, as a number of samples."""
 OUTLIER = 3.0
 """In levels of 255.
 Samples with a much larger error hardly count, so that paint on top of a grade does not change the LUT."""
@@ -178,7 +184,8 @@ def _lut_entries(solution: Float[np.ndarray, "terms 3"]) -> Float32[np.ndarray, 
 
 def _knot_weights(levels: Float[np.ndarray, " n"], knots: int) -> Float32[np.ndarray, "n knots"]:
     """Returns the weights that interpolate linearly between evenly spaced knots."""
-    return np.maximum(1 - np.abs(levels[:, None] * (knots - 1) / 255 - np.arange(knots)), 0).astype(np.float32)
+    position = levels[:, None] * (knots - 1) / 255  # 0 at the first knot, 1 at the second, and so on
+    return np.maximum(1 - np.abs(position - np.arange(knots)), 0).astype(np.float32)
 
 
 def _penalty_matrix() -> Float[np.ndarray, "terms terms"]:

@@ -14,8 +14,10 @@ from pipeline.training.windows import Window, Windows, single_frames
 
 NEEDED_SHARE = 0.6
 """This share of the crops is taken where the network is needed most. The others are anywhere."""
-DEGREES, ZOOM = 15.0, 1.22
-"""The largest rotation, and the largest factor by which a crop is enlarged or shrunk."""
+MAX_ROTATION = 15.0
+"""In degrees: the largest angle by which a crop is turned."""
+MAX_ZOOM = 1.22
+"""The largest factor by which a crop is enlarged or shrunk."""
 
 
 class KeyframeCrops(Windows):
@@ -47,7 +49,7 @@ class KeyframeCrops(Windows):
             row, column = divmod(cell, need.shape[1])
             centre = (np.array([column, row]) + random.uniform(-1, 2, 2)) * size / need.shape[::-1]
         matrix = cv2.getRotationMatrix2D(
-            centre.tolist(), random.uniform(-DEGREES, DEGREES), ZOOM ** random.uniform(-1, 1)
+            centre.tolist(), random.uniform(-MAX_ROTATION, MAX_ROTATION), MAX_ZOOM ** random.uniform(-1, 1)
         )
         matrix[:, 2] = matrix[:, 2] + crop / 2 - centre
         crops = [

@@ -41,13 +41,10 @@ def expected_edit_time(train: dict[str, Any], num_frames: int, size: tuple[int, 
     """Returns in words how long the training and the drawing of a look take.
 
     Two cores take 0.06 seconds for a plain step, and 0.2 with the perceptual loss.
-
-    Starting the stages takes 40 seconds.
+    Drawing a frame takes 0.3 seconds, and 0.25 more for each megapixel. Starting the stages takes 40 seconds.
     """
     steps = train["steps"] + sum(phase["steps"] for phase in train["earlier_phases"])
-    seconds = (
-        40
-        + steps * (0.2 if train["weights"]["perceptual"] else 0.06)
-        + num_frames * (0.3 + 0.25 * size[0] * size[1] / 1e6)
-    )
+    seconds_per_step = 0.2 if train["weights"]["perceptual"] else 0.06
+    seconds_per_frame = 0.3 + 0.25 * size[0] * size[1] / 1e6
+    seconds = 40 + steps * seconds_per_step + num_frames * seconds_per_frame
     return describe_time_on_two_cores(seconds)

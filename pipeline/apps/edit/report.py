@@ -28,8 +28,10 @@ from pipeline.vision.masks import Mask
 
 SHOWN_SIDE = 1280
 """The footage before the edit and the single frames are shrunk to this size. The result keeps its own."""
-SHOWN_WORST_FRAMES, WELL_COVERED = 4, 0.99
-"""The page shows this many frames that need a keyframe most, unless they are covered this well."""
+SHOWN_WORST_FRAMES = 4
+"""The page shows at most this many of the frames that need a keyframe most."""
+WELL_COVERED = 0.99
+"""A frame with at least this coverage, from 0 to 1, is not shown among them."""
 OUTLINE_COLOURS = (255, 214, 10), (10, 214, 255), (255, 90, 200), (120, 255, 90)
 
 

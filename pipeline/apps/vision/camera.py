@@ -19,8 +19,10 @@ POINTS_A_ROW = 32
 """The homography is fitted to a grid of points."""
 WINDOW = 15
 """In pixels: the side of the square that is followed around each point."""
-MIN_POINTS, MIN_QUICK_POINTS = 8, 12
-"""With fewer followed points, the camera counts as still."""
+MIN_POINTS = 8
+"""With fewer followed points, `camera_flow` takes the camera to be still."""
+MIN_QUICK_POINTS = 12
+"""With fewer followed points, `camera_motion` takes the camera to be still."""
 MIN_HOMOGRAPHY_POINTS = 40
 """With fewer, a homography would bend wildly beside them. Then the camera only shifts, turns and zooms."""
 INLIER = 0.7

@@ -48,7 +48,8 @@ def _with_own_colours(rgb: Picture, alpha: Mask) -> Picture:
         where = is_soft[box] > 0
         inside, outside = (mean_around(rgb[box], weight, sigma)[where] for weight in (alpha[box], ~alpha[box]))
         share = alpha[box][where][:, None] / np.float32(255)
-        result[box][where] = round_to_uint8(inside + share * (rgb[box][where] - share * inside - (1 - share) * outside))
+        unexplained = rgb[box][where] - share * inside - (1 - share) * outside
+        result[box][where] = round_to_uint8(inside + share * unexplained)
     return result
 
 

@@ -138,13 +138,18 @@ def tiled_fill(rgb: Picture, hidden: Area) -> Picture:
     Version 1 of the stage `clips` fills the background of a person with it. For all else, use `textured_fill`.
     """
     result = cv2.inpaint(rgb, hidden.astype(np.uint8), 3, cv2.INPAINT_TELEA)  # stays where nothing can be copied
-    depth, left_to_fill = cv2.distanceTransform(hidden.astype(np.uint8), cv2.DIST_L2, 3), hidden.copy()
+    distance_to_border = cv2.distanceTransform(hidden.astype(np.uint8), cv2.DIST_L2, 3)
+    left_to_fill = hidden.copy()
 
     def around(y: int, x: int, margin: int) -> tuple[slice, slice]:
         return slice(max(0, y - margin), y + TILE + margin), slice(max(0, x - margin), x + TILE + margin)
 
+    def mean_distance(corner: list[int]) -> float:
+        y, x = corner
+        return distance_to_border[y : y + TILE, x : x + TILE].mean()
+
     corners = np.unique(np.argwhere(hidden) // TILE * TILE, axis=0).tolist()
-    for y, x in sorted(corners, key=lambda corner: depth[corner[0] :, corner[1] :][:TILE, :TILE].mean()):
+    for y, x in sorted(corners, key=mean_distance):
         own, near = around(y, x, TILE // 2), around(y, x, 6 * TILE)
         weights = np.where(left_to_fill[own], 0.2, 1).astype(np.float32)
         errors = cv2.matchTemplate(

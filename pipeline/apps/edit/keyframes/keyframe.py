@@ -19,11 +19,15 @@ from pipeline.io.images.pixels import Picture, change_strength, painted_share, r
 NOISE = 9.0
 """In levels of 255. Compression and scaling change single pixels of a plain surface by less."""
 TINT = 2.0
-"""In levels. They change the colour of an area by less."""
-PIXEL_BLUR, AREA_BLUR = 2, 6
-"""In pixels: the Gaussians over which single pixels, and the colour of an area, are measured."""
-PIXEL_TEXTURE, AREA_TEXTURE = 1 / 2, 1 / 16
-"""At edges, these shares of `texture` are added to NOISE and TINT."""
+"""In levels. Compression and scaling change the colour of an area by less."""
+PIXEL_BLUR = 2
+"""In pixels: the Gaussian over which the change of single pixels is measured."""
+AREA_BLUR = 6
+"""In pixels: the Gaussian over which the colour of an area is measured."""
+PIXEL_TEXTURE = 1 / 2
+"""At edges, this share of `texture` is added to NOISE."""
+AREA_TEXTURE = 1 / 16
+"""At edges, this share of `texture` is added to TINT."""
 CLEAR = 1.7
 """An edit is this many times as strong as NOISE or TINT somewhere. Strong compression can exceed them a little."""
 GLOBAL_EDIT_SHARE = 0.4
@@ -185,7 +189,8 @@ def from_arrays(stored: Mapping[str, np.ndarray]) -> dict[int, Keyframe]:
     Keyframes of older models are all carried as a look.
     """
     frames = [int(t) for t in stored.get("frames", ())]
-    carry, shot = stored.get("carry", ["look"] * len(frames)), stored.get("shot", [-1] * len(frames))
+    carry = stored.get("carry", ["look"] * len(frames))
+    shot = stored.get("shot", [-1] * len(frames))
     keyframes = {
         t: Keyframe(stored["source"][n], stored["edited"][n], stored["changed"][n], str(carry[n]), int(shot[n]))
         for n, t in enumerate(frames)

@@ -10,8 +10,10 @@ from pipeline.apps.edit.keyframes.keyframe import READER_ERROR, Keyframe, Keyfra
 from pipeline.io.images.pixels import Picture, resized
 
 THUMBNAIL = 128, 128
-MEAN_DIFFERENCE, LARGEST_DIFFERENCE = 2.5, 24
-"""In levels of 255. Thumbnails of one frame differ by less, also after it has been compressed or scaled."""
+MEAN_DIFFERENCE = 2.5
+"""In levels of 255. Thumbnails of one frame differ by less on average, also after compression or scaling."""
+LARGEST_DIFFERENCE = 24
+"""In levels of 255. No pixel of such thumbnails differs this much in brightness."""
 OFFSET_WEIGHT = 0.05
 """A brighter frame differs a little, so that the right one is found in a fade."""
 

@@ -12,25 +12,34 @@ from pipeline.apps.edit.keyframes.keyframe import GLOBAL_EDIT_SHARE, Keyframe, a
 from pipeline.io.images.pixels import Picture, change_strength, round_to_uint8
 from pipeline.vision.masks import Mask
 
-SAMPLES, REFINING_SAMPLES = 4000, 120_000
-"""The numbers of pixels to which a LUT is fitted, and with which it is then refined."""
-REFINEMENTS, MAX_OUTLIER_SHARE = 4, 0.001
-"""A LUT is refined up to this often, as long as it misses this share of the pixels."""
+FITTING_SAMPLES = 4000
+"""The number of pixels to which a LUT is fitted."""
+REFINING_SAMPLES = 120_000
+"""The number of pixels with which the LUT is then refined."""
+MAX_REFINEMENTS = 4
+"""A LUT is refined at most this often."""
+MAX_OUTLIER_SHARE = 0.001
+"""Refining stops when the LUT misses less than this share of the pixels."""
 CLEARLY_PAINT = 40.0
 """In levels of 255. A pixel that the fitted LUT misses by more is painted, and must not bend it."""
-NO_NOISE, FINE_PAINT = 1.0, 10.0
-"""In levels of brightness.
-If a LUT misses nearly all pixels by less than the first, those that it misses by the second are paint."""
+NOISELESS_ERROR = 1.0
+"""In levels of brightness. A keyframe has no noise if a LUT misses nearly all pixels by less."""
+FINE_PAINT = 10.0
+"""In levels of brightness. In a keyframe without noise, a pixel that the LUT misses by more is paint."""
 COLOUR_STEP = 16
 """In levels. Colours are compared in cubes of this side."""
 CLEAR_ON_GRADE = 2.5
 """Paint on a grade is this many times as strong as the noise of compression somewhere."""
-MIN_SCATTERED_REGIONS, SCATTERED_AREA = 4, 0.05
-"""Changes in this many regions, which cover this share of the frame, may be a grade."""
+MIN_SCATTERED_REGIONS = 4
+"""Changes may be a grade if they have at least this many regions, and cover more than SCATTERED_AREA."""
+SCATTERED_AREA = 0.05
+"""As a share of the frame: the area that such scattered changes must exceed."""
 GAP = 0.025
 """As a share of the longer side. Changes that are nearer to each other are one region, as the letters of a word are."""
-MOST_REGIONS, LARGEST_AREA = 12, 0.25
-"""A keyframe with more regions, or whose regions cover a larger share of it, is a look."""
+MOST_REGIONS = 12
+"""A keyframe with more regions is a look."""
+LARGEST_AREA = 0.25
+"""A keyframe whose regions cover a larger share of the frame is a look."""
 LUT_ERROR = 3.0
 """In levels of 255. A LUT misses single pixels of a grade by less, so a larger difference is paint."""
 MEAN_LUT_ERROR = 2.0
@@ -70,8 +79,8 @@ def fit_lut(keyframes: Sequence[tuple[Keyframe, Bool[np.ndarray, "h w"]]]) -> LU
     after = np.concatenate([keyframe.edited[where] for keyframe, where in keyframes])
     chosen = np.random.default_rng(0).choice(len(before), min(len(before), REFINING_SAMPLES), replace=False)
     before, after = before[chosen].astype(np.float32), after[chosen].astype(np.float32)
-    lut = LUT.fit(before[:SAMPLES], after[:SAMPLES])
-    for _ in range(REFINEMENTS):
+    lut = LUT.fit(before[:FITTING_SAMPLES], after[:FITTING_SAMPLES])
+    for _ in range(MAX_REFINEMENTS):
         error = np.abs(after - lut(before[:, None])[:, 0]).max(axis=1)
         is_grade = error < CLEARLY_PAINT
         if (error[is_grade] > LUT_ERROR).mean() < MAX_OUTLIER_SHARE:
@@ -107,7 +116,7 @@ def _fine_paint(residual: Float32[np.ndarray, "h w 3"], source: Picture) -> Bool
     But the LUT must be right for most other pixels of their colour. It often misses rare colours.
     """
     error = np.abs(cv2.cvtColor(residual, cv2.COLOR_RGB2GRAY))
-    if np.quantile(error[::2, ::2], 0.9) >= NO_NOISE:
+    if np.quantile(error[::2, ::2], 0.9) >= NOISELESS_ERROR:
         return np.zeros(error.shape, bool)
     colour = np.ravel_multi_index(tuple(np.moveaxis(source // COLOUR_STEP, -1, 0)), (256 // COLOUR_STEP,) * 3)
     is_right = change_strength(residual) <= LUT_ERROR

@@ -1,6 +1,6 @@
 """Strokes: a transparent layer over a frame, such as frame_0010.strokes.png.
 
-They are always paint, and lie over its keyframe.
+Strokes are always paint, and lie over the keyframe of that frame.
 """
 
 from collections.abc import Sequence

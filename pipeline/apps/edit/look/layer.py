@@ -1,7 +1,8 @@
 """The look: an edit that changes much of the picture, such as colouring or a painted style.
 
 A trained network changes each frame.
-Optical flow adds what it has missed in the keyframes before and after the frame: see blending.py.
+The network misses some of the edit in the keyframes before and after the frame.
+Optical flow carries that rest to the frame: see blending.py.
 """
 
 from collections.abc import Callable, Iterator
@@ -40,7 +41,7 @@ class Look:
 
         A frame depends on all before it in its segment. After a jump, these are drawn first.
         """
-        if self._drawer is None or t not in self._drawer.remaining[:1]:
+        if self._drawer is None or t != self._drawer.next_frame:
             segment = next(
                 segment for segment in split_into_segments(self._shot.frames, self._keyframes) if t in segment.frames
             )
@@ -54,18 +55,24 @@ class _SegmentDrawer:
     """Draws the frames of a segment one after the other."""
 
     def __init__(self, segment: ShotSegment, network: Network, keyframes: Keyframes, shot: Shot) -> None:
-        self.remaining = segment.frames
+        self._remaining = segment.frames
         self._segment, self._network, self._keyframes = segment, network, keyframes
         self._residuals = {
             t: Residual.from_keyframe(keyframes[t], network(keyframes[t].source)) for t in segment.keyframes
         }
-        self._backwards = self._follow_next_keyframe(shot)
-        self._forwards: FlowChain
+        self._flows_to_next_keyframe = self._follow_next_keyframe(shot)
+        self._chain_from_first_keyframe: FlowChain
         self._before: tuple[Grey, Change] | None = None
 
+    @property
+    def next_frame(self) -> int | None:
+        """The frame that `draw_next` draws, or None at the end of the segment."""
+        return self._remaining[0] if self._remaining else None
+
     def draw_next(self, frame: Drawn) -> Drawn:
-        t, self.remaining = self.remaining[0], self.remaining[1:]
-        to_next_keyframe, step = next(self._backwards)
+        t = self._remaining[0]
+        self._remaining = self._remaining[1:]
+        to_next_keyframe, step = next(self._flows_to_next_keyframe)
         change = self._advance(small_grey(frame.filmed), self._network(frame.rgb), step)
         if t == self._segment.first_keyframe:
             rgb, coverage = self._keyframes[t].edited, 1.0
@@ -73,18 +80,19 @@ class _SegmentDrawer:
             rgb, coverage = blend(frame.rgb, change, self._keyframes_at(t, to_next_keyframe))
         if frame.cleared is not None:  # the keyframes may show the removed thing, so the network works alone there
             hole = with_margin((frame.cleared != frame.filmed).any(axis=-1))
-            rgb = np.where(hole[..., None] > 0, blend(frame.rgb, change, [])[0], rgb)
+            network_only, _ = blend(frame.rgb, change, keyframes=[])
+            rgb = np.where(hole[..., None] > 0, network_only, rgb)
         return frame.with_layer(rgb, {"look": coverage})
 
     def _advance(self, grey: Grey, change: Change, step: FlowStep | None) -> Change:
         """Follows the first keyframe to this frame. Returns the network's change, smoothed in time."""
         if self._before is None:
-            self._forwards = FlowChain(grey)
+            self._chain_from_first_keyframe = FlowChain(grey)
         else:
             grey_before, change_before = self._before
             if self._segment.first_keyframe is not None:
                 step = step or FlowStep.from_frames(grey_before, grey)
-                self._forwards.advance(grey, step)
+                self._chain_from_first_keyframe.advance(grey, step)
             to_before = step.to_before if step else optical_flow(grey, grey_before)
             change = _smoothed(change, change_before, grey, grey_before, to_before)
         self._before = grey, change
@@ -95,7 +103,11 @@ class _SegmentDrawer:
         passed = segment.frames.index(t) / len(segment.frames)
         if segment.first_keyframe is not None:
             keyframes.append(
-                FollowedKeyframe(self._residuals[segment.first_keyframe], self._forwards.current, nearness=1 - passed)
+                FollowedKeyframe(
+                    self._residuals[segment.first_keyframe],
+                    self._chain_from_first_keyframe.current,
+                    nearness=1 - passed,
+                )
             )
         if segment.next_keyframe is not None and to_next_keyframe:
             keyframes.append(
@@ -106,6 +118,10 @@ class _SegmentDrawer:
         return keyframes
 
     def _follow_next_keyframe(self, shot: Shot) -> Iterator[tuple[Correspondence | None, FlowStep | None]]:
+        """Returns for each frame, first to last, where its pixels are in the next keyframe.
+
+        With that comes the step from the frame before. Both are None if there is no next keyframe.
+        """
         frames, next_keyframe = self._segment.frames, self._segment.next_keyframe
         if next_keyframe is None:
             return repeat((None, None))

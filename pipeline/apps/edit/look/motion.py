@@ -19,8 +19,10 @@ STRETCH = 0.28
 """At this distortion, a circle becomes 1.8 times as long as it is wide."""
 LEAST_CONSISTENCY = 0.3
 """A pixel that the flow has lost on its way keeps this much trust, if it still looks as in the keyframe."""
-FLOW_ERROR, FLOW_ERROR_SHARE = 4, 0.2
-"""The flows forwards and backwards may disagree by this many square pixels, plus this share of their squared length."""
+FLOW_ERROR = 4
+"""In square pixels: how much the flows forwards and backwards may disagree where nothing moves."""
+FLOW_ERROR_SHARE = 0.2
+"""This share of the flow's squared length is added to FLOW_ERROR."""
 AGREED = 0.8
 """A higher agreement of these flows counts as full, so that trust does not fade where all is well."""
 APPEARANCE = 12
@@ -84,7 +86,7 @@ def follow_backwards(
     frames: Iterable[Grey], keyframe: Grey, progress: str
 ) -> Iterator[tuple[Correspondence, FlowStep | None]]:
     """Follows a keyframe that comes right after these frames.
-    Yields where the pixels of each frame are in it, from the first on.
+    Yields where the pixels of each frame are in the keyframe, from the first frame on.
 
     Also yields the step that leads to each frame but the first, so that it need not be computed again.
     All of it waits in temporary files, so that memory does not grow with the number of frames.

@@ -28,5 +28,6 @@ class LookNetwork:
         image = (small.movedim(-1, 0).float() / 127.5 - 1)[None].to(next(self.network.parameters()).device)
         edited = (image + self.network.change(image)).clamp(-1, 1)
         change = (127.5 * (edited - image))[0].movedim(0, -1).contiguous().cpu().numpy()
+        # 0 up to LEAST_CHANGE, and 1 from twice that
         kept = np.clip(cv2.blur(change_strength(change), (5, 5)) / LEAST_CHANGE - 1, 0, 1)
         return multiply_by_weight(change, kept)

@@ -17,8 +17,10 @@ from pipeline.vision.masks import Mask
 Point = tuple[float, float]
 
 SUBPIXEL_BITS = 4
-MOST_CONTOURS, MOST_POINTS = 30, 400
-"""Of an outline, and of each of its contours."""
+MOST_CONTOURS = 30
+"""An outline keeps at most this many contours, the longest ones."""
+MOST_POINTS = 400
+"""A contour is simplified with a tolerance of its length divided by this, which limits its number of points."""
 
 
 def line(points: Sequence[Point], width: float, size: tuple[int, int]) -> Mask:

@@ -22,7 +22,7 @@ from pipeline.params.file import load
 COPIES = ".replaced"
 """This folder among the keyframes has a copy of each file of another program that the page has changed or deleted."""
 MOST_UNDO_STEPS = 200
-"""So many changes can be undone."""
+"""The number of changes that can be undone."""
 
 Versions = dict[Path, tuple[int, int]]
 """The size of each file, and the time of its last change."""

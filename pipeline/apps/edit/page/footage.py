@@ -16,8 +16,10 @@ from pipeline.io.recording import Recording
 from pipeline.io.store import Store
 
 CACHE_BYTES = 500_000_000
-READERS, NEAR = 4, 30
-"""So many readers stay open. One goes on to a frame that is at most NEAR ahead of it, because a jump takes longer."""
+MAX_OPEN_READERS = 4
+"""The number of readers of the footage that stay open."""
+MAX_SKIPPED_FRAMES = 30
+"""A reader goes on to a frame that is at most this many frames ahead, because a jump takes longer."""
 
 
 class CachedFootage:
@@ -48,12 +50,12 @@ class CachedFootage:
             if t in self._cache:
                 self._cache.move_to_end(t)
                 return self._cache[t]
-            start = max((start for start in self._readers if 0 <= t - start <= NEAR), default=t)
+            start = max((start for start in self._readers if 0 <= t - start <= MAX_SKIPPED_FRAMES), default=t)
             reader = self._readers.pop(start, None) or self.recording.read(range(t, len(self.recording)))
         self.require_unchanged(range(start, t + 1))
         decoded = dict(zip(range(start, t + 1), reader, strict=False))
         with self._lock:
-            self._readers = dict([*self._readers.items(), (t + 1, reader)][-READERS:])
+            self._readers = dict([*self._readers.items(), (t + 1, reader)][-MAX_OPEN_READERS:])
             self._cache |= decoded
             while len(self._cache) > self._most_cached:
                 self._cache.popitem(last=False)

@@ -59,7 +59,7 @@ def as_json(logos: Sequence[Logo]) -> bytes | None:
 def logo_at(region: Mask, strokes: Strokes, logos: Sequence[Logo]) -> tuple[Logo, Mask]:
     """Returns the logo in a painted region, and its pixels.
 
-    If it has been erased or painted over, the region as it is now is the logo.
+    If the logo has been erased or painted over, the region as it is now is the logo.
     """
     for logo in reversed(logos):
         placed = logo.placed(region.shape[::-1])
@@ -67,6 +67,8 @@ def logo_at(region: Mask, strokes: Strokes, logos: Sequence[Logo]) -> tuple[Logo
         if region[inside].any() and np.abs(placed[inside].astype(int) - strokes[inside]).max() <= 1:
             return logo, inside * np.uint8(255)
     box = Box.around_mask(region)
-    left, top, right, bottom = box.left - 0.5, box.top - 0.5, box.left + box.width - 0.5, box.top + box.height - 0.5
+    # the outer edges of the box lie half a pixel from the centres of its pixels
+    left, top = box.left - 0.5, box.top - 0.5
+    right, bottom = box.left + box.width - 0.5, box.top + box.height - 0.5
     corners = (left, top), (right, top), (right, bottom), (left, bottom)
     return Logo.from_picture(drawing.erased(strokes, ~region)[box.slices], corners), region

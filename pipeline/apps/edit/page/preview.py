@@ -32,15 +32,17 @@ from pipeline.io import manifest
 from pipeline.io.images.pixels import Picture, fitting_size, resized
 from pipeline.io.video.writing import describe_picture_losses
 
-SIDE, QUALITY = 1280, 88
-"""Of the JPEG files that the browser gets."""
+JPEG_SIDE = 1280
+"""In pixels: the longer side of the JPEG files that the browser gets is at most this."""
+JPEG_QUALITY = 88
+"""The quality of these files, from 0 to 100."""
 WATCH_SECONDS = 0.25
 """Between two looks at the files. A file of another program is read when it has not changed for this long."""
 PAUSE_FACTOR = 10
 """Looking at all frames of long footage takes time.
 The pause after it is this many times as long, so that the jobs can work."""
 MAX_BATCH = 6
-"""So many successive frames are drawn at once."""
+"""At most this many successive frames are drawn at once."""
 KEYFRAME_REACH = 12
 """A keyframe that may show another frame is compared with this many on each side. Saving compares it with all."""
 
@@ -242,7 +244,7 @@ class EditPreview:
         return True
 
     def _save_frame(self, t: int, drawn: Drawn) -> None:
-        size = fitting_size(drawn.rgb.shape[1::-1], SIDE)
+        size = fitting_size(drawn.rgb.shape[1::-1], JPEG_SIDE)
         rgb = drawn.rgb if drawn.alpha is None else on_chessboard(resized(np.dstack([drawn.rgb, drawn.alpha]), size))
         unfinished = self.context.folder / "next.jpg"
         unfinished.write_bytes(_encode_jpeg(rgb))
@@ -266,5 +268,5 @@ def _next_batch(first: int, playhead: int, outdated: set[int]) -> range:
 
 
 def _encode_jpeg(rgb: Picture) -> bytes:
-    bgr = cv2.cvtColor(resized(rgb, fitting_size(rgb.shape[1::-1], SIDE)), cv2.COLOR_RGB2BGR)
-    return cv2.imencode(".jpg", bgr, [cv2.IMWRITE_JPEG_QUALITY, QUALITY])[1].tobytes()
+    bgr = cv2.cvtColor(resized(rgb, fitting_size(rgb.shape[1::-1], JPEG_SIDE)), cv2.COLOR_RGB2BGR)
+    return cv2.imencode(".jpg", bgr, [cv2.IMWRITE_JPEG_QUALITY, JPEG_QUALITY])[1].tobytes()

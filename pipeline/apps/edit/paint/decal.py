@@ -16,8 +16,10 @@ from pipeline.vision.warping import Points, grid, sample_at
 
 BLACK = 12.0
 """In levels. Added before ratios are taken, so that noise in the dark does not count as light."""
-THIN_OBJECT, THICK_OBJECT = 0.6, 0.22
-"""Differences (see `colour_difference`) that prove another object. A thin one needs more, since it may be a crease."""
+THIN_OBJECT = 0.6
+"""The difference (see `colour_difference`) that proves a thin object. It is high, since that may be a crease."""
+THICK_OBJECT = 0.22
+"""The difference that proves a thick object."""
 OUTLINE = (0.04, 0.12)
 """The difference at which such an object ends: the first on a surface that agrees exactly with the keyframe, the second
 on a noisy one."""
@@ -27,12 +29,17 @@ SLACK = 0.6
 """The share of the contrast to a neighbouring pixel that blur and small errors of position may explain."""
 LIGHT_BLUR = 9.0
 """In pixels of the patch. Light changes more slowly over a surface than this."""
-SHADOW, SHADOW_HUE = (0.2, 0.9), 0.08
-"""A shadow leaves a share of the light within this range, and changes the hue by less than this."""
+SHADOW_LIGHT = (0.2, 0.9)
+"""A shadow leaves a share of the light within this range."""
+SHADOW_HUE = 0.08
+"""A shadow changes the hue by less than this, relative to the brightness."""
 SHADOW_TINTS = ((1.0, 1.0, 1.0), (1.15, 1.0, 0.85), (1.35, 1.0, 0.7))
-"""Exponents of that share for red, green and blue. The bluer the sky, the bluer the shadow."""
-SHADOW_DETAIL, SMOOTH_SHARE = 0.025, 0.08
-"""A shadow changes the fine detail by less than the first, in log brightness, in at least this share of its area."""
+"""Exponents of the share of light that a shadow leaves, for red, green and blue.
+The bluer the sky, the bluer the shadow."""
+SHADOW_DETAIL = 0.025
+"""In log brightness. A pixel is smooth if its fine detail changes by less."""
+SMOOTH_SHARE = 0.08
+"""At least this share of a shadow's area is smooth."""
 DEEP_SHADOW = 0.8
 """That part of a shadow leaves less than this share of the light."""
 HIGHLIGHT = 1.4
@@ -41,9 +48,10 @@ FALSE_GAP = 0.3
 """A hole in an object belongs to it if this share of the hole differs a little from the surface."""
 ERASED_EDGE = (4.0, 12.0)
 """In levels for each pixel. An edge of the footage that is this much weaker in the keyframe has been painted out."""
-REPEATED_SHARE, UNCHANGED = 0.8, 0.2
-"""Paint repeats a part of other paint if it has less than the first share of its amount, and differs by less than the
-second."""
+REPEATED_SHARE = 0.8
+"""Paint can only repeat a piece of other paint if its amount is at most this share of the other's."""
+REPEATED_ERROR = 0.2
+"""Repeated paint differs from the other paint by less than this share of its own amount."""
 BORDER = 12
 """In pixels around the paint. Objects that hide it are recognized by their part beside it, too."""
 
@@ -128,22 +136,23 @@ def colour_difference(now: Colours, expected: Colours) -> Plane:
 def light_share(now: Colours, expected: Colours) -> Colours:
     """Returns now / expected. A weak channel says little about the light, so it takes the ratio of the greys."""
     share = cv2.merge([(grey(now) + 1) / (np.maximum(grey(expected), 0) + 1)] * 3)
-    return np.clip((now + BLACK * share) / (np.maximum(expected, 0) + BLACK), SHADOW[0] / 2, 1)
+    return np.clip((now + BLACK * share) / (np.maximum(expected, 0) + BLACK), SHADOW_LIGHT[0] / 2, 1)
 
 
 def find_shadow(now: Colours, expected: Colours) -> Weight:
     """Returns 1 where a shadow has fallen.
 
-    It is darker, and keeps the hue and the detail of the surface. A dark object brings its own.
+    A shadow is darker, and keeps the hue and the detail of the surface. A dark object brings its own.
     """
     share = (grey(now) + 1) / (np.maximum(grey(expected), 0) + 1)
-    is_darker = (share > SHADOW[0]) & (share < SHADOW[1])
+    is_darker = (share > SHADOW_LIGHT[0]) & (share < SHADOW_LIGHT[1])
     if is_darker.mean() < 0.005:
         return np.zeros_like(share)
     hue = np.min(
         [contrast(now, expected * cv2.merge([share**exponent for exponent in tint])) for tint in SHADOW_TINTS], axis=0
     )
-    is_object = (blurred(hue / (grey(now) + 30), 1) > SHADOW_HUE) | (share < SHADOW[0]) | (share > HIGHLIGHT)
+    has_other_hue = blurred(hue / (grey(now) + 30), 1) > SHADOW_HUE
+    is_object = has_other_hue | (share < SHADOW_LIGHT[0]) | (share > HIGHLIGHT)
     ratio = log_grey(now) - log_grey(expected)
     # a median keeps the edge of the shadow
     is_smooth = blurred(np.abs(ratio - cv2.medianBlur(ratio, 5)), 1) < SHADOW_DETAIL
@@ -291,13 +300,15 @@ class Decal:
         The rest of it was hidden in this keyframe.
         """
         t, warp = self.region.t, other.warp(self.region.t)
-        if t == other.region.t or np.abs(self.change).sum() > REPEATED_SHARE * np.abs(other.change).sum() * np.prod(
-            warp.scales
-        ):
+        if t == other.region.t:
+            return False
+        amount, other_amount = np.abs(self.change).sum(), np.abs(other.change).sum()
+        if amount > REPEATED_SHARE * other_amount * np.prod(warp.scales):
             return False
         frame = Drawn(self.region.source, self.region.below)
         drawn = other.change_in(frame, t, box=self.box, points=warp.to_keyframe(self.pixels), scale=warp.scales[1])
-        return bool(np.abs(drawn - self.change)[self.mask > 0].sum() < UNCHANGED * np.abs(self.change).sum())
+        error = np.abs(drawn - self.change)[self.mask > 0].sum()
+        return bool(error < REPEATED_ERROR * amount)
 
     def change_in(self, frame: Drawn, t: int, *, box: Slices, points: Points, scale: float) -> Colours:
         """Returns what the paint adds to a box of the frame.

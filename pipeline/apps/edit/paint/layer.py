@@ -20,9 +20,10 @@ from pipeline.vision.boxes import Box
 from pipeline.vision.masks import Weight
 from pipeline.vision.warping import is_inside, sample_at
 
-SAME_REGION, SAME_PAINT = 0.4, 0.7
-"""Two keyframes have the same region if this share of the smaller one lies on the other; the same paint at this
-correlation."""
+SAME_REGION = 0.4
+"""Regions of two keyframes are the same if more than this share of the smaller one lies on the other."""
+SAME_PAINT = 0.7
+"""Two such regions have the same paint if their correlation is higher than this."""
 ON_THING = 0.05
 """If more than this share of a region lies on a thing in its keyframe, the thing's mask does not hide it."""
 

@@ -22,17 +22,25 @@ Mesh = Float32[np.ndarray, "_ _ 2"]
 
 PATCH_SIDE = 144
 """In pixels. A larger patch is shrunk to this, which limits the cost of following it."""
-MARGIN, LEAST_MARGIN = 0.4, 28
-"""The surroundings that are followed with the paint: as a share of its longer side, and in pixels."""
+MARGIN = 0.4
+"""The width of the surroundings that are followed with the paint, as a share of the paint's longer side."""
+LEAST_MARGIN = 28
+"""In pixels: the least width of these surroundings."""
 CELLS = 10
 """Along the longer side of a patch."""
 BLOCK = 4
 """In pixels. The equations of a block are summed before they are spread to the nodes, which is faster."""
 NOISE = 0.006
 """In log brightness. No view is trusted to be more exact."""
-STIFFNESS, FLATNESS, RIGIDITY, INERTIA = 30.0, 0.3, 0.5, 2.0
-"""Costs for each squared pixel at a node (see MeshFit).
-Texture gives a node about 1000, so they rule on plain or hidden parts."""
+STIFFNESS = 30.0
+"""The cost of bending the mesh. Like the next three, it is for each squared pixel at a node (see MeshFit).
+Texture gives a node about 1000, so these costs rule on plain or hidden parts."""
+FLATNESS = 0.3
+"""The cost of the mesh's distance from a homography."""
+RIGIDITY = 0.5
+"""The cost of that homography's distance from a similarity: a shift, turn and zoom."""
+INERTIA = 2.0
+"""The cost of moving a node in one step of the fit."""
 ITERATIONS = 3
 
 
@@ -120,6 +128,7 @@ class Warp:
     @property
     def skew(self) -> Mesh:
         """How far the nodes lie from the best similarity (shift, turn and zoom), in pixels of the keyframe."""
+        # Points become complex numbers x + iy. Multiplying them by one number then turns and zooms them.
         nodes, mesh = (
             (points - points.mean(axis=(0, 1))) @ np.array([1, 1j]) for points in (self.patch.nodes, self.mesh)
         )
@@ -142,9 +151,8 @@ class Warp:
     def is_plausible(self) -> bool:
         """False if the surface has exploded, collapsed or turned its back."""
         larger, smaller = self.scales
-        return (
-            larger < 30 and smaller > max(0.03, 0.06 * larger) and bool(np.abs(self.bend).max() < 30 * self.patch.step)
-        )
+        has_plausible_size = larger < 30 and smaller > max(0.03, 0.06 * larger)
+        return has_plausible_size and bool(np.abs(self.bend).max() < 30 * self.patch.step)
 
     def rectified(self, frame: np.ndarray) -> tuple[Float32[np.ndarray, "..."], Weight]:
         """Returns the patch as this frame shows it, and 1 where it is inside the frame."""
@@ -247,7 +255,8 @@ def _block_sums(now: Plane, other: Plane, weight: Weight) -> Float32[np.ndarray,
     variance = cv2.blur(residual * residual, (7, 7)) + 0.02 * cv2.blur(gx * gx + gy * gy, (3, 3))
     ox, oy = (cv2.Sobel(other, cv2.CV_32F, dx, 1 - dx, ksize=1, scale=0.5) for dx in (1, 0))
     # an edge that the view lacks is no evidence
-    shared = np.minimum((ox * ox + oy * oy + 1e-7) / (gx * gx + gy * gy + 1e-7), 1)
+    other_edges, mean_edges = ox * ox + oy * oy + 1e-7, gx * gx + gy * gy + 1e-7
+    shared = np.minimum(other_edges / mean_edges, 1)
     weight = weight * shared * BLOCK**2 / (variance + NOISE**2)
     wx, wy = weight * gx, weight * gy
     return np.stack([_block_means(product) for product in (wx * gx, wx * gy, wy * gy, wx * residual, wy * residual)])

@@ -33,11 +33,14 @@ Features = tuple[Points, Float32[np.ndarray, "_ 128"]]
 
 LEAST_SEEN_SHARE = 0.12
 """The share of the support that must be visible to follow the surface."""
-MATCH, SURE_MATCH = 0.25, 0.6
-"""Correlations with the keyframe. Unrelated pictures stay below the first.
-A lost surface needs the second to be found again."""
-GRIP_LOSS, WEAK_GRIP = 0.1, 0.5
-"""If the grip falls by this much in one frame, or is below the second, other positions are tried."""
+MATCH = 0.25
+"""A correlation with the keyframe. Unrelated pictures stay below it."""
+SURE_MATCH = 0.6
+"""The correlation with the keyframe that a lost surface needs to be found again."""
+GRIP_LOSS = 0.1
+"""If the grip falls by more than this in one frame, other positions are tried."""
+WEAK_GRIP = 0.5
+"""While the grip is below this, other positions are tried every SEARCH_EVERY frames."""
 DIRECTIONS = ((0, 3), (3, 0), (2, 2), (2, -2))
 """In pixels: the steps over which `slope_correlation` takes slopes."""
 PLAIN = 0.012
@@ -60,8 +63,10 @@ SEARCH_EVERY = 8
 """In frames. A search costs as much as following several frames."""
 LEAST_FEATURES = 6
 """Fewer matches may agree by chance."""
-CAMERA_SIDE, SEARCH_SIDE = 400, 640
-"""In pixels. Frames are shrunk to about this for the camera's motion and for the search."""
+CAMERA_SIDE = 400
+"""In pixels. Frames are shrunk to about this side to find the camera's motion."""
+SEARCH_SIDE = 640
+"""In pixels. Frames are shrunk to this side to search for a surface."""
 
 
 @dataclass(frozen=True)
@@ -150,7 +155,9 @@ def surface_support(keyframe: Colours, painted: Weight) -> Weight:
     beside, below = np.einsum("nabc,ai,bj,ck->nijk", histograms, kernel, kernel, kernel, optimize=True)
     alike = blurred(ramp(below / (beside + 0.01), 0, 0.8)[bins], 1.5)
     distance = cv2.distanceTransform((~under).astype(np.uint8), cv2.DIST_L2, 3)
-    return np.maximum((0.02 + 0.6 * alike**2) * np.exp(-3 * np.square(distance / max(distance.max(), 1))), under)
+    nearness = np.exp(-3 * np.square(distance / max(distance.max(), 1)))  # 1 at the paint, 0.05 farthest from it
+    by_colour = 0.02 + 0.6 * alike**2  # from 0.02 for other colours to 0.62 for those under the paint
+    return np.maximum(by_colour * nearness, under)
 
 
 def affine_motion(before: Plane, now: Plane, visible: Weight, weight: Weight) -> Float[np.ndarray, "2 3"]:
@@ -167,15 +174,16 @@ def affine_motion(before: Plane, now: Plane, visible: Weight, weight: Weight) ->
     if len(x) < 4:
         return np.eye(2, 3)
     details = ((image - local_mean(image, clear, 8)) * clear for image in (before, now))
+    # squeezes detail of any strength into 8 bits, with 128 for none
     first, second = ((128 + 127 * detail / (np.abs(detail) + 0.15)).astype(np.uint8) for detail in details)
     start = np.column_stack([x, y]).astype(np.float32)
     end, is_tracked, error = cv2.calcOpticalFlowPyrLK(
         first, second, start, start.copy(), winSize=(12, 12), maxLevel=2, minEigThreshold=1e-5
     )
     texture = np.sqrt(np.abs(cv2.cornerMinEigenVal(first, 9)[y, x]))
-    trust = (
-        weight[y, x] * texture / (texture + 0.01) / (1 + np.square(np.where(is_tracked, error, np.inf).ravel() / 12))
-    )
+    mismatch = np.where(is_tracked, error, np.inf).ravel()
+    # a texture of 0.01 halves the trust, and so does a mismatch of 12
+    trust = weight[y, x] * texture / (texture + 0.01) / (1 + np.square(mismatch / 12))
     return robust_affine(start, end - start, trust)
 
 

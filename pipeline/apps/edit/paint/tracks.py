@@ -26,10 +26,14 @@ from pipeline.vision.warping import grid, is_inside, sample_at
 
 TRACK_VERSION = 2
 """Raise it when a change of the code changes tracks, so that stored ones are not used."""
-LIGHT_GRID, BIT_GRID = 12, 64
-"""Points along each side of the patch."""
-FADE_FRAMES, MOST_HIDDEN_FRAMES = 3, 50
-"""In frames: how fast lost paint fades out, and how long a surface that never shows again counts as hidden."""
+LIGHT_GRID = 12
+"""The light is stored at this many points along each side of the patch."""
+BIT_GRID = 64
+"""What is in shadow or hidden is stored at this many points along each side of the patch."""
+FADE_FRAMES = 3
+"""Lost paint fades out within this many frames."""
+MOST_HIDDEN_FRAMES = 50
+"""A surface that never shows again counts as hidden for this many frames."""
 CLEAR_MATCH = (0.75, 0.9)
 """A surface behind a real object has more than the second; one that falls apart has less."""
 SURE_GRIP = (0.35, 0.55)
@@ -40,12 +44,14 @@ STRETCH = (2.5, 5.0)
 """Magnifications: above the first, paint starts to look drawn out."""
 EDGE_ON = (0.16, 0.08)
 """Ratios of the smallest to the largest magnification, between which paint fades as its surface turns away."""
-LEAST_AGREEMENT, TEST_FRAMES = 0.8, range(6, 49)
-"""A surface has at least this agreement in a quarter of the frames at these distances from its keyframe.
-Walking animals have less."""
-LARGE_SHARE, KEEPS_EDGES = 0.02, 0.6
-"""An edit may belong to an object if it covers this share of the frame, or if its edges correlate this well with the
-footage's."""
+LEAST_AGREEMENT = 0.8
+"""A surface has a higher agreement than this in a quarter of the TEST_FRAMES. Walking animals have less."""
+TEST_FRAMES = range(6, 49)
+"""In frames: the distances from the keyframe at which the agreement is tested."""
+LARGE_SHARE = 0.02
+"""An edit that covers this share of the frame may belong to an object."""
+EDGE_CORRELATION = 0.6
+"""An edit whose edges correlate this well with the footage's may belong to an object, however small it is."""
 
 
 def follow_regions(regions: Sequence[Region], shot: Shot) -> dict[str, Track]:
@@ -104,7 +110,7 @@ def is_surface(region: Region, track: Track, shot: Shot) -> bool:
     decal = Decal(region, track, shot.frames.start)
     before, after = (gradient_length(colours)[decal.mask > 0] for colours in (decal.below, decal.below + decal.change))
     before, after = before - before.mean(), after - after.mean()
-    keeps_edges = before @ after > KEEPS_EDGES * np.linalg.norm(before) * np.linalg.norm(after)
+    keeps_edges = before @ after > EDGE_CORRELATION * np.linalg.norm(before) * np.linalg.norm(after)
     if not keeps_edges and decal.mask.sum() < LARGE_SHARE * region.mask.size:
         return True
     is_known, distance = ~np.isnan(track["agreement"]), np.abs(np.array(shot.frames) - region.t)
@@ -182,13 +188,14 @@ def _with_opacity_and_coverage(track: Track) -> Track:
     larger, smaller = track.pop("scales").T
     is_outside = np.isnan(track["agreement"])
     sure = ramp(match, MATCH, 2 * MATCH) * _hidden_not_lost(visible, match)
+    # for each frame, the last one up to it in which the surface was inside the picture
     last_inside = np.maximum.accumulate(np.arange(len(match)) * ~is_outside)
-    has_left = is_outside & (
-        np.maximum(match[last_inside], match[np.maximum(last_inside - FADE_FRAMES, 0)]) > 2 * MATCH
-    )
+    match_on_leaving = np.maximum(match[last_inside], match[np.maximum(last_inside - FADE_FRAMES, 0)])
+    has_left = is_outside & (match_on_leaving > 2 * MATCH)
     coverage = np.where(is_outside, has_left, sure * ramp(grip, *SURE_GRIP) * ramp(larger, *STRETCH[::-1]))
     opacity = ramp(match, MATCH, 1.4 * MATCH)
-    for start, stop in np.flatnonzero(np.diff(np.r_[True, match > 0, True])).reshape(-1, 2):
+    gaps = np.flatnonzero(np.diff(np.r_[True, match > 0, True])).reshape(-1, 2)  # the runs of frames without a match
+    for start, stop in gaps:
         gap, age = slice(start, stop), np.arange(stop - start)
         was_covered = (
             visible[start - 1] < 0.5

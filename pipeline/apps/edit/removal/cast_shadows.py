@@ -30,17 +30,20 @@ STEPS = 2, 4, 6, 9, 12, 16, 21, 27, 34
 """The frames that are compared, before and after. A shadow must leave its place within the last of them."""
 LIT_QUANTILE = 0.8
 """The quantile of the brightness that counts as lit. The brightest frame may show something that passes."""
-FAINT, CLEAR = 0.08, 0.15
-"""Shares of the light that is taken. A shadow has a clear core, and goes on as far as it is faint."""
+FAINT_DARKENING = 0.08
+"""A shadow goes on as far as it takes away this share of the light."""
+CORE_DARKENING = 0.15
+"""A shadow has a core that takes away this share of the light."""
 DETAIL = 5.0
 """In levels: a shadow has less detail of its own."""
 MEDIAN_SIDE = 51
 """In steps of two pixels: the side of an area of which a shadow fills less than half."""
 LARGEST_AREA_RATIO = 2.5
 """The shadows of an object have at most this many times its area."""
-HIGHEST, ON_GROUND = 0.35, 0.7
-"""A shadow reaches up to HIGHEST of the object's height.
-A dark area counts only if ON_GROUND of it lies below that line."""
+SHADOW_HEIGHT = 0.35
+"""A shadow reaches up to this share of the object's height."""
+ON_GROUND = 0.7
+"""A dark area counts only if this share of its pixels lies below SHADOW_HEIGHT."""
 ALONG = -30, -24, -18, -12, -6, 6, 12, 18, 24, 30
 PLACE_TOLERANCE = 4
 """A pixel keeps its place beside the object if half of the frames ALONG are dark there, or within PLACE_TOLERANCE
@@ -141,7 +144,7 @@ class CastShadows:
         keeps_place = dark & (np.sum(around, axis=0) >= len(others) / 2)
         count, labels = cv2.connectedComponents(dark.astype(np.uint8))
         box = Box.around_mask(body)
-        is_low = np.arange(len(body))[:, None] >= box.top + (1 - HIGHEST) * box.height
+        is_low = np.arange(len(body))[:, None] >= box.top + (1 - SHADOW_HEIGHT) * box.height
         areas, kept, low = (np.bincount(labels[where], minlength=count) for where in (dark, keeps_place, dark & is_low))
         is_whole = (kept > areas / 2) & (areas <= LARGEST_AREA_RATIO * body.sum())
         is_merged = (kept > areas / 4)[labels] & grown(keeps_place, PLACE_TOLERANCE)  # it has run into another shadow
@@ -183,15 +186,14 @@ def _with_motion(now: ShadowFrame, before: ShadowFrame) -> ShadowFrame:
 
 def _darkened_area(now: ShadowFrame, lit: Picture) -> Area:
     filmed = np.where(now.hidden[..., None], lit, now.rgb)
-    dark, certain = (
-        darkening(filmed, ground, blur=1.0) for ground in (lit, eroded(lit, 1))
-    )  # edges are not aligned exactly
+    dark = darkening(filmed, lit, blur=1.0)
+    certain = darkening(filmed, eroded(lit, 1), blur=1.0)  # edges are not aligned exactly
     usual = _wide_median(dark)
-    inner = eroded(certain - usual, 1) > CLEAR
+    inner = eroded(certain - usual, 1) > CORE_DARKENING
     core = inner & (_own_detail(filmed, lit, inner & ~grown(now.hidden, 1)) < DETAIL)
-    return touching(
-        (dark - usual > FAINT) & grown(certain - usual > FAINT, 2) & ~now.hidden & ~grown(inner & ~core, 2), core
-    )
+    is_darkened = (dark - usual > FAINT_DARKENING) & grown(certain - usual > FAINT_DARKENING, 2)
+    has_own_detail = grown(inner & ~core, 2)
+    return touching(is_darkened & ~now.hidden & ~has_own_detail, core)
 
 
 def _own_detail(filmed: Picture, lit: Picture, where: Area) -> Weight:

@@ -20,8 +20,10 @@ from pipeline.vision.warping import Flow, Grey, Homography, apply_homography, is
 
 REACH = 40
 """The mover's motion is measured up to this far from the hole."""
-STEP, WINDOW = 4, 9
-"""The distance between the points that are followed, and the side of the square around each."""
+POINT_SPACING = 4
+"""In pixels: the distance between the points that are followed."""
+WINDOW = 9
+"""In pixels: the side of the square around each of these points."""
 INLIER = 0.7
 """How far a point may be from the mover's motion."""
 MIN_POINTS = 20
@@ -105,7 +107,10 @@ def _affine_motion(
     grey: Grey, before: Grey, *, candidates: Area, guess: Flow, own_motion: Float[np.ndarray, "2"]
 ) -> Homography | None:
     """Returns the motion that most of the candidates share. None if they are too few."""
-    start, shift = (values[::STEP, ::STEP][candidates[::STEP, ::STEP]] for values in (pixel_grid(*grey.shape), guess))
+    start, shift = (
+        values[::POINT_SPACING, ::POINT_SPACING][candidates[::POINT_SPACING, ::POINT_SPACING]]
+        for values in (pixel_grid(*grey.shape), guess)
+    )
     if len(start) < MIN_POINTS:
         return None
     end, is_tracked, _ = cv2.calcOpticalFlowPyrLK(

@@ -118,6 +118,7 @@ def _doubt_of_later(earlier: BackgroundEstimate, later: BackgroundEstimate, blur
     difference = cv2.blur(
         cv2.subtract(earlier.colours, later.colours, np.zeros_like(later.colours), both), (blur, blur)
     )
+    # 0 up to half of DIFFERENT, and 1 from one and a half times DIFFERENT
     disagreement = np.clip(change_strength(difference) / DIFFERENT - 0.5, 0, 1)
     later_is_darker = np.clip(difference[..., 1] / DIFFERENT, -1, 1)
     only_later = later.doubtful.astype(np.float32) - earlier.doubtful

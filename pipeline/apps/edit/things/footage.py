@@ -15,9 +15,11 @@ from pipeline.apps.edit.things.thing import MarkedThing, from_json, masks_of, to
 from pipeline.errors import InputError
 
 THUMBNAIL = 32, 32
-MEAN_DIFFERENCE, LARGEST_DIFFERENCE = 2.5, 12.0
+MEAN_DIFFERENCE = 2.5
 """In levels of 255.
-Thumbnails of one frame differ by less in brightness, also after it has been compressed or scaled."""
+Thumbnails of one frame differ by less in brightness on average, also after compression or scaling."""
+LARGEST_DIFFERENCE = 12.0
+"""In levels of 255. No pixel of such thumbnails differs this much."""
 
 Thumbnails = UInt8[np.ndarray, "_ 32 32 3"]
 

@@ -9,9 +9,10 @@ from pipeline.io.images.pixels import LUMA, Picture, round_to_uint8
 from pipeline.vision.boxes import Box
 from pipeline.vision.masks import Mask, composited
 
-BLUR, BLUR_MARGIN = 1 / 6, 1 / 16
-"""As shares of a thing's size, the root of its area: the Gaussian that hides it, and how far that reaches beyond its
-outline."""
+BLUR = 1 / 6
+"""The Gaussian that hides a thing, as a share of the thing's size: the root of its area."""
+BLUR_MARGIN = 1 / 16
+"""How far the blur reaches beyond the thing's outline, as a share of the same size."""
 LEAST_BLUR = 4.0
 """In pixels."""
 BACKGROUND_BLUR = 0.015
@@ -20,8 +21,10 @@ DARKEST = 12.0
 """In levels of 255. It is added to the brightness of a thing, so that the noise of a black one is not magnified."""
 HIGHLIGHTS = 0.7
 """The brightest parts of a coloured thing go this far towards white."""
-SQUARES, SQUARE_GREYS = 48, (200, 150)
+CHESSBOARD_SQUARES = 48
 """What is transparent shows a chessboard with this many squares along the longer side."""
+SQUARE_GREYS = (200, 150)
+"""In levels of 255: the greys of its light and dark squares."""
 
 
 def with_lut(rgb: Picture, lut: LUT, matte: Mask) -> Picture:
@@ -54,6 +57,7 @@ def blurred_inside(rgb: Picture, matte: Mask, least_area: float, strength: float
         sigma, margin = strength * max(BLUR * size, LEAST_BLUR), blur_margin(size)
         box = Box.around_mask(matte, round(2 * margin + sigma)).slices
         distance = cv2.distanceTransform((matte[box] == 0).astype(np.uint8), cv2.DIST_L2, 3)
+        # the blur is opaque up to one margin from the thing, and gone at two
         result[box] = composited(
             rgb[box], fast_blur(rgb[box].astype(np.float32), sigma), round_to_uint8(255 * (2 - distance / margin))
         )
@@ -72,6 +76,6 @@ def blurred_outside(rgb: Picture, matte: Mask, strength: float) -> Picture:
 
 def on_chessboard(rgba: np.ndarray) -> Picture:
     height, width = rgba.shape[:2]
-    side = max(max(height, width) // SQUARES, 4)
+    side = max(max(height, width) // CHESSBOARD_SQUARES, 4)
     squares = np.array(SQUARE_GREYS, np.uint8)[(np.arange(height)[:, None] // side + np.arange(width) // side) % 2]
     return composited(cv2.merge([squares] * 3), rgba[..., :3], rgba[..., 3])

@@ -30,11 +30,12 @@ class MarkedThing:
     def restrict_to_shot(self, shot: range) -> "MarkedThing":
         """Returns the thing with only the masks of this shot.
 
-        Without any, it is not in the shot. A still mask also holds across cuts.
+        Without any masks, the thing is not in the shot. A still mask also holds across cuts.
         """
         masks = {t: mask for t, mask in self.masks.items() if t in shot}
         if self.settings.still and self.masks and not masks:
-            masks = {shot.start: self.masks[min(self.masks, key=lambda t: min(abs(t - shot[0]), abs(t - shot[-1])))]}
+            nearest_frame = min(self.masks, key=lambda t: min(abs(t - shot[0]), abs(t - shot[-1])))
+            masks = {shot.start: self.masks[nearest_frame]}
         return replace(self, masks=masks)
 
     def moved(self, offset: int, size: tuple[int, ...]) -> "MarkedThing":
@@ -49,7 +50,7 @@ class FollowedThing:
     def __init__(self, thing: MarkedThing, shot: Shot) -> None:
         self.name, self.settings, self.frames, self.shot = thing.name, thing.settings, thing.frames, shot
         self.masks = thing.restrict_to_shot(shot.frames).masks
-        """Those that were given. Without any, it is not in this shot."""
+        """The masks that were given. Without any, the thing is not in this shot."""
         self._steady = SteadyMattes(shot)
 
     def mask(self, t: int) -> Mask:

@@ -31,6 +31,7 @@ def rope(x: Float[Tensor, "*frames n 256"]) -> Float[Tensor, "*frames n 256"]:
 
     It rotates each pair of channels in proportion to the column or row.
     """
+    # each pair becomes one complex number, which a multiplication rotates
     pairs = torch.view_as_complex(x.view(*x.shape[:-1], 128, 2))
     rotated = pairs * _rotations(math.isqrt(x.shape[-2]), x.device)
     return torch.view_as_real(rotated).flatten(-2)

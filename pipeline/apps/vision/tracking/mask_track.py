@@ -24,7 +24,10 @@ from pipeline.vision.masks import Mask
 
 TRACK_VERSION = 1
 """Rises when following gives other results, so that stored tracks are not used any more."""
-TRACKER, WEIGHTS = "pipeline.apps.vision.tracking.tracker", "sam2.1-hiera-tiny"
+TRACKER = "pipeline.apps.vision.tracking.tracker"
+"""The module of the tracker, which is imported only when it is needed."""
+WEIGHTS = "sam2.1-hiera-tiny"
+"""The name of the tracker's weights."""
 
 DROPPED = 0.25
 """The coverage of a frame in which something was seen, but left out because an empty mask is near."""

@@ -54,18 +54,18 @@ def _alpha(rgb: Picture, pixels: Bool[np.ndarray, "h w"], band: float) -> Float[
     """Returns the matte from 0 to 1. `band`: how many pixels the edge may be from the outline."""
     hard = pixels.astype(np.float32)
     outline = cv2.GaussianBlur(hard, (0, 0), max(SHARP, band / 4))
-    depth = cv2.GaussianBlur(hard, (0, 0), band)
-    rows, columns = np.nonzero((depth > 0.02) & (depth < 0.98))
+    soft = cv2.GaussianBlur(hard, (0, 0), band)  # 0 far outside, 0.5 on the outline, 1 far inside
+    rows, columns = np.nonzero((soft > 0.02) & (soft < 0.98))
     if not len(rows):
         return outline
-    inside, inside_variance = _local_colours(rgb, np.clip(depth - 0.5, 0, 1) ** 4, (rows, columns), band)
-    outside, outside_variance = _local_colours(rgb, np.clip(0.5 - depth, 0, 1) ** 4, (rows, columns), band)
+    inside, inside_variance = _local_colours(rgb, np.clip(soft - 0.5, 0, 1) ** 4, (rows, columns), band)
+    outside, outside_variance = _local_colours(rgb, np.clip(0.5 - soft, 0, 1) ** 4, (rows, columns), band)
     difference = inside - outside
     contrast = np.einsum("nc,nc->n", difference, difference)
     mixed = np.einsum("nc,nc->n", rgb[rows, columns] - outside, difference) / (contrast + 1e-3)
     mixed = np.clip(0.5 + GAIN * (mixed - 0.5), 0, 1)
     trust = contrast / (contrast + VARIATION * (inside_variance + outside_variance) + NOISE)
-    side = 2 * depth[rows, columns] - 1
+    side = 2 * soft[rows, columns] - 1  # from -1 outside to 1 inside
     alpha = outline[rows, columns] + trust * (mixed - outline[rows, columns])
     outline[rows, columns] = np.clip(alpha + PULL * side**3, 0, 1)
     return outline

@@ -14,23 +14,29 @@ from pipeline.apps.vision.tracking.coarse_mask import CoarseMask
 from pipeline.io.images.pixels import Picture
 from pipeline.vision.boxes import Box
 
-GROWTH, ROOM, FRAME_ROOM = 1.25, 0.2, 0.08
-"""A side of a window is GROWTH times the object's, plus ROOM times its longer side, plus FRAME_ROOM times the frame's
-longer side."""
+GROWTH = 1.25
+"""A side of a window is this many times the object's side, plus the two margins below."""
+OBJECT_MARGIN = 0.2
+"""This share of the object's longer side is added to a window's width and height."""
+FRAME_MARGIN = 0.08
+"""This share of the frame's longer side is added too."""
 TILE = 3.0
 """SAM still notices an object in a tile whose sides are this many times those of its own window."""
 HINT_SCORE = -1.0
 """From this score, what SAM notices in a tile gets a closer look."""
-FOUND_SCORE, FOUND_IOU = 3.0, 0.7
-"""A lost object is found from these scores.
-They are strict, because SAM tends to take whatever is in the middle of a window."""
+FOUND_SCORE = 3.0
+"""A lost object is found again only with at least this object score.
+This and FOUND_IOU are strict, because SAM tends to take whatever is in the middle of a window."""
+FOUND_IOU = 0.7
+"""The least IoU that SAM must predict for the mask of that object."""
 LARGEST_RETURN = 4.0
 """An object comes back with sides of at most this many times their earlier length."""
 REJECTED = 8
 """The search by colours leaves out this many places that SAM has rejected last."""
-TEMPLATE_SIDE, LARGEST_SCALE = 16, 0.5
-"""That search shrinks the object to this many pixels, and the frame with it.
-Frames are at least halved, which limits the time."""
+TEMPLATE_SIDE = 16
+"""In pixels. That search shrinks the object's longer side to this, and the frame with it."""
+LARGEST_SCALE = 0.5
+"""Frames are at least halved for that search, which limits the time."""
 
 
 @dataclass(frozen=True)
@@ -49,7 +55,7 @@ class MaskCandidate:
 
 
 def window_size(box: Box, shape: Sequence[int]) -> Float[np.ndarray, "2"]:
-    return GROWTH * box.size + ROOM * box.size.max() + FRAME_ROOM * max(shape)
+    return GROWTH * box.size + OBJECT_MARGIN * box.size.max() + FRAME_MARGIN * max(shape)
 
 
 def window_around(box: Box, shape: Sequence[int]) -> Box:

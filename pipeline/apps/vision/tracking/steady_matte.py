@@ -19,7 +19,7 @@ from pipeline.vision.boxes import Box
 from pipeline.vision.masks import Mask
 
 NEIGHBOURS = 3
-"""So many frames on each side count."""
+"""The number of frames before a frame, and after it, that count for its matte."""
 SAME_COLOUR = 12.0
 """In levels of 255. Noise and compression change a pixel by less."""
 NOISE_BLUR = 1.5

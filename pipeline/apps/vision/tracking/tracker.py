@@ -89,7 +89,9 @@ class TrackerState:
     def is_jump(self, box: Box) -> bool:
         """Returns whether the box is too far away or too large to be surely the same object."""
         distance = np.abs(box.centre - self.box.centre - self.velocity)
-        return bool((distance > (box.size + self.box.size) / 2).any() or box.size.prod() > JUMP * self.full_size.prod())
+        is_too_far = (distance > (box.size + self.box.size) / 2).any()
+        is_too_large = box.size.prod() > JUMP * self.full_size.prod()
+        return bool(is_too_far or is_too_large)
 
 
 class MaskTracker:
