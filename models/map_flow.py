@@ -57,7 +57,10 @@ def _flow_error(
     )
     xx, xy, yy, xd, yd = _smooth(F.avg_pool2d(products, CELL, ceil_mode=True, count_include_pad=False)).unbind(dim=1)
     xx, yy = xx + 1e-3, yy + 1e-3  # cells without edges do not move by themselves
-    return (torch.stack([yy * xd - xy * yd, xx * yd - xy * xd], dim=1) / (xx * yy - xy * xy)[:, None]).clamp(-1, 1)
+    # Cramer's rule solves [[xx, xy], [xy, yy]] @ shift = [xd, yd] in each cell.
+    numerators = torch.stack([yy * xd - xy * yd, xx * yd - xy * xd], dim=1)
+    determinant = xx * yy - xy * xy
+    return (numerators / determinant[:, None]).clamp(-1, 1)
 
 
 def _mix_channels(maps: Float[Tensor, "b c h w"]) -> Float[Tensor, "b mixtures h w"]:

@@ -21,9 +21,14 @@ from models.video_generator import Generated
 SIDE = 128
 """The size at which the network works."""
 REGIONS = 3
-INPUTS, OUTPUTS = 30, 14
-SHIFT, ADDED = 0.03, 0.3
-"""Factors of the outputs that shift the references and that add colours, so that the first steps change little."""
+INPUTS = 30
+"""The number of channels that the U-Net takes."""
+OUTPUTS = 14
+"""The number of channels that the U-Net returns."""
+SHIFT_FACTOR = 0.03
+"""The factor of the outputs that shift the references. It is small, so that the first steps change little."""
+ADDED_COLOUR_FACTOR = 0.3
+"""The factor of the outputs that add colours. It is small for the same reason."""
 
 
 @dataclass(frozen=True)
@@ -92,9 +97,9 @@ class PortraitNetwork(nn.Module):
         follows = 1 - (1 - face) * (3 - 4 * follows - 8 * varies).sigmoid()
         behind = (1 - face) * (4 * behind - 10 * varies + 2).sigmoid()
         shift_by_region = shifts.reshape(-1, REGIONS, 2, SIDE, SIDE)
-        flows = flows * follows[:, None] + SHIFT * shift_by_region.repeat_interleave(2, dim=1)
+        flows = flows * follows[:, None] + SHIFT_FACTOR * shift_by_region.repeat_interleave(2, dim=1)
         weights = (regions * (1 - behind))[:, :, None].repeat_interleave(2, dim=1) * shares
-        return Mix(flows, torch.cat([weights, behind[:, None]], dim=1), ADDED * added)
+        return Mix(flows, torch.cat([weights, behind[:, None]], dim=1), ADDED_COLOUR_FACTOR * added)
 
     def forward(
         self,

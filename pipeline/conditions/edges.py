@@ -15,11 +15,16 @@ from pipeline.io.images.pixels import Picture
 
 @dataclass(frozen=True)
 class EdgeCondition(Condition):
-    stage, name, title, finder = "edges", "edge", "edges", "canny"
+    stage = "edges"
+    name = "edge"
+    title = "edges"
+    finder = "canny"
 
     @classmethod
     def from_file(cls, file: arrays.ArrayFile) -> Condition | None:
-        return None if "landmarks" in file else cls()
+        # The stage `edges` also stores the maps of faces, with their landmarks: see face.py and landmarks.py.
+        is_of_faces = "landmarks" in file
+        return None if is_of_faces else cls()
 
     def picture_finder(
         self, preprocessing: Preprocessing, statistics: TrainingStatistics

@@ -43,7 +43,10 @@ With less than 1, they follow each movement, but do not jump to and fro."""
 
 @dataclass(frozen=True)
 class FaceCondition(Condition):
-    stage, name, title, finder = "edges", "edge", "face sketches", "face_sketch"
+    stage = "edges"
+    name = "edge"
+    title = "face sketches"
+    finder = "face_sketch"
     shows_person = True
 
     @property

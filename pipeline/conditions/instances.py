@@ -17,7 +17,10 @@ from pipeline.io.images.pixels import Picture
 
 @dataclass(frozen=True)
 class InstanceCondition(Condition):
-    stage, name, title, finder = "instances", "instance", "", "components"
+    stage = "instances"
+    name = "instance"
+    title = ""
+    finder = "components"
     encoding = "borders"
 
     def __str__(self) -> str:

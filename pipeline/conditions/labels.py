@@ -16,7 +16,10 @@ from pipeline.io.palettes import Palette
 class LabelCondition(Condition):
     palette: Palette
 
-    stage, name, title, finder = "segmentation", "label", "label maps", "trained"
+    stage = "segmentation"
+    name = "label"
+    title = "label maps"
+    finder = "trained"
     encoding = "classes"
 
     @property

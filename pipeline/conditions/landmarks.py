@@ -28,7 +28,10 @@ COLOURS = np.array([(70, 80, 110), (150, 10, -10), (-200, -70, -80), (180, 170, 
 
 @dataclass(frozen=True)
 class Landmarks(Condition):
-    stage, name, title, finder = "edges", "landmarks", "face landmarks", "face_landmarks"
+    stage = "edges"
+    name = "landmarks"
+    title = "face landmarks"
+    finder = "face_landmarks"
     shows_person = True
 
     @property

@@ -14,8 +14,10 @@ from pipeline.conditions.whole_objects import ObjectInFrame, list_objects, selec
 from pipeline.io import arrays
 from pipeline.io.palettes import Palette
 
-CLIPS, FRAMES = 24, 3
-"""How many training clips are searched, and how many frames of each."""
+CLIPS = 24
+"""At most this many training clips are searched for objects."""
+FRAMES = 3
+"""This many frames of each excerpt are searched, unless whole objects are wanted."""
 LEAST_EXCERPTS = 8
 """If there are fewer clips, they are searched in several places."""
 MORE_FRAMES = 144

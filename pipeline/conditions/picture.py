@@ -15,7 +15,9 @@ from pipeline.io.images.pixels import Picture
 
 @dataclass(frozen=True)
 class InputVideo(condition.Condition):
-    stage, name, title = "picture", "picture", "pictures"  # the stage `clips` writes picture.zip
+    stage = "picture"  # the stage `clips` writes picture.zip
+    name = "picture"
+    title = "pictures"
 
     @property
     def channels(self) -> int:

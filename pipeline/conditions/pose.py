@@ -32,7 +32,10 @@ class PoseCondition(Condition):
     layers: int
     """1 for a surface or keypoints, 2 for both."""
 
-    stage, name, title, finder = "pose", "pose", "poses", "mediapipe"
+    stage = "pose"
+    name = "pose"
+    title = "poses"
+    finder = "mediapipe"
     shows_person = True
 
     @property

@@ -46,7 +46,8 @@ class Transform:
         height, width = self.size
         y, x = np.mgrid[:height, :width]
         x, y = x + changed_flow[..., 0], y + changed_flow[..., 1]
-        return changed * ((x >= 0) & (x <= width - 1) & (y >= 0) & (y <= height - 1))
+        stays_inside = (x >= 0) & (x <= width - 1) & (y >= 0) & (y <= height - 1)
+        return changed * stays_inside
 
     def points(self, points: Float[np.ndarray, "n 2"]) -> Float[np.ndarray, "n 2"]:
         """Transforms points (x, y) in pixels. Those outside the crop become NaN."""

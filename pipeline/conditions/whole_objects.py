@@ -14,20 +14,28 @@ from pipeline.vision.boxes import Box
 LEAST_PIXELS = 40
 LONGEST = 3.0
 """Longer objects, such as a row of cars, are mostly several."""
-PEOPLE, WIDEST = {"person", "pedestrian", "rider"}, 0.8
-"""People who are wider, relative to their height, are mostly a group."""
+PEOPLE = {"person", "pedestrian", "rider"}
+"""The names of the classes that are people."""
+WIDEST_PERSON = 0.8
+"""Width relative to height. People who are wider are mostly a group."""
 MOST_COVERED = 1.02
 """Pixels of an object and of its holes, relative to the object alone."""
 
-LEAST_SHARE, LEAST_SIZE = 0.004, 0.4
-"""Area of a whole object, relative to the frame, and to the usual area of the largest one of its class in a frame."""
+LEAST_SHARE = 0.004
+"""The least area of a whole object, as a share of the frame."""
+LEAST_SIZE = 0.4
+"""The least area of a whole object, relative to the usual area of the largest one of its class in a frame."""
 LEAST_SEEN = 5
 """A class must be seen this often, or its usual shape is unknown."""
-MOST_TOUCHED, MOST_HIDDEN = 0.05, 0.002
-"""Other objects may touch this share of the outline of a whole object. If they touch more, as the table behind a cup
-does, only a little of them may lie within its convex hull, relative to its area."""
-LEAST_TYPICAL, LESS_TYPICAL = 0.6, 0.04
-"""IoU of a whole object with the usual shape of its class, and how far below the median it may be."""
+MOST_TOUCHED = 0.05
+"""Other objects may touch this share of the outline of a whole object."""
+MOST_HIDDEN = 0.002
+"""Other objects may touch more of the outline, as the table behind a cup does, if little of them lies within the
+object's convex hull: at most this share of the object's area."""
+LEAST_TYPICAL = 0.6
+"""The least IoU of a whole object with the usual shape of its class."""
+LESS_TYPICAL = 0.04
+"""How far that IoU may be below the median of the class."""
 SHAPE = 24
 """Shapes are compared in squares of this side."""
 FAR_AWAY = 0.2
@@ -110,7 +118,7 @@ def list_objects(maps: dict[str, np.ndarray], excerpt: int, palette: Palette) ->
             area = int(inside.sum())
             at_border = columns.start == 0 or columns.stop == instance.shape[1] or rows.stop == instance.shape[0]
             is_person = bool({*names[label].split(" or ")} & PEOPLE)
-            is_single = not at_border and _is_single(inside, widest=WIDEST if is_person else LONGEST)
+            is_single = not at_border and _is_single(inside, widest=WIDEST_PERSON if is_person else LONGEST)
             touched = others[scipy.ndimage.binary_dilation(inside) & ~inside].mean() if is_single else 1.0
             # without the steps of slanted outlines
             hidden = (scipy.ndimage.binary_erosion(_hull(inside)) & others).sum() / area

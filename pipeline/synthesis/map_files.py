@@ -58,8 +58,10 @@ FIELDS = {
 
 FACE_SKETCH = params.Edges(backend="face_sketch_given", options={}, carry=0, missing="cut", smooth=0.0)
 
-STILL_FRAMES, STILL_RATE = 50, 25.0
-"""The video of a single map has this many frames, at this rate unless another is given."""
+STILL_FRAMES = 50
+"""The video of a single map has this many frames."""
+STILL_RATE = 25.0
+"""In frames per second: the rate of that video, unless another is given."""
 
 LEAST_EDGE = 32
 """Thin lines become grey when they are scaled down. Brighter pixels than this are a line."""

@@ -36,26 +36,29 @@ def synthesize(
 
 @outputs.clean_up_on_signals()
 def export(train: str | Path, folder: Path) -> None:
-    """Copies the generator from `train`, the output folder of a training, with all that finds its maps.
-    Stores the weights as float16.
+    """Copies the generator from `train`, the output folder of a training, to `folder`, with weights as float16.
+
+    It adds what is needed to compute the generator's input maps from a new video, such as the segmentation model.
 
     The generator of the stage train_image_generator makes single frames, and has files with other names.
     """
     model = ModelFolder.find(train)
     networks = model.networks
-    name = "image_generator" if (networks / "image_generator.json").is_file() else "generator"
-    kind = (TrainedImageGenerator if name == "image_generator" else TrainedGenerator)(networks, "cpu").kind
+    makes_single_frames = (networks / "image_generator.json").is_file()
+    stem = "image_generator" if makes_single_frames else "generator"
+    generator_class = TrainedImageGenerator if makes_single_frames else TrainedGenerator
+    kind = generator_class(networks, "cpu").kind
     if folder.exists() and folder.samefile(networks):
         raise InputError(f"{folder} is the trained model itself: choose another folder")
     with (
-        outputs.replacing(folder / f"{name}.json") as about,
-        outputs.replacing(folder / f"{name}.safetensors") as smaller,
+        outputs.replacing(folder / f"{stem}.json") as description_file,
+        outputs.replacing(folder / f"{stem}.safetensors") as weights_file,
     ):
-        shutil.copyfile(networks / f"{name}.json", about)
-        whole = load_file(networks / f"{name}.safetensors")
-        save_file({name: weight.half() for name, weight in whole.items()}, smaller)
-        shutil.copymode(about, smaller)  # safetensors lets only the owner read the file
-        if name == "generator":
+        shutil.copyfile(networks / f"{stem}.json", description_file)
+        weights = load_file(networks / f"{stem}.safetensors")
+        save_file({name: weight.half() for name, weight in weights.items()}, weights_file)
+        shutil.copymode(description_file, weights_file)  # safetensors lets only the owner read the file
+        if not makes_single_frames:
             if model.first_frames:
                 export(model.first_frames, folder / FIRST_FRAMES)
             else:

@@ -15,8 +15,8 @@ from models.feature_encoder import FEATURES
 from pipeline.conditions.appearance_ids import appearance_classes, appearance_ids
 
 VARIANTS = 8
-"""In a table of `appearance_tables`, the objects of a class have this many different appearances, by the last digits of
-their ids."""
+"""In a table of `appearance_tables`, the objects of a class have this many different appearances, chosen by
+`id % VARIANTS`."""
 
 
 @dataclass(frozen=True)
@@ -72,7 +72,9 @@ def from_table(
     table: Float[Tensor, "rows features"], label: UInt8[Tensor, "t h w"], instance: Integer[Tensor, "t h w"]
 ) -> Float[Tensor, "t features h w"]:
     """Looks up each pixel in one of `appearance_tables`."""
-    return table[label.long().clamp(max=len(table) // VARIANTS - 1) * VARIANTS + instance % VARIANTS].movedim(-1, 1)
+    void_label = len(table) // VARIANTS - 1
+    row = label.long().clamp(max=void_label) * VARIANTS + instance % VARIANTS
+    return table[row].movedim(-1, 1)
 
 
 def _sample(

@@ -17,8 +17,10 @@ from pipeline.errors import as_input_error
 from pipeline.io import arrays, manifest
 from pipeline.params.file import load
 
-CITY, SEED = 2, 9001
-"""A street of the city on which the included model was trained, which it has not seen."""
+CITY = 2
+"""The city of the sample world on which the included model was trained."""
+SEED = 9001
+"""The seed of a street of that city which the model has not seen."""
 FRAMES = 45
 """Maximum length of an example."""
 OBJECTS_EVERY = 9

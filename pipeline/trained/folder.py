@@ -36,7 +36,12 @@ from pipeline.params.tasks import Application, Task, application_of
 from pipeline.progress import notice
 from pipeline.weights import hub
 
-PREPROCESSING_FILE, STATISTICS_FILE, LABELLER = "finding.json", "usual.npz", "segmentation_model/network.safetensors"
+PREPROCESSING_FILE = "finding.json"
+"""In an exported model: the settings with which the maps of a new video are found."""
+STATISTICS_FILE = "usual.npz"
+"""In an exported model: what it remembers of its training, such as the usual face or body."""
+LABELLER = "segmentation_model/network.safetensors"
+"""The network that finds the label maps of a new video."""
 REFERENCES = "references.npz"
 FIRST_FRAMES = "first_frames"
 TASK_OF_NETWORK: dict[str, Task] = {"EditNetwork": "edit", "PortraitNetwork": "portrait"}
@@ -165,7 +170,7 @@ class ModelFolder:
                 )
 
     def complete(self, kind: MapKind, out: Path) -> None:
-        """Adds all that finds the maps of a video to the exported model in `out`."""
+        """Adds to the exported model in `out` what it needs to compute its input maps from a new video."""
         self.require_same_classes(kind)
         has_data = not self.entry or paths.stage(self.name, "clips").is_dir()
         preprocessing = self.preprocessing(kind) if has_data else None

@@ -20,9 +20,10 @@ HIGHEST_ID = 2**15 - 1
 SCALES = 0.6, 2.0
 """Smallest and largest size, relative to the real one. The page of `vid2vid play` stays between them."""
 
-DRAWN_SHARE, STRETCH = 0.2, 1.3
-"""This share of objects is labelled as with a brush: by a rounded box, which is up to STRETCH times as wide or as
-narrow as the object."""
+BRUSHED_SHARE = 0.2
+"""This share of objects is labelled as with a brush: by a rounded box, and not by their own outline."""
+MAX_BRUSH_STRETCH = 1.3
+"""Such a box is up to this many times as wide, or as narrow, as the object."""
 
 MAX_COVERED_SHARE = 0.3
 """No more objects are added when they cover this share of the frame."""
@@ -40,7 +41,8 @@ class AddedObject:
     """What these pixels get, by the name of the array."""
     opacity: Float[np.ndarray, "n 1"]
     """How much the object hides of each of these pixels."""
-    is_drawn: bool
+    is_brushed: bool
+    """Whether its label is a rounded box: see BRUSHED_SHARE."""
 
 
 def crop_objects(objects: dict[str, np.ndarray]) -> list[CutOut]:
@@ -57,24 +59,27 @@ def random_objects(
     added = list[AddedObject]()
     for number in range(random.integers(most + 1)):
         if sum(obj.pixels.mean() for obj in added) < MAX_COVERED_SHARE:
-            added.append(
-                _place_randomly(random, objects[random.choice(len(objects), p=sides / sides.sum())], number, size)
-            )
+            chosen = objects[random.choice(len(objects), p=sides / sides.sum())]
+            added.append(_place_randomly(random, chosen, number, size))
     return added
 
 
 def _place_randomly(random: np.random.Generator, obj: CutOut, number: int, size: tuple[int, int]) -> AddedObject:
     """Gives an object a random size and place. `number` counts the added objects."""
-    is_drawn = random.random() < DRAWN_SHARE
+    is_brushed = random.random() < BRUSHED_SHARE
     own_size = np.array(obj["instance"].shape)
-    scale = min(np.exp(random.uniform(*np.log(SCALES))), *(size / own_size))
-    stretch = STRETCH ** random.uniform(-1, 1) if is_drawn else 1
-    height, width = np.clip(np.rint(own_size * scale * (1, stretch)), 1, size).astype(int).tolist()
+    wanted_scale = np.exp(random.uniform(*np.log(SCALES)))  # log-uniform
+    largest_fitting_scale = min(size / own_size)
+    scale = min(wanted_scale, largest_fitting_scale)
+    stretch = MAX_BRUSH_STRETCH ** random.uniform(-1, 1) if is_brushed else 1
+    new_size = np.rint(own_size * scale * (1, stretch))
+    height, width = np.clip(new_size, 1, size).astype(int).tolist()
     maps, opacity = _resize_object(obj, height, width)
     inside = maps["instance"] > 0
-    if is_drawn:
+    if is_brushed:
         inside = _rounded_box(height, width, power=random.uniform(2, 6))
-        maps["label"][:] = np.bincount(obj["label"][obj["instance"] > 0]).argmax()
+        own_labels = obj["label"][obj["instance"] > 0]
+        maps["label"][:] = np.bincount(own_labels).argmax()  # the most frequent one
     top, left = random.integers(size[0] - height + 1), random.integers(size[1] - width + 1)
     pixels = np.zeros(size, bool)
     pixels[top : top + height, left : left + width] = inside
@@ -83,7 +88,7 @@ def _place_randomly(random: np.random.Generator, obj: CutOut, number: int, size:
         pixels,
         {**values, "instance": HIGHEST_ID - number, "flow": 0, "confidence": 255},
         opacity[inside, None],
-        is_drawn,
+        is_brushed,
     )
 
 
@@ -102,7 +107,8 @@ def _resize_object(obj: CutOut, height: int, width: int) -> tuple[CutOut, Float[
     share = resize(inside, cv2.INTER_CUBIC)[..., None].clip(0.1)  # the zeros around the object must not darken it
     maps["rgb"] = (resize(obj["rgb"].astype(np.float32), cv2.INTER_CUBIC) / share).clip(0, 255)
     blurred = resize(gaussian_filter(inside, 1.0, mode="constant"), cv2.INTER_CUBIC)
-    return maps, (4 * blurred - 2).clip(0, 1)
+    opacity = (4 * blurred - 2).clip(0, 1)  # 0 up to half coverage, and 1 from three quarters
+    return maps, opacity
 
 
 def _rounded_box(height: int, width: int, power: float) -> Bool[np.ndarray, "h w"]:
@@ -119,6 +125,6 @@ def paste_objects(frames: np.ndarray, name: str, objects: list[AddedObject]) -> 
         if name in ("rgb", "flow"):
             values = obj.opacity * values + (1 - obj.opacity) * frames[:, obj.pixels]
         frames[:, obj.pixels] = np.rint(values) if name == "rgb" else values
-        if name == "edge" and obj.is_drawn:
+        if name == "edge" and obj.is_brushed:
             frames[:, borders(obj.pixels)] = 255
     return frames

@@ -144,7 +144,10 @@ def _feature_losses(
 
 
 def colours_and_motion(step_input: StepInput, fake: Generated, p: params.Train) -> Losses:
-    """Returns the terms that need no other network: reconstruction, flicker, and those of the warping."""
+    """Returns the terms that need no other network: reconstruction, flicker, and those of the warping.
+
+    A new term on single frames belongs here. One that compares successive frames belongs in `_motion_terms`.
+    """
     batch = step_input.batch
     real = flatten_time(batch.real)
     if fake.maps is None:
@@ -153,19 +156,30 @@ def colours_and_motion(step_input: StepInput, fake: Generated, p: params.Train) 
         reconstruction = reconstruction_term(
             [flatten_time(fake.maps)], flatten_time(batch.maps[:, -fake.maps.shape[1] :])
         )
+    terms: Terms = {"reconstruction": reconstruction}
     if step_input.is_only_first_frame(p.generator.past_frames):  # nothing has moved yet
         names = ["temporal_warp"]
         if p.generator.warping:
             names += ["optical_flow", "flow_warp", "mask"]
-        return Losses({"reconstruction": reconstruction} | dict.fromkeys(names, reconstruction.new_zeros(())))
+        terms |= dict.fromkeys(names, reconstruction.new_zeros(()))
+    else:
+        terms |= _motion_terms(step_input, fake, real, p)
+    return Losses(terms)
 
+
+def _motion_terms(step_input: StepInput, fake: Generated, real: Float[Tensor, "b_t 3 h w"], p: params.Train) -> Terms:
+    """Returns the terms that compare successive frames.
+
+    A step with only a first frame skips them: `colours_and_motion` lists their names, and sets them to 0.
+    """
+    batch = step_input.batch
     # Before the first frame of a video, any frame will do: the confidence is 0 there.
     real_before = batch.before[:, -1:] if batch.before.shape[1] else batch.real[:, :1]
     fake_before = step_input.carried.frames[:, -1:] if step_input.carried else real_before
     reference, confidence = flatten_time(batch.optical_flow), flatten_time(batch.confidence)
     fake_previous = flatten_time(torch.cat([fake_before, fake.image[:, :-1]], dim=1))
     flicker = temporal_warp_term(flatten_time(fake.image), fake_previous, reference, confidence)
-    terms: Terms = {"reconstruction": reconstruction, "temporal_warp": flicker}
+    terms: Terms = {"temporal_warp": flicker}
     if p.generator.warping:
         terms |= warping_terms(
             real=real,
@@ -176,7 +190,7 @@ def colours_and_motion(step_input: StepInput, fake: Generated, p: params.Train) 
             confidence=confidence,
             scales=step_input.step.phase.scales,
         )
-    return Losses(terms)
+    return terms
 
 
 def gan_losses(outputs: Mapping[str, DiscriminatorOutput], step_input: StepInput, p: params.Train) -> Losses:

@@ -28,9 +28,10 @@ from pipeline.visualize import full_length, optical_flow_colours
 LAST_STEPS = 200
 """How many steps the speed of the training is measured on. With fewer, the time that is left would jump."""
 
-BUSY_SHARE, BUSY_STEPS = 0.4, 20
-"""Threads that compute for a smaller share of the time in this many steps get a notice.
-Two undisturbed threads reach 0.9."""
+BUSY_SHARE = 0.4
+"""Threads that compute for a smaller share of the time get a notice. Two undisturbed threads reach 0.9."""
+BUSY_STEPS = 20
+"""That share is measured over this many training steps."""
 
 MAX_FRAMES = 6
 MAX_WIDTH = 512

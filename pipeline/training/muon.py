@@ -18,7 +18,11 @@ It is near Adam's, so both take the same learning rates."""
 FEWEST_CHANNELS = 8
 """Layers with fewer output channels make pictures, masks and optical flow. They are left to Adam."""
 
-POLYNOMIAL, ITERATIONS = (3.4445, -4.775, 2.0315), 5
+POLYNOMIAL = (3.4445, -4.775, 2.0315)
+"""The coefficients a, b and c of the Newton-Schulz iteration.
+It turns a singular value s into as + bs^3 + cs^5."""
+ITERATIONS = 5
+"""The number of Newton-Schulz iterations."""
 
 
 class Muon(torch.optim.Adam):

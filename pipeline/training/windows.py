@@ -150,7 +150,8 @@ class Windows(Dataset[Window]):
         chosen = int(random.integers(ends[-1]))  # counts through the possible first frames of all clips
         number = int(np.searchsorted(ends, chosen, side="right"))
         clip = self.index.iloc[number]
-        start = int(clip["start"]) + chosen - int(ends[number] - possible_starts[number]) + self.past_frames * spacing
+        offset_in_clip = chosen - int(ends[number] - possible_starts[number])
+        start = int(clip["start"]) + offset_in_clip + self.past_frames * spacing
         transform = random_transform(random, augmentation, int(clip["height"]), int(clip["width"]))
         dropped = random_dropped_parts(random, augmentation)
         past_frames = past_maps = 0 if from_nothing else self.past_frames

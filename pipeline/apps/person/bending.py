@@ -45,9 +45,10 @@ BENT = 0.05
 The nearer it is, the more it may differ."""
 ALIKE = 30.0
 """In levels: a bent part that differs by this much from the soft person counts a third."""
-LIGHT = 0.5, 0.05
-"""How far the colours go towards those of the soft person, and over what share of the height.
-References differ in light."""
+LIGHT_SHARE = 0.5
+"""The colours go this share of the way towards those of the soft person. References differ in light."""
+LIGHT_BLUR = 0.05
+"""Relative to the person's height: that correction is smoothed over this distance."""
 FAINT = 60
 """In levels. Where outlines differ, the matte is between 0 and 255.
 This near to either, it is rounded, so that no ghosts remain."""
@@ -127,7 +128,8 @@ def blend_references(
         result += layer * enlarged(share, shape)[..., None]
     result[..., :3] += enlarged(_light_correction(_shrunk(result), expected, person), shape) * result[..., 3:] / 255
     matte = result[..., 3:]
-    return result * (((matte - FAINT) / (255 - 2 * FAINT)).clip(0, 1) * 255 / (matte + np.float32(1e-3)))
+    sharper_matte = ((matte - FAINT) / (255 - 2 * FAINT)).clip(0, 1) * 255  # 0 up to FAINT, and 255 from 255 - FAINT
+    return result * (sharper_matte / (matte + np.float32(1e-3)))
 
 
 def _shrunk(layer: np.ndarray) -> Layer:
@@ -148,8 +150,8 @@ def _light_correction(layer: Layer, expected: Layer, person: Skeleton) -> Colour
     """Returns the smooth change that takes the colours towards the expected ones."""
     colour_change = expected[..., :3] * layer[..., 3:] - layer[..., :3] * expected[..., 3:]
     change = np.dstack([colour_change, layer[..., 3] * expected[..., 3]]) / 255
-    smooth = cv2.GaussianBlur(change, (0, 0), LIGHT[1] * person.height / STEP)
-    return LIGHT[0] * 255 * smooth[..., :3] / (smooth[..., 3:] + 5)
+    smooth = cv2.GaussianBlur(change, (0, 0), LIGHT_BLUR * person.height / STEP)
+    return LIGHT_SHARE * 255 * smooth[..., :3] / (smooth[..., 3:] + 5)
 
 
 def _bent(picture: UInt8[np.ndarray, "_ _ 4"], source: Pixels, shape: tuple[int, ...]) -> UInt8[np.ndarray, "_ _ 4"]:

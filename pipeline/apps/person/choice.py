@@ -15,21 +15,26 @@ from pipeline.apps.person.figure.skeleton import HEAD_POINTS, PART, PARTS, TORSO
 from pipeline.apps.person.references import PersonReferences
 from pipeline.io.keypoints import HIPS, MIDDLE_OF_HIPS, NECK, SHOULDERS
 
-TORSO_WEIGHT, BODY_WEIGHT = 0.3, 0.6
-"""How much the torso and the whole body count in the choice for a part.
-So parts come from one reference if they can."""
+TORSO_WEIGHT = 0.3
+"""How much the torso counts in the choice for each body part, whose own distance counts 1."""
+BODY_WEIGHT = 0.6
+"""The same for the whole body. With both weights, the body parts come from one reference if they can."""
 MIRRORING_COST = 0.03
 """The cost of a mirrored reference: its light comes from the wrong side, and writing is reversed."""
-HIDDEN = 40.0, 0.0006
-"""A bone whose colours are more unusual than so many levels costs this much for each further level."""
-NEXT_COST, JUMP_COST = 0.006, 0.06
-"""The costs of going on to a neighbouring reference, and to any other."""
+HIDDEN_LEVELS = 40.0
+"""In levels: a bone whose colours are more unusual than this counts as hidden."""
+HIDDEN_COST = 0.0006
+"""The cost of a hidden bone, for each level above HIDDEN_LEVELS."""
+NEXT_COST = 0.006
+"""The cost of going on to a neighbouring reference."""
+JUMP_COST = 0.06
+"""The cost of going on to any other reference."""
 FADE = 0.8
 """In frames: the standard deviation of the Gaussian with which a part fades to the reference after a jump."""
 FILMED = 0.09
 """A pose counts as filmed if each part is at most this far from its reference."""
 SHADOWS = 5
-"""The shadow is the mean of so many references."""
+"""The shadow is the mean of this many references."""
 
 
 @dataclass(frozen=True)
@@ -89,7 +94,7 @@ def _pose_features(people: Sequence[Skeleton]) -> list[Complex64[np.ndarray, "n 
 
 def _extra_costs(references: PersonReferences) -> Float32[np.ndarray, "parts references"]:
     """Returns the costs of references in which a body part is hidden, and of mirrored ones."""
-    hidden = HIDDEN[1] * (references.unusual - HIDDEN[0]).clip(0)
+    hidden = HIDDEN_COST * (references.unusual - HIDDEN_LEVELS).clip(0)
     of_parts = np.stack([hidden[:, part == PART].max(axis=1) for part in PARTS])
     return np.hstack([of_parts, of_parts[[0, 1, 3, 2, 5, 4]] + np.float32(MIRRORING_COST)])
 

@@ -47,6 +47,7 @@ class PersonModel(MapModel):
         return PersonReferences.load(file) if file.is_file() else None
 
     def photographs(self) -> list[str]:
+        """Returns sentences for the model card that say which files hold real pictures."""
         person = "The file `references.npz` holds photographs of the person. Results are made of their pixels."
         background = "The file `usual.npz` holds the background, which is a photograph of the real place."
         return [person, background] if self.references else [background]

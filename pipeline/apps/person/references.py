@@ -80,9 +80,9 @@ class PersonReferences:
     def picture(self, n: int) -> UInt8[np.ndarray, "h w 4"]:
         """Returns reference n. Its colours are multiplied by the matte, which is the fourth channel."""
         with as_input_error("the references of the person are damaged: train or export the model again"):
-            rgba = np.dstack(
-                [decode_jpeg(self.colours[n % len(self)]), decode_jpeg(self.mattes[n % len(self)])[..., 0]]
-            )
+            stored = n % len(self)  # the numbers from len(self) on are the mirrored references
+            rgb, matte = decode_jpeg(self.colours[stored]), decode_jpeg(self.mattes[stored])[..., 0]
+            rgba = np.dstack([rgb, matte])
         return cv2.cvtColor(rgba if n < len(self) else cv2.flip(rgba, 1), cv2.COLOR_RGBA2mRGBA)
 
     def save(self, file: Path) -> None:

@@ -51,6 +51,7 @@ class PlaceModel(MapModel):
         return self.references.clip_size
 
     def photographs(self) -> list[str]:
+        """Returns sentences for the model card that say which files hold real pictures."""
         place = "the place, with the people and number plates that were there"
         return [f"The file `references.npz` holds photographs of {place}. Results are made of their pixels."]
 

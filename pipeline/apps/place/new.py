@@ -21,11 +21,7 @@ def run(name: str, path: Path, **options: Any) -> None:
     large = tuple(clips.crop or draft.size)
     small = draft.sections["clips"]["width"], draft.sections["clips"]["height"]
     has_labels = draft.sections["segmentation"].get("backend", "trained")
-    if (
-        has_labels
-        and min(large[0] / small[0], large[1] / small[1]) >= LEAST_SHRINKING
-        and has_similar_shape(large, small)
-    ):
+    if has_labels and _is_much_larger(large, small) and has_similar_shape(large, small):
         width, height = fitting_size(large, LARGEST_RESULT)
         every = ceil(count_training_frames(draft.training_footage, test_frames, clips) / MOST_REFERENCES)
         draft.sections["clips"] |= {
@@ -35,3 +31,7 @@ def run(name: str, path: Path, **options: Any) -> None:
         }
         draft.results = f"{width}x{height}, made of real pixels of the training frames, which the model holds"
     add(draft)
+
+
+def _is_much_larger(large: tuple[int, ...], small: tuple[int, ...]) -> bool:
+    return min(large[0] / small[0], large[1] / small[1]) >= LEAST_SHRINKING

@@ -28,14 +28,24 @@ ADVICE = (
     "raising the brows",
 )
 """For each measure, what to film to get more of it."""
-PLACE, SIZE, GAP, EYES = slice(0, 2), 2, 6, 10
-"""Indices of measures: x and y, the logarithm of the size, the gap between the lips, and the opening of the eyes."""
-PLACEMENT, SHAPE = slice(0, 4), slice(4, None)
-"""The measures of `face_shape.upright` (place, size and roll), and all others."""
+PLACE = slice(0, 2)
+"""The indices of x and y among the measures."""
+SIZE = 2
+"""The index of the logarithm of the size."""
+GAP = 6
+"""The index of the gap between the lips."""
+EYES = 10
+"""The index of the opening of the eyes."""
+PLACEMENT = slice(0, 4)
+"""The measures of `face_shape.upright`: position, size and roll."""
+SHAPE = slice(4, None)
+"""All other measures."""
 HEAD = slice(0, 6)
 """The placement, the turn and the nod."""
-CLOSED_QUANTILE, OPEN_QUANTILE = 0.1, 0.6
-"""These quantiles of a video stand for closed lips and for open eyes."""
+CLOSED_QUANTILE = 0.1
+"""This quantile of the gaps between the lips in a video stands for closed lips."""
+OPEN_QUANTILE = 0.6
+"""This quantile of the openings of the eyes in a video stands for open eyes."""
 REACH_QUANTILE = 0.99
 """The head may move as far as in this share of the filmed frames."""
 FEW_FRAMES = 0.02

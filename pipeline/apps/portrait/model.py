@@ -25,6 +25,7 @@ class PortraitModel(MapModel):
         return Animation(self.generator.network, PortraitReferences.load(self.folder.networks))
 
     def photographs(self) -> list[str]:
+        """Returns sentences for the model card that say which files hold real pictures."""
         return ["The file `references.npz` holds photographs of the person, and one of the room around them."]
 
     def _translate(self, frames: Iterable[Picture], options: Options) -> Iterator[Picture]:

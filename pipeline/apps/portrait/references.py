@@ -129,6 +129,7 @@ def region_features(points: Points) -> list[Float[np.ndarray, "faces _"]]:
     size = np.exp(placement[:, 2, None, None])
     centre = points[:, STEADY].mean(axis=1, keepdims=True)
     head_pose = (points[:, STEADY] - centre) / size
+    # The factors say how much each group of features counts.
     head = _concatenate_features(2 * _flat(head_pose), 0.7 * _flat(centre / size))
 
     y = shape[..., 1:]
@@ -136,9 +137,8 @@ def region_features(points: Points) -> list[Float[np.ndarray, "faces _"]]:
     mouth = _concatenate_features(4 * _flat(_subtract_mean(shape[:, ALL_LIPS])), 2 * _flat(lip_gap))
 
     eye_opening = y[:, face_shape.BELOW_UPPER_EYELIDS] - y[:, face_shape.UPPER_EYELIDS]
-    eyes = _concatenate_features(
-        4 * _flat(_subtract_mean(shape[:, EYES])), 8 * _flat(eye_opening), 2 * _flat(shape[:, BROWS])
-    )
+    eye_shape = _subtract_mean(shape[:, EYES])
+    eyes = _concatenate_features(4 * _flat(eye_shape), 8 * _flat(eye_opening), 2 * _flat(shape[:, BROWS]))
     return [
         _concatenate_features(head, mouth / 8),
         _concatenate_features(mouth, head / 3),

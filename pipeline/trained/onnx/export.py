@@ -101,6 +101,7 @@ def _write_array(values: np.ndarray, path: Path) -> None:
 
 
 def step_files(generator: TrainedGenerator) -> list[str]:
+    """Returns the names of the ONNX files that this generator needs."""
     has_state = bool(StepModule(generator, first=True).state())
     return ["first.onnx", "next.onnx"] if has_state else ["first.onnx"]
 

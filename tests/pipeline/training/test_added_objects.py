@@ -28,7 +28,7 @@ def added(height, width, most, seed):
 
 
 def test_objects_get_all_sizes_and_keep_their_shape_and_colour():
-    objects = [obj for seed in range(100) for obj in added(10, 20, 2, seed) if not obj.is_drawn]
+    objects = [obj for seed in range(100) for obj in added(10, 20, 2, seed) if not obj.is_brushed]
     height, width = np.array([[np.ptp(at) + 1 for at in obj.pixels.nonzero()] for obj in objects]).T
     np.testing.assert_allclose([width.min() / 20, width.max() / 20], SCALES, atol=0.1)
     np.testing.assert_allclose(height, width / 2, atol=1)
@@ -36,7 +36,7 @@ def test_objects_get_all_sizes_and_keep_their_shape_and_colour():
 
 
 def test_a_drawn_object_has_the_border_that_the_page_draws():
-    obj = next(obj for seed in range(100) for obj in added(10, 20, 1, seed) if obj.is_drawn)
+    obj = next(obj for seed in range(100) for obj in added(10, 20, 1, seed) if obj.is_brushed)
     label, edge = (
         paste_objects(np.zeros((1, 40, 60)), "label", [obj]),
         paste_objects(np.zeros((1, 40, 60, 1)), "edge", [obj]),

@@ -17,11 +17,15 @@ from pipeline.vision.masks import Area, grown
 
 Sample = tuple[Picture, Float32[np.ndarray, "h w"]]
 
-FAR, NEAR = 0.12, 0.02
-"""Distances from the person, relative to their height.
-Far pixels are preferred: near ones may show a shadow, or a hand that was missed."""
-ENOUGH = 5, 2
-"""How many frames must show a pixel from far, or else from near."""
+FAR = 0.12
+"""Relative to the person's height: pixels further from the person than this are preferred.
+Nearer ones may show a shadow, or a hand that was missed."""
+NEAR = 0.02
+"""Relative to the person's height: pixels nearer to the person than this do not count as background."""
+ENOUGH_FAR_FRAMES = 5
+"""If a pixel is far from the person in this many frames, only those are used."""
+ENOUGH_FRAMES = 2
+"""A pixel of the background is known if this many frames show it."""
 STRIP_ROWS = 64
 """The median is taken in strips, to save memory."""
 
@@ -42,8 +46,9 @@ class BoxView:
         return cv2.GaussianBlur(reduce(cv2.max, cv2.split(cv2.absdiff(self.rgb, self.background))), (0, 0), 1)
 
     @cached_property
-    def depth(self) -> Float32[np.ndarray, "_ _"]:
-        return self.person.depth(self.rgb.shape)
+    def bone_distance(self) -> Float32[np.ndarray, "_ _"]:
+        """From the surface of the nearest bone, relative to the person's height; negative inside."""
+        return self.person.bone_distance(self.rgb.shape)
 
 
 def filled_background(frames: Iterable[Sample]) -> Picture:
@@ -63,14 +68,15 @@ def median_background(frames: Iterable[Sample]) -> tuple[Picture, Area]:
     pictures, levels = [], []
     for rgb, distance in frames:
         pictures.append(rgb)
-        levels.append((distance > NEAR).astype(np.uint8) + (distance > FAR))
+        levels.append((distance > NEAR).astype(np.uint8) + (distance > FAR))  # 0 hidden, 1 near, 2 far
     level = np.stack(levels)
-    used = level > ((level == 2).sum(axis=0) >= ENOUGH[0])
+    has_enough_far = (level == 2).sum(axis=0) >= ENOUGH_FAR_FRAMES
+    used = level > has_enough_far  # as a number, the flag asks for level 2 if it is set, and else for at least 1
     strips = (slice(top, top + STRIP_ROWS) for top in range(0, level.shape[1], STRIP_ROWS))
     colours = np.concatenate(
         [_masked_median(np.stack([rgb[rows] for rgb in pictures], axis=-1), used[:, rows]) for rows in strips]
     )
-    return colours, used.sum(axis=0) >= min(ENOUGH[1], len(pictures))
+    return colours, used.sum(axis=0) >= min(ENOUGH_FRAMES, len(pictures))
 
 
 def without_shadows(frames: Sequence[Sample], people: Sequence[Skeleton]) -> Iterator[Sample]:
@@ -83,7 +89,8 @@ def without_shadows(frames: Sequence[Sample], people: Sequence[Skeleton]) -> Ite
     small = np.stack([resized(rgb, (round(size[0] * scale), round(size[1] * scale))) for rgb, _ in frames])
     is_free = np.stack([resized(distance, small.shape[2:0:-1]) > NEAR for _, distance in frames])
     by_brightness = np.argsort(small.sum(axis=-1, dtype=np.int32) * is_free, axis=0, kind="stable")
-    bright = np.take_along_axis(small, by_brightness[None, -min(ENOUGH[0], len(frames)), ..., None], axis=0)[0]
+    rank = min(ENOUGH_FAR_FRAMES, len(frames))  # counted from each pixel's brightest frame
+    bright = np.take_along_axis(small, by_brightness[None, -rank, ..., None], axis=0)[0]
     for (rgb, distance), small_rgb, free, person in zip(frames, small, is_free, people, strict=True):
         dark = (shadows.darkening(small_rgb, bright, blur=1.0) > shadows.FAINTEST) & free
         shadow = resized(grown(ground.at_feet(dark, person.moved(scale, 0)), 2).astype(np.uint8), size) > 0

@@ -44,7 +44,9 @@ def frame_to_box(box: PersonBox, width: int, height: int) -> Float[np.ndarray, "
     A picture of another shape shows its middle.
     """
     scale = max(height, width / ASPECT) / box[2]
-    return np.array([[scale, 0, (width - 1) / 2 - scale * box[0]], [0, scale, (height - 1) / 2 - scale * box[1]]])
+    shift_x = (width - 1) / 2 - scale * box[0]  # takes the centre of the box to that of the picture
+    shift_y = (height - 1) / 2 - scale * box[1]
+    return np.array([[scale, 0, shift_x], [0, scale, shift_y]])
 
 
 def window(box: PersonBox, shape: tuple[int, ...]) -> Box:

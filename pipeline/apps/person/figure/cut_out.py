@@ -30,7 +30,7 @@ STABILIZED = 0.9
 """The share of frames in which the camera shake must be found.
 It is below 1 because a video may begin with black frames."""
 AROUND = 3
-"""So many frames before and after a clip are looked at, too, because poses and boxes are smoothed."""
+"""This many frames before and after a clip are looked at, too, because poses and boxes are smoothed."""
 LOOSE = 0.04
 """Before the outline is known, a person is taken to be this much thicker than their bones, relative to their height."""
 BACKGROUND_FRAMES = 40

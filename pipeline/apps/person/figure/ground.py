@@ -22,9 +22,12 @@ NEAR_FEET = 0.1
 """Relative to the height. A dark area that comes so near to a foot is the shadow of the person."""
 FADING = 16
 """In pixels of a Shadow: a longer one fades out at the border."""
-CONTACT = 0.4, 0.07, 0.018
-"""The soft shadow under a foot: its darkness, and its width and depth as standard deviations, relative to the
-height."""
+CONTACT_DARKNESS = 0.4
+"""The darkness in the middle of the soft shadow under a foot, from 0 to 1."""
+CONTACT_SIGMA_X = 0.07
+"""Relative to the person's height: the standard deviation of that shadow from left to right."""
+CONTACT_SIGMA_Y = 0.018
+"""The same from top to bottom."""
 LIFTED = 0.08
 """Relative to the height: the shadow of a foot that is so far above the other has faded to a third."""
 
@@ -53,10 +56,12 @@ def at_feet(dark: Area, person: Skeleton) -> Area:
 def shaded(background: Picture, filmed: Weight, person: Skeleton) -> Picture:
     """Darkens the background by a Shadow, given from 0 to 1. Where that is faint, each foot gets a soft one."""
     pixels, feet = pixel_centres(filmed.shape), _skeleton_on_ground(person).points[FEET].reshape(2, 2)
+    # Pixels and feet are complex numbers x + iy.
     for x, y in zip(feet.real.mean(axis=1), feet.imag.max(axis=1), strict=True):
         offset = (pixels - complex(x, y)) / HEIGHT
-        spread = (offset.real / CONTACT[1]) ** 2 + (offset.imag / CONTACT[2]) ** 2
-        filmed = np.maximum(filmed, CONTACT[0] * np.exp(-spread / 2 - ((SIZE[1] / 2 - y) / HEIGHT / LIFTED) ** 2))
+        spread = (offset.real / CONTACT_SIGMA_X) ** 2 + (offset.imag / CONTACT_SIGMA_Y) ** 2
+        lift = (SIZE[1] / 2 - y) / HEIGHT / LIFTED  # the shadow of a lifted foot fades
+        filmed = np.maximum(filmed, CONTACT_DARKNESS * np.exp(-spread / 2 - lift**2))
     flags = cv2.INTER_LINEAR | cv2.WARP_INVERSE_MAP
     dark = cv2.warpAffine(filmed.astype(np.float32), _frame_to_ground(person), background.shape[1::-1], flags=flags)
     return cv2.blendLinear(background, np.zeros_like(background), 1 - dark, dark)

@@ -29,14 +29,18 @@ SURVEYED = 30
 """The number of frames in a first look at a video."""
 NEAR_ENDS = 30, 60, 120, 180, 240, 360, 480
 """It also takes the frames at these distances from both ends of a long one, where people walk in and out."""
-JUMP, SPEED = 0.15, 0.05
-"""Relative to the person's height: how far the torso may be from its last place, and how much further with each
-frame."""
+MAX_JUMP = 0.15
+"""Relative to the person's height: how far the torso may be from its last position."""
+MAX_SPEED = 0.05
+"""Relative to the person's height: how much further the torso may be for each frame in between."""
 ALIKE = 0.25
 """The largest mean difference between the logarithms of the colours of the same clothes."""
-AROUND, OUTLIER, SMALLEST_OUTLIER = 30, 2.2, 0.18
-"""A frame is left out if it differs from those AROUND it by OUTLIER times as much as usual, and by at least
-SMALLEST_OUTLIER."""
+NEIGHBOUR_FRAMES = 30
+"""A frame is compared with this many frames before it, and as many after it."""
+OUTLIER_FACTOR = 2.2
+"""A frame is left out if it differs from these neighbours by this many times the median difference."""
+SMALLEST_OUTLIER = 0.18
+"""A frame that differs less than this from its neighbours is never left out."""
 SIZE_COST = 0.2
 """The logarithm of the ratio of two heights counts this much towards ALIKE. Bystanders are mostly further away."""
 PLACE_COST = 0.3
@@ -138,9 +142,10 @@ def _without_outliers(person: Track) -> Track:
     """
     differences = {}
     for t, sighting in person.items():
-        around = {other: person[other] for other in range(t - AROUND, t + AROUND + 1) if other in person}
+        neighbours = range(t - NEIGHBOUR_FRAMES, t + NEIGHBOUR_FRAMES + 1)
+        around = {other: person[other] for other in neighbours if other in person}
         differences[t] = _differences([around, {t: sighting}])[0, 1]
-    limit = max(SMALLEST_OUTLIER, OUTLIER * np.median([*differences.values()]))
+    limit = max(SMALLEST_OUTLIER, OUTLIER_FACTOR * np.median([*differences.values()]))
     return {t: sighting for t, sighting in person.items() if differences[t] <= limit}
 
 
@@ -206,9 +211,8 @@ def _is_too_far(person: Track, other: Track) -> bool:
     for t, sighting in other.items():
         nearest = int(known[np.abs(known - t).argmin()])
         body = person[nearest].body
-        if (
-            np.abs(body.points[torso] - sighting.body.points[torso]).mean()
-            > (JUMP + SPEED * abs(nearest - t)) * body.height
-        ):
+        distance = np.abs(body.points[torso] - sighting.body.points[torso]).mean()  # points are complex numbers
+        allowed = (MAX_JUMP + MAX_SPEED * abs(nearest - t)) * body.height
+        if distance > allowed:
             return True
     return False

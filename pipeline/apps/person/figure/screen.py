@@ -44,7 +44,12 @@ def screen_share(screen: Colour, rgb: np.ndarray) -> np.ndarray:
 
 def choose_screen(colours: UInt8[np.ndarray, "n 3"]) -> Colour:
     """Returns the screen that is least like these colours of a person."""
-    return min(SCREENS, key=lambda screen: round(float((_spill(screen, colours) > SURE[0] * np.ptp(screen)).mean()), 2))
+
+    def share_alike(screen: Colour) -> float:
+        is_alike = _spill(screen, colours) > SURE[0] * np.ptp(screen)
+        return round(float(is_alike.mean()), 2)
+
+    return min(SCREENS, key=share_alike)
 
 
 def _spill(screen: Colour, rgb: np.ndarray) -> np.ndarray:

@@ -66,7 +66,7 @@ JITTER = 1.3
 SOFTNESS = 0.15
 """In radii of a bone: within about this distance, a pixel moves with two bones."""
 CHIN = 0.35
-"""In radii of a bone: the head counts as so much nearer, because the chin is often before the torso."""
+"""In radii of a bone: the head counts as this much nearer, because the chin is often before the torso."""
 NOD = 0.3
 """In radians. A head is turned by at most this. More comes from another view, and not from a tilt."""
 SHORT = 0.04
@@ -86,6 +86,7 @@ Pixels = Complex64[np.ndarray, "h w"]
 @dataclass(frozen=True)
 class Skeleton:
     points: Complex64[np.ndarray, "25"]
+    """In pixels, as x + iy."""
     height: float
     """The height of the person if they stood upright, in pixels."""
 
@@ -106,8 +107,8 @@ class Skeleton:
         nearest = start + along * self._position(pixels).clip(0, 1 + BEYOND[:, None, None])
         return np.abs(pixels - nearest) / np.float32(self.height) - RADIUS[:, None, None]
 
-    def depth(self, shape: tuple[int, ...]) -> Float32[np.ndarray, "_ _"]:
-        """Returns the smallest of the `distances`, for each pixel of a picture."""
+    def bone_distance(self, shape: tuple[int, ...]) -> Float32[np.ndarray, "_ _"]:
+        """Returns each pixel's distance from the nearest bone in a picture of this shape: see `distances`."""
         return enlarged(self.distances(pixel_centres(shape, STEP)).min(axis=0), shape)
 
     def bone_weights(self, pixels: Pixels) -> Float32[np.ndarray, "bones h w"]:

@@ -37,8 +37,8 @@ from pipeline.vision.boxes import Box
 from pipeline.vision.masks import Area, Mask, distance_to
 
 TRIALS = 6
-"""The footage is divided into so many periods. In each, SAM is asked for a first mask in the frame with the most usual
-colours. The surest mask counts."""
+"""The footage is divided into this many periods.
+In each, SAM is asked for a first mask in the frame with the most usual colours. The surest mask counts."""
 
 
 class TrackedPersonCutter:
@@ -135,10 +135,9 @@ class TrackedPersonCutter:
         whole = [t for t in self._samples if self._is_whole(t)] or list(self._samples)
         colours = np.stack([self._skeleton_in_box(t).colours(self._in_box(self._samples[t], t)) for t in whole])
         unusual = skeleton.unusualness(colours) @ skeleton.RADIUS**2
-        trials = [
-            whole[period[unusual[period].argmin()]]
-            for period in np.array_split(range(len(whole)), min(TRIALS, len(whole)))
-        ]
+        periods = np.array_split(range(len(whole)), min(TRIALS, len(whole)))
+        most_usual = [period[unusual[period].argmin()] for period in periods]
+        trials = [whole[n] for n in most_usual]
         outline = import_module(OUTLINE)
         masks = {
             t: outline.first_mask(self._in_box(self._samples[t], t), self._skeleton_in_box(t), self._device)
@@ -208,7 +207,7 @@ class TrackedPersonCutter:
 
     def _body(self, t: int, margin: float) -> Area:
         """Returns where the bones are in the frame. The outline has holes there if something is before the person."""
-        return self._in_frame(self._skeleton_in_box(t).depth(self._cutter.box_size[::-1]) < margin, t)
+        return self._in_frame(self._skeleton_in_box(t).bone_distance(self._cutter.box_size[::-1]) < margin, t)
 
     def _distance(self, person: Area, t: int) -> Float32[np.ndarray, "h w"]:
         """Returns each pixel's distance from the person, relative to the box's height; 0 where the frame is empty."""

@@ -30,20 +30,24 @@ from pipeline.vision.boxes import Box
 from pipeline.vision.masks import Area, Colours, Weight, blend, grown
 from pipeline.vision.warping import Flow, is_inside, sample_at, stays_inside, warped
 
-MOST_REGIONS, SMALLEST_REGION = 10, 150
-"""Only this many regions get a piece, if they have so many pixels."""
+MOST_REGIONS = 10
+"""At most this many regions get a piece: the largest ones."""
+SMALLEST_REGION = 150
+"""In pixels. A smaller region gets no piece."""
 PATCH_COST = 5.0
 """The misfit of patches counts this many times. They always fit better than a piece, but look less real."""
 CARRIED_COST = 0.8
 """The same for the last keyframe, while it is sharp. What stays does not flicker."""
-BLUR_PER_KEYFRAME, BLUR_PER_ZOOM = 0.1, 4.0
-"""Each warp adds blur, and so does zooming in. The sum multiplies the misfit by exp(warp_blur)."""
+BLUR_PER_KEYFRAME = 0.1
+"""Each warp of the last keyframe adds this to its `warp_blur`. The misfit is multiplied by exp(warp_blur)."""
+BLUR_PER_ZOOM = 4.0
+"""Zooming in adds this to `warp_blur`, times the logarithm of the zoom."""
 FLOOR = 30.0
 """In squared levels. Misfits below this are all alike."""
 FRESH_MISFIT = 1500.0
 """In squared levels. From this misfit to twice as much, the enlarged frame replaces the patches of a single frame."""
 COLOUR_SIGMA = 5.0
-"""Real pixels take COLOUR_SHARE of the generated colour, blurred over so many pixels.
+"""Real pixels take COLOUR_SHARE of the generated colour, blurred over this many pixels.
 That hides the seams between references."""
 COLOUR_SHARE = 0.45
 PATCH_PENALTY = 1.8

@@ -11,8 +11,11 @@ from pipeline.apps.place.detail.guides import CLASS_LEVELS, CLASSES, SHAPES, Gui
 from pipeline.apps.place.detail.references import PlaceReferences
 from pipeline.vision.masks import Area, Colours, Weight
 
-KNOWN, UNKNOWN = 0.22, 0.25
-"""A place is unknown above the second misfit, and known again below the first. So detail does not come and go.
+KNOWN_MISFIT = 0.22
+"""An unknown place is known again below this misfit.
+The margin to UNKNOWN_MISFIT keeps detail from coming and going."""
+UNKNOWN_MISFIT = 0.25
+"""A place becomes unknown above this misfit.
 The margin is narrow: CamVid has up to 0.21, and a fast pan 0.27 to 0.42."""
 STRUCTURE = 1.5, 6.0
 """In pixels: the two blurs between which houses and trees show.
@@ -39,9 +42,10 @@ def is_unknown(shown: Guide, wanted: Guide, visible: Weight, *, was_unknown: boo
     of both guides
     """
     real, generated = (_structure(guide[..., SHAPES]) * visible[..., None] for guide in (shown, wanted))
-    of_structure = np.square(real - generated).sum() / (np.square(real).sum() + np.square(generated).sum() + 1)
+    total_structure = np.square(real).sum() + np.square(generated).sum()
+    of_structure = np.square(real - generated).sum() / (total_structure + 1)
     of_classes = (_has_other_class(shown, wanted) * visible).sum() / (visible.sum() + 1)
-    return bool(np.sqrt(of_classes * of_structure) > (KNOWN if was_unknown else UNKNOWN))
+    return bool(np.sqrt(of_classes * of_structure) > (KNOWN_MISFIT if was_unknown else UNKNOWN_MISFIT))
 
 
 def wrong_class(shown: Guide, wanted: Guide, visible: Weight) -> Area:

@@ -28,9 +28,10 @@ KEYFRAME_EVERY = 6
 CHANGED = 900.0
 """In squared levels.
 Where the generated frame differs this much from that of a warped keyframe, the other keyframe is preferred."""
-THIN_CHANGED, ALL_CHANGED = 600.0, 8000.0
-"""In squared levels. Above these differences, patches replace both keyframes.
-The first is for thin things, such as road markings."""
+THIN_CHANGED = 600.0
+"""In squared levels. Where thin things, such as road markings, differ more, patches replace both keyframes."""
+ALL_CHANGED = 8000.0
+"""In squared levels. The same limit for the shapes as a whole."""
 STANDS_OUT = 12.0
 """A thin thing must also change by this many times the texture around it.
 A marking on asphalt does, but no window among windows."""
@@ -130,7 +131,9 @@ def _mix_keyframes(layout: GuideLayout, *sides: tuple[BackgroundKeyframe, Flow, 
         change = blurred(squared_difference(warped(keyframe.layout.shapes, flow), layout.shapes), 1)
         thin_change = blurred(np.square(warped(_thin_contrast(keyframe.layout), flow) - thin), 1)
         errors.append(change / ALL_CHANGED + thin_change / thin_limit + 2 * outside)
-        weights.append(share**2 * np.exp(-2 * log_zoom(flow)) / (1 + blurred(change, 3) / CHANGED + 8 * outside) ** 3)
+        sharpness = np.exp(-2 * log_zoom(flow))  # lower where the keyframe is enlarged
+        penalty = 1 + blurred(change, 3) / CHANGED + 8 * outside  # 1 where the keyframe fits exactly
+        weights.append(share**2 * sharpness / penalty**3)
         pictures.append(warped(keyframe.picture, flow, cv2.INTER_CUBIC).astype(np.float32))
     of_second = weights[1] / (weights[0] + weights[1])
     is_wrong = (1 - of_second) * errors[0] + of_second * errors[1] > 1

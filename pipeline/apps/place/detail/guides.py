@@ -22,9 +22,13 @@ SIDE = 224
 Sizes in this package are in these pixels, unless they are called large."""
 
 Guide = Float32[np.ndarray, "_ _ 11"]
-SHAPES, CLASSES, OBJECTS = slice(0, 3), slice(3, 7), 7
-"""The channels of a guide, in levels of 255.
-The last three are real colours: those of the reference, or of the film so far."""
+SHAPES = slice(0, 3)
+"""The channels of a guide that have the shapes. All channels are in levels of 255."""
+CLASSES = slice(3, 7)
+"""The channels that have the classes."""
+OBJECTS = 7
+"""The channel that marks objects.
+The three after it are real colours: those of the reference, or of the film so far."""
 
 CLASS_LEVELS = 20.0
 """Each class is a random vector of this length."""

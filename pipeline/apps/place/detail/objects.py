@@ -90,7 +90,8 @@ class Outline:
         left, right = self.corners[:, 0].astype(int)
         columns = np.arange(left + 1, right)
         from_middle = 2 * (columns - left) / (right - left) - 1
-        return int(columns[np.argmin(self.area.sum(axis=0)[columns] / self.size[1] + 2 * from_middle**2)])
+        filled_share = self.area.sum(axis=0)[columns] / self.size[1]
+        return int(columns[np.argmin(filled_share + 2 * from_middle**2)])
 
     def split_at_columns(self, cuts: list[float], rgb: Colours) -> list["Outline"]:
         """Returns the segments between these columns. Cars that touch have one outline."""
@@ -242,7 +243,8 @@ def _view_cost(view: ObjectView, outline: Outline, current: ObjectView | None) -
     real, is_kept = view.outline, view is current
     needed = (KEPT_FIT if is_kept else NEW_FIT)[outline.kind]
     zoom = np.log(outline.size / real.size)
-    if abs(zoom[0] - zoom[1]) > np.log(needed.stretch) or zoom.mean() > np.log(MOST_ZOOM):
+    stretch = abs(zoom[0] - zoom[1])  # a logarithm, as the zoom is
+    if stretch > np.log(needed.stretch) or zoom.mean() > np.log(MOST_ZOOM):
         return np.inf
     shared = np.minimum(real.shape, outline.shape)
     overlap = shared.sum() / np.maximum(real.shape, outline.shape).sum()
@@ -250,12 +252,10 @@ def _view_cost(view: ObjectView, outline: Outline, current: ObjectView | None) -
     if overlap < needed.overlap or limbs > needed.limbs:
         return np.inf
     others = [outline.colours, *([current.outline.colours] if current else [])]  # a red car stays red
-    colours = (
-        sum(np.average(np.abs(real.colours - other).mean(axis=-1), weights=shared) for other in others) / COLOUR_LEVELS
-    )
-    # it is seen from another side there
+    differences = [np.abs(real.colours - other).mean(axis=-1) for other in others]
+    colours = sum(np.average(difference, weights=shared) for difference in differences) / COLOUR_LEVELS
+    # In another column of the frame, an object is seen from another side.
     elsewhere = abs(real.corners[:, 0].mean() - outline.corners[:, 0].mean()) / outline.area.shape[1]
     blur = max(zoom.mean(), 0)
-    return float(
-        1 - overlap + colours + 0.4 * (abs(zoom[0] - zoom[1]) + blur + elsewhere) + (0 if is_kept else CHANGE_COST)
-    )
+    change = 0 if is_kept else CHANGE_COST
+    return float(1 - overlap + colours + 0.4 * (stretch + blur + elsewhere) + change)

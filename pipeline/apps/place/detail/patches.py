@@ -14,8 +14,10 @@ from pipeline.apps.place.detail.guides import Guide, squared_difference
 from pipeline.apps.place.detail.references import PlaceReferences
 from pipeline.vision.masks import Area, Colours
 
-PATCH, STEP = 8, 4
-"""The side of a patch, and the distance between two."""
+PATCH = 8
+"""The side of a patch, in pixels of a guide."""
+STEP = 4
+"""The distance between two patches, in pixels of a guide."""
 SEARCH_ROWS = 5
 """A patch is searched this many rows above and below its place. There, things have the right size."""
 COMPONENTS = 31
@@ -124,12 +126,14 @@ class PatchSearch:
     def _subpixel_shifts(self, sources: Sources, codes: np.ndarray) -> np.ndarray:
         """Returns the shift by less than a pixel at the lowest point of a parabola through three costs.
 
-        It joins the parts of a line.
+        The shift joins the segments of a line.
         """
         middle, fractions = self._costs(sources, codes), []
         for step in np.eye(2, 3, dtype=int):
             before, after = self._costs(sources - step, codes), self._costs(sources + step, codes)
-            fractions.append((before - after) / (2 * np.maximum(before + after - 2 * middle, 0) + middle / 2 + 1))
+            curvature = np.maximum(before + after - 2 * middle, 0)
+            # `middle / 2 + 1` shortens the shift of a patch that fits badly, and avoids a division by 0.
+            fractions.append((before - after) / (2 * curvature + middle / 2 + 1))
         return np.column_stack(fractions).clip(-0.5, 0.5)
 
     def _costs(self, sources: Sources, codes: np.ndarray) -> Float32[np.ndarray, " n"]:
