@@ -119,7 +119,9 @@ def mismatch(first: Grey, second: Grey) -> float:
     lit_alike = np.sort(dull, axis=None)[np.searchsorted(np.sort(clear, axis=None), clear)]  # histogram matching
     moved = warped(lit_alike, optical_flow(dull, lit_alike))
     wanted, matched = _detail(dull), _detail(moved)
-    return float(np.mean((wanted - matched) ** 2) / (wanted.var() + matched.var() + NOISE**2))
+    squared_error = np.mean((wanted - matched) ** 2)
+    error_if_unrelated = wanted.var() + matched.var() + NOISE**2
+    return float(squared_error / error_if_unrelated)
 
 
 def _detail(grey: Grey) -> Float32[np.ndarray, "side side"]:

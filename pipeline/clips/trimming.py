@@ -18,8 +18,10 @@ from pipeline.io.images.pixels import Picture
 from pipeline.progress import notice, track
 from pipeline.vision.boxes import Box
 
-BLACK, LIT = 20, 8
-"""A bar has a grey value of at most BLACK. Pixels that are LIT brighter belong to the picture, or to a subtitle."""
+BLACK = 20
+"""A bar has at most this grey value."""
+LIT_LEVELS = 8
+"""Pixels that are more than this many grey levels brighter than a bar belong to the picture, or to a subtitle."""
 LOGO = 0.2
 """A logo may cover this share of the length of a bar."""
 SMALLEST = 0.2
@@ -31,11 +33,14 @@ SAME_BAR = 2
 SMALLER_PICTURE = 0.9
 """An excerpt has bars of its own if they leave less than this share of the picture's area."""
 
-EVEN_PERCENTILES, EVEN_LEVELS = (5, 75), 3
-"""In the outermost row of a bar, these percentiles differ by at most so many grey levels.
-The brightest pixels may be a logo."""
-TEXT_LINES, SMALLEST_TEXT = 12, 3
-"""A subtitle is lower than the height of the frame divided by TEXT_LINES, or than SMALLEST_TEXT pixels."""
+EVEN_PERCENTILES = (5, 75)
+"""The percentiles that show whether the outermost row of a bar is even. The brightest pixels may be a logo."""
+EVEN_LEVELS = 3
+"""In an even row, the EVEN_PERCENTILES differ by at most this many grey levels."""
+TEXT_LINES = 12
+"""The height of a subtitle is less than that of the frame divided by this."""
+SMALLEST_TEXT = 3
+"""In small frames, the limit for the height of a subtitle is this many pixels instead."""
 LIT_ROW = 0.3
 """A row of the picture has more than this share of the lit pixels of the row that has most."""
 THINNEST = 2
@@ -44,8 +49,10 @@ EDGE_ROWS = 3
 """The two sides of an edge are compared at this distance from it."""
 SHARP = 0.85
 """Just inside of a sharp edge, a row has this share of the lit pixels, and of the brightness, of a row further in."""
-ROWS_PER_BLUR, LEAST_BLUR = 200, 2
-"""Scaling blurs an edge by one row for each ROWS_PER_BLUR rows of the frame, and by at least LEAST_BLUR."""
+ROWS_PER_BLUR = 200
+"""Scaling blurs an edge by the height of the frame divided by this."""
+LEAST_BLUR = 2
+"""An edge counts as blurred by at least this many rows."""
 TRACE = 0.6
 """If the brightness behind the blur is below this share of that further in, the edge is the trace of something that
 moves."""
@@ -56,13 +63,16 @@ EMPTY = 8
 CARD = 0.8
 """In a title card, this share of the pixels is pure black or white.
 In the median frame, it must be less than half of that."""
-DEEPEST, SLOWEST = 0.25, 0.3
-"""A fade takes the contrast below the share DEEPEST.
-It ends where the contrast rises by less than SLOWEST of its pace so far."""
+FADE_CONTRAST = 0.25
+"""A fade takes the contrast below this share of the full contrast."""
+SLOWEST_RISE = 0.3
+"""A fade-in ends where the contrast rises by less than this share of its mean rise per frame so far."""
 EARLY_SPREAD = 0.7
 """After a third of a fade, the range of grey values is below this share of that at its end."""
-PURE_BLACK, PURE_WHITE = 4, 251
-"""Grey values up to the first and from the second count for CARD."""
+PURE_BLACK = 4
+"""Grey values up to this count as pure black in a title card."""
+PURE_WHITE = 251
+"""Grey values from this on count as pure white in a title card."""
 
 
 @dataclass(frozen=True)
@@ -156,7 +166,7 @@ def _top_and_bottom_bars(grey: Float[np.ndarray, "h w"], lightest: int) -> tuple
     top, bottom = _top_bar(grey, lightest), _top_bar(grey[::-1], lightest)
     height = top + bottom
     has_single_bar = min(top, bottom) == 0 and height > 0
-    if has_single_bar and np.ptp([grey[: height - 1], grey[::-1][: height - 1]]) <= LIT:
+    if has_single_bar and np.ptp([grey[: height - 1], grey[::-1][: height - 1]]) <= LIT_LEVELS:
         return height, height
     return top, bottom
 
@@ -167,7 +177,7 @@ def _top_bar(grey: Float[np.ndarray, "h w"], lightest: int) -> int:
     Unlike a night sky or a black backdrop, it ends at a straight, sharp edge.
     """
     black = np.median(grey[0])
-    lit = (grey > black + LIT).mean(axis=1)
+    lit = (grey > black + LIT_LEVELS).mean(axis=1)
     is_even = np.ptp(np.percentile(grey[0], EVEN_PERCENTILES)) <= EVEN_LEVELS
     if black > lightest or not is_even or not lit.any():
         return 0
@@ -201,7 +211,9 @@ def _sharp_edge(lit: Float[np.ndarray, " h"]) -> int:
 def _frames_to_keep(thumbnails: list[np.ndarray]) -> Bool[np.ndarray, " t"]:
     """Returns which frames to keep: those that are not empty, no title card, and in no fade."""
     contrast, spread = np.array([(small.std(), np.ptp(small)) for small in thumbnails]).T
-    kept = (spread > EMPTY) & ~_find_fade_ins(contrast, spread) & ~_find_fade_ins(contrast[::-1], spread[::-1])[::-1]
+    fades_in = _find_fade_ins(contrast, spread)
+    fades_out = _find_fade_ins(contrast[::-1], spread[::-1])[::-1]  # played backwards, a fade-out is a fade-in
+    kept = (spread > EMPTY) & ~fades_in & ~fades_out
     plain = np.array([max((small <= PURE_BLACK).mean(), (small >= PURE_WHITE).mean()) for small in thumbnails])
     if kept.any() and np.median(plain[kept]) < CARD / 2:  # otherwise, ordinary frames look like title cards
         kept &= plain < CARD
@@ -216,10 +228,13 @@ def _find_fade_ins(contrast: Float[np.ndarray, " t"], spread: Float[np.ndarray, 
     """
     is_fading = np.zeros(len(contrast), bool)
     for t in range(len(contrast) - 1):
-        if spread[t + 1] > EMPTY and (spread[t] <= EMPTY or t == 0 or contrast[t] <= contrast[t - 1]):
+        is_empty = spread[t] <= EMPTY
+        may_start_rise = is_empty or t == 0 or contrast[t] <= contrast[t - 1]
+        if may_start_rise and spread[t + 1] > EMPTY:
             end = _end_of_rise(contrast, t)
-            is_deep = spread[t] <= EMPTY or contrast[t] < DEEPEST * contrast[end]
-            if end > t + 1 and is_deep and spread[(2 * t + end) // 3] < EARLY_SPREAD * spread[end]:
+            is_deep = is_empty or contrast[t] < FADE_CONTRAST * contrast[end]
+            after_a_third = (2 * t + end) // 3
+            if end > t + 1 and is_deep and spread[after_a_third] < EARLY_SPREAD * spread[end]:
                 is_fading[t:end] = True
     return is_fading
 
@@ -231,7 +246,7 @@ def _end_of_rise(contrast: Float[np.ndarray, " t"], start: int) -> int:
     """
     end = start + 1
     while (pace := (contrast[end] - contrast[start]) / (end - start)) > 0 and end + 1 < len(contrast):
-        if contrast[end + 1 : end + 3].max() - contrast[end] < SLOWEST * pace:
+        if contrast[end + 1 : end + 3].max() - contrast[end] < SLOWEST_RISE * pace:
             break
         end += 1
     return end

@@ -19,11 +19,17 @@ from pipeline.io.video.writing import writing_video
 FILE = "preview.mp4"
 LONG_SIDE = 320
 """Of each picture in the video, in pixels."""
-FRAMES_PER_SECOND, MOST_FRAMES = 4, 48
-"""Reading the maps takes most of the time, so frames are skipped. The video keeps the speed of the clip."""
+FRAMES_PER_SECOND = 4
+"""Frames are skipped to come near this rate, because reading the maps takes most of the time.
+The video keeps the speed of the clip."""
+MOST_FRAMES = 48
+"""In long clips, more frames are skipped, so that the video has at most this many."""
 CRF = 27
 
-THUMBNAIL_SIDE, NUM_THUMBNAILS = 24, 8
+THUMBNAIL_SIDE = 24
+"""The width and height of a grey thumbnail, in pixels."""
+NUM_THUMBNAILS = 8
+"""The number of evenly spaced frames of a clip that get a thumbnail."""
 
 
 @dataclass(frozen=True)

@@ -1,6 +1,6 @@
 """Compares frames by the features of a ResNet-50 that was trained to name what pictures show.
 
-It neither trains nor labels anything here, so that no model is made to please it.
+Neither training nor labelling uses this network, so the score is independent of what the models were fitted to.
 
 network = FrameFeatures("cpu")
 distance(differences(network(fake_frames), network(real_frames)))
@@ -26,6 +26,8 @@ Features = list[Float[Tensor, "_ _ _ _"]]
 
 
 class FrameFeatures:
+    """The network. Calling it with frames returns the output of each layer."""
+
     def __init__(self, device: str) -> None:
         self._network = resnet50(device)
         self._mean = torch.tensor(IMAGENET_MEAN, device=device)[:, None, None]
@@ -61,22 +63,22 @@ def distance(differences: Float64[np.ndarray, "2 layers"]) -> float:
 
 
 class FeatureCloud:
-    """The features of all places in some frames, wherever they are, as in SIFID (Shaham et al. 2019)."""
+    """The features of all positions in some frames, as one unordered set, as in SIFID (Shaham et al. 2019)."""
 
     LAYER = 2
-    """Its features see textures and small parts, such as leaves and windows."""
+    """The features of this layer see textures and small parts, such as leaves and windows."""
 
     def __init__(self) -> None:
-        self._places = list[np.ndarray]()
+        self._at_positions = list[np.ndarray]()
 
     def add(self, features: Features) -> None:
-        self._places.append(features[self.LAYER].movedim(1, -1).flatten(0, 2).cpu().numpy())
+        self._at_positions.append(features[self.LAYER].movedim(1, -1).flatten(0, 2).cpu().numpy())
 
     def distance_to(self, real: "FeatureCloud") -> float | None:
         """Returns the Fréchet distance, divided by the total variance of the real features.
 
-        None if they do not vary.
+        Returns None if the real features do not vary.
         """
-        ours, theirs = (np.concatenate(cloud._places, dtype=np.float64) for cloud in (self, real))
+        ours, theirs = (np.concatenate(cloud._at_positions, dtype=np.float64) for cloud in (self, real))
         variance = float(theirs.var(axis=0, ddof=1).sum())
         return frechet_distance(theirs, ours) / variance if variance else None

@@ -59,6 +59,7 @@ def frechet_distance(real: Float64[np.ndarray, "n d"], fake: Float64[np.ndarray,
     F is the matrix R of a QR decomposition of the samples.
     """
     first, second = (qr((samples - samples.mean(axis=0)) / np.sqrt(len(samples) - 1)).R for samples in (real, fake))
-    total = np.sum((real.mean(axis=0) - fake.mean(axis=0)) ** 2) + np.sum(first**2) + np.sum(second**2)
+    between_means = np.sum((real.mean(axis=0) - fake.mean(axis=0)) ** 2)
+    total = between_means + np.sum(first**2) + np.sum(second**2)  # the sums are the traces of the covariances
     distance = float(total - 2 * svd(first @ second.T, compute_uv=False).sum())
     return distance if distance > 1e-12 * total else 0.0  # less is only rounding

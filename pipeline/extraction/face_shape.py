@@ -48,9 +48,10 @@ def upright(points: Points) -> tuple[Points, Float[np.ndarray, "*faces 4"]]:
 
     The placement is x, y, the logarithm of the size, and the roll.
     """
-    z = points[..., 0] + 1j * points[..., 1]
+    z = points[..., 0] + 1j * points[..., 1]  # points as complex numbers: a product turns and scales them
     centre = z[..., STEADY].mean(axis=-1, keepdims=True)
     size = np.sqrt(np.square(np.abs(z[..., STEADY] - centre)).mean(axis=-1, keepdims=True))
+    # the direction from left to right, added up over both eyes and the line from ear to ear
     roll = np.angle((z[..., [42, 45, 16]] - z[..., [39, 36, 0]]).sum(axis=-1, keepdims=True))
     shape = (z - centre) * np.exp(-1j * roll) * (1 / size)  # dividing by a complex NaN would warn
     placement = np.concatenate([centre.real, centre.imag, np.log(size), roll], axis=-1)
@@ -60,14 +61,16 @@ def upright(points: Points) -> tuple[Points, Float[np.ndarray, "*faces 4"]]:
 def apply_placement(shape: Points, placement: Float[np.ndarray, "*faces 4"]) -> Points:
     """Moves, scales and turns a face to its placement: the opposite of `upright`."""
     x, y, size, roll = np.split(placement, 4, axis=-1)
-    z = (shape[..., 0] + 1j * shape[..., 1]) * np.exp(size + 1j * roll) + x + 1j * y
+    points = shape[..., 0] + 1j * shape[..., 1]  # as complex numbers: a product turns and scales them
+    scale_and_turn = np.exp(size + 1j * roll)
+    z = points * scale_and_turn + x + 1j * y
     return np.stack([z.real, z.imag], axis=-1)
 
 
 def flows(
     points: Float[np.ndarray, "68 2"], others: Float[np.ndarray, "n 68 2"]
 ) -> Float32[np.ndarray, "n grid grid 2"]:
-    """Returns smooth flows from each place in a picture of `points` to the same place in the pictures of `others`.
+    """Returns smooth flows from each position in a picture of `points` to its match in the pictures of `others`.
 
     The skull moves with the face. The border of the picture stays in place, except where the head touches it.
     """
@@ -86,8 +89,9 @@ def _with_skull(points: Points, wide: float = 1.3, high: float = 1.6) -> Float[n
     """Adds an arc from ear to ear, by default over the hair. Its size is in half widths of the face."""
     middle = (points[..., 16:17, :] + points[..., :1, :]) / 2
     half = (points[..., 16:17, :] - points[..., :1, :]) / 2
+    upwards = half[..., ::-1] * (1, -1)  # `half`, turned by a right angle
     angles = np.linspace(0, np.pi, 7)[:, None]
-    arc = middle + wide * np.cos(angles) * half + high * np.sin(angles) * half[..., ::-1] * (1, -1)
+    arc = middle + wide * np.cos(angles) * half + high * np.sin(angles) * upwards
     return np.concatenate([points, arc], axis=-2)
 
 
@@ -114,8 +118,8 @@ def masks(points: Float[np.ndarray, "68 2"], side: int) -> UInt8[np.ndarray, "si
     """Draws the six masks that MASKS describes. All are 0 if the points are NaN."""
     drawn = np.zeros((MASKS, side, side), np.uint8)
     if np.isfinite(points).all():
-        # OpenCV takes sixteenths
-        pixels = np.rint(16 * to_pixels(_with_skull(points.clip(-9, 9), 1.0, 1.25), side)).astype(np.int32)
+        with_forehead = _with_skull(points.clip(-9, 9), wide=1.0, high=1.25)
+        pixels = np.rint(16 * to_pixels(with_forehead, side)).astype(np.int32)  # OpenCV takes sixteenths of a pixel
         around_eyes = [
             cv2.convexHull(np.concatenate([pixels[17:22], pixels[36:42]])),
             cv2.convexHull(pixels[[*range(22, 27), *range(42, 48)]]),

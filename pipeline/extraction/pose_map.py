@@ -15,9 +15,10 @@ from jaxtyping import Float, Float32, UInt8
 from pipeline.io import arrays
 from pipeline.io.keypoints import BODY, FACE, LEFT_HAND, PARTS, RIGHT_HAND
 
-LEAST_SCORE, LEAST_FACE_SCORE = 0.01, 0.1
-"""Keypoints of body and hands, and of faces, are drawn if their score is higher.
-The values are those of NVIDIA's vid2vid."""
+LEAST_SCORE = 0.01
+"""Keypoints of the body and hands are drawn if their score is higher than this, as in NVIDIA's vid2vid."""
+LEAST_FACE_SCORE = 0.1
+"""Keypoints of the face are drawn if their score is higher than this, as in NVIDIA's vid2vid."""
 
 LIMBS = (
     *((1, 8), (1, 2), (2, 3), (3, 4), (1, 5), (5, 6), (6, 7), (8, 9), (9, 10), (10, 11), (8, 12), (12, 13), (13, 14)),

@@ -25,8 +25,10 @@ from pipeline.progress import heartbeat
 
 CONFIDENT = 128
 """Stored optical flow with a lower confidence (0..255) is not used."""
-FAST, SMALL = 1, 5
-"""Blosc's levels of compression."""
+FAST_LEVEL = 1
+"""Blosc's level of compression for writing quickly."""
+SMALL_LEVEL = 5
+"""Blosc's level of compression for small files."""
 
 numcodecs.blosc.use_threads = False  # with threads, the order of the blocks may vary
 
@@ -60,7 +62,7 @@ class Writer:
         self._zip.writestr(entry, content)
 
 
-def compress(frame: np.ndarray, level: int = SMALL) -> bytes:
+def compress(frame: np.ndarray, level: int = SMALL_LEVEL) -> bytes:
     shuffle, typesize = _shuffle(frame.dtype, level)
     codec = Blosc(cname="zstd", clevel=level, shuffle=getattr(Blosc, shuffle.upper()), typesize=typesize)
     return codec.encode(np.ascontiguousarray(frame))
@@ -69,7 +71,7 @@ def compress(frame: np.ndarray, level: int = SMALL) -> bytes:
 def _shuffle(dtype: np.dtype, level: int) -> tuple[str, int]:
     """Returns how Blosc reorders values before it compresses them, and the bytes of a value."""
     # optical flow: with (dx, dy) as one value, it is as small as at the slow level
-    if dtype == np.float16 and level == FAST:
+    if dtype == np.float16 and level == FAST_LEVEL:
         return "bitshuffle", 4
     shuffle = "shuffle" if dtype.itemsize > 1 else "noshuffle"
     return shuffle, dtype.itemsize
@@ -109,7 +111,7 @@ def writing(path: Path, attributes: dict[str, Any], *, fast: bool = False) -> It
     `fast`: compress less, for large frames.
     """
     with ZipFile(path, "w", ZIP_STORED) as archive:
-        writer = Writer(archive, level=FAST if fast else SMALL)
+        writer = Writer(archive, level=FAST_LEVEL if fast else SMALL_LEVEL)
         yield writer
         writer.write_metadata(attributes)
 

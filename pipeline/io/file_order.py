@@ -45,8 +45,10 @@ def find_interleaved_pair(files: list[str]) -> tuple[str, str] | None:
     """
     by_name = sort_by_number(files)
     keys = list(map(_sort_key, _tokenize(by_name)))
+    # the images whose sort key differs from the next one only in its last element
     pairs = [t for t, (a, b) in enumerate(pairwise(keys)) if len(a) > 1 and a[:-1] == b[:-1] and a[-1] != b[-1]]
-    return (by_name[pairs[0]], by_name[pairs[0] + 1]) if 3 * len(pairs) > len(files) else None
+    are_many = 3 * len(pairs) > len(files)
+    return (by_name[pairs[0]], by_name[pairs[0] + 1]) if are_many else None
 
 
 def recording_starts(files: list[str]) -> list[int]:
@@ -128,10 +130,12 @@ def _have_decimals(stems: list[str]) -> bool:
         if "." in stem and (match := re.fullmatch(r"((?:.*[^\d.])?\d+)\.(\d+)(?:[^\d.].*)?", stem)):
             groups.setdefault(match[1], []).append(match[2])
     digits = [decimals for group in groups.values() for decimals in group]
-    if len({*map(len, digits)}) < 2 or any(len(decimals) > 1 and decimals.endswith("0") for decimals in digits):
+    lengths_vary = len({*map(len, digits)}) >= 2
+    if not lengths_vary or any(len(decimals) > 1 and decimals.endswith("0") for decimals in digits):
         return False
     as_decimals = sum(_largest_gap([float(f"0.{decimals}") for decimals in group]) for group in groups.values())
-    return as_decimals <= sum(_largest_gap([float(decimals) for decimals in group]) for group in groups.values())
+    as_integers = sum(_largest_gap([float(decimals) for decimals in group]) for group in groups.values())
+    return as_decimals <= as_integers
 
 
 def _largest_gap(numbers: list[float]) -> float:

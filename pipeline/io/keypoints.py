@@ -14,9 +14,13 @@ PARTS = 24
 HEAD_PARTS = (23, 24)
 
 # Numbers of points of the body. In pairs, the right side of the person comes first.
-NOSE, EYES, EARS = 0, (15, 16), (17, 18)
-NECK, MIDDLE_OF_HIPS = 1, 8
-SHOULDERS, HIPS = (2, 5), (9, 12)
+NOSE = 0
+EYES = (15, 16)
+EARS = (17, 18)
+NECK = 1
+MIDDLE_OF_HIPS = 8
+SHOULDERS = (2, 5)
+HIPS = (9, 12)
 
 COCO_BODY = (0, 16, 15, 18, 17, 5, 2, 6, 3, 7, 4, 12, 9, 13, 10, 14, 11)
 """For each of COCO's 17 keypoints, its number among ours."""

@@ -23,7 +23,8 @@ def has_similar_shape(size: Sequence[int], other: Sequence[int]) -> bool:
 
 def is_turned(size: Sequence[int], clips: Sequence[int]) -> bool:
     """Returns whether only one of these widths and heights is upright. Square clips suit all footage."""
-    return clips[0] != clips[1] and (size[1] > size[0]) != (clips[1] > clips[0])
+    is_upright, clips_are_upright = size[1] > size[0], clips[1] > clips[0]
+    return clips[0] != clips[1] and is_upright != clips_are_upright
 
 
 class Clips(Section):

@@ -18,8 +18,10 @@ COARSE = 2
 
 They are no details: most streets have a bright sky above a dark road.
 """
-SEARCHED, NEIGHBOURS = 4, 16
-"""The nearest frames are searched in so many frequencies along each axis, and so many are then compared in full."""
+SEARCHED_FREQUENCIES = 4
+"""The search for similar frames uses only this many of the lowest frequencies along each axis."""
+CANDIDATES = 16
+"""The search returns at most this many frames for each frame. They are then compared in all frequencies."""
 
 
 def find_originals(clips: Sequence[Row], thumbnails: Sequence[UInt8[np.ndarray, "n side side"]]) -> dict[str, Row]:
@@ -29,21 +31,25 @@ def find_originals(clips: Sequence[Row], thumbnails: Sequence[UInt8[np.ndarray, 
     """
     if not clips:
         return {}
+    # for each thumbnail, the number of its clip
     owners = np.repeat(np.arange(len(clips)), [len(of_clip) for of_clip in thumbnails])
     details, has_contrast = _details(np.concatenate(thumbnails))
     owners, details = owners[has_contrast], details[has_contrast]
     if len(details) < 2:
         return {}
-    searched = details[:, :SEARCHED, :SEARCHED].reshape(len(details), -1)
+    searched = details[:, :SEARCHED_FREQUENCIES, :SEARCHED_FREQUENCIES].reshape(len(details), -1)
     reach = (2 - 2 * SAME) ** 0.5  # the distance of two unit vectors with that correlation
-    _, nearest = KDTree(searched).query(searched, min(NEIGHBOURS, len(details)), distance_upper_bound=reach, eps=1)
+    _, nearest = KDTree(searched).query(searched, min(CANDIDATES, len(details)), distance_upper_bound=reach, eps=1)
     original_of: dict[str, Row] = {}
-    for frame, rank in np.argwhere(nearest < len(details)):
+    is_neighbour = nearest < len(details)  # KDTree marks "no neighbour within reach" with the number of points
+    for frame, rank in np.argwhere(is_neighbour):
         other = nearest[frame, rank]
-        pair = (clips[n] for n in sorted(owners[[frame, other]]))
-        original, copy = sorted(pair, key=lambda clip: clip["split"] != "test")
+        earlier, later = (clips[n] for n in sorted(owners[[frame, other]]))
+        only_later_is_test = later["split"] == "test" and earlier["split"] != "test"
+        original, copy = (later, earlier) if only_later_is_test else (earlier, later)
         if original["sequence"] == copy["sequence"] or np.vdot(details[frame], details[other]) < SAME:
             continue
+        # Of several originals, one in another split wins: test footage in training is worse than a mere repeat.
         if copy["clip"] not in original_of or original["split"] != copy["split"]:
             original_of[copy["clip"]] = original
     return original_of

@@ -16,8 +16,11 @@ from pipeline.io.images.pixels import Picture
 from pipeline.report.frame_pairing import FITS, RULES, Fit, Numbers, Pair, Pairing, frames_at
 
 SIDE = 64
-RUNS, RUN_FRAMES = 4, 16
-"""So many runs of successive fake frames are compared, in grey, at SIDE x SIDE pixels."""
+"""Frames are compared in grey, at SIDE x SIDE pixels."""
+NUM_RUNS = 4
+"""This many runs of successive fake frames are compared, evenly spread over the video."""
+RUN_FRAMES = 16
+"""The number of frames in each run."""
 STEPS = ("2", "3", "4", "0.5")
 """Models skip frames, or double the rate, without saying so in their files."""
 FEWEST_FRAMES = 3
@@ -105,7 +108,7 @@ def describe_pairing(pair: Pair, pairing: Pairing) -> str:
 
 
 def _sampled_frames(count: int) -> Numbers:
-    starts = np.linspace(0, max(0, count - RUN_FRAMES), RUNS, dtype=int)
+    starts = np.linspace(0, max(0, count - RUN_FRAMES), NUM_RUNS, dtype=int)
     return np.unique(starts[:, None] + np.arange(min(count, RUN_FRAMES)))
 
 

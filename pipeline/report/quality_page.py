@@ -25,8 +25,12 @@ from pipeline.io.manifest import Row
 from pipeline.progress import track
 from pipeline.report import lookalikes, page
 
-FLAT_MAP, COPY, COPY_OF_TEST = 2.0, 1.5, 3.0
-"""The fixed scores. With the usual limits, a clip without anybody has 5."""
+FLAT_MAP_SCORE = 2.0
+"""The least score of a clip with a flat map. For comparison: with the usual limits, a clip without anybody has 5."""
+COPY_SCORE = 1.5
+"""The least score of a clip that repeats one of its own split."""
+COPY_OF_TEST_SCORE = 3.0
+"""The least score of a clip that repeats a test clip, but is in another split."""
 PANEL_WIDTH = 220
 """The least width of a wide picture on the page, in pixels."""
 MANY_CLIPS = 1000
@@ -192,10 +196,10 @@ def _row(clip: Row, result: dict[str, Any], original: Row, limits: dict[str, flo
     findings, flat_maps = result["findings"], result.get("flat_maps", [])
     scores = [finding["value"] / limit for name, finding in findings.items() if (limit := limits[name])]
     if flat_maps:
-        scores.append(FLAT_MAP)
+        scores.append(FLAT_MAP_SCORE)
     of_maps = max(scores, default=0.0)
     if original:
-        scores.append(COPY if original["split"] == clip["split"] else COPY_OF_TEST)
+        scores.append(COPY_SCORE if original["split"] == clip["split"] else COPY_OF_TEST_SCORE)
     return {
         **{name: clip[name] for name in ("clip", "split", "num_frames")},
         "score": round(max(scores, default=0.0), 4),

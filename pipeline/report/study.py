@@ -118,7 +118,7 @@ def preferences(votes: pd.DataFrame) -> pd.DataFrame:
 
     `votes` has the methods `a` and `b`, and the `answer`.
     """
-    wins = Counter(
+    wins = Counter(  # of (winner, loser)
         (vote["a"], vote["b"]) if vote["answer"] == "a" else (vote["b"], vote["a"]) for vote in votes.to_dict("records")
     )
     rows: dict[tuple[str, str], dict[str, str | int]] = {}

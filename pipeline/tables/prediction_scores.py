@@ -25,7 +25,10 @@ FRAMES = (1, 5, 10, 30)
 """Which of the predicted frames are scored, if test clips are long enough. 1 is the first after the last seen one."""
 SPACING = 30
 """Frames between the starts of two predictions in a test clip."""
-COPY, MAPS = "copy_last_frame-0", "predicted_maps"
+COPY = "copy_last_frame-0"
+"""The name of the baseline that repeats the last seen frame."""
+MAPS = "predicted_maps"
+"""The name of the method that predicts maps, from which the method vid2vid makes the frames."""
 
 
 def score(

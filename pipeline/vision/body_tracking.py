@@ -43,15 +43,22 @@ BODY_25 |= {29: 21, 30: 24, 31: 19, 32: 22}
 SAME_PERSON = 0.2
 """Regions show the same person if their centres are closer than this, relative to their size."""
 
-HEAD, EYES = slice(0, 11), (5, 2)
+HEAD = slice(0, 11)
+"""MediaPipe's points of the head."""
+EYES = (5, 2)
+"""MediaPipe's points of the right and the left eye."""
 HANDS = ((LEFT_HAND, [15, 17, 19]), (RIGHT_HAND, [16, 18, 20]))
 """Wrist, base of the little finger and base of the index finger."""
 
-HIPS, CIRCLE = 33, 34
-"""Two more points: the middle of the hips, and the top of a circle around the whole person."""
+HIPS = 33
+"""An additional point: the middle of the hips."""
+CIRCLE = 34
+"""An additional point: the top of a circle around the whole person."""
 
-BODY_MARGIN, HAND_MARGIN = 1.25, 2.7
-"""Size of the networks' input regions, relative to a circle around the body, or around the palm."""
+BODY_MARGIN = 1.25
+"""The size of the body network's input region, relative to a circle around the body."""
+HAND_MARGIN = 2.7
+"""The size of the hand network's input region, relative to a circle around the palm."""
 
 
 class People:

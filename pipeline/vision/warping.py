@@ -85,6 +85,7 @@ def apply_homography(points: Float[np.ndarray, "*n 2"], homography: Homography) 
 
 
 def is_inside(points: Points, shape: tuple[int, ...]) -> np.ndarray:
+    """Returns which points lie in a picture, which reaches half a pixel beyond the centres of its outer pixels."""
     x, y = points[..., 0], points[..., 1]
     return (x > -0.5) & (y > -0.5) & (x < shape[1] - 0.5) & (y < shape[0] - 0.5)
 

@@ -21,6 +21,7 @@ MOST_BYTES = 500_000_000
 TABLES = (Path("/proc/net/tcp"), Path("/proc/net/tcp6"))
 """Linux lists each end of a connection here, with its owner."""
 ESTABLISHED, LISTENING = "01", "0A"
+"""States of a connection, as TABLES write them."""
 
 NOT_FRAMED = {"X-Frame-Options": "SAMEORIGIN", "Content-Security-Policy": "frame-ancestors 'self'"}
 
@@ -100,6 +101,7 @@ def _connection_ends() -> list[_ConnectionEnd]:
     IPv6 addresses are cut to their end, which is the IPv4 address that they stand for.
     """
     rows = [line.split() for table in TABLES if table.is_file() for line in table.read_text().splitlines()[1:]]
+    # Columns: 1 local address, 2 remote address, 3 state, 7 user, 9 inode (0 if no process holds the end).
     length = len("0100007F:1072")
     return [
         _ConnectionEnd(row[1][-length:], row[2][-length:], row[3], int(row[7]) if row[9] != "0" else None)

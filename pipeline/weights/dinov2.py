@@ -16,7 +16,8 @@ PATCH = 14
 WIDTH = 384
 """Number of features of each layer."""
 
-DEPTH, HEADS = 12, 6
+NUM_LAYERS = 12
+NUM_HEADS = 6
 
 
 class TransformerLayer(nn.Module):
@@ -27,7 +28,8 @@ class TransformerLayer(nn.Module):
         self.mlp_in, self.mlp_out = nn.Linear(WIDTH, 4 * WIDTH), nn.Linear(4 * WIDTH, WIDTH)
 
     def forward(self, tokens: Float[Tensor, "b n c"]) -> Float[Tensor, "b n c"]:
-        query, key, value = self.attention_in(self.norm1(tokens)).unflatten(-1, (3, HEADS, -1)).movedim((2, 3), (0, 2))
+        projected = self.attention_in(self.norm1(tokens)).unflatten(-1, (3, NUM_HEADS, -1))
+        query, key, value = projected.movedim((2, 3), (0, 2))  # each with the axes batch, head, token, channel
         tokens = tokens + self.attention_out(F.scaled_dot_product_attention(query, key, value).movedim(1, 2).flatten(2))
         return tokens + self.mlp_out(F.gelu(self.mlp_in(self.norm2(tokens))))
 
@@ -40,7 +42,7 @@ class DinoV2(nn.Module):
         self.patch = nn.Conv2d(3, WIDTH, PATCH, stride=PATCH)
         self.first, self.first_position = (nn.Parameter(torch.zeros(1, 1, WIDTH)) for _ in range(2))
         self.positions = nn.Parameter(torch.zeros(1, WIDTH, 37, 37))
-        self.layers = nn.ModuleList(TransformerLayer() for _ in range(DEPTH))
+        self.layers = nn.ModuleList(TransformerLayer() for _ in range(NUM_LAYERS))
         self.norm = nn.LayerNorm(WIDTH, eps=1e-6)
 
     def forward(self, image: Float[Tensor, "b 3 h w"], layers: Sequence[int]) -> Float[Tensor, "b c rows columns"]:
@@ -76,7 +78,7 @@ def _convert_weights(weights: dict[str, Tensor]) -> dict[str, Tensor]:
     for kind in ("weight", "bias"):
         named[f"patch.{kind}"] = weights[f"embeddings.patch_embeddings.projection.{kind}"]
         named[f"norm.{kind}"] = weights[f"layernorm.{kind}"]
-    for number in range(DEPTH):
+    for number in range(NUM_LAYERS):
         old, new = f"encoder.layer.{number}", f"layers.{number}"
         # What each half of a layer adds is scaled. Here, the last weights contain the scale.
         scales = [weights[f"{old}.layer_scale{n}.lambda1"] for n in (1, 2)]

@@ -110,7 +110,8 @@ def _match_by_time(maps: video.Video, footage: video.Video) -> list[int]:
     rates = {maps.frames_per_second, footage.frames_per_second}
     if len(rates) == 1 or abs(own[-1] - wanted[-1]) > SAME_LENGTH / min(rates):
         return []
-    return np.searchsorted((own[1:] + own[:-1]) / 2, wanted).tolist()
+    halfway = (own[1:] + own[:-1]) / 2  # the times at which the next map becomes the nearest
+    return np.searchsorted(halfway, wanted).tolist()
 
 
 def _match_in_order(maps: MapFiles, num_frames: int, footage: str) -> list[int]:

@@ -125,6 +125,7 @@ def _scale_to_frame(rgb: UInt8[np.ndarray, "h w 3"], truth: np.ndarray, path: Pa
 
 def _have_same_shape(a: tuple[int, ...], b: tuple[int, ...]) -> bool:
     """Compares width and height of two images. When one is scaled, its size is rounded to whole pixels."""
+    # If the larger image is scaled to the first side of the smaller, the second sides must differ by under a pixel.
     return a == b or abs(a[0] * b[1] - a[1] * b[0]) < max(a[0], b[0])
 
 

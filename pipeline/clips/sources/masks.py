@@ -43,6 +43,7 @@ def group_by_frame(root: Path, files: list[str], frames: dict[str, str], masks: 
     frame_masks: Masks = {}
     for name, file in masks.items():
         segments = name.split("/")
+        # Each option is (frame, class). The class is one of the folders, or else the text after a separator.
         options = [("/".join(segments[:n] + segments[n + 1 :]), segments[n]) for n in range(len(segments) - 1)]
         options += [(name[:n], name[n + 1 :]) for n in reversed(range(len(name) - 1)) if name[n] in "_-. "]
         if not (known := [(frames[frame], class_) for frame, class_ in options if frame in frames]):
@@ -126,7 +127,8 @@ def _match_tasks_by_order(root: Path, frames: list[str], tasks: list[int]) -> di
     Refuses tasks without gaps, such as 1 to 3: they may be any three frames.
     """
     advice = f"export the project from Label Studio as JSON, too, and put that file into {root}"
-    if tasks[0] != 1 or tasks[-1] > len(frames) or len(tasks) == tasks[-1] < len(frames):
+    could_be_any_frames = len(tasks) == tasks[-1] < len(frames)  # no gaps, and fewer tasks than frames
+    if tasks[0] != 1 or tasks[-1] > len(frames) or could_be_any_frames:
         raise InputError(f"{root}: the names of the masks do not say which frames they belong to: {advice}")
     example = f"task {tasks[-1]} is {frames[tasks[-1] - 1]}"
     notice(f"The tasks of the masks are taken to be the frames in their order: {example}. If that is wrong, {advice}.")

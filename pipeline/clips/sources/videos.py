@@ -119,7 +119,14 @@ def _open_in_single_pass(
 
 
 def rate_to_use(paths: list[Path]) -> float | None:
-    """Returns a value of `frames_per_second` for these videos: None if all have a constant rate of at most FASTEST."""
+    """Returns a value of `frames_per_second` for these videos: the first of some candidates that none of them refuses.
+
+    If all rates are constant, the first candidate is the fastest rate, divided by the smallest whole number that brings
+    it to at most FASTEST. Common rates from 30 down to 10 follow; if a rate varies, also 9 down to 1.
+
+    Returns None if all videos have a constant rate of at most FASTEST, and also if no candidate fits.
+    Videos that cannot be read are ignored.
+    """
     properties = {}
     for path in paths:
         with suppress(BadFootage):
@@ -136,7 +143,7 @@ def rate_to_use(paths: list[Path]) -> float | None:
     for rate in rates:
         with suppress(InputError):
             for path in properties:
-                video.properties(path, rate)
+                video.properties(path, rate)  # raises if the video is too slow for this rate
             return rate
     return None
 

@@ -15,8 +15,10 @@ from pipeline.io import arrays
 TABLE = "metadata.jsonl"
 """From a CSV file, these programs would read an empty caption as NaN, and 007 as a number."""
 CONFIG = "dataset.toml"
-FRAME_STEP, SIZE_STEP = 4, 16
-"""The trainers take 4 n + 1 frames, whose sides are multiples of 16."""
+FRAME_STEP = 4
+"""The trainers take a multiple of this many frames, plus one."""
+SIZE_STEP = 16
+"""The trainers take frames whose sides are multiples of this many pixels."""
 
 
 def write(export: Export, control: str | None) -> list[str]:

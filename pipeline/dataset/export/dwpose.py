@@ -23,8 +23,12 @@ LIMBS = [limb for chain in (*ARMS, *LEGS, *HEAD) for limb in pairwise(chain)]
 BONES = [bone for finger in FINGERS for bone in pairwise(finger)]
 
 LEAST_SCORE = 0.3
-RADIUS, FACE_RADIUS, BONE_WIDTH = 4, 3, 2
-"""In pixels. RADIUS is that of joints and limbs."""
+RADIUS = 4
+"""The radius of a joint, and half the width of a limb, in pixels."""
+FACE_RADIUS = 3
+"""The radius of a point of the face, in pixels."""
+BONE_WIDTH = 2
+"""The width of a bone of the hand, in pixels."""
 LIMB_BRIGHTNESS = 0.6
 BLUE, WHITE = (0, 0, 255), (255, 255, 255)
 

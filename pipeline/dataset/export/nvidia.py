@@ -14,6 +14,7 @@ from pipeline.io import palettes
 PAST_FRAMES = 2
 """A sample has this many frames before those that are generated."""
 SAMPLE_FRAMES = 6
+"""The value of --n_frames_total in the printed command, if a clip is long enough for it."""
 FACE_CROP = 2.5
 """The loader crops a square of this many widths of the landmarks.
 If that exceeds the frame, its sketch is wrong, without an error."""
@@ -38,6 +39,7 @@ class Mode:
 
 
 def write(export: Export, control: str | None) -> list[str]:
+    """Writes the folders for one kind of map. Returns lines for the user: a summary, remarks, and NVIDIA's commands."""
     control = export.control(control, ("segmentation", "pose", "edges"))
     is_face = control == "edges" and "landmarks" in export.clips[0].views()
     clips = export.clips
@@ -72,6 +74,7 @@ def write(export: Export, control: str | None) -> list[str]:
 
 
 def _load_size(side: float) -> int:
+    """Returns the value of --loadSize: the nearest multiple of SIZE_STEP, but at least twice that step."""
     return max(2, round(side / SIZE_STEP)) * SIZE_STEP
 
 
@@ -106,6 +109,7 @@ def _write_pictures(export: Export, control: str) -> Mode:
 
     def write_clip(clip: ExportClip) -> None:
         clip.write_files(export.out, "rgb", clip.with_background())
+        # The maps are stored in the format of frames ("rgb"), but in SPLIT_A/, where the loader looks for its inputs.
         clip.write_files(export.out, "rgb", clip.pictures(control), suffix="A")
 
     export.map_clips(write_clip)
@@ -138,7 +142,7 @@ def _write_faces(export: Export) -> Mode:
     export.map_clips(write_clip)
     remarks = [NUMPY_REMARK]
     if left or top:
-        factor = ceil(10 * crop / min(width, height)) / 10
+        factor = ceil(10 * crop / min(width, height)) / 10  # rounded up to tenths
         advice = f"For real pixels, crop {factor} times as wide: with --task face, that is source.face_enlarge."
         remarks.insert(
             0,
@@ -153,20 +157,21 @@ def _write_poses(export: Export) -> Mode:
     first = export.clips[0]
     width, height = first.row["width"], first.row["height"]
     kinds = first.views().keys() & {"keypoints", "iuv"}
-    reach = width / 2
+    reach = width / 2  # how many pixels must be kept on each side of the middle
     if "keypoints" in kinds:
         seen = (people[people[..., 2] > 0] for clip in export.clips for people in clip.read("keypoints"))
         farthest = max(float(np.abs(points[:, 0] - width / 2).max(initial=0)) for points in seen)
         reach = min(reach, BODY_MARGIN * height + farthest)
     step = STRIP_STEP * height / _load_size(height)  # before the loader scales the frames
-    margin = max(0, ceil(2 * ceil(reach / step) * step - width / 2))
+    reach_in_whole_steps = ceil(reach / step) * step
+    needed_half_width = 2 * reach_in_whole_steps  # the loader keeps only the inner half of each side
+    margin = max(0, ceil(needed_half_width - width / 2))
 
     def write_clip(clip: ExportClip) -> None:
         clip.write_files(export.out, "rgb", clip.with_background(margin), suffix="img")
         if "keypoints" in kinds:
-            shift = np.array([margin, 0, 0], np.float32)
             clip.write_files(
-                export.out, "keypoints", (people + shift * (people[..., 2:] > 0) for people in clip.read("keypoints"))
+                export.out, "keypoints", (_move_right(people, margin) for people in clip.read("keypoints"))
             )
         if "iuv" in kinds:
             clip.write_files(
@@ -184,3 +189,10 @@ def _write_poses(export: Export) -> Mode:
             0, f"The loader keeps only the middle half, so the frames are wider by {margin} pixels on each side."
         )
     return Mode(f"--dataset_mode pose{only} --input_nc {3 * len(kinds)} {size} --no_first_img", tuple(remarks))
+
+
+def _move_right(people: np.ndarray, pixels: int) -> np.ndarray:
+    """Moves the detected keypoints (x, y, score) to the right. Those with a score of 0 stay where they are."""
+    is_detected = people[..., 2:] > 0
+    moved: np.ndarray = people + np.array([pixels, 0, 0], np.float32) * is_detected
+    return moved

@@ -9,15 +9,22 @@ from jaxtyping import Bool, UInt8
 
 from pipeline.io.palettes import Class, Palette, colours
 
-NAME, WHITE = "light line", (255, 255, 255)
+NAME = "light line"
+WHITE = (255, 255, 255)
 
 PIXELS = 240 * 176
-WINDOW, SURROUNDINGS, SHORTEST = 9, 15, 5
-"""Lengths in a frame of PIXELS pixels; they grow with it. Lines are less than half as wide as WINDOW."""
+"""The three lengths below are for frames of up to this many pixels. They grow with the sides of larger frames."""
+WINDOW = 9
+"""The side of the window whose median is the usual grey value, in pixels. Lines are less than half as wide."""
+SURROUNDINGS = 15
+"""The side of the window in which the texture is measured, in pixels: the median difference from the usual grey."""
+SHORTEST = 5
+"""The longer side of a line's bounding box has at least this many pixels."""
 
-CONTRAST, TEXTURE = 22, 0.6
-"""A line is lighter than its window by CONTRAST grey levels, plus TEXTURE times the usual difference in its
-surroundings."""
+LEAST_CONTRAST = 22
+"""On a plain surface, a line is lighter than the usual grey value by more than this many levels."""
+TEXTURE_WEIGHT = 0.6
+"""Each grey level of texture raises the contrast that a line needs by this many levels."""
 
 
 def with_class(palette: Palette) -> Palette:
@@ -30,11 +37,12 @@ def with_class(palette: Palette) -> Palette:
 def find(rgb: UInt8[np.ndarray, "h w 3"]) -> Bool[np.ndarray, "h w"]:
     """Returns the mask of the light lines in a frame."""
     grey = cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY)
-    window, surroundings, shortest = (
-        round(length * max(1, sqrt(grey.size / PIXELS))) | 1 for length in (WINDOW, SURROUNDINGS, SHORTEST)
-    )
+    scale = max(1, sqrt(grey.size / PIXELS))
+    # `| 1` makes a length odd, as medianBlur needs it
+    window, surroundings, shortest = (round(length * scale) | 1 for length in (WINDOW, SURROUNDINGS, SHORTEST))
     usual = cv2.medianBlur(grey, window)
-    is_light = cv2.subtract(grey, usual) > CONTRAST + TEXTURE * cv2.medianBlur(cv2.absdiff(grey, usual), surroundings)
+    texture = cv2.medianBlur(cv2.absdiff(grey, usual), surroundings)
+    is_light = cv2.subtract(grey, usual) > LEAST_CONTRAST + TEXTURE_WEIGHT * texture
     _, piece, sizes, _ = cv2.connectedComponentsWithStats(is_light.view(np.uint8))
     is_long = sizes[:, [cv2.CC_STAT_WIDTH, cv2.CC_STAT_HEIGHT]].max(axis=1) >= shortest
     return np.asarray(is_light & is_long[piece])

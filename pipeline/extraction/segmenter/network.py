@@ -24,8 +24,10 @@ from pipeline.io.palettes import VOID, Palette
 from pipeline.io.torch_files import read_weights
 from pipeline.weights import imagenet
 
-MEAN, DEVIATION = (123.675, 116.28, 103.53), (58.395, 57.12, 57.375)
-"""Mean and standard deviation of the colours of ImageNet (RGB, 0..255). The networks get normalised frames."""
+MEAN = (123.675, 116.28, 103.53)
+"""The mean of the colours of ImageNet (RGB, 0..255). The networks get frames that are normalised with it."""
+DEVIATION = (58.395, 57.12, 57.375)
+"""The standard deviation of the colours of ImageNet (RGB, 0..255)."""
 
 LEVELS = (24, 40, 112, 320)
 """Number of channels of each output of EfficientNet-Lite0."""

@@ -30,9 +30,10 @@ SAM_SIDE = 512
 """Both sides of the frames that SAM sees.
 It was trained with 1024, which gives nearly the same outlines, and takes four times as long."""
 
-UNSURE, SURE = 0.5, 0.8
-"""Objects and masks count if their score is at least SURE.
-Objects with a score between UNSURE and SURE stay unlabelled."""
+UNSURE = 0.5
+"""Objects with a lower score are ignored. Those with a score between this and SURE stay unlabelled."""
+SURE = 0.8
+"""Objects and masks count if their score is at least this."""
 
 POINTS = 5
 """SAM looks for masks around POINTS x POINTS points."""
@@ -89,11 +90,14 @@ class OutlineFinder:
         return list(map(Segment, [NAMES[n] for n in kind[kept]], score[kept].tolist(), _masks(output.pred_masks, size)))
 
     def _unnamed_masks(self, embeddings: list[Tensor], size: Sequence[int]) -> list[Bool[np.ndarray, "h w"]]:
-        places = (torch.arange(POINTS, device=self.device) + 0.5) * SAM_SIDE / POINTS
-        output = self.sam(image_embeddings=embeddings, input_points=torch.cartesian_prod(places, places)[None, :, None])
+        positions = (torch.arange(POINTS, device=self.device) + 0.5) * SAM_SIDE / POINTS
+        grid = torch.cartesian_prod(positions, positions)
+        output = self.sam(image_embeddings=embeddings, input_points=grid[None, :, None])
         score, order = output.iou_scores.flatten().sort(descending=True)
         distinct = list[np.ndarray]()
-        for mask in _masks(output.pred_masks, size)[order[score >= SURE].tolist()]:
+        best_first = order[score >= SURE].tolist()
+        for mask in _masks(output.pred_masks, size)[best_first]:
+            # intersection over union must be below OVERLAP with each better mask
             if mask.any() and all((mask & better).sum() < OVERLAP * (mask | better).sum() for better in distinct):
                 distinct.append(mask)
         return distinct

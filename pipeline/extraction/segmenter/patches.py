@@ -25,13 +25,21 @@ LAYERS = (8, 11)
 
 FEATURES = len(LAYERS) * dinov2.WIDTH
 
-STEPS, BATCH_SIZE, LEARNING_RATE, WEIGHT_DECAY = 600, 512, 0.01, 1.0
-"""For fitting the layer. A batch consists of patches."""
+STEPS = 600
+"""The number of steps in which the layer is fitted."""
+BATCH_SIZE = 512
+"""The number of patches in each step."""
+LEARNING_RATE = 0.01
+"""The peak of the one-cycle schedule."""
+WEIGHT_DECAY = 1.0
 
-CELLS, REACH, OUTLINE = 3, 2, 3e-4
-"""A patch has CELLS x CELLS cells. Outlines are found in windows that reach over REACH cells on each side: in smaller
-ones, labels are wider than what they show; in larger ones, signs and people far away are lost. OUTLINE: smallest
-variance of colours (0..1) that counts."""
+CELLS = 3
+"""A patch has CELLS x CELLS cells."""
+REACH = 2
+"""Outlines are found in windows that reach over this many cells on each side.
+In smaller ones, labels are wider than what they show; in larger ones, signs and people far away are lost."""
+OUTLINE_VARIANCE = 3e-4
+"""The smallest variance of colours (0..1) in a window that counts as an outline."""
 
 
 class PatchFeatures(nn.Module):
@@ -141,7 +149,7 @@ def sharpen(scores: Float[Tensor, "b k rows columns"], image: Float[Tensor, "b 3
     products = torch.stack(
         [_box_blur(colours * colours[:, c, None]) - mean * mean[:, c, None] for c in range(3)], dim=2
     )
-    covariance = products.movedim((1, 2), (-2, -1)) + OUTLINE * torch.eye(3, device=image.device)
+    covariance = products.movedim((1, 2), (-2, -1)) + OUTLINE_VARIANCE * torch.eye(3, device=image.device)
     with_score = torch.stack(
         [_box_blur(scores * colours[:, c, None]) - mean_score * mean[:, c, None] for c in range(3)], dim=-1
     )
@@ -150,9 +158,9 @@ def sharpen(scores: Float[Tensor, "b k rows columns"], image: Float[Tensor, "b 3
     *slopes, offset = (
         F.interpolate(_box_blur(tensors), image.shape[-2:], mode="bilinear") for tensors in (*slope, offset)
     )
-    return _box_blur(
-        offset + sum(slopes[c] * image[:, c, None] for c in range(3)), reach=max(1, image.shape[-1] // size[1] // 2)
-    )
+    pixel_scores = offset + sum(slopes[c] * image[:, c, None] for c in range(3))
+    half_cell = max(1, image.shape[-1] // size[1] // 2)  # in pixels
+    return _box_blur(pixel_scores, reach=half_cell)
 
 
 def _box_blur(values: Float[Tensor, "b c h w"], reach: int = REACH) -> Float[Tensor, "b c h w"]:

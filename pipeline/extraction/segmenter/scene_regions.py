@@ -28,8 +28,10 @@ LARGE = 0.03
 MAJORITY = 0.6
 """A region that fills this share of a mask of SAM 2 gets all of it."""
 
-SMALLEST_REGION, SMALLEST_KIND = 0.003, 0.0003
-"""Smaller regions and kinds of objects are left out. As a share of all pixels."""
+SMALLEST_REGION = 0.003
+"""A region that covers less than this share of all pixels is left out."""
+SMALLEST_KIND = 0.0003
+"""A kind of object that covers less than this share of all pixels is left out."""
 
 LEAST_BACKGROUND = 0.1
 """If less is left around the objects, as around a face that fills the frames, they are divided into regions

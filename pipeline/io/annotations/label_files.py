@@ -40,8 +40,10 @@ NO_TABLE = -1
 MODES = ("1", "L", "I;16", "I;16B", "I", "P", "RGB")
 CHANNELS = ("red", "green", "blue")
 
-MOST_COLOURS, MOST_OBJECTS = 256, 4096
-"""Limits for an image with a colour for each class, and for one with a colour for each object."""
+MOST_COLOURS = 256
+"""An image with a colour for each class has at most this many colours."""
+MOST_OBJECTS = 4096
+"""An image with a colour for each object has at most this many colours."""
 
 PANOPTIC_IDS = {*range(64), VOID}
 """If several channels are used, that of the classes must have such small values. Colours have larger ones."""
@@ -111,8 +113,11 @@ class LabelImages:
         values = [{colour[n] for colour in colours} for n in range(len(CHANNELS))]
         used = [n for n, of_channel in enumerate(values) if of_channel != {0}]
         if len(used) == 1:
-            return CHANNELS[used[0]] if values[used[0]] <= ids and values[used[0]] - {0, VOID} else None
+            only = used[0]
+            has_class = bool(values[only] - {0, VOID})
+            return CHANNELS[only] if has_class and values[only] <= ids else None
         fitting = [n for n in used if values[n] <= ids & PANOPTIC_IDS and len(values[n] - {VOID}) > 1]
+        # for each channel, the number of colours that are 0 in all other channels
         areas = {n: sum(sum(colour) == colour[n] for colour in colours) for n in fitting}
         best = [n for n in fitting if areas[n] == max(areas.values())]
         return CHANNELS[best[0]] if len(best) == 1 else None

@@ -104,10 +104,12 @@ def read_yolo(path: Path, *, confidence_and_track: bool = False) -> list[Annotat
         if not line.strip():
             continue
         with as_input_error(f"{path}: line {number} is not CLASS X Y X Y ..., with fractions of the width and height"):
-            class_id, *points = map(float, line.split())
-            track = int(line.split()[-1]) if len(points) % 2 and line.split()[-1].isdecimal() else None
+            words = line.split()
+            class_id, *points = map(float, words)
+            has_odd_count = len(points) % 2 == 1  # coordinates come in pairs
+            track = int(words[-1]) if has_odd_count and words[-1].isdecimal() else None
             if confidence_and_track:
-                track = None if len(points) % 2 else int(line.split()[-1])
+                track = None if has_odd_count else int(words[-1])
                 points = points[:-1]
             points = points[: len(points) // 2 * 2]
             if not class_id.is_integer() or not all(-1 <= value <= 2 for value in points):

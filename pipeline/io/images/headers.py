@@ -17,8 +17,10 @@ MOST_PIXELS = 2**28
 LOSSY = frozenset({"JPEG", "MPO", "JPEG2000", "WEBP"})
 """Formats and compressions that change the values of pixels a little."""
 
-SUBFILE_TYPE, PREVIEW_OR_MASK = 254, 1 | 4
-"""A tag in TIFF files, and two of its bits."""
+SUBFILE_TYPE = 254
+"""The number of the TIFF tag that says what kind of image a page is."""
+PREVIEW_OR_MASK = 1 | 4
+"""The bits of that tag that mark a preview (1) or a mask (4)."""
 
 Image.MAX_IMAGE_PIXELS = None  # `open_image` checks MOST_PIXELS instead; Pillow would print warnings
 

@@ -26,7 +26,8 @@ RGB = r"(?P<red>\d+)[\s,;]+(?P<green>\d+)[\s,;]+(?P<blue>\d+)"
 COLOUR_LINES = re.compile(rf"(?P<name>.+?)[\s,;]+{RGB}"), re.compile(rf"{RGB}[\s,;]+(?P<name>.+)")
 LINE = re.compile(r"(.+?)\s*:\s*(?:(\d+)\s*,\s*(\d+)\s*,\s*(\d+))?\s*(?::.*)?")
 
-BACKGROUND, BLACK = "background", (0, 0, 0)
+BACKGROUND = "background"
+BLACK = (0, 0, 0)
 THINGS = {"animal", "ball", "bike", "cup", "cyclist", "human", "van", "vehicle"}
 """Classes with these names, and with those of the things in the built-in palettes, can be counted."""
 
@@ -138,7 +139,9 @@ def _parse_labelmap_line(line: str, number: int, path: Path) -> tuple[str, Colou
         raise InputError(
             f"{path}: the line {short_repr(line)} names no class: write NAME:RED,GREEN,BLUE:: with values up to 255"
         )
-    return match[1], (int(match[2]), int(match[3]), int(match[4])) if match[2] else colours.voc_colour(number)
+    name, red, green, blue = match.groups()
+    colour = (int(red), int(green), int(blue)) if red else colours.voc_colour(number)
+    return name, colour
 
 
 def _make_palette(classes: list[tuple[str, Colour]], where: str) -> Palette:

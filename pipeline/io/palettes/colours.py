@@ -43,6 +43,7 @@ def resembling_colours(real: Integer[np.ndarray, "n 3"]) -> list[Colour]:
 
 def voc_colour(index: int) -> Colour:
     """Returns a colour in the table of Pascal VOC. Many programs use it for the ids of any classes."""
+    # The lowest nine bits of the index are dealt to red, green and blue in turn, and fill each from its highest bit.
     red, green, blue = (sum((index >> (3 * n + channel) & 1) << (7 - n) for n in range(3)) for channel in range(3))
     return red, green, blue
 

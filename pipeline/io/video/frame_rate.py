@@ -1,7 +1,8 @@
 """Decides the frame rate of a video, and which of its frames make a video with that constant rate.
 
-The rate is `source.frames_per_second` if that is set: each new frame is then the one nearest in time. Otherwise, it is
-the rate that the file states, if its timestamps agree, or else the rate that they show. `select` is the entry.
+The rate is `source.frames_per_second` if that is set: each new frame is then the one nearest in time. A rate more
+than 1 % above that of the video is refused. Without that setting, the rate is the one that the file states, if the
+timestamps agree with it, or else the one that they show. `select` is the entry.
 """
 
 from dataclasses import dataclass, replace
@@ -24,8 +25,10 @@ Intervals vary a little in all videos, because the files store rounded times.
 TIME_TOLERANCE = 0.001
 """In seconds. If two frames are equally near in time, up to this difference, the earlier one is used."""
 
-GAP_SECONDS, GAP_INTERVALS = 0.5, 3
-"""A gap in the timestamps is longer than both: this time, and this many usual intervals."""
+GAP_SECONDS = 0.5
+"""A gap in the timestamps is longer than this many seconds."""
+GAP_INTERVALS = 3
+"""A gap is also longer than this many usual intervals between frames."""
 
 MAX_REPEATS = 100
 """A video whose frames would be repeated more often than this on average has wrong times."""
@@ -111,13 +114,16 @@ def _resample(path: Path, seconds: list[float], frames_per_second: float, *, rat
     halfway = (np.array(seconds[1:]) + seconds[:-1]) / 2
     nearest = np.searchsorted(halfway, new_times - TIME_TOLERANCE)  # the frame nearest to each new time
     copies = np.bincount(nearest, minlength=len(seconds))
+    slowest = 1 / intervals.max()
+    fastest = min(1 / max(intervals.min(), 1e-9), 999)  # two frames may have the same time
+    repeated, left_out = (copies[copies > 1] - 1).sum(), (copies == 0).sum()
     change = (
-        f"its frame rate varies, {1 / intervals.max():.3g} to {min(1 / max(intervals.min(), 1e-9), 999):.3g} frames/s: "
+        f"its frame rate varies, {slowest:.3g} to {fastest:.3g} frames/s: "
         f"at {frames_per_second:g} frames/s, "
-        f"{(copies[copies > 1] - 1).sum()} frames are repeated and {(copies == 0).sum()} are left out"
+        f"{repeated} frames are repeated and {left_out} are left out"
     )
     is_gap = np.append(intervals > max(GAP_SECONDS, GAP_INTERVALS * median), False)
-    before = np.searchsorted(seconds, new_times, side="right") - 1
+    before = np.searchsorted(seconds, new_times, side="right") - 1  # the last frame up to each new time
     is_far = np.abs(new_times - np.take(seconds, nearest)) > median / 2 + TIME_TOLERANCE
     in_gaps = tuple(np.flatnonzero(is_gap[before] & is_far).tolist())
     if in_gaps:

@@ -24,8 +24,10 @@ Plane = Float32[np.ndarray, "_ _"]
 Hidden = Bool[np.ndarray, "_ _"] | None
 """Where nothing of the footage may stay."""
 
-UNSPECIFIED, BT601 = 2, 6
-"""Numbers of standards in video files (ITU-T H.273)."""
+UNSPECIFIED = 2
+"""The number with which a video file names no colour standard (ITU-T H.273)."""
+BT601 = 6
+"""The number with which a video file names the standard BT.601."""
 
 RED_AND_BLUE = {
     BT709: (0.2126, 0.0722),

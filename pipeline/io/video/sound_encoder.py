@@ -10,8 +10,10 @@ AAC_LAYOUTS = {1: "mono", 2: "stereo", 3: "3.0", 4: "4.0", 5: "5.0", 6: "5.1", 8
 FLAC_LAYOUTS = {1: "mono", 2: "stereo", 3: "3.0", 4: "quad", 5: "5.0(side)", 6: "5.1(side)", 7: "6.1", 8: "7.1"}
 MIN_RATE_FOR_LFE = 22_050
 """In Hz. At lower sample rates, AAC cuts off even the bass of the LFE channel."""
-OPUS_RATE, BITS_PER_CHANNEL = 48_000, 128_000
-"""Per second."""
+OPUS_RATE = 48_000
+"""The sample rate of sound that is encoded with Opus, in samples per second."""
+BITS_PER_CHANNEL = 128_000
+"""The bit rate of each channel, in bits per second."""
 FRAME_SIZE = 1024
 """In samples.
 Encoders get frames of this size, because some decoders give frames that are too short to have distinct times."""

@@ -167,4 +167,7 @@ def _is_truncated_avi(path: Path) -> bool:
 def _duration(stream: Any) -> float:
     """Returns the duration in seconds from Matroska's metadata, or 0 for other containers."""
     written = re.match(r"(\d+):(\d+):(\d+\.?\d*)", stream.metadata.get("DURATION", ""))
-    return int(written[1]) * 3600 + int(written[2]) * 60 + float(written[3]) if written else 0.0
+    if not written:
+        return 0.0
+    hours, minutes, seconds = written.groups()
+    return int(hours) * 3600 + int(minutes) * 60 + float(seconds)

@@ -37,8 +37,10 @@ from pipeline.project.raw_data.sequence_table import SequenceRow
 T = TypeVar("T", bound=params.Source)
 FootageTask = Literal["face", "person", "street", "edges", "depth"]
 
-FEW_COLOURS, FLAT = 32, 0.85
-"""In a picture that looks like labels, FEW_COLOURS colours cover more than the share FLAT of what is not black."""
+FEW_COLOURS = 32
+"""A picture that looks like labels consists mostly of at most this many colours."""
+FEW_COLOURS_SHARE = 0.85
+"""Those colours cover more than this share of the pixels that are not black."""
 
 OTHER_LABELS = re.compile(r"\.(json|xml)$|(^|/)labels/.*\.txt$", re.IGNORECASE)
 
@@ -228,12 +230,15 @@ def _looks_like_labels(rgb: UInt8[np.ndarray, "h w 3"]) -> bool:
 
     A label image has few colours. If it was saved as JPEG, a few still cover most of what is not black.
     """
-    exact = Image.fromarray(rgb).getcolors(FEW_COLOURS)
+    exact = Image.fromarray(rgb).getcolors(FEW_COLOURS)  # None if there are more
     not_black = rgb[rgb.max(axis=-1) > 40]
     coarse_colours = (not_black >> 3) @ np.array([1 << 10, 1 << 5, 1])  # one number, with 5 bits for each channel
     counts = np.sort(np.bincount(coarse_colours))
-    are_few = bool(exact) or counts[-FEW_COLOURS:].sum() > FLAT * counts.sum()
-    return bool(are_few and (rgb[:, 1:] == rgb[:, :-1]).all(axis=-1).mean() > 0.7)  # in grey footage, neighbours differ
+    are_few = bool(exact) or counts[-FEW_COLOURS:].sum() > FEW_COLOURS_SHARE * counts.sum()
+    if not are_few:
+        return False
+    equals_neighbour = (rgb[:, 1:] == rgb[:, :-1]).all(axis=-1)
+    return bool(equals_neighbour.mean() > 0.7)  # in grey footage, neighbours differ
 
 
 def with_face(source: params.Videos | params.Frames, all_params: Params) -> params.FaceForensics:

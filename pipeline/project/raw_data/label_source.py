@@ -198,7 +198,9 @@ def _is_complete(frames: list[str], labels: list[str], paired: int) -> bool:
 
     Each camera of a simulator may drop some, and about equally many.
     """
-    return paired > 0 and len(frames) - paired <= len(frames) // DROPPED + 2 * (len(labels) - paired)
+    frames_without_label = len(frames) - paired
+    labels_without_frame = len(labels) - paired
+    return paired > 0 and frames_without_label <= len(frames) // DROPPED + 2 * labels_without_frame
 
 
 def _file_of_classes(root: Path, files: list[str], labels: list[str], survey: LabelSurvey) -> str:

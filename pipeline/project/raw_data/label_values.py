@@ -22,8 +22,10 @@ DIVISORS = (10_000, 1000, 256, 100)
 """Data sets store class * divisor + number with these."""
 MANY_FILES = 200
 """With more, the progress is shown."""
-SMALL_IDS, MANY_IDS = 64, 5
-"""A channel with MANY_IDS values, all below SMALL_IDS, has classes. Colours have larger values."""
+SMALL_IDS = 64
+"""Values below this look like ids. Colours have larger values."""
+MANY_IDS = 5
+"""A channel with at least this many ids, all below SMALL_IDS, has classes."""
 
 Value = tuple[int, ...]
 """A grey value; or red, green, blue and alpha; or these four and the index in a colour table."""

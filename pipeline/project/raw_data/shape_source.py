@@ -38,7 +38,8 @@ def _find_yolo(root: Path, frames: list[str], all_files: set[str], chosen: Folde
         top, separator, inside = f"/{frame}".rpartition("/images/")
         if separator and (text := f"{top}/labels/{inside.rpartition('.')[0]}.txt"[1:]) in all_files:
             texts[text] = PurePosixPath(top[1:]).parts
-    if len({*map(len, texts.values())}) == 1 and any(_has_outlines(root / text) for text in texts):
+    are_equally_nested = len({*map(len, texts.values())}) == 1
+    if are_equally_nested and any(_has_outlines(root / text) for text in texts):
         if chosen.frames and chosen.labels:
             return FolderLayout(chosen.frames, chosen.labels, "yolo")
         folder = PurePosixPath(*common_pattern([*texts.values()]))

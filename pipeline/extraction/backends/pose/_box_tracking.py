@@ -30,10 +30,12 @@ VISIBLE, IN_FRAME = 3, 4
 
 KEYFRAME_EVERY = 8
 """In frames. The detector then takes about as long as MediaPipe needs for one person."""
-STARTS, CONFIRMS = 0.9, 0.5
-"""The scores with which a box starts a track, and keeps one. The gap keeps people from flickering."""
+START_SCORE = 0.9
+"""A box with at least this score starts a track."""
+CONFIRM_SCORE = 0.5
+"""A box with at least this score keeps a track. The gap to START_SCORE keeps people from flickering."""
 CLOSE_UP = 0.5
-"""If the best box is this large, relative to the frame's shorter side, it needs only the score CONFIRMS to start.
+"""If the best box is this large, relative to the frame's shorter side, it needs only the score CONFIRM_SCORE to start.
 DETR divides its score for a close-up among several boxes."""
 SMALLEST = 0.1
 """The longer side of a box that starts a track, relative to the frame's shorter side. Smaller poses are guesses."""
@@ -159,14 +161,14 @@ def follow_people(frames: Iterable[Frame], detect: Detect) -> Iterator[list[Pers
 
 def _match_boxes(tracks: list[BoxTrack], rgb: Frame, t: int, detected: Float32[np.ndarray, "n 5"]) -> list[BoxTrack]:
     """Confirms the tracks that agree with a box in the keyframe `t`. Returns new tracks for the other boxes."""
-    detected = detected[detected[:, 4] >= CONFIRMS]
+    detected = detected[detected[:, 4] >= CONFIRM_SCORE]
     boxes, scores = detected[:, :4], detected[:, 4]
     present = [track for track in tracks if t in track.bodies]
     overlaps = np.array([_iou(track.bodies[t].corners, box) for track in present for box in boxes])
     overlaps = overlaps.reshape(len(present), len(boxes))
     sizes = np.array([_side(box) for box in boxes]) / min(rgb.shape[:2])
     is_close_up = (sizes >= CLOSE_UP) & (scores == scores.max(initial=0))
-    is_new = is_close_up | ((sizes >= SMALLEST) & (scores >= STARTS))
+    is_new = is_close_up | ((sizes >= SMALLEST) & (scores >= START_SCORE))
     for row, column in zip(*linear_sum_assignment(overlaps, maximize=True), strict=True):
         if overlaps[row, column] >= MIN_OVERLAP:
             present[row].outside[t] = present[row].bodies[t].outside(boxes[column])
