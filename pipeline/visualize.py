@@ -49,7 +49,7 @@ def optical_flow_colours(optical_flow: Float[np.ndarray, "h w 2"], full: int) ->
     return _colours(hue, np.minimum(np.hypot(dx, dy) / full, 1))
 
 
-def full_length(optical_flow: Float[np.ndarray, "h w 2"], confidence: UInt8[np.ndarray, "h w"]) -> int:
+def saturation_length(optical_flow: Float[np.ndarray, "h w 2"], confidence: UInt8[np.ndarray, "h w"]) -> int:
     """Returns the 98th percentile of the lengths of reliable flow, as `full` for `optical_flow_colours`."""
     reliable = optical_flow[confidence >= CONFIDENT].astype(np.float64)
     lengths = np.hypot(reliable[:, 0], reliable[:, 1])

@@ -176,7 +176,7 @@ def _picture(stage: str, folder: Path, t: int, rgb: Picture) -> Picture:
     file = arrays.reading(folder / f"{stage}.zip")
     if stage == "optical_flow":
         flow = file["optical_flow_1"][t]
-        return visualize.optical_flow_colours(flow, visualize.full_length(flow, file["confidence_1"][t]))
+        return visualize.optical_flow_colours(flow, visualize.saturation_length(flow, file["confidence_1"][t]))
     if stage == "instances":
         return visualize.draw_objects(rgb, file["instance"][t])
     if stage == "edges" and "edge" not in file:  # a portrait has only landmarks

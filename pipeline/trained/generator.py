@@ -80,13 +80,13 @@ def _load(folder: Path, name: str, device: str) -> tuple[Any, MapKind]:
     return network.requires_grad_(False), kind
 
 
-def with_more_channels(weight: Tensor, maps: int, added: int) -> Tensor:
-    """Adds channels to each of the `maps` that a first layer sees.
+def with_more_channels(weight: Tensor, num_frames: int, added: int) -> Tensor:
+    """Adds input channels to a first layer, after the maps of each frame that it sees.
 
     Their weights are 0, so they have no influence at first.
     """
-    by_map = rearrange(weight, "out (maps c) h w -> out maps c h w", maps=maps)
-    return F.pad(by_map, (0, 0, 0, 0, 0, added)).flatten(1, 2)
+    by_frame = rearrange(weight, "out (t c) h w -> out t c h w", t=num_frames)
+    return F.pad(by_frame, (0, 0, 0, 0, 0, added)).flatten(1, 2)  # pads the axis c
 
 
 def load_generator_weights(generator: VideoGenerator, path: Path, parameter: str) -> None:
@@ -96,21 +96,24 @@ def load_generator_weights(generator: VideoGenerator, path: Path, parameter: str
     The weights may lack finer scales, which then keep their random weights.
     They may also include the branch that predicts optical flow, even if `generator` has none.
     """
-    own, maps = generator.state_dict(), generator.past_frames + 1
+    own = generator.state_dict()
+    num_frames = generator.past_frames + 1
     path = path / "generator.safetensors" if path.is_dir() else path
     with as_input_error(f"{parameter}: {path} is not a file with weights"):
         weights = load_file(path)
-    if any(".narrow." in name for name in own) and not any(".narrow." in name for name in weights):
+    is_slim = any(".narrow." in name for name in own)
+    predicts_flow = any(".motion." in name for name in own)
+    if is_slim and not any(".narrow." in name for name in weights):
         weights = slim_weights(weights, own)
-    if not any(".motion." in name for name in own):
+    if not predicts_flow:
         weights = {name: weight for name, weight in weights.items() if ".motion." not in name}
     if not any(name.endswith(RUNNING_STATISTICS) for name in own):  # so `norm: paper` takes NVIDIA's weights
         weights = {name: weight for name, weight in weights.items() if not name.endswith(RUNNING_STATISTICS)}
     for name, weight in weights.items():
         expected = own[name].shape if name in own else weight.shape
-        if generator.encoder is not None and len(expected) == 4 and expected[1] == weight.shape[1] + maps * FEATURES:
-            # the maps are followed by the features of the encoder
-            weights[name] = with_more_channels(weight, maps, FEATURES)
+        lacks_encoder_channels = len(expected) == 4 and expected[1] == weight.shape[1] + num_frames * FEATURES
+        if generator.encoder is not None and lacks_encoder_channels:
+            weights[name] = with_more_channels(weight, num_frames, FEATURES)
         elif weight.shape != expected:
             shapes = f"{name} has the shape {tuple(weight.shape)} instead of {tuple(expected)}"
             raise InputError(

@@ -44,7 +44,7 @@ class StoredClip:
     root: Path
     """The folder of the raw files."""
     image_generator: Path
-    """The folder with its weights. It is only read if `synthesize.first_frame` is image_generator."""
+    """The folder of the model for first frames. It is only read if `synthesize.first_frame` is image_generator."""
     real_flow: Path | None
     """The folder with the clip's optical flow, if the generator sees it."""
 
@@ -102,7 +102,7 @@ class Model(ABC):
         return self._translate(video, self.options(seed, face, whole_frame))
 
     def translate_for_writing(self, recording: Recording, options: Options) -> Iterator[np.ndarray]:
-        """Yields frames as `translate` does, but they may be floats in levels of 255 if the footage has over 8 bits."""
+        """Yields frames as `translate` does, but they may be floats from 0 to 255 if the footage has over 8 bits."""
         return self._translate(recording, options)
 
     def options(self, seed: int, face: int | None, whole_frame: bool) -> Options:
@@ -144,7 +144,7 @@ class Model(ABC):
         """Converts the maps of users to the types that the stages store."""
         from pipeline.trained.generate import require_large_enough  # imports torch
 
-        if isinstance(video, Mapping):
+        if isinstance(video, Mapping):  # turns a list of frames for each map into a dict of maps for each frame
             given_names = list(video)
             video = (dict(zip(given_names, frame, strict=True)) for frame in zip(*video.values(), strict=True))
         names = [condition.name for condition in self.kind]

@@ -173,7 +173,7 @@ def _motion_terms(step_input: StepInput, fake: Generated, real: Float[Tensor, "b
     A step with only a first frame skips them: `colours_and_motion` lists their names, and sets them to 0.
     """
     batch = step_input.batch
-    # Before the first frame of a video, any frame will do: the confidence is 0 there.
+    # Before the first frame of a video, a real frame stands in. The confidence is 0 there, so each term must use it.
     real_before = batch.before[:, -1:] if batch.before.shape[1] else batch.real[:, :1]
     fake_before = step_input.carried.frames[:, -1:] if step_input.carried else real_before
     reference, confidence = flatten_time(batch.optical_flow), flatten_time(batch.confidence)

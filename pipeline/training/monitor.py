@@ -23,7 +23,7 @@ from pipeline.io import outputs
 from pipeline.training import diagnostics
 from pipeline.training.batch import Batch
 from pipeline.training.schedule import Schedule, TrainingStep
-from pipeline.visualize import full_length, optical_flow_colours
+from pipeline.visualize import optical_flow_colours, saturation_length
 
 LAST_STEPS = 200
 """How many steps the speed of the training is measured on. With fewer, the time that is left would jump."""
@@ -139,7 +139,7 @@ def preview(batch: Batch, fake: Generated, kind: MapKind, *, warping: bool) -> U
         )
         confidence = (shrink_first_frames(batch.confidence)[:, 0] * 255).byte().numpy()
         # pixels shown in the strongest colours
-        full = full_length(np.concatenate(list(real_flow)), np.concatenate(list(confidence)))
+        full = saturation_length(np.concatenate(list(real_flow)), np.concatenate(list(confidence)))
         rows |= {
             "before blending": tensor_to_frames(shrink_first_frames(fake.raw)),
             "mask": tensor_to_frames(shrink_first_frames(fake.mask).expand(-1, 3, -1, -1) * 2 - 1),

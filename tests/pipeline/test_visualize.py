@@ -14,8 +14,8 @@ def test_optical_flow_scale_ignores_outliers():
     flow = np.zeros((1, 200, 2), np.float16)
     flow[..., 0], flow[0, 0] = 2.5, 90
     confidence = np.full((1, 200), 255, np.uint8)
-    assert visualize.full_length(flow, confidence) == 3
-    assert visualize.full_length(flow, confidence * 0) == 1
+    assert visualize.saturation_length(flow, confidence) == 3
+    assert visualize.saturation_length(flow, confidence * 0) == 1
 
 
 def test_object_has_the_same_colour_in_all_frames():

@@ -15,8 +15,9 @@ MAX_PATCHES = 40
 MIN_SHRINK = 2
 """Patches are at least this many times as large as PATCH. Smaller ones cut a texture into pieces."""
 MAX_CANDIDATES = 12000
-CANDIDATES_A_PIXEL = 10
-"""How many patches are compared: at most, and for each unknown pixel. So a sliver takes little time."""
+"""At most this many known patches are compared."""
+CANDIDATES_PER_PIXEL = 10
+"""At most this many are compared for each unknown pixel, so that a sliver takes little time."""
 MAX_CORRECTION = 10.0
 """In levels: how far a patch is adjusted to what it joins. More would give false colours."""
 GUESS_WEIGHT = 0.05
@@ -24,9 +25,11 @@ GUESS_WEIGHT = 0.05
 ROUGHNESS_WEIGHT = 3.0
 """How much a difference in roughness counts beside one in colour. Without it, flat patches would always win."""
 DISTANCE_COST = 20.0
-"""In squared levels, for each patch side of distance.
-A row counts twice, because scenes change more from top to bottom."""
+"""Is added to the error of a patch, in squared levels, for each patch side that it is away."""
+ROW_COST = 2
+"""A distance in rows counts this many times as much as one in columns: scenes change more from top to bottom."""
 TILE = 24
+"""In pixels: the side of the tiles that `tiled_fill` copies."""
 
 
 def smooth_fill(values: Float32[np.ndarray, "h w c"], weight: np.ndarray) -> Float32[np.ndarray, "h w c"]:
@@ -69,12 +72,10 @@ def _plan_copies(canvas: Colours, unknown: Area, usable: Area, *, shrink: int) -
         return []
     missing = resized(unknown.astype(np.float32), size) > 0
     trusted = resized((~usable).astype(np.float32), size) == 0
-    corners = np.argwhere(_patch_sums(~trusted) == 0)
+    corners = np.argwhere(_patch_sums(~trusted) == 0)  # of all patches that are wholly known
     if len(corners) < PATCH**2:
         return []
-    distances = distance_to(missing)[tuple((corners + PATCH // 2).T)]
-    near_first = np.argsort(distances * np.random.default_rng(0).random(len(corners)), kind="stable")
-    corners = corners[near_first[: min(MAX_CANDIDATES, CANDIDATES_A_PIXEL * missing.sum() + PATCH**2)]]
+    corners = _sample_near(corners, missing)
     features = smooth_fill(resized(_features(canvas), size), trusted)
     windows = sliding_window_view(features, (PATCH, PATCH, 4))
     candidates = windows[corners[:, 0], corners[:, 1], 0].reshape(len(corners), -1)
@@ -85,8 +86,12 @@ def _plan_copies(canvas: Colours, unknown: Area, usable: Area, *, shrink: int) -
         place = _square(target, PATCH)
         weight = np.where(trusted[place], np.float32(1), np.float32(GUESS_WEIGHT))
         weight /= weight.sum()
-        errors = squares @ weight.ravel() - 2 * (candidates @ (weight[..., None] * features[place]).ravel())
-        best = np.argmin(errors + DISTANCE_COST / PATCH * np.hypot(*((corners - target) * (2, 1)).T))
+        # The weighted sum of (candidate - target)^2, without target^2, which is the same for all candidates.
+        weighted_target = (weight[..., None] * features[place]).ravel()
+        errors = squares @ weight.ravel() - 2 * (candidates @ weighted_target)
+        rows, columns = (corners - target).T
+        distances = np.hypot(ROW_COST * rows, columns)
+        best = np.argmin(errors + DISTANCE_COST / PATCH * distances)
         features[place][missing[place]] = candidates[best].reshape(PATCH, PATCH, 4)[missing[place]]
         trusted[place] |= missing[place]
         missing[place] = False
@@ -94,7 +99,17 @@ def _plan_copies(canvas: Colours, unknown: Area, usable: Area, *, shrink: int) -
     return copies
 
 
+def _sample_near(corners: np.ndarray, missing: Area) -> np.ndarray:
+    """Returns a random sample of the patches with these corners, which favours those near the missing pixels."""
+    rows, columns = (corners + PATCH // 2).T
+    distances = distance_to(missing)[rows, columns]
+    order = np.argsort(distances * np.random.default_rng(0).random(len(corners)), kind="stable")
+    count = min(MAX_CANDIDATES, CANDIDATES_PER_PIXEL * missing.sum() + PATCH**2)
+    return corners[order[:count]]
+
+
 def _features(colours: Colours) -> Float32[np.ndarray, "_ _ 4"]:
+    """Returns what patches are compared by: the colours, and the roughness of the green channel."""
     roughness = np.abs(colours - cv2.blur(colours, (5, 5)))[..., 1]
     return np.dstack([colours, ROUGHNESS_WEIGHT * roughness])
 
@@ -107,6 +122,7 @@ def _next_target(missing: Area) -> np.ndarray:
 
 
 def _patch_sums(area: Area) -> np.ndarray:
+    """Counts the pixels of the area in each patch, by its top left corner."""
     sums = cv2.integral(area.astype(np.uint8))
     return sums[PATCH:, PATCH:] - sums[:-PATCH, PATCH:] - sums[PATCH:, :-PATCH] + sums[:-PATCH, :-PATCH]
 
@@ -155,14 +171,15 @@ def tiled_fill(rgb: Picture, hidden: Area) -> Picture:
         errors = cv2.matchTemplate(
             result[near].astype(np.float32), result[own].astype(np.float32), cv2.TM_SQDIFF, mask=weights
         )
-        errors[cv2.matchTemplate(hidden[near].astype(np.float32), np.ones_like(weights), cv2.TM_CCORR) > 0.5] = np.inf
+        num_hidden = cv2.matchTemplate(hidden[near].astype(np.float32), np.ones_like(weights), cv2.TM_CCORR)
+        errors[num_hidden > 0.5] = np.inf  # only what was seen may be copied
         if np.isfinite(errors).any():
             top, left = np.unravel_index(errors.argmin(), errors.shape)
             tile = np.zeros(hidden.shape, np.float32)
             tile[around(y, x, 3)] = 1
             share = cv2.blur(tile[own] * hidden[own], (5, 5))
-            result[own] = cv2.blendLinear(
-                result[near][top:, left:][: len(share), : share.shape[1]].copy(), result[own], share, 1 - share
-            )
+            height, width = share.shape
+            best_tile = result[near][top : top + height, left : left + width].copy()
+            result[own] = cv2.blendLinear(best_tile, result[own], share, 1 - share)
             left_to_fill[around(y, x, 0)] = False
     return result

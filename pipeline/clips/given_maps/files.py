@@ -29,45 +29,47 @@ def find_all_maps(
     files: Sequence[str],
 ) -> dict[str, MapsOfSequences]:
     """Returns all maps that the source has."""
-    words = finding.find_map_names(files) if source.skip_controls else []
+    guessed_names = finding.find_map_names(files) if source.skip_controls else []
     maps = {
-        word: find_map_files(word, source, sequences, root, files)
-        for word in dict.fromkeys([CONTROL, *source.maps, *words])
+        map_name: find_map_files(map_name, source, sequences, root, files)
+        for map_name in dict.fromkeys([CONTROL, *source.maps, *guessed_names])
     }
-    return {word: own for word, own in maps.items() if own or word in source.maps}
+    return {map_name: map_files for map_name, map_files in maps.items() if map_files or map_name in source.maps}
 
 
 def find_map_files(
-    word: str, source: params.Source, sequences: Sequence[SourceSequence], root: Path, files: Sequence[str]
+    map_name: str, source: params.Source, sequences: Sequence[SourceSequence], root: Path, files: Sequence[str]
 ) -> MapsOfSequences:
-    """Returns the files of the map `word`, for each sequence that has it.
+    """Returns the files of the map `map_name`, for each sequence that has it.
 
-    A map without a pattern in `source.maps` is found by this word in its path.
+    A map without a pattern in `source.maps` is found by its name in its path.
     """
-    if word == "depth" and (rendered := [sequence.name for sequence in sequences if "render" in sequence.parameters]):
-        return {name: [] for name in rendered}
+    if map_name == "depth" and (
+        rendered := [sequence.name for sequence in sequences if "render" in sequence.parameters]
+    ):
+        return {name: [] for name in rendered}  # the renderer makes the depth, so there are no files
     footage = {sequence.name: sequence.files[0] for sequence in sequences if sequence.files}
-    listed = video_tables.read(root, files).control_of if word == CONTROL else {}
+    listed = video_tables.read(root, files).control_of if map_name == CONTROL else {}
     from_tables = {name: [listed[file]] for name, file in footage.items() if file in listed}
-    if isinstance(source, params.OwnFiles) and word in source.maps:
-        return from_tables | _find_by_patterns(word, source, footage, files)
-    return finding.find_by_name(word, footage, files) | from_tables
+    if isinstance(source, params.OwnFiles) and map_name in source.maps:
+        return from_tables | _find_by_patterns(map_name, source, footage, files)  # the user's pattern wins over a table
+    return finding.find_by_name(map_name, footage, files) | from_tables  # a table wins over a guess
 
 
 def _find_by_patterns(
-    word: str, source: params.OwnFiles, footage: dict[str, str], files: Sequence[str]
+    map_name: str, source: params.OwnFiles, footage: dict[str, str], files: Sequence[str]
 ) -> MapsOfSequences:
     """Returns the files of a map that has patterns in `source.maps`.
 
     `footage`: the first file of each sequence. Raises InputError if a map could belong to several.
     """
     readable = (file for file in files if file.lower().endswith(MAP_FILES))
-    maps = patterns.group_by_name(patterns.match_maps(readable, source.maps[word], source.footage))
+    maps = patterns.group_by_name(patterns.match_maps(readable, source.maps[map_name], source.footage))
     name_of = patterns.match_footage(footage.values(), source.footage)
-    for name, own in patterns.group_by_name(name_of).items():
-        if name in maps and (same := _clashing_files(own) or _clashing_files(maps[name])):
+    for name, footage_files in patterns.group_by_name(name_of).items():
+        if name in maps and (same := _clashing_files(footage_files) or _clashing_files(maps[name])):
             raise InputError(
-                f"{same[0]} and {same[1]} have the same {{name}}, so the {word} maps cannot be paired: "
+                f"{same[0]} and {same[1]} have the same {{name}}, so the {map_name} maps cannot be paired: "
                 "write {name} for each part of the paths that differs, in source.footage and source.maps"
             )
     return {
@@ -77,5 +79,8 @@ def _find_by_patterns(
 
 def _clashing_files(files: list[str]) -> list[str]:
     """Returns two files that cannot belong to one recording, or none: two videos, or images in two folders."""
-    places = {file if file.lower().endswith(VIDEOS) else file.rpartition("/")[0]: file for file in files}
-    return list(places.values())[:2] if len(places) > 1 else []
+    by_recording = {}
+    for file in files:
+        recording = file if file.lower().endswith(VIDEOS) else file.rpartition("/")[0]
+        by_recording[recording] = file
+    return list(by_recording.values())[:2] if len(by_recording) > 1 else []

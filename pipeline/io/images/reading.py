@@ -69,10 +69,10 @@ class ImageSequence:
         """Returns a frame with all its bits, its alpha channel and its colour profile."""
         with open_image(self._files[t]) as file:
             image = _read_stored(self._files[t], file)
-            is_deep_grey = file.mode[0] in "IF"
-        if image is None:  # for example CMYK, or fractions
+            is_deep_grey = _is_deep_grey(file)
+        if image is None:  # for example CMYK, or floats
             return StoredImage.from_array(next(self.read(range(t, t + 1))))
-        if is_deep_grey:
+        if is_deep_grey:  # `per_level` tells how many of its values make one of the 256 levels
             return replace(image, per_level=self._limits()[1] / 256)
         return image if image.alpha is None or self._any_visible() else replace(image, alpha=None)
 
@@ -83,7 +83,8 @@ def read_layer(
     """Returns the colours of an image, and its opacity if it has an alpha channel."""
     ((rgb, alpha),) = _read_pages([path], (), accurate=True, use_profile=use_profile)
     if rgb.dtype.kind == "u":  # 16 bits have their whole range: a single dark image says nothing about the bits in use
-        return (rgb >> 8 * (rgb.itemsize - 1)).astype(np.uint8), alpha
+        top_byte = rgb >> 8 * (rgb.itemsize - 1)
+        return top_byte.astype(np.uint8), alpha
     return next(read_frames([path])), alpha
 
 
@@ -133,9 +134,13 @@ def _read_stored(path: Path, file: ImageFile.ImageFile) -> StoredImage | None:
         return None if values is None else StoredImage.from_array(values, profile)
     if file.mode[0] == "I":
         return None
-    return StoredImage.from_array(
-        np.asarray(_load_upright(file).convert("RGBA" if file.has_transparency_data else "RGB")), profile
-    )
+    image = _load_upright(file).convert("RGBA" if file.has_transparency_data else "RGB")
+    return StoredImage.from_array(np.asarray(image), profile)
+
+
+def _is_deep_grey(image: Image.Image) -> bool:
+    """Returns whether the image is grey with 16 or 32 bits: Pillow's modes I, I;16 and F."""
+    return image.mode[0] in "IF"
 
 
 def _load_upright(image: Image.Image) -> Image.Image:
@@ -144,7 +149,7 @@ def _load_upright(image: Image.Image) -> Image.Image:
 
 
 def _colours_and_alpha(image: Image.Image) -> ColoursAndAlpha:
-    if image.mode[0] in "IF":  # grey, with 16 or 32 bits
+    if _is_deep_grey(image):
         return np.dstack([np.asarray(image)] * 3), None
     alpha = None
     if image.has_transparency_data:
@@ -158,7 +163,7 @@ def _colours_and_alpha(image: Image.Image) -> ColoursAndAlpha:
 def _black_and_white(files: Sequence[Path], pages: Sequence[int]) -> tuple[float, float]:
     """Returns the values that become black and white: the range of as many bits as the recording uses.
 
-    Cameras write 10, 12, 14 or 16 bits into files of 16 bits. Images with fractions have the range 0 to 1 if all values
+    Cameras write 10, 12, 14 or 16 bits into files of 16 bits. Images of floats have the range 0 to 1 if all values
     are below 16: brighter highlights become white.
     """
     lowest, highest, are_whole = 0.0, 0.0, False
@@ -169,8 +174,11 @@ def _black_and_white(files: Sequence[Path], pages: Sequence[int]) -> tuple[float
             are_whole = values.dtype.kind != "f"
     if lowest < 0:
         return lowest, max(highest, lowest + 1)
+    if highest < 16 and not are_whole:
+        return 0.0, 1.0
     bits = ceil(log2(max(highest, 1)))
-    return 0.0, 1.0 if highest < 16 and not are_whole else 2.0 ** max(8, bits + bits % 2)
+    even_bits = max(8, bits + bits % 2)
+    return 0.0, 2.0**even_bits
 
 
 def _any_visible(files: Sequence[Path], pages: Sequence[int]) -> bool:

@@ -66,6 +66,8 @@ def test_a_first_frame_has_the_same_terms_without_computing_those_of_motion(fold
     step_input = StepInput(*next(batches(folder.windows(p), [1], devices)), None)
     assert step_input.is_only_first_frame(p.generator.past_frames)
     fake = generate(setup.vid2vid_trainer(p, folder.kind, devices).generator, step_input, p)
+    all_on = p.weights.model_copy(update=dict.fromkeys(type(p.weights).model_fields, 1.0))
+    p = p.model_copy(update={"weights": all_on})  # so that optional terms are compared, too
     short = colours_and_motion(step_input, fake, p).generator
     monkeypatch.setattr(StepInput, "is_only_first_frame", lambda *_: False)
     full = colours_and_motion(step_input, fake, p).generator

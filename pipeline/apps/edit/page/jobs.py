@@ -23,8 +23,11 @@ class Priority(IntEnum):
 
     PAINT = 0
     BEFORE_CUTS = 1
+    """Following a thing while the cuts of the footage are not known yet."""
     READING = 2
+    """Finding the cuts, and looking at the keyframes."""
     THING = 3
+    """Following a thing."""
     BACKGROUND = 4
     LOOK = 5
 
@@ -57,7 +60,7 @@ class PageJob:
     def is_done(self) -> bool:
         return not self.is_running and not self.problem
 
-    def check_cancelled(self) -> None:
+    def wait_for_turn(self) -> None:
         """Waits for more urgent work. Raises Cancelled if the result is no longer wanted."""
         while not self.is_cancelled and self._jobs.must_wait(self):
             time.sleep(PAUSE)
@@ -65,10 +68,10 @@ class PageJob:
         if self.is_cancelled:
             raise Cancelled
 
-    def checking(self, items: Iterable[T], total: int | None = None) -> Iterator[T]:
-        """Calls `check_cancelled` before each item. With a total, also counts the progress."""
+    def with_progress(self, items: Iterable[T], total: int | None = None) -> Iterator[T]:
+        """Calls `wait_for_turn` before each item. With a total, also counts the progress."""
         for done, item in enumerate(items, start=1):
-            self.check_cancelled()
+            self.wait_for_turn()
             yield item
             self.progress = done / total if total else self.progress
 

@@ -173,7 +173,9 @@ class ShotLayers:
     def _cancellable_shot(self, job: PageJob) -> Shot:
         """Returns the shot with a reader that lets the job pause or end at each frame."""
         return replace(
-            self.shot, read=lambda frames: job.checking(self.shot.read(frames)), check_cancelled=job.check_cancelled
+            self.shot,
+            read=lambda frames: job.with_progress(self.shot.read(frames)),
+            check_cancelled=job.wait_for_turn,
         )
 
     def _follow_thing(self, thing: MarkedThing) -> FollowedSoFar:
@@ -181,7 +183,7 @@ class ShotLayers:
 
         def follow(job: PageJob) -> MaskTrack:
             track = job.result = MaskTrack(thing.masks, self._cancellable_shot(job), still=thing.settings.still)
-            for done, _ in enumerate(job.checking(track.follow(), len(self.shot.frames))):
+            for done, _ in enumerate(job.with_progress(track.follow(), len(self.shot.frames))):
                 if not done:  # the stored frames come first
                     job.reused = sum(t in track for t in self.shot.frames) / len(self.shot.frames)
                 if (
@@ -265,7 +267,7 @@ class ShotLayers:
             layers = self.edit.layers(fill=self._fill(), look=look, tracks={})
             up_to_look = [layer for layer in layers[: layers.index(look) + 1] if not isinstance(layer, Mattes)]
             drawn = render(up_to_look, shot, shot.frames)
-            for t, frame in zip(shot.frames, job.checking(drawn, len(shot.frames)), strict=True):
+            for t, frame in zip(shot.frames, job.with_progress(drawn, len(shot.frames)), strict=True):
                 # PNG has no loss, which matters because drafts are made of these frames.
                 (folder / "next.png").write_bytes(encode_png(frame.rgb))
                 (folder / "next.png").rename(folder / f"{t}.png")

@@ -10,9 +10,9 @@ from torch.nn import functional as F
 
 from pipeline.apps.vision.sam2.layers import Conv2d, Int8Linear, apply_2d, sequential
 
-STAGES = {96: (8,), 192: (8, 4), 384: (4, 14, 0, 14, 0, 14, 0), 768: (14, 7)}
-"""The channels of each stage, and the side of the attention windows in each of its blocks, in tokens.
-0 means global attention."""
+BLOCK_WINDOWS = {96: (8,), 192: (8, 4), 384: (4, 14, 0, 14, 0, 14, 0), 768: (14, 7)}
+"""For each of Hiera's four resolutions: its channels -> the side of the attention windows in each of its blocks.
+The sides are in tokens. 0 means global attention."""
 
 HEAD_CHANNELS = 96
 
@@ -21,7 +21,9 @@ class ImageEncoder(nn.Module):
     def __init__(self) -> None:
         super().__init__()
         self.backbone = Hiera()
-        self.neck = nn.ModuleDict({"convs": nn.ModuleList(nn.Linear(channels, 256) for channels in reversed(STAGES))})
+        self.neck = nn.ModuleDict(
+            {"convs": nn.ModuleList(nn.Linear(channels, 256) for channels in reversed(BLOCK_WINDOWS))}
+        )
 
     def forward(self, image: Float[Tensor, "h w 3"]) -> list[Float[Tensor, "_ _ 256"]]:
         """Returns the features at strides 4, 8 and 16. Only the last of them gets the FPN's top-down path."""
@@ -39,7 +41,7 @@ class Hiera(nn.Module):
         self.pos_embed_window = nn.Parameter(torch.empty(1, 96, 8, 8))
         self.blocks = nn.ModuleList()
         in_channels = 96
-        for channels, windows in STAGES.items():
+        for channels, windows in BLOCK_WINDOWS.items():
             for window in windows:
                 self.blocks.append(HieraBlock(in_channels, channels, window))
                 in_channels = channels
@@ -91,10 +93,14 @@ class WindowAttention(nn.Module):
         qkv = self.qkv(x)
         # pad to whole windows; the projection of zeros is the bias
         if self.window and (height % self.window or width % self.window):
-            padded = self.qkv.bias.repeat(height + -height % self.window, width + -width % self.window, 1)
+            missing_rows, missing_columns = -height % self.window, -width % self.window
+            padded = self.qkv.bias.repeat(height + missing_rows, width + missing_columns, 1)
             padded[:height, :width] = qkv
             qkv = padded
-        rows, columns = (side // (self.window or side) for side in qkv.shape[:2])
+        if self.window:
+            rows, columns = (side // self.window for side in qkv.shape[:2])
+        else:  # global attention has one window
+            rows = columns = 1
         query, key, value = qkv.chunk(3, dim=2)
         query = apply_2d(self.pool, query)
         window_height = len(query) // rows
@@ -113,7 +119,9 @@ def _partition(x: Float[Tensor, "h w c"], rows: int, columns: int) -> Float[Tens
 
 
 @lru_cache(maxsize=2)
-def _position_embedding(of_image: Tensor, window_features: Tensor, size: tuple[int, int]) -> Float[Tensor, "h w 96"]:
-    stretched = F.interpolate(of_image, size, mode="bicubic")
-    tiled = window_features.tile(size[0] // 8, size[1] // 8)
+def _position_embedding(
+    global_embedding: Tensor, window_embedding: Tensor, size: tuple[int, int]
+) -> Float[Tensor, "h w 96"]:
+    stretched = F.interpolate(global_embedding, size, mode="bicubic")
+    tiled = window_embedding.tile(size[0] // 8, size[1] // 8)
     return rearrange(stretched + tiled, "1 c h w -> h w c").contiguous()

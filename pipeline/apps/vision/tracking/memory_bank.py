@@ -1,4 +1,4 @@
-"""Loads SAM 2, and lets it recognize an object in a window of another frame."""
+"""Loads SAM 2, and lets it recognize an object in a crop of another frame."""
 
 import threading
 from copy import copy
@@ -38,7 +38,7 @@ def _load(device: str) -> Sam2:
 
 @dataclass(frozen=True)
 class Prediction:
-    """What SAM takes for the object in a window."""
+    """What SAM takes for the object in a crop."""
 
     logits: Float[np.ndarray, "h w"]
     object_score: float
@@ -47,15 +47,16 @@ class Prediction:
     """The IoU that SAM expects."""
     features: ImageFeatures
     pointer: Tensor
+    """SAM's object pointer: a vector that describes the object to later frames."""
 
 
 class MemoryBank:
     """What SAM knows of an object: the marked frame, and the latest frames that it was told to remember."""
 
     @torch.inference_mode()
-    def __init__(self, window: Picture, pixels: Bool[np.ndarray, "h w"], device: str) -> None:
+    def __init__(self, crop: Picture, pixels: Bool[np.ndarray, "h w"], device: str) -> None:
         self._model = load(device)
-        features = self._model.encode_image(resized_by_side(window, SIDE, SIDE))
+        features = self._model.encode_image(resized_by_side(crop, SIDE, SIDE))
         mask = torch.from_numpy(resized_by_side(pixels.astype(np.float32), SIDE, SIDE) > 0.5).to(device).float()
         self._marked = self._model.encode_memory(features, mask)
         self._marked_pointer = self._model.object_pointer(features, mask)
@@ -63,10 +64,10 @@ class MemoryBank:
         self._pointers: tuple[Tensor, ...] = ()
 
     @torch.inference_mode()
-    def predict(self, window: Picture) -> Prediction:
-        features = self._model.encode_image(resized_by_side(window, SIDE, SIDE))
+    def predict(self, crop: Picture) -> Prediction:
+        features = self._model.encode_image(resized_by_side(crop, SIDE, SIDE))
         candidates = self._model.track(features, [self._marked, *self._recent], [self._marked_pointer, *self._pointers])
-        best = 1 + int(candidates.iou[1:].argmax())
+        best = 1 + int(candidates.iou[1:].argmax())  # mask 0 is for prompts that allow only one answer
         logits = candidates.logits[best].contiguous().cpu().numpy()
         return Prediction(
             logits, candidates.object_score, float(candidates.iou[best]), features, candidates.object_pointers[best]
@@ -84,6 +85,6 @@ class MemoryBank:
 
 
 def resized_by_side(image: np.ndarray, width: int, height: int) -> np.ndarray:
-    """Resizes one side after the other, because OpenCV averages pixels only if no side grows."""
+    """First shrinks, then enlarges, because OpenCV averages pixels only if no side grows."""
     smaller = cv2.resize(image, (min(width, image.shape[1]), min(height, image.shape[0])), interpolation=cv2.INTER_AREA)
     return cv2.resize(smaller, (width, height), interpolation=cv2.INTER_CUBIC)

@@ -14,3 +14,4 @@ Find = Callable[[UInt8[np.ndarray, "b h w 3"]], Num[np.ndarray, "b h w c"]]
 """It gets the frames of one clip in their order."""
 
 WholeClip = Iterator[Num[np.ndarray, "h w c"]]
+"""The map of each frame of a clip, in their order."""

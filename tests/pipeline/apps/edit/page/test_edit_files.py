@@ -100,7 +100,7 @@ def test_paint_is_followed_outwards_to_the_track_of_the_pipeline():
 def test_only_work_that_is_no_longer_wanted_is_cancelled():
     def endless(job):
         while True:
-            job.check_cancelled()
+            job.wait_for_turn()
             time.sleep(0.001)
 
     jobs = Jobs()
