@@ -95,9 +95,8 @@ class Mannequin:
 
 
 def _length_of_bones(pose: Skeleton) -> float:
-    """Returns the sum of their lengths in the picture, relative to the person's height."""
-    length: float = np.abs(pose.points[END] - pose.points[START]).sum() / pose.height
-    return length
+    """Returns the sum of the lengths of all bones in the picture, relative to the person's height."""
+    return float(np.abs(pose.points[END] - pose.points[START]).sum() / pose.height)
 
 
 def _sample_at(small: np.ndarray, pixels: Complex64[np.ndarray, "_ _"]) -> np.ndarray:

@@ -162,7 +162,7 @@ def tiled_fill(rgb: Picture, hidden: Area) -> Picture:
 
     def mean_distance(corner: list[int]) -> float:
         y, x = corner
-        return distance_to_border[y : y + TILE, x : x + TILE].mean()
+        return float(distance_to_border[y : y + TILE, x : x + TILE].mean())
 
     corners = np.unique(np.argwhere(hidden) // TILE * TILE, axis=0).tolist()
     for y, x in sorted(corners, key=mean_distance):

@@ -28,7 +28,7 @@ def red_is_the_thing(monkeypatch: pytest.MonkeyPatch) -> None:
 
     monkeypatch.setattr(memory_bank.MemoryBank, "__init__", lambda *_: None)
     monkeypatch.setattr(memory_bank.MemoryBank, "predict", predict)
-    monkeypatch.setattr(memory_bank.MemoryBank, "after", lambda memory, _: memory)
+    monkeypatch.setattr(memory_bank.MemoryBank, "with_frame", lambda memory, _: memory)
 
 
 def frame(place: Place) -> np.ndarray:
