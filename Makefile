@@ -15,7 +15,8 @@ help:  ## list the targets
 
 # Without TORCH, the builds of PyTorch that are in .venv stay.
 INSTALLED_TORCH := $(if $(wildcard .venv/lib/*/site-packages/torch-*+cpu.dist-info),cpu,cuda)
-TORCH ?= $(INSTALLED_TORCH)
+# Other values in the environment are ignored: people export TORCH=2.1.0 for other packages.
+TORCH := $(or $(filter cpu cuda,$(TORCH)),$(INSTALLED_TORCH))
 TORCH_INDEX ?= https://download.pytorch.org/whl/cpu
 ifneq ($(TORCH),cpu)
 ifneq ($(TORCH),cuda)

@@ -90,8 +90,8 @@ def make(tmp_path, monkeypatch):
         env = {"UV_DEFAULT_INDEX": f"{address}/pypi", "TORCH_INDEX": f"{address}/cpu"}
         env |= {"PATH": f"{tmp_path}/.venv/bin:{os.environ['PATH']}", "UV_NO_CONFIG": "1", "UV_NO_CACHE": "1"}
 
-        def run(*arguments: str, fails: bool = False) -> str:
-            done = subprocess.run(["make", *arguments], env=env, capture_output=True, text=True)
+        def run(*arguments: str, fails: bool = False, **exported: str) -> str:
+            done = subprocess.run(["make", *arguments], env=env | exported, capture_output=True, text=True)
             assert bool(done.returncode) == fails, done.stderr
             return done.stdout + done.stderr
 
@@ -142,3 +142,8 @@ def test_macos_takes_the_ordinary_builds(make):
 def test_a_wrong_value_gets_one_sentence(make):
     [line] = make("install", "TORCH=gpu", fails=True).splitlines()
     assert 'TORCH must be cpu or cuda, not "gpu"' in line
+
+
+def test_a_version_that_is_exported_for_other_packages_is_ignored(make):
+    make("install", TORCH="2.1.0")
+    assert installed()["torch"] == CUDA["torch"]
