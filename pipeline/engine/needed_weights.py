@@ -6,13 +6,11 @@ from typing import Any
 
 from pipeline import applications, params, weights
 from pipeline.clips.sources import module_name
-from pipeline.engine.stages import STAGES
+from pipeline.engine.stages import STAGES, TRAININGS
 from pipeline.extraction import backends
 from pipeline.params.file import Params
 from pipeline.source_code import read_constant
 from pipeline.weights import hub
-
-TRAININGS = {"train", "train_image_generator", "methods"}
 
 
 def section_names(stages: Collection[str], entry: params.Entry) -> list[str]:

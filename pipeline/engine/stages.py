@@ -6,7 +6,7 @@ The parameters of a function say what the stage needs:
     maps                     the folders of all maps that a generator sees, as Maps
     all_maps                 the same, with the extra maps that a generator does not see
     any name, type params.X  the section X of params.yaml
-    sequence, clip or split      what this call works on
+    sequence, clip or split  what this call works on
     name, given              the name of an extra map, and its raw files: see extra_maps.py
     root                     the folder of the raw files
     task                     the task of the data set: see pipeline/params/tasks.py
@@ -41,6 +41,8 @@ from pipeline.source_code import syntax_tree
 
 SCAN = "scan"
 """The first stage in dvc.yaml. It only lists files for DVC, so it has no results and is not in STAGES."""
+TRAININGS = {"train", "train_image_generator", "methods"}
+"""The stages that train a generator."""
 PAGE = ("index.html",)
 VIDEO_MODEL = ("losses.csv", "networks/generator.json", "networks/generator.safetensors")
 IMAGE_MODEL = ("losses.csv", "networks/image_generator.json", "networks/image_generator.safetensors")

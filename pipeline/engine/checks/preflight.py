@@ -11,8 +11,8 @@ from pipeline import params, paths, weights
 from pipeline.clips import raw_files
 from pipeline.clips.sources import find_sequences
 from pipeline.engine.checks.parallel_training import training_processes, why_not_parallel
-from pipeline.engine.needed_weights import TRAININGS, names_of_weights, section_names, weight_settings
-from pipeline.engine.stages import STAGES, Stage
+from pipeline.engine.needed_weights import names_of_weights, section_names, weight_settings
+from pipeline.engine.stages import STAGES, TRAININGS, Stage
 from pipeline.engine.unused_stages import has_own_model
 from pipeline.errors import InputError
 from pipeline.extraction import backends
