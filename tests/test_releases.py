@@ -89,7 +89,7 @@ def versions_in(project: Path) -> dict[str, int]:
 
 STREETS, EDIT = Stored("0.1.0", "small"), Stored("0.2.0", "edit", "edit")
 PLACE, DRIVE = Stored("0.4.0", "street", "place"), Stored("0.5.0", "drive")
-LABELLED = Stored("0.6.0", "labelled")
+LABELLED, FILM = Stored("0.6.0", "labelled"), Stored("0.7.0", "film")
 STORED = [
     STREETS,
     EDIT,
@@ -104,6 +104,7 @@ STORED = [
     Stored("0.6.0", "cityscapes"),
     Stored("0.6.0", "paired", last_stage="train"),
     Stored("0.6.0", "diffusion", last_stage="dataset"),
+    FILM,
 ]
 
 
@@ -176,6 +177,13 @@ def test_given_depth_keeps_its_range(project):
     file.unlink()
     plan(STAGES["extra_maps"], LABELLED.name, all_params, Store(paths.store())).kind.add_files(folder)
     assert_close(json.loads(file.read_text()), json.loads((LABELLED.folder / file).read_text()), file.as_posix())
+
+
+def test_captions_by_time_keep_their_frames(project):
+    all_params, folder = open_copy(FILM), paths.stage(FILM.name, "clips")
+    (folder / captions.FILE).unlink()
+    plan(STAGES["clips"], FILM.name, all_params, Store(paths.store())).kind.add_files(folder)
+    assert (folder / captions.FILE).read_text() == (FILM.folder / folder / captions.FILE).read_text()
 
 
 @pytest.mark.slow
