@@ -51,4 +51,8 @@ def add(name: str, file: Path) -> None:
 def verify(names: list[str]) -> None:
     """Checks the hashes of files. By default, checks all that have been downloaded."""
     for name in names or [name for name, entry in table().items() if entry.file.is_file()]:
-        print(f"{name}: ok, sha256 {sha256_of(named(name).name)}")
+        entry = named(name)
+        sha256 = sha256_of(entry.name)
+        if mismatch := entry.hash_mismatch(entry.file):
+            raise InputError(f"{entry.file} is not {name}: {mismatch}; {entry.how_to_get_it}")
+        print(f"{name}: ok, sha256 {sha256}")

@@ -43,15 +43,14 @@ def bytes_from_hub(url: str) -> int:
     return 0
 
 
-def from_address(url: str, file: Path, sha256: str) -> None:
-    """Saves the file if its hash begins with `sha256`."""
+def from_address(url: str, file: Path) -> None:
     # Importing torch takes seconds.
     # It is imported by name, because stages that only read weights do not compute with torch.
     torch_hub = import_module("torch.hub")
     socket.setdefaulttimeout(TIMEOUT_SECONDS)
     try:
-        torch_hub.download_url_to_file(url, str(file), hash_prefix=sha256 or None, progress=sys.stderr.isatty())
-    except (OSError, HTTPException, RuntimeError) as error:  # a wrong hash is a RuntimeError
+        torch_hub.download_url_to_file(url, str(file), progress=sys.stderr.isatty())
+    except (OSError, HTTPException) as error:
         raise InputError(f"{url}: {one_line(error)}") from None
 
 

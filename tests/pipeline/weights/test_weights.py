@@ -3,7 +3,9 @@
 import hashlib
 import importlib.util
 import os
+import re
 from collections.abc import Iterator
+from dataclasses import replace
 from functools import partial
 from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -16,6 +18,7 @@ import torchvision
 from pipeline import paths, weights
 from pipeline.errors import InputError
 from pipeline.weights import wheels
+from pipeline.weights.cache_folder import copy_checked
 from pipeline.weights.hub import SITE
 from tests.pipeline.weights import local_hub
 from tests.pipeline.weights.local_hub import COMMIT
@@ -65,7 +68,7 @@ def test_changed_file_is_downloaded_again(entry, capsys):
     assert weights.sha256_of("net") == SHA256
 
 
-@pytest.mark.parametrize(("name", "problem"), [("wrong", "invalid hash value"), ("missing", "HTTP Error 404")])
+@pytest.mark.parametrize(("name", "problem"), [("wrong", "its sha256 is"), ("missing", "HTTP Error 404")])
 def test_failed_download_raises_and_leaves_no_file(entry, name, problem):
     command = f"`vid2vid weights add {name} FILE`$"
     with pytest.raises(InputError, match=rf"^{name}: http.*{problem}.*{command}"):
@@ -211,3 +214,12 @@ def test_table_has_the_urls_of_ptlflow():
 def test_table_has_the_hash_of_a_real_file(shared_data):
     content, entry = (shared_data / "weights/raft-small.pth").read_bytes(), weights.named("princeton-raft_small-things")
     assert (entry.sha256, entry.bytes) == (hashlib.sha256(content).hexdigest(), str(len(content)))
+
+
+def test_a_file_of_detectron2_is_checked_by_the_md5_in_its_name(tmp_path):
+    without_sha256 = [entry for entry in weights.table().values() if not entry.sha256]
+    assert all(re.search(r"/detectron2/.*/model_final_[0-9a-f]{6}\.pkl$", entry.url) for entry in without_sha256)
+    (tmp_path / "file").write_text("abc")  # its MD5 is in RFC 1321
+    assert replace(without_sha256[0], url="model_final_900150.pkl").hash_mismatch(tmp_path / "file") == ""
+    with pytest.raises(InputError, match="its MD5 is 900150983cd24fb0d6963f7d28e17f72, but weights.csv has f10217"):
+        copy_checked(tmp_path / "file", without_sha256[0], "file")
