@@ -2,6 +2,7 @@
 
 import fcntl
 import logging
+import os
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from functools import cache
@@ -11,6 +12,7 @@ from threading import Lock
 from typing import Any
 
 from dvc.config import Config
+from dvc.dirs import site_cache_dir
 from dvc.dvcfile import load_file
 from dvc.exceptions import DvcException
 from dvc.lock import LockError
@@ -35,6 +37,7 @@ class Recorder:
         logging.getLogger("dvc").setLevel(logging.CRITICAL)  # it logs advice, and errors that it also raises
         with _as_input_errors():
             _allow_drives_without_locks()
+            _allow_read_only_system()
             self._repo = Repo(_wait_for_lock=True)
         self._stages_in = cache(lambda file: load_file(self._repo, str(file.absolute())).stages)
         self._unwritten: list[Any] = []
@@ -113,6 +116,14 @@ def _as_input_errors() -> Iterator[None]:
     except DvcException as error:
         cause = f": {one_line(error.__cause__)}" if error.__cause__ else ""
         raise InputError(f"DVC: {error}{cause}") from None
+
+
+def _allow_read_only_system() -> None:
+    """Moves DVC's database of file hashes into the project if its usual folder, in /var/tmp, cannot be written."""
+    folder = Path(site_cache_dir(Config.from_cwd()["core"].get("site_cache_dir"))) / "repo"
+    existing = next(path for path in (folder, *folder.absolute().parents) if path.exists())
+    if not os.access(existing, os.W_OK):
+        os.environ.setdefault("DVC_SITE_CACHE_DIR", str(Path(".dvc/tmp/site-cache").absolute()))
 
 
 def _allow_drives_without_locks() -> None:

@@ -22,6 +22,8 @@ DEFAULT_API_URL = "http://127.0.0.1:4200/api"
 REPORTS_URL = "V2V_REPORTS_URL"
 """Where `make server` serves reports/."""
 
+THIS_MACHINE = ("127.0.0.1", "localhost")
+
 TAG = "vid2vid"
 """All flow runs have it. A server may also have those of other programs."""
 
@@ -43,7 +45,15 @@ QUIET = {
 
 def disable_telemetry() -> None:
     """Applies QUIET to this process. Prefect reads its settings when it is imported."""
-    os.environ.update({**QUIET, **os.environ})
+    os.environ.update({**QUIET, **os.environ, **without_proxy()})
+
+
+def without_proxy() -> dict[str, str]:
+    """Returns the variable that keeps requests to this machine away from a proxy. Empty if none is needed."""
+    proxies = urllib.request.getproxies()
+    if proxies.keys() <= {"no"} or urllib.request.proxy_bypass(THIS_MACHINE[0]):
+        return {}
+    return {"no_proxy": ",".join(filter(None, [proxies.get("no"), *THIS_MACHINE]))}
 
 
 def variables(**more: str) -> dict[str, str]:
@@ -57,7 +67,7 @@ def variables(**more: str) -> dict[str, str]:
     # Otherwise `python -m` would find a folder `models` or `pipeline` of the user's project instead of the installed
     # packages.
     safe_path = {} if Path.cwd() == paths.CHECKOUT else {"PYTHONSAFEPATH": "1"}
-    return {**QUIET, **inherited, "PATH": path, **safe_path, **more}
+    return {**QUIET, **inherited, "PATH": path, **safe_path, **without_proxy(), **more}
 
 
 def api_urls() -> list[str]:
@@ -96,6 +106,7 @@ def url_for_display() -> str:
 
 def server_answers(api_url: str) -> bool:
     """Returns whether a Prefect server runs at this address."""
+    os.environ.update(without_proxy())
     try:
         with urllib.request.urlopen(f"{api_url.rstrip('/')}/health", timeout=3) as response:
             return bool(response.read(10) == b"true")  # another program may use the port

@@ -8,6 +8,7 @@ import asyncio
 import html
 import os
 import re
+import shlex
 import signal
 import socket
 import subprocess
@@ -51,6 +52,8 @@ def serve(port: int, host: str, existing: bool = False, prefix: str = "") -> Non
     url = (os.environ.get(environment.API_URL) or other) if existing else f"http://{HOST}:{port}/api"
     is_in_files = url == (environment.DEFAULT_API_URL if environment.API_URL in os.environ else configured[0])
     reports = os.environ.get(environment.REPORTS_URL) or f"http://{HOST}:{port + 1}/"
+    for_command = ({} if is_in_files else {environment.API_URL: url}) | environment.without_proxy()
+    command = " ".join([*(f"{name}={shlex.quote(value)}" for name, value in for_command.items()), "prefect"])
     os.environ.update(environment.variables(**{environment.API_URL: url, environment.REPORTS_URL: reports}))
     with suppress(KeyboardInterrupt), nullcontext() if existing else _prefect_server(port, host):
         from flows import connection, run_deployments  # they import Prefect, which reads the environment
@@ -63,7 +66,6 @@ def serve(port: int, host: str, existing: bool = False, prefix: str = "") -> Non
             kwargs={"host": host, "port": port + 1, "log_level": "error"},
             daemon=True,
         ).start()
-        command = "prefect" if is_in_files else f"{environment.API_URL}={url} prefect"
         asyncio.run(run_deployments.serve(run_deployments.DeploymentNaming(prefix, is_shared=existing), command))
 
 

@@ -1,5 +1,7 @@
 import asyncio
+import os
 import socket
+import urllib.request
 from unittest.mock import AsyncMock
 
 import httpx
@@ -8,9 +10,10 @@ from prefect.deployments.runner import DeploymentApplyError
 from prefect.runner import Runner
 from ruamel.yaml import YAML
 
-from flows import run_deployments
+from flows import environment, run_deployments
 from pipeline.__main__ import main
 from pipeline.errors import InputError
+from tests.clone import free_port
 from tests.flows.conftest import Server
 from tests.flows.processes import wait_for
 from tests.flows.tiny_project import DATASET, IN_CATALOG
@@ -23,6 +26,15 @@ def test_a_port_in_use_is_an_error() -> None:
         port = taken.getsockname()[1]
         with pytest.raises(SystemExit, match=f"port {port} of 127.0.0.1 cannot be used"):
             main(["server", "--port", str(port)])
+
+
+def test_requests_to_this_machine_avoid_a_proxy(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(os, "environ", {"http_proxy": f"http://127.0.0.1:{free_port()}", "NO_PROXY": "example.org"})
+    assert environment.variables()["no_proxy"] == "example.org,127.0.0.1,localhost"
+    environment.server_answers(f"http://127.0.0.1:{free_port()}/api")
+    assert urllib.request.proxy_bypass("127.0.0.1") and environment.without_proxy() == {}
+    monkeypatch.setattr(os, "environ", {})
+    assert "no_proxy" not in environment.variables()
 
 
 def test_the_watcher_survives_errors_and_prints_each_once(
