@@ -115,12 +115,8 @@ test-all: test test-slow  ## run all checks and all tests
 test-detectron2:  ## run the tests that need detectron2: make test-detectron2 PYTHON=/path/to/python
 	OMP_NUM_THREADS=1 "$(PYTHON)" -m pytest -q -m detectron2
 
-GPU_PACKAGES := torch torchvision timm einops jaxtyping numpy scipy scikit-image pillow opencv-python-headless pandas pyarrow pycocotools pydantic ruamel.yaml safetensors zarr numcodecs av jinja2 huggingface-hub tensorboard tqdm ai-edge-litert pytest
-GPU_MODULES := $(patsubst scikit_image,skimage,$(patsubst pillow,PIL,$(patsubst opencv_%,cv2,$(subst -,_,$(GPU_PACKAGES)))))
-
 gpu-check: $(if $(GIVEN_PYTHON),,install)  ## measure speed on a GPU, then run tests and all stages on it; PYTHON=python3 uses your own Python
-	@$(or $(GIVEN_PYTHON),python) -c "$(foreach module,$(GPU_MODULES),import $(module);)" 2>/dev/null \
-		|| { echo "error: packages are missing: $(or $(GIVEN_PYTHON),python) -m pip install $(GPU_PACKAGES)"; exit 1; }
+	@$(or $(GIVEN_PYTHON),python) tests/missing_packages.py
 	@$(or $(GIVEN_PYTHON),python) -m benchmarks.gpu_check
 	@$(or $(GIVEN_PYTHON),python) -m pytest -q --noconftest tests/test_gpu.py
 

@@ -104,9 +104,12 @@ def cells(build: Callable[[], Callable[[], object]], frames: int) -> tuple[str, 
     `build` returns the function to time, which makes `frames` frames.
     """
     try:
-        if torch.cuda.is_available():
+        step = build()
+        if torch.cuda.is_available():  # for each new shape, cuDNN's autotuning takes all memory that is free
+            step()
+            step()  # the first call of a training step has other shapes
             torch.cuda.reset_peak_memory_stats()
-        seconds = median_seconds({"": build()}, 3)[""]
+        seconds = median_seconds({"": step}, 3)[""]
     except Exception as error:
         if not is_out_of_memory(error):
             raise

@@ -5,9 +5,9 @@ Without `fake_gpu`, only a GPU would show these mistakes.
 
 import ast
 import json
-import re
 import subprocess
 import sys
+from importlib.metadata import packages_distributions
 from typing import Any
 
 import pytest
@@ -16,6 +16,7 @@ from pipeline import fingerprint, source_code
 from pipeline.engine.stages import STAGES
 from pipeline.extraction import backends
 from pipeline.params.file import load
+from tests import missing_packages
 from tests.conftest import REPOSITORY
 from tests.gpu_cases import CASES, NOT_COVERED
 
@@ -47,13 +48,18 @@ def test_each_stage_and_backend_that_takes_a_device_has_a_case_or_a_reason():
 
 
 def test_gpu_check_asks_for_the_packages_that_the_stages_import():
-    recipe = subprocess.check_output(["make", "--dry-run", "gpu-check", "PYTHON=python3"], cwd=REPOSITORY, text=True)
     imported = set()
-    for module in fingerprint.reached_modules(*(stage.module for stage in STAGES.values())):
+    roots = ["pipeline.engine.trial.command", "pipeline.project.create", *(stage.module for stage in STAGES.values())]
+    for module in fingerprint.reached_modules(*roots):
         for node in source_code.syntax_tree(module).body:
             if isinstance(node, ast.Import | ast.ImportFrom):
                 imported.add(getattr(node, "module", node.names[0].name).partition(".")[0])
-    assert imported - {*sys.stdlib_module_names, "pipeline", "models"} <= set(re.findall(r"import (\w+)", recipe))
+    asked, packages_of = set(map(missing_packages.normalize, missing_packages.needed())), packages_distributions()
+    for name in imported - {*sys.stdlib_module_names, "pipeline", "models", "dask", "distributed"}:  # Dask is optional
+        assert asked & set(map(missing_packages.normalize, packages_of[name])), name
+    without_packages = subprocess.run([sys.executable, "-S", missing_packages.__file__], capture_output=True, text=True)
+    assert without_packages.returncode == 1
+    assert {"psutil", "transformers"} <= set(without_packages.stderr.split())
 
 
 @pytest.mark.slow

@@ -104,10 +104,11 @@ class Rehearsal:
         """Takes the chosen steps of the phase. Then times others, because the first of each shape are slower."""
         devices, schedule = self.state.devices, self.windows.schedule
         first = [0, *schedule.ends][phase] + 1
-        if torch.cuda.is_initialized():  # type: ignore[no-untyped-call]
-            torch.cuda.reset_peak_memory_stats()
         chosen = chosen_steps(schedule, first, self.p.group_strides)
         self._time_steps(chosen)
+        if devices.device.type == "cuda":  # for each new shape, cuDNN's autotuning takes all memory that is free
+            torch.cuda.reset_peak_memory_stats()
+            self._time_steps(chosen)
         for count in (min(len(chosen), MEASURE_EVERY - 1), MEASURE_EVERY - 1):
             cost = self._time_steps(range(first, first + count))
             if devices.any(cost.seconds > SHORTEST_TIMING):
