@@ -22,6 +22,9 @@ from pipeline.clips.sources.source_footage import Bars, Footage, SourceFrame, fi
 from pipeline.clips.sources.source_sequence import SourceSequence
 from pipeline.io.video.files import VIDEOS
 
+# The names of release 0.6.
+Item, items_of, open_item, item_name, rate = SourceSequence, find_sequences, open_sequence, sequence_name, format_rate
+
 __all__ = [
     "VIDEOS",
     "Bars",

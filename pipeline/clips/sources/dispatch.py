@@ -6,7 +6,7 @@ import os
 from collections import Counter
 from dataclasses import replace
 from pathlib import Path
-from types import ModuleType
+from typing import Any
 
 from pipeline import applications, params, paths
 from pipeline.clips.sources.sequence_names import short_name
@@ -16,10 +16,13 @@ from pipeline.errors import BadFootage, InputError
 from pipeline.io import folders
 from pipeline.progress import notice
 
+EARLIER_NAMES = {"find_sequences": "items", "open_sequence": "open_item"}
+"""A source that was written for release 0.6 has these functions."""
+
 
 def find_sequences(source: params.Source, files: list[str]) -> list[SourceSequence]:
     """Finds the sequences of a source. `files` are sorted paths relative to the source's path."""
-    sequences: list[SourceSequence] = _import_source(source.kind).find_sequences(source, files)
+    sequences: list[SourceSequence] = _source_function(source.kind, "find_sequences")(source, files)
     if isinstance(source, params.VideoFiles | params.Frames):  # other sources have folders with a fixed meaning
         return _make_names_unique(_drop_linked_copies(sequences, folders.root(paths.raw(source.path))))
     return sequences
@@ -30,11 +33,12 @@ def open_sequence(sequence: SourceSequence, root: Path) -> Footage:
     if sequence.problem:
         is_incomplete = sequence.kind == "cityscapes"  # in other sources, a wrong setting may be the cause
         raise BadFootage(sequence.problem) if is_incomplete else InputError(sequence.problem)
-    return _import_source(sequence.kind).open_sequence(sequence, root)
+    return _source_function(sequence.kind, "open_sequence")(sequence, root)
 
 
-def _import_source(kind: str) -> ModuleType:
-    return importlib.import_module(module_name(kind))
+def _source_function(kind: str, name: str) -> Any:
+    module = importlib.import_module(module_name(kind))
+    return getattr(module, name if hasattr(module, name) else EARLIER_NAMES[name])
 
 
 def module_name(kind: str) -> str:
