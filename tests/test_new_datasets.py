@@ -1,6 +1,7 @@
 """Adds data sets with `vid2vid new`, and runs their stages on tiny raw files."""
 
 import json
+import shutil
 from collections.abc import Iterator
 from graphlib import TopologicalSorter
 from pathlib import Path
@@ -10,10 +11,12 @@ import numpy as np
 import pytest
 from PIL import Image
 
+import vid2vid
 from pipeline import paths
-from pipeline.clips.sources.cityscapes import ANNOTATED, SNIPPET, TRAIN, VAL
+from pipeline.clips.sources.cityscapes import ANNOTATED, DEMO, SNIPPET, TRAIN, VAL
 from pipeline.engine import raw_scan, runner
 from pipeline.engine.stages import STAGES
+from pipeline.engine.trial import command as trial
 from pipeline.io import arrays, manifest, palettes, video
 from pipeline.project import new_dataset
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
@@ -120,9 +123,7 @@ def write_snippet(part: str, city: str, first: int) -> None:
                 )
 
 
-def test_cityscapes_has_labels_for_one_frame_of_each_snippet():
-    for part, city, first in ((TRAIN, "hamburg", 100), (TRAIN, "hamburg", 131), (VAL, "lindau", 0)):
-        write_snippet(part, city, first)
+def add_tiny_cityscapes() -> None:
     new_dataset.run("city", Path("raw").resolve(), like="cityscapes")
     change_params(paths.PARAMS, {"datasets": {"city": {"evaluate": {"video_network": None}}}})
     model = {
@@ -148,6 +149,12 @@ def test_cityscapes_has_labels_for_one_frame_of_each_snippet():
     )
     first_frames = {"generator": TINY_TRAINING["generator"], "scales": 2, "earlier_phases": [], "steps": 2}
     change_params(paths.PARAMS, {"datasets": {"city": {"train_image_generator": first_frames}}})
+
+
+def test_cityscapes_has_labels_for_one_frame_of_each_snippet():
+    for part, city, first in ((TRAIN, "hamburg", 100), (TRAIN, "hamburg", 131), (VAL, "lindau", 0)):
+        write_snippet(part, city, first)
+    add_tiny_cityscapes()
     run("city")
 
     clips = {clip["clip"]: clip["split"] for clip in manifest.clips(paths.stage("city", "clips"))}
@@ -160,3 +167,38 @@ def test_cityscapes_has_labels_for_one_frame_of_each_snippet():
     assert all(set(np.unique(read("segmentation", "city", clip)["label"][:]).tolist()) <= learned for clip in clips)
     scores = json.loads((paths.stage("city", "segmentation_scores") / "metrics.json").read_text())
     assert set(scores["iou"]) == {"road", "sky", "car"}  # without the ego vehicle
+
+
+def test_the_usual_download_of_cityscapes_trains_on_its_demo_videos():
+    for part, city in ((TRAIN, "hamburg"), (VAL, "lindau")):
+        write_snippet(part, city, 0)
+        (image,) = Path("raw", part).rglob(f"*_{ANNOTATED:06d}_leftImg8bit.png")
+        save(Path(str(image).replace("_sequence", "")), np.asarray(Image.open(image)))
+    shutil.rmtree("raw/leftImg8bit_sequence")
+    for number, city in enumerate(("stuttgart_00", "stuttgart_01", "stuttgart_02")):
+        for t, (rgb, _) in enumerate(landscape(SNIPPET, seed=10 + number)):
+            save(Path("raw", DEMO, city, f"{city}_000000_{t:06d}_leftImg8bit.png"), rgb)
+    add_tiny_cityscapes()
+    change_params(paths.PARAMS, {"machine": IN_PROCESS})
+    assert not trial.run("city", ["dataset", "segmentation_scores"]).failures
+    run("city")
+
+    def sequences(stage: str) -> list[str]:
+        return sorted(clip.partition("_000000")[0] for clip in manifest.keys(paths.stage("city", stage)))
+
+    videos = ["stuttgart_00", "stuttgart_01", "stuttgart_02"]
+    assert sequences("segmentation") == ["lindau", *videos]
+    assert sequences("optical_flow") == sequences("instances") == sequences("quality") == videos
+    assert sequences("synthesize") == ["stuttgart_00"]
+    assert len(vid2vid.open_dataset("city", split="train", frames=SNIPPET)) == 2
+    scores = json.loads((paths.stage("city", "segmentation_scores") / "metrics.json").read_text())
+    assert set(scores["iou"]) == {"road", "sky", "car"}
+
+    # Only the labels of `train` train the model again.
+    for city, trainings in (("lindau", 0), ("hamburg", 1)):
+        (label,) = Path("raw").rglob(f"{city}*_labelIds.png")
+        save(label, np.asarray(Image.open(label))[:, ::-1])
+        run("city", "clips")
+        assert runner.run("segmentation_model", "city").computed == trainings
+        run("city", "segmentation")
+        assert runner.run("segmentation_scores", "city").computed == 1

@@ -158,7 +158,7 @@ def new(
         add_dataset.from_footage(name, path, task, choices, quick=quick, options=options)
     else:
         raise InputError("--task needs the path of a video, or of a folder of videos")
-    add_dataset.print_next_steps(name, choices)
+    add_dataset.print_next_steps(name, choices, is_copy=bool(like))
 
 
 def _person_mask(task: str | None, masks: dict[str, list[Path]]) -> Path | None:

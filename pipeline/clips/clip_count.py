@@ -6,7 +6,7 @@ from pathlib import Path
 
 from pipeline import params
 from pipeline.clips import trimming
-from pipeline.clips.clips import plan_clips
+from pipeline.clips.clips import clips_of_sequence
 from pipeline.clips.fit import centre_crop
 from pipeline.clips.sources import VIDEOS, Footage, SourceSequence, open_sequence
 from pipeline.errors import InputError
@@ -27,9 +27,9 @@ class PlannedSequence:
     clips: list[tuple[str, range]]
     """The split and the frames of each."""
 
-    def clips_in_split(self, split: str | None) -> list[range]:
-        """Returns the frames of each clip of a split. None = both splits."""
-        return [frames for own, frames in self.clips if split in (None, own)]
+    def clips_in_split(self, *splits: str) -> list[range]:
+        """Returns the frames of each clip of these splits."""
+        return [frames for split, frames in self.clips if split in splits]
 
 
 def plan_sequences(
@@ -62,9 +62,7 @@ def _plan_sequence(sequence: SourceSequence, root: Path, entry: params.Entry) ->
         centre_crop(width, height, entry.clips.crop, sequence.name)
     footage = Footage(iter(()), num_frames, "", shots=tuple(sequence.parameters.get("shots", ())))
     footage = trimming.keep_frame_range(footage, sequence.parameters.get("frame_range"))
-    return PlannedSequence(
-        sequence, num_frames, plan_clips(footage, sequence.parameters["test_frames"], entry.clips, sequence.name)
-    )
+    return PlannedSequence(sequence, num_frames, clips_of_sequence(sequence, footage, entry.clips))
 
 
 def most_clips(sequence: SourceSequence, root: Path, p: params.Clips, *, look: bool = True) -> dict[str, int]:
@@ -72,6 +70,8 @@ def most_clips(sequence: SourceSequence, root: Path, p: params.Clips, *, look: b
 
     Without `look`, and for edits, no file is opened: each split that may have clips gets one.
     """
+    if not sequence.is_video:
+        return {sequence.parameters["image_split"]: 1}
     test_frames = sequence.parameters.get("test_frames")
     if not look or test_frames is None:
         return {"train": int(test_frames != "all"), "test": int(test_frames != 0)}

@@ -35,14 +35,13 @@ Tap = Callable[[int, Iterator[SourceFrame], Path], Iterator[SourceFrame]]
 def run_sequence(sequence: SourceSequence, root: Path, out: Path, p: params.Clips, made_by: dict[str, Any]) -> None:
     """Writes the clips of a sequence."""
     footage = open_sequence(sequence, root)
-    test_frames = sequence.parameters["test_frames"]
     if problem := _why_other_orientation(footage, p):
-        split = "test" if test_frames == "all" else "train"
+        split = "test" if sequence.parameters["test_frames"] == "all" else "train"
         _write_tables(out, [], [_clip_row(sequence, footage, split, range(footage.num_frames)) | {"reason": problem}])
         return
     if footage.covering and not (footage.crop or p.crop):
         footage = replace(footage, frames=footage.covering(p.width, p.height))
-    write_clips(sequence, footage, plan_clips(footage, test_frames, p, sequence.name), out=out, p=p, made_by=made_by)
+    write_clips(sequence, footage, clips_of_sequence(sequence, footage, p), out=out, p=p, made_by=made_by)
 
 
 def _why_other_orientation(footage: Footage, p: params.Clips) -> str:
@@ -165,6 +164,13 @@ def fit_to_clip(frame: SourceFrame, p: params.Clips, name: str, box: Box | None 
             "see clips.width"
         )
     return fit(frame, box, p.width, p.height, p.full_size)
+
+
+def clips_of_sequence(sequence: SourceSequence, footage: Footage, p: params.Clips) -> list[tuple[str, range]]:
+    """Returns the split and frames of each clip. A single labelled image is a clip of one frame."""
+    if not sequence.is_video:
+        return [(sequence.parameters["image_split"], range(1))]
+    return plan_clips(footage, sequence.parameters["test_frames"], p, sequence.name)
 
 
 def plan_clips(footage: Footage, test_frames: TestFrames, p: params.Clips, name: str) -> list[tuple[str, range]]:

@@ -66,7 +66,7 @@ class FinishedDataset:
     @cached_property
     def stored_clips(self) -> dict[str, dict[str, Any]]:
         """The rows of the stage `clips`, by the name of the clip."""
-        return {row["clip"]: row for row in self._manifest("clips")}
+        return {row["clip"]: row for row in self._manifest("clips") if row["split"] in ("train", "test")}
 
     def clips(self, split: str) -> pd.DataFrame:
         """Returns the table of `read_index`, with the column `caption`. It is empty where there is none."""

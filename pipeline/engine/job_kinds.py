@@ -72,6 +72,11 @@ class JobKind(ABC):
     def entry(self) -> params.Entry:
         return self.all_params.entry(self.dataset)
 
+    @cached_property
+    def clips(self) -> list[Row]:
+        """The clips that the stage works on."""
+        return [row for row in self.upstream.clips if row["split"] in self.stage.splits]
+
     @abstractmethod
     def inputs(self) -> dict[str, Inputs]:
         """Returns the inputs of each job, by its name."""
@@ -216,7 +221,7 @@ class ClipJobs(JobKind):
         keys = self._earlier_keys()
         if self.entry.segmentation.backend == "given":
             keys.pop("segmentation_model", None)  # given labels do not depend on the model
-        clips = [row["clip"] for row in self.upstream.clips if row["split"] == "test" or not self.stage.only_test]
+        clips = [row["clip"] for row in self.clips]
         return {clip: {read: self._key_of_clip(clip, read, keys[read]) for read in keys} for clip in clips}
 
     def arguments(self, name: str, inputs: Inputs) -> dict[str, Any]:
@@ -250,7 +255,7 @@ class MapJobs(JobKind):
         """The maps among the raw files, by the name of the job."""
         given_maps = extra_maps.find_given_maps(self.entry, list(self.upstream.raw))
         names = [name for name, p in sorted(self.entry.extra_maps.items()) if p.backend == "given"]
-        clips = [row for row in self.upstream.clips if "sequence" in row]  # the placeholders of a dry run have none
+        clips = [row for row in self.clips if "sequence" in row]  # the placeholders of a dry run have none
         return {
             f"{name}/{row['clip']}": extra_maps.require_given(given_maps, name, row["sequence"])
             for name, row in product(names, clips)
@@ -259,7 +264,7 @@ class MapJobs(JobKind):
     def inputs(self) -> dict[str, Inputs]:
         inputs = {
             f"{name}/{row['clip']}": {"map": name, "clips": row["key"]}
-            for name, row in product(sorted(self.entry.extra_maps), self.upstream.clips)
+            for name, row in product(sorted(self.entry.extra_maps), self.clips)
         }
         file_hashes: dict[tuple[str, str], str] = {}  # all clips of a sequence have the same, and it may have thousands
         for job, given in self._given.items():
@@ -279,7 +284,7 @@ class MapJobs(JobKind):
     def add_files(self, output: Path) -> None:
         """Writes the form and the range of each map."""
         for name, p in self.entry.extra_maps.items():
-            splits = {output / name / row["clip"] / f"{name}.zip": row["split"] for row in self.upstream.clips}
+            splits = {output / name / row["clip"] / f"{name}.zip": row["split"] for row in self.clips}
             training = [file for file, split in splits.items() if split == "train"]
             ExtraMapCondition.from_clips(name, p, list(splits), training).save(output / name)
 
@@ -312,7 +317,7 @@ class SplitJobs(JobKind):
     def inputs(self) -> dict[str, Inputs]:
         keys, inputs = self._earlier_keys(), {}
         for split in ("train", "test"):
-            clips = {row["clip"] for row in self.upstream.clips if row["split"] == split}
+            clips = {row["clip"] for row in self.clips if row["split"] == split}
             inputs[split] = {**_select_keys(clips, keys), "split": split}
         return inputs
 
@@ -336,7 +341,7 @@ class MethodJobs(JobKind):
     def inputs(self) -> dict[str, Inputs]:
         keys, tables, inputs = self._earlier_keys(), self.entry.tables, {}
         models = {name: keys.pop(name) for name in self.stage.models(self.entry)}
-        shared = _select_keys(_clips_and_splits(self.upstream.clips), keys)
+        shared = _select_keys(_clips_and_splits(self.clips), keys)
         for method, seed in product(tables.methods, tables.seeds):
             start: Inputs = {name: models[name] for name in self.entry.models_for(method, seed)}
             if tables.from_train and params.continues_frames(method):
@@ -358,11 +363,11 @@ class DatasetJob(JobKind):
     unit = "data set"
 
     def inputs(self) -> dict[str, Inputs]:
-        keys, clips = self._earlier_keys(), self.upstream.clips
-        train = [row for row in clips if row["split"] == "train"]
-        used = {"all": clips, "train": train, "labelled": [row for row in train if row["labelled"]] or train}
+        keys, clips = self._earlier_keys(), self.clips
+        if self.stage.only_labelled:
+            clips = [row for row in clips if row["labelled"]] or clips
         # A result has the name of its clip, split or method, or WHOLE.
-        inputs = _select_keys({WHOLE, *_clips_and_splits(used[self.stage.uses]), *keys.get("methods", ())}, keys)
+        inputs = _select_keys({WHOLE, *_clips_and_splits(clips), *keys.get("methods", ())}, keys)
         if self.upstream.own_labels and self.stage.takes("own_labels"):
             inputs["own_labels"] = self.upstream.own_labels
         return {WHOLE: inputs}

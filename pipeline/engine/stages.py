@@ -36,6 +36,7 @@ from typing import Literal
 
 from pipeline import applications, params, paths
 from pipeline.errors import InputError, did_you_mean
+from pipeline.io.manifest import TEST_IMAGE, TRAIN_IMAGE
 from pipeline.params.tasks import Application
 from pipeline.source_code import syntax_tree
 
@@ -43,6 +44,8 @@ SCAN = "scan"
 """The first stage in dvc.yaml. It only lists files for DVC, so it has no results and is not in STAGES."""
 TRAININGS = {"train", "train_image_generator", "methods"}
 """The stages that train a generator."""
+LABELLED_SPLITS = ("train", "test", TEST_IMAGE)
+"""The splits that the segmentation model labels."""
 PAGE = ("index.html",)
 VIDEO_MODEL = ("losses.csv", "networks/generator.json", "networks/generator.safetensors")
 IMAGE_MODEL = ("losses.csv", "networks/image_generator.json", "networks/image_generator.safetensors")
@@ -60,11 +63,10 @@ class Stage:
     """Raise it when a change of the code changes results, so that they are computed again. It is part of their keys."""
     only_for: tuple[tuple[int, Application], ...] = ()
     """Versions that have changed only the results of one application. Other data sets skip them."""
-    only_test: bool = False
-    """Whether only test clips are processed."""
-    uses: Literal["all", "train", "labelled"] = "all"
-    """The clips that the result depends on, if the stage works on the whole data set.
-    `labelled`: all of `train` if none has labels."""
+    splits: tuple[str, ...] = ("train", "test")
+    """The splits whose clips it works on."""
+    only_labelled: bool = False
+    """Whether the result depends only on the clips with labels, if there are any."""
     distributed: bool = False
     """Whether torchrun can compute one call in several processes, one per GPU."""
     files: tuple[str, ...] = ()
@@ -151,10 +153,22 @@ def _parameters(function: str) -> dict[str, str]:
 STAGES = {
     stage.name: stage
     for stage in (
-        Stage("clips", "pipeline.clips.clips:run_sequence", per="sequence"),
-        Stage("segmentation_model", "pipeline.extraction.segmentation_model:run", per="dataset", uses="labelled"),
-        Stage("segmentation", "pipeline.extraction.segmentation:run_clip", per="clip"),
-        Stage("segmentation_scores", "pipeline.extraction.segmentation_scores:run", per="dataset", has_metrics=True),
+        Stage("clips", "pipeline.clips.clips:run_sequence", per="sequence", splits=(*LABELLED_SPLITS, TRAIN_IMAGE)),
+        Stage(
+            "segmentation_model",
+            "pipeline.extraction.segmentation_model:run",
+            per="dataset",
+            splits=("train", TRAIN_IMAGE),
+            only_labelled=True,
+        ),
+        Stage("segmentation", "pipeline.extraction.segmentation:run_clip", per="clip", splits=LABELLED_SPLITS),
+        Stage(
+            "segmentation_scores",
+            "pipeline.extraction.segmentation_scores:run",
+            per="dataset",
+            splits=LABELLED_SPLITS,
+            has_metrics=True,
+        ),
         Stage("optical_flow", "pipeline.extraction.optical_flow:run_clip", per="clip"),
         Stage("instances", "pipeline.extraction.instances:run_clip", per="clip"),
         Stage("pose", "pipeline.extraction.pose:run_clip", per="clip"),
@@ -163,12 +177,19 @@ STAGES = {
         Stage("quality", "pipeline.dataset.quality:run_clip", per="clip", version=2),
         Stage("quality_page", "pipeline.report.quality_page:run", per="dataset", version=2, files=PAGE, has_notes=True),
         Stage("dataset", "pipeline.dataset.dataset:run_split", per="split"),
-        Stage("train", "pipeline.training.train:run", per="dataset", uses="train", distributed=True, files=VIDEO_MODEL),
+        Stage(
+            "train",
+            "pipeline.training.train:run",
+            per="dataset",
+            splits=("train",),
+            distributed=True,
+            files=VIDEO_MODEL,
+        ),
         Stage(
             "train_image_generator",
             "pipeline.training.train:run",
             per="dataset",
-            uses="train",
+            splits=("train",),
             distributed=True,
             files=IMAGE_MODEL,
         ),
@@ -178,7 +199,7 @@ STAGES = {
             per="clip",
             version=3,
             only_for=((2, "edit"), (3, "place")),
-            only_test=True,
+            splits=("test",),
             files=("frames.zip",),
         ),
         Stage("evaluate", "pipeline.evaluation.evaluate:run", per="dataset", version=3, has_metrics=True),

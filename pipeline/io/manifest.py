@@ -23,6 +23,10 @@ WHOLE = "*"
 """The value of the column `clip` for a result of the whole data set.
 For a result of a split, it is the name of the split."""
 
+TRAIN_IMAGE, TEST_IMAGE = "train_image", "test_image"
+"""The splits of single labelled images. They are stored as clips of one frame, but only train and score the
+segmentation model. Other stages do not see them."""
+
 
 def write(folder: Path, rows: Sequence[Mapping[str, Any]]) -> None:
     write_table(paths.manifest(folder), rows, list(rows[0]) if rows else ["clip", "key"])
@@ -72,5 +76,6 @@ def keys(folder: Path) -> dict[str, str]:
 
 
 def clips(clips_folder: Path, split: str | None = None) -> list[Row]:
-    """Returns the clips of a data set, or of one split."""
-    return [row for row in read(clips_folder) if split in (None, row["split"])]
+    """Returns the clips of one split, or of both `train` and `test`."""
+    splits = [split] if split else ["train", "test"]
+    return [row for row in read(clips_folder) if row["split"] in splits]

@@ -294,6 +294,9 @@ class Cityscapes(Section):
 
     kind: Literal["cityscapes"]
     path: str
+    single_images: bool = False
+    """For the usual download, without leftImg8bit_sequence. The labelled images of leftImg8bit train and score the
+    segmentation model. The first demo video is for testing, and the others are for training."""
 
 
 class Apolloscape(Section):

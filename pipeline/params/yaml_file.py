@@ -5,6 +5,7 @@ import re
 from copy import deepcopy
 from dataclasses import dataclass
 from functools import lru_cache
+from io import StringIO
 from pathlib import Path
 from typing import Any
 
@@ -18,6 +19,8 @@ MAX_BYTES = 10_000_000
 MAX_DEPTH = 50
 MAX_VALUES = 1_000_000
 """Limits, far above what settings need. The values of an alias count each time that it is used."""
+NO_WRAPPING = 1_000_000
+"""The width of lines that are written."""
 
 
 def read(path: Path) -> Any:
@@ -109,3 +112,12 @@ def _check_limits(text: str, path: Path) -> None:
             raise InputError(
                 f"{path} has more than {MAX_VALUES:,} values, with those of aliases: line {event.start_mark.line + 1}"
             )
+
+
+def in_one_line(value: Any) -> str:
+    """Formats a mapping or a list as YAML, such as `{score: 0.5, rest: components}`."""
+    yaml, text = YAML(typ="safe", pure=True), StringIO()
+    yaml.default_flow_style, yaml.width = True, NO_WRAPPING
+    yaml.sort_base_mapping_type_on_output = False  # type: ignore[assignment]  # ruamel's types are too narrow
+    yaml.dump(value, text)
+    return text.getvalue().strip()

@@ -8,12 +8,12 @@ from pipeline import paths
 from pipeline.clips import raw_files
 from pipeline.clips.sources import find_sequences
 from pipeline.engine import raw_scan
-from pipeline.engine.checks import duplicates, file_roles, preflight, split_leaks
+from pipeline.engine.checks import duplicates, file_roles, preflight, sequence_checks, split_leaks
 from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError
 from pipeline.params.file import load
 from pipeline.progress import notice_all
-from pipeline.project import for_diffusion, frame_bytes, machine, new_dataset, new_from_footage, recipes
+from pipeline.project import check_data, for_diffusion, frame_bytes, machine, new_dataset, new_from_footage, recipes
 from pipeline.project.choices import Choices
 
 PAPER_ENTRIES = ("cityscapes", "apolloscape", "faceforensics", "dance")
@@ -63,15 +63,20 @@ def _print_training_length(name: str) -> None:
         )
 
 
-def print_next_steps(name: str, choices: Choices) -> None:
-    """Scans the raw files, and prints their roles, what is still missing, and the next command."""
+def print_next_steps(name: str, choices: Choices, *, is_copy: bool = False) -> None:
+    """Scans the raw files, and prints their roles, what is still missing, and the next command.
+
+    `is_copy`: the entry is from `--like`, which has not opened the files, and so has not named bad ones.
+    """
     only_dataset, hashes_later = choices.keeps_all, choices.for_diffusion
     all_params = load(paths.PARAMS)
     entry = all_params.entry(name)
     # the segmentation model may be that of another data set
-    for dataset in {name, entry.segmentation.weights_from}:
-        raw_scan.scan(dataset, hashes_later=hashes_later and dataset == name)
+    if entry.segmentation.weights_from != name:
+        raw_scan.scan(entry.segmentation.weights_from)
+    sizes = {row["path"]: row["bytes"] for row in raw_scan.scan(name, hashes_later=hashes_later)}
     hashes = raw_files.read(paths.files_table(name))
+    sequences = []
     if entry.has_maps:
         with suppress(InputError):  # the check below reports it
             sequences = find_sequences(entry.source, sorted(hashes))
@@ -81,8 +86,13 @@ def print_next_steps(name: str, choices: Choices) -> None:
                 notice_all(copies.notices(name))
             notice_all(split_leaks.warnings(name, entry.source, sequences, hashes))
             notice_all(frame_bytes.notices(name, entry, sequences))
+            sequences = copies.used
+            if is_copy:
+                notice_all(check_data.file_warnings(entry, sequences, sizes))
+            notice_all(check_data.split_warnings(name, entry, sequences, list(sizes), needs_tests=not only_dataset))
     command = f"vid2vid run {name} --stage dataset" if only_dataset else f"vid2vid run {name}"
     try:
+        sequence_checks.check_sequences(sequences, name, all_params)
         preflight.check(STAGES["clips"], name, all_params, ["dataset"] if only_dataset else STAGES)
         print(f"Next: {command}")
         if choices.for_diffusion:

@@ -7,7 +7,7 @@ from pathlib import Path
 from pipeline import params, paths
 from pipeline.clips import given_maps, raw_files
 from pipeline.clips.clip_count import plan_sequences
-from pipeline.clips.sources import SourceSequence, find_sequences
+from pipeline.clips.sources import SourceSequence, cityscapes, find_sequences
 from pipeline.engine import extra_maps, raw_scan
 from pipeline.engine.checks import duplicates, file_roles, preflight, sequence_checks, split_leaks
 from pipeline.engine.stages import STAGES
@@ -32,10 +32,8 @@ def run(dataset: str, backends: bool = False) -> int:
     with_copies = find_sequences(entry.source, sorted(sizes))
     sequences = duplicates.find(dataset, entry.source, with_copies, hashes).used
     root = raw_files.root(params.raw_path(entry.source) or Path())
-    used = {file for sequence in sequences for file in sequence.all_files}
-    names = {sequence.name for sequence in sequences}
     given = extra_maps.find_given_maps(entry, list(sizes))
-    used |= {file for (_, name), given_map in given.items() if name in names for file in given_map.files}
+    used = _used_files(sequences, given)
     empty = {file for file in used if sizes[file] == 0}
     readable = [sequence for sequence in sequences if empty.isdisjoint(sequence.files)]
     usable, errors = plan_sequences(readable, root, entry)
@@ -43,10 +41,8 @@ def run(dataset: str, backends: bool = False) -> int:
     problems = [f"{file}: is empty" for file in sorted(empty)]
     problems += [prefix_name(name, str(error)) for name, error in errors.items()]
     problems += map_problems
-    for problem in problems[:SHOWN]:
+    for problem in _first_problems(problems):
         print(problem)
-    if len(problems) > SHOWN:
-        print(f"and {len(problems) - SHOWN} more")
     file_roles.show(entry, sequences, sorted(sizes))
     count = with_unit(len(sequences), "sequence")
     print(f"{count}, from {len(used)} of {len(sizes)} files" if sizes else count)
@@ -54,7 +50,7 @@ def run(dataset: str, backends: bool = False) -> int:
     if problems and only_bad_footage and entry.clips.may_leave_out(len(sequences) - len(usable), len(sequences)):
         print("A run goes on without the sequences with these problems: see clips.max_left_out")
     sequence_checks.check_sequences(sequences, dataset, all_params)
-    if warning := sequence_checks.missing_split(sequences, dataset):
+    for warning in split_warnings(dataset, entry, sequences, list(sizes)):
         print(warning)
     for warning in split_leaks.warnings(dataset, entry.source, with_copies, hashes):
         print(warning)
@@ -63,6 +59,41 @@ def run(dataset: str, backends: bool = False) -> int:
     is_only_data = entry.task == "maps" and not entry.optical_flow.backend
     preflight.check(STAGES["clips"], dataset, all_params, ["dataset"] if is_only_data else STAGES)
     return 1 if problems else 0
+
+
+def file_warnings(entry: params.Entry, sequences: list[SourceSequence], sizes: dict[str, int]) -> list[str]:
+    """Returns the problems of `run` that the names and sizes of the files show."""
+    given = extra_maps.find_given_maps(entry, list(sizes))
+    problems = [f"{file}: is empty" for file in sorted(_used_files(sequences, given)) if sizes[file] == 0]
+    problems += [prefix_name(sequence.name, sequence.problem) for sequence in sequences if sequence.problem]
+    problems += _problems_of_maps(sequences, entry, given)
+    return _first_problems([f"warning: {problem}" for problem in problems])
+
+
+def split_warnings(
+    dataset: str, entry: params.Entry, sequences: list[SourceSequence], files: list[str], *, needs_tests: bool = True
+) -> list[str]:
+    """Returns warnings if there is nothing to train on or to test on, or no labels for the segmentation model."""
+    splits = ("training", "testing") if needs_tests else ("training",)
+    warnings = list(filter(None, [sequence_checks.missing_split(sequences, dataset, splits)]))
+    is_own_model = entry.segmentation.backend == "trained" and entry.segmentation.weights_from == dataset
+    needs_labels = is_own_model and entry.segmentation_model.needs_labels and params.has_labels(entry.source)
+    training = [sequence for sequence in sequences if sequence.files and sequence.parameters["test_frames"] != "all"]
+    if needs_labels and training and not any(sequence.truth.get("label") for sequence in training):
+        warnings.append(f"warning: no training frame of {dataset} has labels, so its segmentation model cannot learn")
+    if warnings and isinstance(entry.source, params.Cityscapes):
+        warnings.append(cityscapes.missing_archives(entry.source, files))
+    return warnings
+
+
+def _used_files(sequences: list[SourceSequence], given: extra_maps.GivenMaps) -> set[str]:
+    names = {sequence.name for sequence in sequences}
+    map_files = {file for (_, name), given_map in given.items() if name in names for file in given_map.files}
+    return map_files | {file for sequence in sequences for file in sequence.all_files}
+
+
+def _first_problems(problems: list[str]) -> list[str]:
+    return problems if len(problems) <= SHOWN else [*problems[:SHOWN], f"and {len(problems) - SHOWN} more"]
 
 
 def _problems_of_maps(

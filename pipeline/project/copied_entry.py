@@ -5,7 +5,7 @@ from typing import Any
 
 from pipeline import params
 from pipeline.clips import published_splits, raw_files
-from pipeline.clips.sources import paired
+from pipeline.clips.sources import cityscapes, paired
 from pipeline.clips.sources.frames import group_by_sequence
 from pipeline.clips.sources.videos import footage_files
 from pipeline.errors import InputError
@@ -22,6 +22,9 @@ from pipeline.project.raw_data.sequence_table import SequenceRow
 
 Changes = dict[str, dict[str, Any]]
 """Section -> its new settings."""
+
+PAPER_CLIPS = 2975
+"""The training clips of Cityscapes, which the steps of its entry are made for."""
 
 
 def label_settings(source: params.Frames | params.Paired, palette: str) -> Changes:
@@ -56,6 +59,42 @@ def label_settings(source: params.Frames | params.Paired, palette: str) -> Chang
         elif (background := find_background_id(instances, source.no_instance)) != source.no_instance:
             new_settings["source"]["no_instance"] = background
     return new_settings
+
+
+def cityscapes_settings(name: str, copied: params.Entry, path: Path) -> Changes:
+    """Returns the settings for the archives of Cityscapes in `path`. Raises InputError if they have no videos.
+
+    Without the paper's sequences, the training keeps its number of epochs, and so has fewer steps.
+    """
+    assert isinstance(copied.source, params.Cityscapes)
+    files = raw_files.names(path)
+    present = set(cityscapes.unpacked_archives(files))
+    if cityscapes.SEQUENCES_ZIP in present or not present & {cityscapes.IMAGES_ZIP, cityscapes.DEMO_ZIP}:
+        return {"source": {"single_images": False}} if copied.source.single_images else {}
+    source = params.Cityscapes(kind="cityscapes", path=str(path), single_images=True)
+    if cityscapes.DEMO_ZIP not in present:
+        raise InputError(
+            f"{cityscapes.missing_archives(source, files)}, because vid2vid learns from videos; "
+            f"the paper's are in {cityscapes.SEQUENCES_ZIP}"
+        )
+    videos = [sequence for sequence in cityscapes.find_sequences(source, files) if sequence.is_video]
+    training = [video for video in videos if video.parameters["test_frames"] != "all"]
+    clips = sum(len(video.files) // copied.clips.frames for video in training)
+    changes: Changes = {"source": {"single_images": True}}
+    changes["clips"] = {"max_left_out": 0.0}  # a video would count as little as one of thousands of images
+    notice(
+        f"This is not the paper's data, which is in {cityscapes.SEQUENCES_ZIP}: scores cannot be compared with it.\n"
+        "The labelled images train the segmentation model, which labels the demo videos. "
+        f"Of these, {len(training)} are for training, and {len(videos) - len(training)} for testing."
+    )
+    if clips and not copied.source.single_images:  # otherwise, the steps are fitted already
+        share = float(f"{copied.train.step_share * min(1, clips / PAPER_CLIPS):.2g}")
+        changes["train"] = {"step_share": share}
+        notice(
+            f"That gives {clips} training clips instead of {PAPER_CLIPS:,}. "
+            f"For as many epochs, datasets.{name}.train.step_share is {share:g}."
+        )
+    return changes
 
 
 def footage_patterns(source: params.Frames | params.VideoFiles, path: Path) -> dict[str, Any]:

@@ -18,9 +18,6 @@ from pipeline.io import outputs
 from pipeline.io.store import Store
 from pipeline.params import yaml_file
 
-NO_WRAPPING = 1_000_000
-"""Width of lines."""
-
 
 class _Representer(RoundTripRepresenter):
     """Writes null as `null`; ruamel.yaml leaves it out."""
@@ -180,18 +177,15 @@ def _column(root: MappingNode, section: Any) -> int:
 def _format_as_block(name: str, value: Any, column: int, outer: int) -> str:
     """Formats an entry on lines of its own that begin at this column. `outer` is the column of its section."""
     yaml, text, step = YAML(), StringIO(), column - outer
-    yaml.Representer, yaml.width = _Representer, NO_WRAPPING
+    yaml.Representer, yaml.width = _Representer, yaml_file.NO_WRAPPING
     yaml.indent(mapping=step, sequence=step + 2, offset=step)
     yaml.dump({"section": {name: value}}, text)
     return indent(text.getvalue().split("\n", 1)[1], " " * outer)
 
 
 def _format_in_one_line(name: str, value: Any) -> str:
-    yaml, text = YAML(typ="safe", pure=True), StringIO()
-    yaml.default_flow_style, yaml.width = True, NO_WRAPPING
-    yaml.sort_base_mapping_type_on_output = False  # type: ignore[assignment]  # ruamel's types are too narrow
-    yaml.dump(YAML(typ="safe").load(_format_as_block(name, value, 2, 0)), text)
-    return text.getvalue().strip().removeprefix("{").removesuffix("}")
+    plain = YAML(typ="safe").load(_format_as_block(name, value, 2, 0))
+    return yaml_file.in_one_line(plain).removeprefix("{").removesuffix("}")
 
 
 def _compose(text: str) -> MappingNode:

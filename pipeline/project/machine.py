@@ -84,14 +84,15 @@ def fit_training(entry: dict[str, Any], example: params.Entry, gpus: int) -> Non
     if before % gpus == 0:
         return
     batch_size = ceil(before / gpus) * gpus
-    entry["train"].update(batch_size=batch_size, step_share=before / batch_size)
+    step_share = entry["train"].get("step_share", 1.0)
+    entry["train"].update(batch_size=batch_size, step_share=step_share * before / batch_size)
     settings = "train.batch_size"
     if example.train_image_generator.enabled:
         entry["train_image_generator"]["batch_size"] = batch_size
         settings += " and train_image_generator.batch_size"
     print(
         f"For {gpus} GPUs, batches have {batch_size} windows, and there are fewer steps. This is not NVIDIA's recipe: "
-        f"for that, set {settings} to {before}, and train.step_share to 1."
+        f"for that, set {settings} to {before}, and train.step_share to {step_share:g}."
     )
 
 

@@ -10,11 +10,14 @@ from ruamel.yaml.comments import CommentedMap
 from pipeline import params, paths
 from pipeline.clips import raw_files, repeats
 from pipeline.clips.sources import find_sequences
+from pipeline.engine.replacements import replacement_for
 from pipeline.errors import InputError, short_repr
+from pipeline.extraction import backends
 from pipeline.params import yaml_file
 from pipeline.params.file import Params, check_name, load, parse
 from pipeline.params.sources import raw_path
 from pipeline.params.tasks import has_ability
+from pipeline.progress import notice
 from pipeline.project import copied_entry, edit_params, machine
 from pipeline.runtime import gpu_checks
 from pipeline.weights import hub
@@ -49,11 +52,32 @@ def run(
         weights_from = name
     if weights_from or entry["segmentation"]["weights_from"] == like:
         entry["segmentation"]["weights_from"] = weights_from or name
+    _replace_missing_backends(name, entry, all_params.entry(like))
     if gpus > 1 and in_catalog:
         machine.fit_training(entry, all_params.example(like), gpus)
     if gpus and in_catalog and all_params.example(like).train.precision == "bfloat16":
         entry["train"]["precision"] = gpu_checks.half_precision()
     _insert(name, entry)
+
+
+def _replace_missing_backends(name: str, entry: CommentedMap, copied: params.Entry) -> None:
+    """Replaces each back-end whose libraries are not installed. A comment keeps the one that was copied."""
+    for section in backends.chosen(copied):
+        if not (other := replacement_for(section)):
+            continue
+        section_name = params.section_name(type(section))
+        options = CommentedMap(other.options)
+        options.fa.set_flow_style()
+        others = {key: value for key, value in (entry[section_name] or {}).items() if key not in ("backend", "options")}
+        replaced = CommentedMap(backend=other.backend, options=options, **others)
+        copied_lines = f"backend: {section.backend}\noptions: {yaml_file.in_one_line(section.options)}"
+        replaced.yaml_set_start_comment(f"The paper's, which must be built:\n{copied_lines}", indent=6)
+        entry[section_name] = replaced
+        entry.ca.items.pop(section_name, None)  # the catalog's comment on the installation
+        notice(
+            f"datasets.{name}.{section_name}.backend is {other.backend}, because the libraries of the paper's "
+            f"{section.backend} are not installed. {other.difference} To build them, see docs/reference/backends.md."
+        )
 
 
 def _source_to_copy(name: str, path: Path | None, like: str, palette: str, all_params: Params) -> params.Source:
@@ -103,6 +127,9 @@ def _set_footage(
         patterns = copied_entry.footage_patterns(source, paths.as_setting(path))
         entry["source"].update(patterns)
         source = source.model_copy(update=patterns)
+    if is_new and isinstance(source, params.Cityscapes):
+        for section, changes in copied_entry.cityscapes_settings(name, copied, paths.as_setting(path)).items():
+            entry[section].update(changes)
     if is_new and isinstance(source, params.VideoFiles):
         source = _set_video_defaults(entry, source, is_application=bool(copied.application))
     if isinstance(source, params.Frames | params.Paired):

@@ -1,7 +1,9 @@
-"""The unpacked zip files of Cityscapes: leftImg8bit_sequence, gtFine and the three videos in leftImg8bit/demoVideo.
+"""The unpacked zip files of Cityscapes.
 
-A snippet has 30 frames; only the 20th has labels and instances.
-`train` is used for training, `val` and the demo videos for testing. `test` has no labels and is not used.
+The paper's data is leftImg8bit_sequence and gtFine. A snippet has 30 frames; only the 20th has labels and instances.
+`train` is used for training, `val` and the three demo videos for testing. `test` has no labels and is not used.
+
+The usual download has only the labelled frames, in leftImg8bit: see `source.single_images`.
 """
 
 import re
@@ -12,7 +14,7 @@ from typing import NamedTuple
 
 from pipeline import params
 from pipeline.clips.sources import Footage, SequenceParameters, SourceSequence, image_files, sequence_name
-from pipeline.io import palettes
+from pipeline.io import manifest, palettes
 from pipeline.io.annotations import instance_files
 
 SNIPPET = 30
@@ -24,14 +26,27 @@ SINGLE_OBJECTS = range(1000, 2**16)
 Smaller ids are class ids of groups and of areas such as road."""
 
 TRAIN, VAL, DEMO = "leftImg8bit_sequence/train", "leftImg8bit_sequence/val", "leftImg8bit/demoVideo"
-IMAGE = re.compile(rf"(?:.*/)?({TRAIN}|{VAL}|{DEMO})/(\w+)/(\2_\d{{6}})_(\d{{6}})_leftImg8bit\.png")
+IMAGE_SPLITS = {"leftImg8bit/train": manifest.TRAIN_IMAGE, "leftImg8bit/val": manifest.TEST_IMAGE}
+"""The folders of the single images, with their splits."""
+SUBSETS = "|".join([TRAIN, VAL, DEMO, *IMAGE_SPLITS])
+IMAGE = re.compile(rf"(?:.*/)?({SUBSETS})/(\w+)/(\2_\d{{6}})_(\d{{6}})_leftImg8bit\.png")
+
+SEQUENCES_ZIP, IMAGES_ZIP = "leftImg8bit_sequence_trainvaltest.zip", "leftImg8bit_trainvaltest.zip"
+LABELS_ZIP, DEMO_ZIP = "gtFine_trainvaltest.zip", "leftImg8bit_demoVideo.zip"
+ARCHIVES = {
+    SEQUENCES_ZIP: "leftImg8bit_sequence/",
+    IMAGES_ZIP: "leftImg8bit/train/",
+    LABELS_ZIP: "gtFine/",
+    DEMO_ZIP: f"{DEMO}/",
+}
+"""Each archive, with a folder that only it has."""
 
 
 class Image(NamedTuple):
     """The file of a frame, with what its path says."""
 
     subset: str
-    """TRAIN, VAL or DEMO"""
+    """TRAIN, VAL, DEMO, or one of IMAGE_SPLITS."""
     sequence: str
     """City and number, such as aachen_000000."""
     number: int
@@ -41,7 +56,15 @@ class Image(NamedTuple):
 def find_sequences(source: params.Cityscapes, files: list[str]) -> list[SourceSequence]:
     truth_files = {PurePosixPath(file).name: file for file in files if "gtFine" in file}
     palette = palettes.load("cityscapes").as_attributes()
-    return [_make_sequence(source, snippet, truth_files, palette) for snippet in snippets(files)]
+    shared: SequenceParameters = {"frames_per_second": "17/1", "palette": palette}
+    images = sorted(Image(m[1], m[3], int(m[4]), file) for file in files if (m := IMAGE.fullmatch(file)))
+    if not source.single_images:
+        snippets = _split_at_gaps([image for image in images if image.subset not in IMAGE_SPLITS])
+        return [_video(frames, truth_files, shared, is_test=frames[0].subset != TRAIN) for frames in snippets]
+    demos = _split_at_gaps([image for image in images if image.subset == DEMO])
+    videos = [_video(frames, {}, shared, is_test=frames[0].sequence == demos[0][0].sequence) for frames in demos]
+    singles = [_single_image(image, truth_files, shared) for image in images if image.subset in IMAGE_SPLITS]
+    return [*videos, *(single for single in singles if "label" in single.truth)]
 
 
 def open_sequence(sequence: SourceSequence, root: Path) -> Footage:
@@ -50,36 +73,55 @@ def open_sequence(sequence: SourceSequence, root: Path) -> Footage:
     )
 
 
-def snippets(files: list[str]) -> list[list[Image]]:
-    """Groups the images into snippets.
+def unpacked_archives(files: list[str]) -> list[str]:
+    return [archive for archive, folder in ARCHIVES.items() if any(f"/{folder}" in f"/{file}" for file in files)]
 
-    In some cities, a sequence has many of them, with gaps in the frame numbers between them.
+
+def missing_archives(source: params.Cityscapes, files: list[str]) -> str:
+    """Returns a sentence that says which archives are there, and which to add."""
+    present = unpacked_archives(files)
+    needed = [IMAGES_ZIP, LABELS_ZIP, DEMO_ZIP] if source.single_images else [SEQUENCES_ZIP, LABELS_ZIP]
+    missing = [archive for archive in needed if archive not in present]
+    found = f"{source.path} has the files of {' and '.join(present) or 'no archive of Cityscapes'}"
+    if not missing:
+        return f"{found}, but some are missing: unpack them again"
+    advice = f"{found}: unpack {' and '.join(missing)} there"
+    if SEQUENCES_ZIP in missing:
+        return f"{advice}, or use {IMAGES_ZIP}, {LABELS_ZIP} and {DEMO_ZIP}, and set source.single_images to true"
+    return advice
+
+
+def _split_at_gaps(images: list[Image]) -> list[list[Image]]:
+    """Groups sorted images into snippets or videos.
+
+    In some cities, a sequence has many snippets, with gaps in the frame numbers between them.
     """
-    images = sorted(Image(m[1], m[3], int(m[4]), file) for file in files if (m := IMAGE.fullmatch(file)))
     # Within a run of consecutive frames, number - position is constant.
     runs = groupby(enumerate(images), key=lambda pair: (pair[1].subset, pair[1].sequence, pair[1].number - pair[0]))
     return [[image for _, image in run] for _, run in runs]
 
 
-def _make_sequence(
-    source: params.Cityscapes, snippet: list[Image], truth_files: dict[str, str], palette: dict[str, object]
+def _video(
+    frames: list[Image], truth_files: dict[str, str], shared: SequenceParameters, *, is_test: bool
 ) -> SourceSequence:
-    first, is_demo = snippet[0], snippet[0].subset == DEMO
+    first, is_demo = frames[0], frames[0].subset == DEMO
     # A snippet is named after its annotated frame, like the files in gtFine. Demo videos have no annotated frame.
     name = f"{first.sequence}_{first.number + (0 if is_demo else ANNOTATED):06d}"
-    file_of = {
-        field: truth_files.get(f"{name}_gtFine_{kind}.png")
-        for field, kind in (("label", "labelIds"), ("instance", "instanceIds"))
-    }
-    truth = {field: {ANNOTATED: file} for field, file in file_of.items() if file}
     problem = ""
-    if not is_demo and len(snippet) != SNIPPET:
-        problem = f"{first.file}: this snippet has {len(snippet)} frames instead of {SNIPPET}: unpack the city again"
-    parameters: SequenceParameters = {
-        "test_frames": 0 if first.subset == TRAIN else "all",
-        "frames_per_second": "17/1",
-        "palette": palette,
-    }
-    return SourceSequence(
-        sequence_name(name), source.kind, tuple(image.file for image in snippet), parameters, truth, problem
-    )
+    if not is_demo and len(frames) != SNIPPET:
+        problem = f"{first.file}: this snippet has {len(frames)} frames instead of {SNIPPET}: unpack the city again"
+    parameters = shared | {"test_frames": "all" if is_test else 0}
+    files, truth = tuple(image.file for image in frames), _truth(name, ANNOTATED, truth_files)
+    return SourceSequence(sequence_name(name), "cityscapes", files, parameters, truth, problem)
+
+
+def _single_image(image: Image, truth_files: dict[str, str], shared: SequenceParameters) -> SourceSequence:
+    name, split = f"{image.sequence}_{image.number:06d}", IMAGE_SPLITS[image.subset]
+    parameters = shared | {"test_frames": "all" if split == manifest.TEST_IMAGE else 0, "image_split": split}
+    return SourceSequence(sequence_name(name), "cityscapes", (image.file,), parameters, _truth(name, 0, truth_files))
+
+
+def _truth(name: str, t: int, truth_files: dict[str, str]) -> dict[str, dict[int, str]]:
+    """Returns `SourceSequence.truth` for a sequence whose frame `t` is the annotated image with this name."""
+    names = {"label": f"{name}_gtFine_labelIds.png", "instance": f"{name}_gtFine_instanceIds.png"}
+    return {field: {t: truth_files[file]} for field, file in names.items() if file in truth_files}

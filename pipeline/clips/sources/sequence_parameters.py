@@ -72,6 +72,10 @@ class SequenceParameters(TypedDict, total=False):
     mask: str
     """The path of a mask of the person."""
 
+    # Only cityscapes.
+    image_split: str
+    """The split of a single labelled image: see `manifest.TRAIN_IMAGE`."""
+
     # Only faceforensics.
     face_every: int
     """The detector runs on every n-th frame."""

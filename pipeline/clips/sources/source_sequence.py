@@ -27,5 +27,10 @@ class SourceSequence:
     """In a trial, the sequence ends after this many frames."""
 
     @property
+    def is_video(self) -> bool:
+        """False for a single labelled image, which is only for the segmentation model."""
+        return "image_split" not in self.parameters
+
+    @property
     def all_files(self) -> list[str]:
         return [*self.files, *(file for by_frame in self.truth.values() for file in by_frame.values())]

@@ -9,15 +9,17 @@ from importlib.util import find_spec
 
 from pipeline import params, paths, weights
 from pipeline.clips import raw_files
-from pipeline.clips.sources import find_sequences
+from pipeline.clips.sources import cityscapes, find_sequences
 from pipeline.engine.checks.parallel_training import training_processes, why_not_parallel
 from pipeline.engine.needed_weights import names_of_weights, section_names, weight_settings
+from pipeline.engine.replacements import replacement_for
 from pipeline.engine.stages import STAGES, TRAININGS, Stage
 from pipeline.engine.unused_stages import has_own_model
 from pipeline.errors import InputError
 from pipeline.extraction import backends
 from pipeline.graphs import reachable
 from pipeline.older_releases.dvc_yaml import project_has_stage
+from pipeline.params import yaml_file
 from pipeline.params.file import Params
 from pipeline.params.tasks import require_ability
 from pipeline.progress import notice
@@ -144,20 +146,33 @@ def missing_for_section(dataset: str, entry: params.Entry, name: str) -> Iterato
     """Yields the files, libraries and weights that are missing for one section."""
     section = entry.section(name)
     if isinstance(section, params.Clips):
-        path = params.raw_path(entry.source)
-        sequences = find_sequences(entry.source, raw_files.names(path)) if path else []
-        if path and not sequences:
-            guide = "paper" if entry.source.kind in ("cityscapes", "apolloscape", "faceforensics") else "own-data"
-            yield f"{entry.source.kind} footage in {path}: docs/guide/{guide}.md shows the layout"
+        yield from _missing_footage(entry.source)
     if isinstance(section, params.Backend) and section.backend:
         if libraries := backends.missing_libraries(section):
             yield from libraries
+            if other := replacement_for(section):
+                lines = f"backend: {other.backend}\n    options: {yaml_file.in_one_line(other.options)}"
+                yield f"or, with nothing to build, these lines as datasets.{dataset}.{name}:\n    {lines}"
+                return  # its weights are then of no use
         elif backends.has_options(section):
             backends.check_options(section)
     if isinstance(section, params.Evaluate):
         for lacking in weights.to_fetch([metric.weights for metric in section.asked_metrics()]):
             yield f"{lacking}: vid2vid weights fetch --for {dataset}"
     yield from _missing_weights(dataset, name, section)
+
+
+def _missing_footage(source: params.Source) -> Iterator[str]:
+    path = params.raw_path(source)
+    if not path:
+        return
+    files = raw_files.names(path)
+    if any(sequence.is_video for sequence in find_sequences(source, files)):
+        return
+    guide = "paper" if source.kind in ("cityscapes", "apolloscape", "faceforensics") else "own-data"
+    yield f"{source.kind} footage in {path}: docs/guide/{guide}.md shows the layout"
+    if isinstance(source, params.Cityscapes):
+        yield cityscapes.missing_archives(source, files)
 
 
 def _missing_weights(dataset: str, name: str, section: params.Section) -> Iterator[str]:

@@ -40,7 +40,7 @@ def missing_split(
     """Returns a warning if there are no sequences for one of the splits."""
     if not sequences or any(sequence.problem for sequence in sequences):  # such a sequence may be for either split
         return None
-    test_frames = {sequence.parameters.get("test_frames") for sequence in sequences}
+    test_frames = {sequence.parameters.get("test_frames") for sequence in sequences if sequence.is_video}
     for split in splits:
         if split == "training":
             is_missing, effect = test_frames == {"all"}, "the stage dataset will fail"

@@ -44,7 +44,7 @@ def run(dataset: str, all_params: Params, files: list[str], plans: list[PlannedS
 def _results(trial: Trial) -> Iterator[StageResult]:
     """Yields the result of each stage. Generated frames are taken to be as large as real ones."""
     bytes_of_sample = disk_space.folder_bytes(trial.outputs["clips"] / CLIP)
-    yield StageResult(CostEstimate("clips", disk=bytes_of_sample * trial.frames.clip_workload().growth))
+    yield StageResult(CostEstimate("clips", disk=bytes_of_sample * trial.frames.clip_workload("train", "test").growth))
     flow = trial.entry.optical_flow
     trial.change("optical_flow", strides=[1], coarse_strides=[])  # others need more frames, and take as long
     trial.change("segmentation_model", label_every=1)
@@ -97,6 +97,8 @@ def _write_clip(trial: Trial, sequence: SourceSequence) -> None:
 
 def _trial_frames(sequence: SourceSequence, root: Path, length: int, device: str) -> tuple[range, Footage]:
     """Opens the footage, and chooses the frames from the first one that has labels."""
+    if not sequence.is_video:  # the optical flow needs several frames
+        sequence = replace(sequence, files=sequence.files * length)
     footage = open_sequence(sequence, root)
     start = max(0, min(min(sequence.truth.get("label") or [0]), footage.num_frames - length))
     return range(start, min(start + length, footage.num_frames)), footage

@@ -7,6 +7,7 @@ from dataclasses import replace
 from pipeline import params
 from pipeline.clips.clip_count import PlannedSequence
 from pipeline.clips.sources import SourceSequence
+from pipeline.io import manifest
 
 GROWTH = (1, 4, 16)
 """A sample may have no usable clip, because of cuts, titles or frames without a person. Each attempt has this many
@@ -21,6 +22,11 @@ def samples(plans: list[PlannedSequence], entry: params.Entry) -> Iterator[list[
         (plan for plan in plans if plan.clips_in_split("test")),
         key=lambda plan: (_longest_test_clip(plan) < window, not _labelled_frames(plan)),
     )
+    images = [
+        replace(plan.sequence, max_frames=1)
+        for split in (manifest.TRAIN_IMAGE, manifest.TEST_IMAGE)
+        for plan in [plan for plan in plans if plan.clips_in_split(split)][:1]
+    ]
     # a validation holds one clip out
     num_training_clips = 2 if entry.train.validation.every else 1
     for attempt, growth in enumerate(GROWTH):
@@ -35,7 +41,7 @@ def samples(plans: list[PlannedSequence], entry: params.Entry) -> Iterator[list[
             if test.total() < test_frames:
                 test[plan.sequence.name] = min(test_frames * growth, _longest_test_clip(plan))
         chosen = (plan.sequence for plan in plans if plan.sequence.name in train or plan.sequence.name in test)
-        yield [_first_frames(sequence, train[sequence.name], test[sequence.name]) for sequence in chosen]
+        yield [*(_first_frames(sequence, train[sequence.name], test[sequence.name]) for sequence in chosen), *images]
 
 
 def _test_lengths(entry: params.Entry) -> tuple[int, int]:

@@ -23,7 +23,7 @@ def write_true_labels(clips: Path) -> Path | None:
 
     Each frame gets the nearest true label of its clip. A clip without any gets those of another.
     """
-    rows = manifest.clips(clips)
+    rows = manifest.read(clips)
     folder = clips.with_name("true_labels")
     labelled = [row["clip"] for row in rows if row["labelled"]]
     if not labelled:

@@ -31,9 +31,9 @@ class FrameCounts:
     clips_on_page: int
     """The number of test clips that the report and the tables show."""
 
-    def clip_workload(self, split: str | None = None) -> Workload:
-        sample = [row["num_frames"] for row in manifest.clips(self.clips, split)]
-        return Workload(sample, self._lengths(split))
+    def clip_workload(self, *splits: str) -> Workload:
+        sample = [row["num_frames"] for row in manifest.read(self.clips) if row["split"] in splits]
+        return Workload(sample, self._lengths(*splits))
 
     def time_workload(self, jobs: list[Job]) -> Workload:
         """Returns the frames with which the time of these jobs grows."""
@@ -43,8 +43,11 @@ class FrameCounts:
             sample = [min(job.arguments["sequence"].max_frames, lengths[job.name]) for job in jobs]
             return Workload(sample, list(lengths.values()))
         if stage.per == "split":
-            return Workload([sum(self.clip_workload(job.name).sample) for job in jobs], [sum(self._lengths())])
-        clips = self.clip_workload("test" if stage.name in (*NEED_TESTS, "segmentation_scores") else None)
+            return Workload(
+                [sum(self.clip_workload(job.name).sample) for job in jobs], [sum(self._lengths(*stage.splits))]
+            )
+        only_tests = stage.name in (*NEED_TESTS, "segmentation_scores")
+        clips = self.clip_workload(*(split for split in stage.splits if split != "train" or not only_tests))
         if stage.clip_by_clip or stage.takes("for_clips"):
             return Workload(clips.sample if stage.clip_by_clip else [sum(clips.sample)], clips.whole_run)
         if stage.name == "segmentation_scores":
@@ -56,7 +59,7 @@ class FrameCounts:
         stage = jobs[0].stage
         if stage.per == "sequence":
             rows = [row for job in jobs for row in manifest.read_table(paths.clips_table(job.store.path(job.key)))]
-            return Workload([row["num_frames"] for row in rows], self._lengths()).growth
+            return Workload([row["num_frames"] for row in rows], self._lengths(*stage.splits)).growth
         if stage.name in ("report", "tables"):
             return self._page_workload().growth
         return self.time_workload(jobs).growth if stage.clip_by_clip else 1.0
@@ -65,5 +68,5 @@ class FrameCounts:
         test = self.clip_workload("test")
         return Workload([sum(test.sample)], [sum(sorted(test.whole_run)[-self.clips_on_page :])])
 
-    def _lengths(self, split: str | None = None) -> list[int]:
-        return [len(clip) for plan in self.plans for clip in plan.clips_in_split(split)]
+    def _lengths(self, *splits: str) -> list[int]:
+        return [len(clip) for plan in self.plans for clip in plan.clips_in_split(*splits)]

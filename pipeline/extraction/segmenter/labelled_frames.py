@@ -34,9 +34,10 @@ class LabelledFrame:
 
 
 def labelled_frames(clips: Path, split: str) -> list[LabelledFrame]:
-    """Returns the frames of a split that have a true label."""
+    """Returns the frames of `train` or `test` that have a true label, with the single images of that split."""
     frames = []
-    for row in manifest.clips(clips, split):
+    images = manifest.TRAIN_IMAGE if split == "train" else manifest.TEST_IMAGE
+    for row in [*manifest.clips(clips, split), *manifest.clips(clips, images)]:
         folder = clips / row["clip"]
         if (folder / "segmentation.zip").is_file():
             times = arrays.reading(folder / "segmentation.zip").attributes["labelled_frames"]

@@ -77,3 +77,34 @@ def test_palettes_have_35_ids_and_19_learned_classes():
     assert all_ids.num_labels == 35
     learned = [(c.name, c.colour, c.thing, c.foreground) for c in all_ids.classes if c.learned]
     assert learned == [(c.name, c.colour, c.thing, c.foreground) for c in training_ids.classes]
+
+
+def write_usual_download(root: Path, demo_videos: int = 3) -> None:
+    """The layout is that in the README of mcordts/cityscapesScripts. The labels of `test` show only the own car."""
+    for split, name in (
+        ("train", "ulm_000007_000019"),
+        ("val", "lindau_000000_000019"),
+        ("test", "bonn_000000_000019"),
+    ):
+        city = name.split("_")[0]
+        write(root, {f"leftImg8bit/{split}/{city}/{name}_leftImg8bit.png": grey(9)})
+        write(root, {f"gtFine/{split}/{city}/{name}_gtFine_labelIds.png": ids(CAR)})
+    for number in range(demo_videos):
+        write_frames(root, DEMO, f"stuttgart_0{number}_000000", range(100 * number + 1, 100 * number + 36))
+
+
+def test_the_usual_download_has_single_images_and_three_videos(tmp_path):
+    write_usual_download(tmp_path)
+    sequences = sequences_by_name(params.Cityscapes(kind="cityscapes", path=".", single_images=True), tmp_path)
+    assert {
+        name: one.parameters.get("image_split", one.parameters["test_frames"]) for name, one in sequences.items()
+    } == {
+        "stuttgart_00_000000_000001": "all",
+        "stuttgart_01_000000_000101": 0,
+        "stuttgart_02_000000_000201": 0,
+        "ulm_000007_000019": "train_image",
+        "lindau_000000_000019": "test_image",
+    }
+    (frame,) = open_sequence(sequences["ulm_000007_000019"], tmp_path).frames
+    assert (frame.rgb[0, 0, 0], frame.label[0, 0]) == (9, CAR)
+    assert set(split_of(SOURCE, tmp_path).values()) == {"all"}  # a stored entry reads the folder as before

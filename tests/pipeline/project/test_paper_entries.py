@@ -1,0 +1,145 @@
+"""`new --like` for the entries of the paper, with the libraries and archives that most people have."""
+
+import re
+import shutil
+import sys
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+from ruamel.yaml import YAML
+
+from pipeline import fingerprint, params, paths
+from pipeline.cli.main import main
+from pipeline.clips import sources
+from pipeline.clips.sources.cityscapes import TRAIN, VAL
+from pipeline.engine.checks import preflight
+from pipeline.errors import InputError
+from pipeline.extraction import backends
+from pipeline.params.file import load
+from pipeline.progress import notice
+from pipeline.project import new_dataset
+from tests.conftest import PARAMS_TEXT, change_params
+from tests.pipeline.clips.sources.test_cityscapes import write_frames, write_snippet, write_usual_download
+
+RAW = Path("raw")
+
+
+@pytest.fixture(autouse=True)
+def settings(project, monkeypatch):
+    paths.PARAMS.write_text(PARAMS_TEXT)
+    RAW.mkdir()
+    notice.cache_clear()
+    monkeypatch.setattr("pipeline.project.machine.count_gpus", lambda: 0)
+
+
+def without(monkeypatch, *libraries):
+    monkeypatch.setattr(fingerprint, "_version", lambda name: fingerprint.NOT_INSTALLED if name in libraries else "1")
+
+
+def new(capsys) -> str:
+    main(["new", str(RAW), "--like", "cityscapes", "--name", "city"])
+    return "".join(reversed(capsys.readouterr()))
+
+
+@pytest.mark.parametrize(
+    ("like", "section", "missing", "chosen"),
+    [
+        ("cityscapes", "instances", "detectron2", "torchvision_maskrcnn"),
+        ("apolloscape", "instances", "detectron2", "torchvision_maskrcnn"),
+        ("dance", "pose", "pyopenpose", "detr_mediapipe"),
+        ("dance", "pose", "densepose", "detr_mediapipe"),
+    ],
+)
+def test_a_missing_library_is_replaced_and_a_comment_keeps_the_papers(
+    like, section, missing, chosen, monkeypatch, capsys
+):
+    without(monkeypatch, missing)
+    new_dataset.add_missing(like, RAW)  # as `run --path` and a deployment do
+    all_params = load(paths.PARAMS)
+    ours, papers = all_params.entry(like).section(section), all_params.example(like).section(section)
+    assert ours.backend == chosen and backends.check_options(ours) == ours.options
+    assert ours.model_copy(update={"backend": papers.backend, "options": papers.options}) == papers
+    commented = "\n".join(re.findall(r"^ +# ((?:backend|options): .*)", paths.PARAMS.read_text(), re.MULTILINE))
+    assert YAML().load(commented) == {"backend": papers.backend, "options": papers.options}
+    assert f"datasets.{like}.{section}.backend is {chosen}" in capsys.readouterr().err
+
+
+def test_a_stored_entry_keeps_its_back_end_and_its_error_has_the_lines_to_use(monkeypatch):
+    without(monkeypatch)
+    new_dataset.add_missing("cityscapes", RAW)
+    before = paths.PARAMS.read_text()
+    assert load(paths.PARAMS).entry("cityscapes").instances.backend == "detectron2_maskrcnn"
+    without(monkeypatch, "detectron2")
+    new_dataset.add_missing("cityscapes", RAW)
+    assert paths.PARAMS.read_text() == before
+    with pytest.raises(InputError) as error:
+        preflight.require(["instances"], "cityscapes", load(paths.PARAMS))
+    lines = YAML().load(str(error.value).partition("as datasets.cityscapes.instances:\n")[2])
+    section = load(paths.PARAMS).entry("cityscapes").instances.model_copy(update=dict(lines))
+    assert (section.backend, backends.check_options(section)["shortest_side"]) == ("torchvision_maskrcnn", 1024)
+
+
+@pytest.mark.parametrize(("gpus", "batch_size"), [(0, 1), (4, 4)])
+def test_the_usual_download_keeps_the_number_of_epochs(gpus, batch_size, monkeypatch, capsys):
+    monkeypatch.setattr("pipeline.runtime.gpu_checks.half_precision", lambda: "bfloat16")
+    write_usual_download(RAW)
+    new_dataset.run("city", RAW, "cityscapes", gpus=gpus)
+    entry = load(paths.PARAMS).entry("city")
+    assert entry.source.single_images and entry.train.batch_size == batch_size
+    assert entry.train.step_share * batch_size == pytest.approx(2 / 2975, rel=0.01)
+    assert entry.segmentation_model.steps == 90_000
+    assert "This is not the paper's data" in capsys.readouterr().err
+    new_dataset.run("copy", Path(shutil.copytree(RAW, "other")), "city")
+    assert load(paths.PARAMS).entry("copy").train == entry.train
+
+
+def test_the_papers_archive_wins(capsys):
+    write_usual_download(RAW)
+    write_snippet(RAW, TRAIN, "ulm_000007", 0)
+    assert "warning" not in new(capsys)
+    entry = load(paths.PARAMS).entry("city")
+    assert (entry.source.single_images, entry.train.step_share) == (False, 1)
+
+
+def test_without_videos_new_names_the_archive_to_add(capsys):
+    write_usual_download(RAW, demo_videos=0)
+    expected = "has the files of leftImg8bit_trainvaltest.zip and gtFine_trainvaltest.zip: unpack leftImg8bit_demoVideo"
+    with pytest.raises(SystemExit, match=expected):
+        new(capsys)
+    assert paths.PARAMS.read_text() == PARAMS_TEXT
+
+
+def test_without_labels_new_names_the_archive_to_add(capsys):
+    write_usual_download(RAW)
+    shutil.rmtree(RAW / "gtFine")
+    printed = new(capsys)
+    assert "no training frame of city has labels" in printed and "unpack gtFine_trainvaltest.zip there" in printed
+
+
+def test_new_warns_of_what_check_finds_in_the_list_of_files(capsys):
+    write_snippet(RAW, VAL, "lindau_000000", 0)
+    assert "warning: city has no sequence for training" in new(capsys).partition("weights fetch")[0]
+    paths.PARAMS.write_text(PARAMS_TEXT)
+    write_frames(RAW, TRAIN, "ulm_000000", range(29))
+    next(RAW.rglob("lindau*_leftImg8bit.png")).write_bytes(b"")
+    printed = new(capsys)
+    assert "_leftImg8bit.png: is empty" in printed and "this snippet has 29 frames instead of 30" in printed
+
+
+def test_a_stored_entry_with_the_usual_download_learns_of_the_setting(capsys):
+    write_usual_download(RAW)
+    new(capsys)
+    change_params(paths.PARAMS, {"datasets": {"city": {"source": {"single_images": False}}}})
+    with pytest.raises(SystemExit):  # weights are missing
+        main(["check", "city"])
+    assert "set source.single_images to true" in capsys.readouterr().out
+
+
+def test_a_source_may_have_the_names_of_release_0_6(monkeypatch):
+    item = sources.Item(sources.item_name("a b"), "cityscapes", (), {"frames_per_second": sources.rate(25)})
+    footage = sources.Footage(iter(()), 0, "25/1")
+    module = SimpleNamespace(items=lambda source, files: [item], open_item=lambda item, root: footage)
+    monkeypatch.setitem(sys.modules, "pipeline.clips.sources.cityscapes", module)
+    assert sources.find_sequences(params.Cityscapes(kind="cityscapes", path="."), []) == [item]
+    assert sources.open_sequence(item, RAW) is footage
