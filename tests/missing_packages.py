@@ -6,7 +6,7 @@ import tomllib
 from importlib.metadata import distributions
 from pathlib import Path
 
-ORCHESTRATION = {"dvc", "fastapi", "pathspec", "prefect"}
+ORCHESTRATION = {"dvc", "fastapi", "prefect"}
 """The check calls the stages directly."""
 
 
