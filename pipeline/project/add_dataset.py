@@ -30,9 +30,6 @@ def copy_entry(name: str, path: Path | None, like: str, weights_from: str | None
     print(f"{paths.PARAMS} has {name} now.")
     if like in PAPER_ENTRIES:
         _print_training_length(name)
-    all_params = load(paths.PARAMS)
-    if recipes.is_worth_a_trial(all_params.entry(name), 0, all_params.machine):
-        print(f"First rehearse the run in minutes, to find faults, time and memory: vid2vid run {name} --trial")
 
 
 def from_footage(name: str, path: Path, task: Any, choices: Choices, *, quick: bool, options: dict[str, Any]) -> None:
@@ -99,3 +96,5 @@ def print_next_steps(name: str, choices: Choices, *, is_copy: bool = False) -> N
             print(f"Then: vid2vid export-dataset {name} FOLDER --for diffusion")
     except InputError as missing:
         print(f"Before it can run: {missing}\nThen: {command}")
+    if is_copy and recipes.is_worth_a_trial(entry, 0, all_params.machine):
+        print(f"To rehearse the run first, and find faults, time and memory: vid2vid run {name} --trial")

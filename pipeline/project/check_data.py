@@ -78,7 +78,9 @@ def split_warnings(
     warnings = list(filter(None, [sequence_checks.missing_split(sequences, dataset, splits)]))
     is_own_model = entry.segmentation.backend == "trained" and entry.segmentation.weights_from == dataset
     needs_labels = is_own_model and entry.segmentation_model.needs_labels and params.has_labels(entry.source)
-    training = [sequence for sequence in sequences if sequence.files and sequence.parameters["test_frames"] != "all"]
+    training = [
+        sequence for sequence in sequences if sequence.files and sequence.parameters.get("test_frames") != "all"
+    ]
     if needs_labels and training and not any(sequence.truth.get("label") for sequence in training):
         warnings.append(f"warning: no training frame of {dataset} has labels, so its segmentation model cannot learn")
     if warnings and isinstance(entry.source, params.Cityscapes):

@@ -81,7 +81,7 @@ def cityscapes_settings(name: str, copied: params.Entry, path: Path) -> Changes:
     training = [video for video in videos if video.parameters["test_frames"] != "all"]
     clips = sum(len(video.files) // copied.clips.frames for video in training)
     changes: Changes = {"source": {"single_images": True}}
-    changes["clips"] = {"max_left_out": 0.0}  # a video would count as little as one of thousands of images
+    changes["clips"] = {"max_left_out": 0.0}  # never skip a broken video: there are only three
     notice(
         f"This is not the paper's data, which is in {cityscapes.SEQUENCES_ZIP}: scores cannot be compared with it.\n"
         "The labelled images train the segmentation model, which labels the demo videos. "
@@ -92,7 +92,7 @@ def cityscapes_settings(name: str, copied: params.Entry, path: Path) -> Changes:
         changes["train"] = {"step_share": share}
         notice(
             f"That gives {clips} training clips instead of {PAPER_CLIPS:,}. "
-            f"For as many epochs, datasets.{name}.train.step_share is {share:g}."
+            f"To keep the number of epochs, datasets.{name}.train.step_share is {share:g}."
         )
     return changes
 

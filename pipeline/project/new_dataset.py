@@ -71,7 +71,9 @@ def _replace_missing_backends(name: str, entry: CommentedMap, copied: params.Ent
         others = {key: value for key, value in (entry[section_name] or {}).items() if key not in ("backend", "options")}
         replaced = CommentedMap(backend=other.backend, options=options, **others)
         copied_lines = f"backend: {section.backend}\noptions: {yaml_file.in_one_line(section.options)}"
-        replaced.yaml_set_start_comment(f"The paper's, which must be built:\n{copied_lines}", indent=6)
+        replaced.yaml_set_start_comment(
+            f"The paper's back-end, which must be built from source:\n{copied_lines}", indent=6
+        )
         entry[section_name] = replaced
         entry.ca.items.pop(section_name, None)  # the catalog's comment on the installation
         notice(

@@ -30,6 +30,7 @@ def test_a_port_in_use_is_an_error() -> None:
 
 def test_requests_to_this_machine_avoid_a_proxy(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "environ", {"http_proxy": f"http://127.0.0.1:{free_port()}", "NO_PROXY": "example.org"})
+    monkeypatch.setattr(urllib.request, "_opener", None)  # it would keep the proxy for later tests
     assert environment.variables()["no_proxy"] == "example.org,127.0.0.1,localhost"
     environment.server_answers(f"http://127.0.0.1:{free_port()}/api")
     assert urllib.request.proxy_bypass("127.0.0.1") and environment.without_proxy() == {}

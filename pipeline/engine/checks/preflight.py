@@ -103,6 +103,8 @@ def list_missing(stages: set[str], dataset: str, all_params: Params) -> list[str
             f"datasets.{dataset}.optical_flow.backend: a training needs one, such as opencv_dis; "
             "`--stage dataset` does not"
         )
+    if stages & {"train", "methods"} and entry.has_maps and (problem := _why_too_narrow(entry.train.generator)):
+        lines.append(f"datasets.{dataset}.train.generator.{problem}")
     if "train_image_generator" in stages and entry.train_image_generator.enabled:
         generator = entry.train_image_generator.generator
         smallest = 2 ** (generator.downsamplings + bool(generator.local_blocks))
@@ -118,6 +120,12 @@ def list_missing(stages: set[str], dataset: str, all_params: Params) -> list[str
     if machine.task_runner == "dask" and not find_spec("distributed"):
         lines.append("Dask, because machine.task_runner is dask: pip install 'vid2vid-pipeline[dask]'")
     return list(dict.fromkeys(lines))
+
+
+def _why_too_narrow(p: params.Generator) -> str:
+    """Each finer scale has half the channels. With many downsamplings, the foreground has half of these."""
+    narrowest = 2 ** (p.scales - 1 + (p.foreground and p.downsamplings > 2))
+    return f"width is {p.width}, but {p.scales} scales need {narrowest} or more" if p.width < narrowest else ""
 
 
 def upstream_stages(stage: Stage) -> set[str]:
@@ -152,7 +160,7 @@ def missing_for_section(dataset: str, entry: params.Entry, name: str) -> Iterato
             yield from libraries
             if other := replacement_for(section):
                 lines = f"backend: {other.backend}\n    options: {yaml_file.in_one_line(other.options)}"
-                yield f"or, with nothing to build, these lines as datasets.{dataset}.{name}:\n    {lines}"
+                yield f"or a back-end that needs no build: write these lines in datasets.{dataset}.{name}:\n    {lines}"
                 return  # its weights are then of no use
         elif backends.has_options(section):
             backends.check_options(section)

@@ -158,3 +158,10 @@ def test_processes_of_torchrun_must_share_the_batch(monkeypatch):
     for name, value in {"RANK": "0", "WORLD_SIZE": "2", "LOCAL_WORLD_SIZE": "1"}.items():
         monkeypatch.setenv(name, value)
     assert "smoke.train.batch_size must be a multiple of 2" in refusal("smoke", {}, "train")
+
+
+@pytest.mark.parametrize(("width", "is_refused"), [(7, True), (8, False)])
+def test_a_generator_whose_finest_foreground_would_have_no_channels_is_refused(width, is_refused):
+    missing = refusal("cityscapes", {"catalog.cityscapes.train.generator.width": width}, "train")
+    assert ("train.generator.width is 7, but 3 scales need 8 or more" in missing) == is_refused
+    assert ("generator.width" in missing) == is_refused

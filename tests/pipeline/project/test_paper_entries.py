@@ -75,7 +75,7 @@ def test_a_stored_entry_keeps_its_back_end_and_its_error_has_the_lines_to_use(mo
     assert paths.PARAMS.read_text() == before
     with pytest.raises(InputError) as error:
         preflight.require(["instances"], "cityscapes", load(paths.PARAMS))
-    lines = YAML().load(str(error.value).partition("as datasets.cityscapes.instances:\n")[2])
+    lines = YAML().load(str(error.value).partition("in datasets.cityscapes.instances:\n")[2])
     section = load(paths.PARAMS).entry("cityscapes").instances.model_copy(update=dict(lines))
     assert (section.backend, backends.check_options(section)["shortest_side"]) == ("torchvision_maskrcnn", 1024)
 
