@@ -34,6 +34,7 @@ stages:
       - pipeline/graphs.py
       - pipeline/hashing.py
       - pipeline/io
+      - pipeline/log.py
       - pipeline/older_releases
       - pipeline/params
       - pipeline/paths.py
@@ -66,10 +67,12 @@ stages:
       - pipeline/extraction
       - pipeline/hashing.py
       - pipeline/io
+      - pipeline/log.py
       - pipeline/params
       - pipeline/paths.py
       - pipeline/prefetch.py
       - pipeline/progress.py
+      - pipeline/runtime
       - pipeline/weights
       params:
       - machine.device
@@ -97,6 +100,7 @@ stages:
       - pipeline/graphs.py
       - pipeline/hashing.py
       - pipeline/io
+      - pipeline/log.py
       - pipeline/params
       - pipeline/paths.py
       - pipeline/prefetch.py
@@ -122,6 +126,7 @@ stages:
       - pipeline/extraction
       - pipeline/hashing.py
       - pipeline/io
+      - pipeline/log.py
       - pipeline/paths.py
       - pipeline/progress.py
       params:
@@ -143,6 +148,7 @@ stages:
       - pipeline/graphs.py
       - pipeline/hashing.py
       - pipeline/io
+      - pipeline/log.py
       - pipeline/params
       - pipeline/paths.py
       - pipeline/prefetch.py
@@ -172,6 +178,7 @@ stages:
       - pipeline/graphs.py
       - pipeline/hashing.py
       - pipeline/io
+      - pipeline/log.py
       - pipeline/params
       - pipeline/paths.py
       - pipeline/prefetch.py
@@ -203,6 +210,7 @@ stages:
       - pipeline/graphs.py
       - pipeline/hashing.py
       - pipeline/io
+      - pipeline/log.py
       - pipeline/params
       - pipeline/paths.py
       - pipeline/prefetch.py
@@ -233,6 +241,7 @@ stages:
       - pipeline/graphs.py
       - pipeline/hashing.py
       - pipeline/io
+      - pipeline/log.py
       - pipeline/params
       - pipeline/paths.py
       - pipeline/prefetch.py
@@ -263,6 +272,7 @@ stages:
       - pipeline/graphs.py
       - pipeline/hashing.py
       - pipeline/io
+      - pipeline/log.py
       - pipeline/params
       - pipeline/paths.py
       - pipeline/prefetch.py
@@ -301,6 +311,7 @@ stages:
       - pipeline/graphs.py
       - pipeline/hashing.py
       - pipeline/io
+      - pipeline/log.py
       - pipeline/params
       - pipeline/paths.py
       - pipeline/progress.py
@@ -339,6 +350,7 @@ stages:
       - pipeline/graphs.py
       - pipeline/hashing.py
       - pipeline/io
+      - pipeline/log.py
       - pipeline/params
       - pipeline/paths.py
       - pipeline/progress.py
@@ -381,6 +393,7 @@ stages:
       - pipeline/graphs.py
       - pipeline/hashing.py
       - pipeline/io
+      - pipeline/log.py
       - pipeline/params
       - pipeline/paths.py
       - pipeline/progress.py
@@ -421,6 +434,7 @@ stages:
       - pipeline/graphs.py
       - pipeline/hashing.py
       - pipeline/io
+      - pipeline/log.py
       - pipeline/older_releases
       - pipeline/params
       - pipeline/paths.py
@@ -478,6 +492,7 @@ stages:
       - pipeline/graphs.py
       - pipeline/hashing.py
       - pipeline/io
+      - pipeline/log.py
       - pipeline/older_releases
       - pipeline/params
       - pipeline/paths.py
@@ -527,6 +542,7 @@ stages:
       - pipeline/graphs.py
       - pipeline/hashing.py
       - pipeline/io
+      - pipeline/log.py
       - pipeline/older_releases
       - pipeline/params
       - pipeline/paths.py
@@ -571,6 +587,7 @@ stages:
       - pipeline/graphs.py
       - pipeline/hashing.py
       - pipeline/io
+      - pipeline/log.py
       - pipeline/params
       - pipeline/paths.py
       - pipeline/prefetch.py
@@ -616,12 +633,14 @@ stages:
       - pipeline/graphs.py
       - pipeline/hashing.py
       - pipeline/io
+      - pipeline/log.py
       - pipeline/params
       - pipeline/paths.py
       - pipeline/prefetch.py
       - pipeline/progress.py
       - pipeline/report
       - pipeline/source_code.py
+      - pipeline/training
       - pipeline/vision
       - pipeline/visualize.py
       - pipeline/weights

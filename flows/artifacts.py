@@ -1,21 +1,30 @@
-"""Tables, links to web pages, and training previews that the Prefect UI shows beside a run."""
+"""Tables, links to web pages, and trainings that the Prefect UI shows beside a run."""
 
-import base64
 import json
 import os
 import re
-from contextlib import suppress
+import time
 from pathlib import Path
+from typing import NamedTuple
 from uuid import UUID
 
 from prefect.client.orchestration import SyncPrefectClient
 from prefect.client.schemas.actions import ArtifactCreate
 
 from flows import environment
+from flows.training_view import TrainingView
 from pipeline import paths
 
 PAGES = {"quality_page": "Data quality", "report": "Report", "tables": "Comparison with other methods"}
 """Stages that make a web page, with the text of the link."""
+TRAINING_SECONDS = 10.0
+"""How often the page of a training is renewed."""
+
+
+class _ShownTraining(NamedTuple):
+    artifact: UUID
+    data: str
+    time: float
 
 
 class Artifacts:
@@ -24,8 +33,7 @@ class Artifacts:
     def __init__(self, client: SyncPrefectClient, flow_run: UUID) -> None:
         self._client = client
         self._flow_run = flow_run
-        self._preview: UUID | None = None
-        self._preview_name = ""
+        self._trainings: dict[str, _ShownTraining] = {}
 
     def show_table(self, *name: str, rows: list[dict[str, object]], description: str) -> None:
         """Shows a table. Each of `rows` has the same keys, the columns."""
@@ -58,20 +66,20 @@ class Artifacts:
             link = page.absolute().as_uri()
         self._create("markdown", name, f"[{text}]({link})")
 
-    def show_preview(self, name: str, training: Path) -> None:
-        """Shows the newest preview in the folder of a training, in place of the one before."""
-        with suppress(OSError):  # the training has just ended, or has removed the image
-            newest = max(paths.previews(training).glob("[0-9]*.png"), default=None)
-            if newest is None or newest.name == self._preview_name:
-                return
-            data = f"![preview](data:image/png;base64,{base64.b64encode(newest.read_bytes()).decode()})"
-            description = f"Newest preview, step {int(newest.stem)}"
-            if self._preview:
+    def show_training(self, name: str, training: TrainingView, *, at_once: bool = False) -> None:
+        """Shows the present state of a training, in place of the one before. Does nothing if that is recent."""
+        shown = self._trainings.get(name)
+        if shown and not at_once and time.monotonic() < shown.time + TRAINING_SECONDS:
+            return
+        description, data = training.as_markdown()
+        if not shown:
+            artifact = self._create("markdown", ("progress", name), data, description)
+        else:
+            artifact = shown.artifact
+            if data != shown.data:
                 update = {"data": data, "description": description}
-                self._client.request("PATCH", "/artifacts/{id}", path_params={"id": self._preview}, json=update)
-            else:
-                self._preview = self._create("markdown", ("preview", name), data, description)
-            self._preview_name = newest.name
+                self._client.request("PATCH", "/artifacts/{id}", path_params={"id": artifact}, json=update)
+        self._trainings[name] = _ShownTraining(artifact, data, time.monotonic())
 
     def _create(self, kind: str, name: tuple[str, ...], data: str, description: str | None = None) -> UUID:
         key = re.sub("[^a-z0-9]+", "-", "-".join(name).lower())  # Prefect allows only these characters

@@ -4,35 +4,34 @@ driver.py prepares the run, as for `vid2vid run`. It also runs the stages, each 
 """
 
 import logging
-import os
 import signal
+import time
 from collections import Counter
 from collections.abc import Iterator
-from contextlib import contextmanager, nullcontext, redirect_stderr, redirect_stdout, suppress
+from contextlib import ExitStack, contextmanager, nullcontext, suppress
 from dataclasses import dataclass
 from itertools import zip_longest
-from multiprocessing import Pipe
-from multiprocessing.connection import Connection
+from math import inf
 from pathlib import Path
-from threading import Lock, Thread
+from threading import Lock
 from typing import Any, Literal
 from uuid import UUID
 
-from prefect import State, flow, get_run_logger, task
+from prefect import State, flow, task
 from prefect.cache_policies import NO_CACHE
-from prefect.client.orchestration import get_client
-from prefect.exceptions import FailedRun
+from prefect.exceptions import FailedRun, TerminationSignal
 from prefect.futures import PrefectFuture
 from prefect.runtime import flow_run
 from prefect.states import Cancelled, Completed, Failed
 from prefect.task_runners import TaskRunner, ThreadPoolTaskRunner
 from prefect.utilities.annotations import quote
 
-from flows import driver, environment
+from flows import driver, environment, stage_locks
 from flows.artifacts import PAGES, Artifacts
-from flows.dvc_records import FilesInUse
-from flows.stage_flow import OPEN_DISPLAYS
-from pipeline import paths
+from flows.logged_run import logged
+from flows.run_display import RunDisplay
+from flows.stage_locks import FilesInUse
+from pipeline import log, paths
 from pipeline.engine.dry_run import StageForecast, table
 from pipeline.engine.plan import job_maker
 from pipeline.engine.runner import StageSummary
@@ -42,13 +41,15 @@ from pipeline.engine.unused_stages import has_own_model, is_unused
 from pipeline.errors import InputError, with_unit
 from pipeline.graphs import reachable
 from pipeline.io.manifest import WHOLE, Row
-from pipeline.io.store import Store
+from pipeline.io.store import InUse, Store
 from pipeline.params.file import load
+from pipeline.runtime import subprocesses
 
 MAX_ERROR_LINES = 20
 """Only the last lines of a longer error message are shown."""
-LAST_LINES_SECONDS = 5.0
-"""How long the log waits for its last lines. A program that a back-end has started may keep the pipe open."""
+OUTAGE_SECONDS = 24 * 3600.0
+"""How long a run that has ended waits for its server to come back."""
+CANCELLED = "Cancelled, or interrupted by SIGTERM; finished work is kept"
 BUSY = "Busy"
 """State of a stage whose files are in use by another DVC command. It is tried again."""
 
@@ -105,21 +106,66 @@ def evaluate(dataset: str, path: str | None = None, trial: bool = False) -> Stat
 
 def run_up_to(stages: list[str], dataset: str, path: str | None = None, trial: bool = False) -> State[Any]:
     """Runs these stages and all that they depend on. Returns a failed state if any stage fails."""
+    display = RunDisplay(flow_run.name, environment.api_urls()[0], UUID(flow_run.id) if flow_run.id else None)
+    if display.flow_run:
+        display.start()
+    try:
+        with logged(dataset, f"the flow run {flow_run.name} of Prefect, {flow_run.id}") as ending:
+            state = _run(stages, dataset, Path(path) if path else None, display, trial=trial)
+            if state.is_failed():
+                log.note(state.message, logging.ERROR)
+            ending.result = "Succeeded" if state.is_completed() else str(state.name)
+    finally:
+        if display.flow_run:
+            display.finish()
+            _wait_for_server(display)
+    return state
+
+
+def _wait_for_server(display: RunDisplay) -> None:
+    """Waits until all updates are sent, unless SIGTERM ends the run. Prefect needs its server to record the end."""
+    deadline = time.monotonic() + OUTAGE_SECONDS
+    for shown in (*display.children, display):
+        while not shown.wait_until_sent(1) and not display.cancelled.is_set() and time.monotonic() < deadline:
+            continue
+
+
+def _run(stages: list[str], dataset: str, path: Path | None, display: RunDisplay, *, trial: bool) -> State[Any]:
     try:
         if trial:
-            driver.require_added(dataset, Path(path) if path else None, "a trial")
-        driver.add_missing(dataset, Path(path) if path else None)
+            driver.require_added(dataset, path, "a trial")
+        driver.add_missing(dataset, path)
         if not has_own_model(dataset, load(paths.PARAMS)):
             stages = [stage for stage in stages if stage != "segmentation_scores"]
-        if trial:
-            return _rehearse(stages, dataset)
-        prepared = driver.prepare([Target(stage, dataset) for stage in stages])
-        for line in prepared.rerun_messages():
-            get_run_logger().info("%s", line)
-        rows = _stage_table(prepared, _run_all(prepared) if prepared.steps else {})
+        subprocesses.terminate_when(display.cancelled.is_set)
+        with _waiting_for_earlier_run(f"{flow_run.flow_name}/{dataset}"):
+            return _rehearse(stages, dataset, display) if trial else _run_stages(stages, dataset, display)
     except InputError as error:
         return Failed(message=str(error))
-    _show_artifacts(rows, prepared.targets[0])
+    except TerminationSignal:
+        return Cancelled(message=CANCELLED)
+
+
+@contextmanager
+def _waiting_for_earlier_run(deployment: str) -> Iterator[None]:
+    """Lets the runs of a deployment take turns."""
+    with ExitStack() as turn:
+        try:
+            turn.enter_context(stage_locks.file_lock(deployment))
+        except InUse:
+            log.say(f"waiting for an earlier run of {deployment} to end")
+            turn.enter_context(stage_locks.file_lock(deployment, wait_seconds=inf))
+        yield
+
+
+def _run_stages(stages: list[str], dataset: str, display: RunDisplay) -> State[Any]:
+    prepared = driver.prepare([Target(stage, dataset) for stage in stages])
+    for line in prepared.rerun_messages():
+        log.say(line)
+    rows = _stage_table(prepared, _run_all(prepared, display) if prepared.steps else {})
+    _show_artifacts(rows, prepared.targets[0], display)
+    if display.cancelled.is_set():
+        return Cancelled(message=CANCELLED)
     if failed := [f"{row['stage']}: {row['why']}" for row in rows.values() if row["result"] == "failed"]:
         return Failed(message="\n".join(failed))
     if prepared.steps:
@@ -130,51 +176,43 @@ def run_up_to(stages: list[str], dataset: str, path: str | None = None, trial: b
     return Completed(message=f"{ran}, {unchanged}")
 
 
-def _rehearse(stages: list[str], dataset: str) -> State[Any]:
+def _rehearse(stages: list[str], dataset: str, display: RunDisplay) -> State[Any]:
     """Runs a trial, and shows its table and its page."""
     from pipeline.engine.trial import command
 
-    findings = command.run(dataset, stages, get_run_logger().info)
-    get_run_logger().info("%s", "\n".join(findings.lines()))
-    artifacts, columns = Artifacts(get_client(sync_client=True), UUID(flow_run.id)), findings.columns()
+    findings = command.run(dataset, stages, log.say)
+    log.say("\n".join(findings.lines()))
+    columns = findings.columns()
     rows: list[Row] = [dict(zip_longest(columns, row[: len(columns)], fillvalue="")) for row in findings.rows()]
-    artifacts.show_table("trial", dataset, rows=rows, description=findings.summary())
-    artifacts.show_link(("trial-page", dataset), f"Trial: {dataset}", paths.trial_page(dataset))
+    display.show(Artifacts.show_table, "trial", dataset, rows=rows, description=findings.summary())
+    display.show(Artifacts.show_link, ("trial-page", dataset), f"Trial: {dataset}", paths.trial_page(dataset))
     return Failed(message="\n".join(findings.failures)) if findings.failures else Completed(message=findings.summary())
 
 
-def _show_artifacts(rows: dict[Target, Row], last: Target) -> None:
+def _show_artifacts(rows: dict[Target, Row], last: Target, display: RunDisplay) -> None:
     """Shows the table of stages, and the pages and scores that they have made."""
-    artifacts = Artifacts(get_client(sync_client=True), UUID(flow_run.id))
-    artifacts.show_table(*last, "stages", rows=list(rows.values()), description=f"Stages up to {last}")
+    display.show(Artifacts.show_table, *last, "stages", rows=list(rows.values()), description=f"Stages up to {last}")
     for target, row in rows.items():
         if row["result"] not in ("ran", "unchanged"):
             continue
         if target.stage in PAGES and (target.folder / "index.html").is_file():
-            artifacts.show_page(*target)
+            display.show(Artifacts.show_page, *target)
         if target.stage == "segmentation_scores":
-            artifacts.show_label_scores(target.dataset)
+            display.show(Artifacts.show_label_scores, target.dataset)
 
 
-def _end_at_once(*_: object) -> None:
-    """Handles SIGTERM, for example when the run is cancelled. Prefect's own handler would wait for the stages.
+def _run_all(prepared: driver.PreparedRun, display: RunDisplay) -> dict[Target, StageEnding]:
+    """Runs each stage as a task, after the stages that it reads.
 
-    The workers end with this process, and a training first saves its state.
+    SIGTERM cancels the stages, so that a training saves its state. Prefect's own handler would wait for their end.
     """
-    for display in list(OPEN_DISPLAYS):
-        display.close(Cancelled())
-    os._exit(0)
-
-
-def _run_all(prepared: driver.PreparedRun) -> dict[Target, StageEnding]:
-    """Runs each stage as a task, after the stages that it reads."""
-    signal.signal(signal.SIGTERM, _end_at_once)
+    signal.signal(signal.SIGTERM, lambda *_: display.cancelled.set())
     futures: dict[_StageTask, PrefectFuture[Any]] = {}
-    with _printing_to_log() as output, prepared.running(output):
+    with prepared.running():
         for stage_task in _tasks(prepared):
             earlier = [futures[other] for other in stage_task.waits_for]
             futures[stage_task] = run_stages.submit(
-                stage_task.name, quote((prepared, stage_task.steps)), return_state=False, wait_for=earlier
+                stage_task.name, quote((prepared, stage_task.steps, display)), return_state=False, wait_for=earlier
             )
         for future in futures.values():
             future.wait()
@@ -215,26 +253,6 @@ def _tasks(prepared: driver.PreparedRun) -> list[_StageTask]:
     return list(dict.fromkeys(task_of.values()))
 
 
-@contextmanager
-def _printing_to_log() -> Iterator[Connection]:
-    """Sends what this process prints to the log of the flow run. Yields a pipe that does the same for the workers."""
-    logger, (reader, writer) = get_run_logger(), Pipe(duplex=False)
-
-    def log_lines() -> None:
-        with reader, os.fdopen(reader.fileno(), errors="replace", closefd=False) as lines:
-            for line in filter(str.strip, lines):
-                logger.info("%s", line.rstrip())
-
-    thread = Thread(target=log_lines, daemon=True)
-    thread.start()
-    try:
-        printed = os.fdopen(writer.fileno(), "w", buffering=1, closefd=False)
-        with writer, printed, redirect_stdout(printed), redirect_stderr(printed):
-            yield writer
-    finally:
-        thread.join(LAST_LINES_SECONDS)
-
-
 def _ending(target: Target, state: State[Any]) -> StageEnding:
     endings = state.result(raise_on_failure=False) if state.is_final() else {}
     if not isinstance(endings, dict):  # an exception
@@ -251,14 +269,16 @@ def _ending(target: Target, state: State[Any]) -> StageEnding:
     persist_result=False,
 )
 def run_stages(name: str, work: Any) -> State[dict[Target, StageEnding]]:
-    """Runs some stages in their order, until one fails. `work`: the prepared run, and their forecasts."""
-    prepared, steps = work
+    """Runs some stages in their order, until one fails. `work`: the prepared run, their forecasts, its display."""
+    prepared, steps, display = work
     endings: dict[Target, StageEnding] = {}
     for step in steps:
         state = "Failed"
         try:
             with GPUS if step.missing and _uses_gpus(*step.target) else nullcontext():
-                summary = prepared.run_stage(step, environment.api_urls()[0], UUID(flow_run.id))
+                if display.cancelled.is_set():
+                    raise InputError(CANCELLED)
+                summary = prepared.run_stage(step, environment.api_urls()[0], display)
             endings[step.target] = StageEnding.from_summary(summary)
         except InputError as error:
             endings[step.target] = StageEnding("failed", errors=str(error))

@@ -8,10 +8,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from functools import cached_property
-from multiprocessing.connection import Connection
 from pathlib import Path
 from typing import TYPE_CHECKING
-from uuid import UUID
 
 from flows import stage as stage_command
 from flows.last_run import LastRun
@@ -34,6 +32,7 @@ from pipeline.project.create import create_if_missing
 
 if TYPE_CHECKING:
     from flows.dvc_records import Recorder
+    from flows.run_display import RunDisplay
 
 
 def add_missing(dataset: str, path: Path | None) -> None:
@@ -76,14 +75,14 @@ class PreparedRun:
         return Recorder()
 
     @contextmanager
-    def running(self, output: Connection | None = None) -> Iterator[None]:
+    def running(self) -> Iterator[None]:
         """Starts the workers and DVC for the block.
 
-        Within the block, `run_stage` can be called. `output` gets what the workers print.
+        Within the block, `run_stage` can be called.
 
         Raises InputError first if a stage that has work to do would stop.
         """
-        with pool.keeping_workers(output):
+        with pool.keeping_workers():
             with _preflight_in_worker(self.steps, self.all_params):
                 recorder = self._recorder
             try:
@@ -94,10 +93,12 @@ class PreparedRun:
             finally:
                 recorder.write()
 
-    def run_stage(self, step: StageForecast, server: str = "", flow_run: UUID | None = None) -> StageSummary | None:
+    def run_stage(
+        self, step: StageForecast, server: str = "", parent: "RunDisplay | None" = None
+    ) -> StageSummary | None:
         """Runs a stage and records it, unless it fails. Returns None if it is up to date, or not used.
 
-        `server`: the address of a Prefect server that shows it, as a part of `flow_run`.
+        `server`: the address of a Prefect server that shows it, as a part of the deployment's run `parent`.
         """
         target = step.target
         if not step.is_outdated and self._recorder.is_recorded(target):
@@ -107,7 +108,7 @@ class PreparedRun:
                 # without its weights, a stage cannot be planned, but its output may be right
                 if skip_if_unused(*target) or (step.problem and stage_command.is_still_right(target)):
                     return None
-                summary = stage_command.run_and_report(target, server, flow_run=flow_run, is_checked=True)
+                summary = stage_command.run_and_report(target, server, parent=parent, is_checked=True)
                 if summary.failed:
                     raise _StageFailed
         except _StageFailed:

@@ -1,33 +1,35 @@
 """Records stages in dvc.lock and DVC's cache, as `dvc repro` does, but without running their commands."""
 
-import fcntl
 import logging
 import os
+import shutil
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import contextmanager, nullcontext, suppress
 from functools import cache
 from itertools import groupby
+from math import inf
 from pathlib import Path
 from threading import Lock
 from typing import Any
 
 from dvc.config import Config
 from dvc.dirs import site_cache_dir
-from dvc.dvcfile import load_file
+from dvc.dvcfile import Lockfile, load_file
 from dvc.exceptions import DvcException
-from dvc.lock import LockError
+from dvc.lock import make_lock
 from dvc.repo import Repo, lock_repo
-from dvc.rwlock import rwlock
 
+from flows import stage_locks
+from flows.stage_locks import DVC_TMP
 from pipeline import paths
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target
 from pipeline.errors import InputError, one_line
-from pipeline.io.store import InUse
 
-
-class FilesInUse(InUse):
-    """Another run or DVC command has locked files of a stage."""
+REPOSITORY_LOCK, RWLOCK_GUARD = DVC_TMP / "lock", DVC_TMP / "rwlock.lock"
+OWN_LINKS = DVC_TMP / "vid2vid-links"
+"""On a drive without file locks, each lock of DVC is a hard link to a file that contains its own path.
+Those of vid2vid are in this folder."""
 
 
 class Recorder:
@@ -38,7 +40,9 @@ class Recorder:
         with _as_input_errors():
             _allow_drives_without_locks()
             _allow_read_only_system()
-            self._repo = Repo(_wait_for_lock=True)
+            self._repo = Repo()
+        self._by_links = self._repo.config["core"].get("hardlink_lock", False)
+        self._repo.lock = self._make_lock(REPOSITORY_LOCK)
         self._stages_in = cache(lambda file: load_file(self._repo, str(file.absolute())).stages)
         self._unwritten: list[Any] = []
         self._one_thread = Lock()
@@ -55,14 +59,11 @@ class Recorder:
 
         Meanwhile, the files of the stage are locked against DVC's commands and other runs. `write` must follow.
         """
-        file_locks = ExitStack()
-        try:
+        with self._locked():
+            stage = self._stage(target)
+            read, written = ([file.fs_path for file in files] for files in (stage.deps, stage.outs))
+        with stage_locks.claiming(target, read, written, self._guarding_rwlock):
             with self._locked():
-                stage = self._stage(target)
-                read, written = ([file.fs_path for file in files] for files in (stage.deps, stage.outs))
-                by_links = self._repo.config["core"].get("hardlink_lock", False)
-                owner = f"vid2vid, for {target}"
-                file_locks.enter_context(rwlock(self._repo.tmp_dir, self._repo.fs, owner, read, written, by_links))
                 stage.save_deps()
             yield
             with self._locked():
@@ -70,9 +71,6 @@ class Recorder:
                 for output in stage.outs:
                     output.commit()
                 self._unwritten.append(stage)
-        finally:
-            with self._one_thread, _as_input_errors():
-                file_locks.close()
 
     def record(self, target: Target) -> None:
         """Records the stage as it is, if it has changed. `write` must follow."""
@@ -86,8 +84,19 @@ class Recorder:
             return
         with self._locked():
             for file, stages in groupby(self._unwritten, lambda stage: stage.dvcfile):
-                file.dump_stages(list(stages), update_pipeline=False)
+                self._add_to_lock_file(Path(file.path).with_suffix(".lock"), list(stages))
             self._unwritten.clear()
+
+    def _add_to_lock_file(self, file: Path, stages: list[Any]) -> None:
+        """Changes a copy, because a kill would leave the file half written."""
+        copy = DVC_TMP / "dvc.lock"
+        copy.unlink(missing_ok=True)
+        with suppress(FileNotFoundError):
+            shutil.copy(file, copy)
+        Lockfile(self._repo, str(copy.absolute())).dump_stages(stages)
+        shutil.move(copy, file)
+        self._repo.scm_context.files_to_track.discard(str(copy))
+        self._repo.scm_context.track_file(os.path.relpath(file))  # for DVC's setting core.autostage
 
     def restore(self, target: Target) -> None:
         """Takes the missing outputs of a stage from DVC's cache, while `dvc repro` has their locks."""
@@ -102,17 +111,43 @@ class Recorder:
 
     @contextmanager
     def _locked(self) -> Iterator[None]:
-        with self._one_thread, _as_input_errors(), lock_repo(self._repo), self._repo.scm_context(quiet=True):
+        without_old_links = _removing_old_links() if self._by_links else nullcontext()
+        with (
+            self._one_thread,
+            _as_input_errors(),
+            without_old_links,
+            lock_repo(self._repo),
+            self._repo.scm_context(quiet=True),
+        ):
             yield
+
+    @contextmanager
+    def _guarding_rwlock(self) -> Iterator[None]:
+        with self._locked(), self._make_lock(RWLOCK_GUARD):
+            yield
+
+    def _make_lock(self, file: Path) -> Any:
+        if self._by_links:
+            OWN_LINKS.mkdir(exist_ok=True)
+        links = str(OWN_LINKS.absolute())
+        return make_lock(str(file.absolute()), tmp_dir=links, friendly=True, hardlink_lock=self._by_links, wait=True)
+
+
+@contextmanager
+def _removing_old_links() -> Iterator[None]:
+    """Removes the locks that a killed run has left on a drive without file locks. DVC would wait for them for ever."""
+    with stage_locks.file_lock(OWN_LINKS, wait_seconds=inf):  # so no other run has any of DVC's locks now
+        for lock in (REPOSITORY_LOCK, RWLOCK_GUARD):
+            with suppress(FileNotFoundError):
+                if Path(lock.read_text()).parent.name == OWN_LINKS.name:
+                    lock.unlink()
+        yield
 
 
 @contextmanager
 def _as_input_errors() -> Iterator[None]:
     try:
         yield
-    except LockError as error:
-        blocked_by = one_line(str(error).partition("\n\n")[0].replace(f"{Path.cwd()}/", ""))
-        raise FilesInUse(f"{blocked_by}: wait for that to end, or cancel it") from None
     except DvcException as error:
         cause = f": {one_line(error.__cause__)}" if error.__cause__ else ""
         raise InputError(f"DVC: {error}{cause}") from None
@@ -123,7 +158,7 @@ def _allow_read_only_system() -> None:
     folder = Path(site_cache_dir(Config.from_cwd()["core"].get("site_cache_dir"))) / "repo"
     existing = next(path for path in (folder, *folder.absolute().parents) if path.exists())
     if not os.access(existing, os.W_OK):
-        os.environ.setdefault("DVC_SITE_CACHE_DIR", str(Path(".dvc/tmp/site-cache").absolute()))
+        os.environ.setdefault("DVC_SITE_CACHE_DIR", str(DVC_TMP.absolute() / "site-cache"))
 
 
 def _allow_drives_without_locks() -> None:
@@ -132,20 +167,9 @@ def _allow_drives_without_locks() -> None:
     DVC would wait for a lock forever.
     """
     settings = Path(".dvc/config.local")
-    if _has_locks(paths.PARAMS) or (settings.is_file() and "hardlink_lock" in settings.read_text()):
+    if stage_locks.has_locks() or (settings.is_file() and "hardlink_lock" in settings.read_text()):
         return
-    for lock in (".dvc/tmp/lock", ".dvc/tmp/rwlock.lock"):
-        Path(lock).unlink(missing_ok=True)  # with the new setting, a lock is held as long as its file exists
+    for lock in (REPOSITORY_LOCK, RWLOCK_GUARD):
+        lock.unlink(missing_ok=True)  # with the new setting, a lock is held as long as its file exists
     with Config.from_cwd().edit("local") as local:
         local["core"]["hardlink_lock"] = "true"
-
-
-def _has_locks(path: Path) -> bool:
-    with path.open() as file:
-        try:
-            fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
-        except BlockingIOError:  # held by another process
-            return True
-        except OSError:
-            return False
-    return True

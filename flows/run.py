@@ -1,10 +1,12 @@
 """The command `vid2vid run`, and the demos: all stages up to a target, one after the other."""
 
+import logging
 import sys
 from pathlib import Path
 
 from flows import driver, environment
-from pipeline import paths, progress
+from flows.logged_run import logged
+from pipeline import log, paths, progress
 from pipeline.dataset.page_address import quality_page_hint
 from pipeline.engine.dry_run import table
 from pipeline.engine.runner import StageSummary
@@ -31,6 +33,15 @@ def run(dataset: str, stage: str = "report", path: Path | None = None, dry: bool
         from pipeline.engine.trial import command  # a run with nothing to do must not wait for its imports
 
         return command.run(dataset, [stage]).show()
+    with logged(dataset) as ending:
+        status = _run_up_to(target, path)
+        if status:
+            ending.result = "Failed"
+    return status
+
+
+def _run_up_to(target: Target, path: Path | None) -> int:
+    stage, dataset = target
     driver.add_missing(dataset, path)
     prepared = driver.prepare([target])
     summaries = _run_stages(prepared) if prepared.steps else []
@@ -67,7 +78,7 @@ def _run_stages(prepared: driver.PreparedRun) -> list[StageSummary]:
     After Ctrl-C or SIGTERM, a training first saves its state.
     """
     for line in prepared.rerun_messages():
-        print(line)
+        log.say(line)
     server, summaries = _usable_server(), []
     try:
         with outputs.clean_up_on_signals(), prepared.running():
@@ -77,7 +88,9 @@ def _run_stages(prepared: driver.PreparedRun) -> list[StageSummary]:
                     if summary.failed:
                         return summaries
     except (KeyboardInterrupt, SystemExit):
-        print("Interrupted; finished work is kept. To continue, run the same command again.", file=progress.STDERR)
+        log.write(
+            logging.INFO, "Interrupted; finished work is kept. To continue, run the same command again.", "stderr"
+        )
         raise
     prepared.remember_success()
     return summaries
@@ -88,12 +101,14 @@ def _show_result(target: Target) -> None:
     if target.stage == "report" and load(paths.PARAMS).entry(target.dataset).segmentation.backend:
         print(f"\nTo draw on the labels: vid2vid play {target.dataset}", end="")
     if (warnings := paths.warnings(target.folder)).is_file():
-        print("\nPlease check:", *warnings.read_text(encoding="utf-8").splitlines(), sep="\n  ")
+        print("\nPlease check:")
+        for line in warnings.read_text(encoding="utf-8").splitlines():
+            log.write(logging.WARNING, f"  {line}", "stdout")
     if target.stage == "report":
         warn_of_older_blur(target.dataset, STAGES[target.stage].version)
     if result := next(filter(Path.is_file, map(page.with_name, ("result.mov", "result.mp4"))), None):
         print(f"\nThe result is {result}", end="")
-    print(f"\nOpen this page in a browser: {page.absolute().as_uri()}")
+    log.say(f"\nOpen this page in a browser: {page.absolute().as_uri()}")
 
 
 def _usable_server() -> str:
@@ -103,7 +118,7 @@ def _usable_server() -> str:
         from flows import connection  # imports Prefect
 
         if problem := connection.check(url):
-            progress.notice(f"{problem}: the run goes on without it")
+            progress.notice(f"{problem}: the run goes on without it", logging.WARNING)
             return ""
     return url
 

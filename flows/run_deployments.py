@@ -26,7 +26,7 @@ from prefect.utilities.annotations import freeze
 
 from flows import environment
 from flows.deployments import evaluate, preprocess, train
-from flows.stage_flow import HEARTBEAT
+from flows.run_display import HEARTBEAT
 from pipeline import paths
 from pipeline.errors import InputError, one_line
 from pipeline.params.file import load
@@ -72,7 +72,7 @@ async def serve(names: DeploymentNaming, command: str) -> None:
     async with get_client() as client:
         if not await client.read_automations_by_name(CRASH_DETECTION.name):
             await client.create_automation(CRASH_DETECTION)
-    runner = Runner(pause_on_shutdown=False, query_seconds=POLL_SECONDS)
+    runner = Runner(pause_on_shutdown=False, query_seconds=POLL_SECONDS, limit=None)  # waiting runs would count
     # SIGTERM has the effect of Ctrl-C, so that the flow runs are cancelled: see below.
     runner.handle_sigterm = lambda *_: signal.raise_signal(signal.SIGINT)  # type: ignore[method-assign]
     deployed: list[str] = []  # names of data sets
@@ -145,8 +145,9 @@ def _deployment(flow: Flow[..., Any], dataset: str, name: str) -> RunnerDeployme
     """Returns the deployment of a flow for one data set.
 
     `freeze` fixes the parameter `dataset`: the form in the UI shows it, and the server refuses any other value.
+    It has no `concurrency_limit`: after a restart of the server, Prefect would end a run for having lost its slot.
     """
     tags, parameters = [environment.TAG, f"dataset:{dataset}"], {"dataset": freeze(dataset)}
     description = f"{flow.description}\n\n{_owner()}"
-    created = flow.to_deployment(name, parameters=parameters, tags=tags, description=description, concurrency_limit=1)
+    created = flow.to_deployment(name, parameters=parameters, tags=tags, description=description)
     return cast(RunnerDeployment, created)

@@ -4,59 +4,98 @@ If a Prefect server answers, it shows the stage as a flow run and its clips as t
 Most modules are imported only when they are needed: DVC also starts the stages that a data set does not use.
 """
 
+import logging
 import os
+import signal
 import sys
 from collections.abc import Callable
+from contextlib import nullcontext
 from itertools import pairwise
 from typing import TYPE_CHECKING
-from uuid import UUID
 
 import psutil  # type: ignore[import-untyped]
 
-from flows import environment
-from pipeline import params, paths
+from flows import environment, stage_locks
+from pipeline import log, params, paths
 from pipeline.engine.stages import SCAN, STAGES, require_stage
 from pipeline.engine.targets import Target, with_upstream
 from pipeline.engine.unused_stages import skip_if_unused
-from pipeline.errors import InputError, one_line
+from pipeline.errors import InputError, one_line, with_unit
+from pipeline.io import outputs
+from pipeline.io.store import WAIT_SECONDS
 from pipeline.params.file import load
 from pipeline.runtime import allocator, subprocesses, torchrun
 
 if TYPE_CHECKING:
+    from flows.run_display import RunDisplay
     from pipeline.engine.runner import StageSummary
+    from pipeline.engine.workers.dispatch import Observer
 
 
 def run_command(stage: str, dataset: str) -> int:
     """Runs the stage and prints its summary. Returns the exit status: 1 if any clip failed."""
-    target, is_under_dvc = Target(stage, dataset), "DVC_STAGE" in os.environ
+    target, parents = Target(stage, dataset), _processes_of_dvc()
     abandoned = watch_dvc()
     try:
         if stage == SCAN:
-            return _scan(dataset)
+            with stage_locks.file_lock(paths.files_table(dataset), WAIT_SECONDS) if parents else nullcontext():
+                return _scan(dataset)
         require_stage(stage)
         if torchrun.this_process().rank > 0:  # started by torchrun; only process 0 writes results
             from pipeline.engine import runner
 
-            runner.take_part(stage, dataset)  # computes this process's part of each training batch
+            with torchrun.failing_together(paths.store() / "tmp"):
+                runner.take_part(stage, dataset)  # computes this process's part of each training batch
             return 0
         if skip_if_unused(stage, dataset):
-            if not is_under_dvc:  # DVC runs all stages, so this would be a line for each unused one
+            if not parents:  # DVC runs all stages, so this would be a line for each unused one
                 print(f"{target}: not used, see {paths.PARAMS}")
             return 0
-        if not run_and_report(target, environment.url_for_display(), abandoned=abandoned).failed:
-            return 0
-        problem = ""
+    except InputError as error:
+        print(error, file=sys.stderr)
+        return 1
+    except KeyboardInterrupt:
+        return 130
+
+    from flows.logged_run import SIGNAL_OF_STATUS, logged
+
+    try:
+        with logged("dvc", leader=parents[-1]) if parents else logged(f"{stage}-{dataset}") as ending:
+            ending.prefix = f"{target}: "
+            if status := _run_stage(target, abandoned, is_under_dvc=bool(parents)):
+                ending.result = "Failed"
+    except KeyboardInterrupt:
+        return 130
+    except SystemExit as stop:  # DVC and torchrun must see which signal has ended it
+        if number := SIGNAL_OF_STATUS.get(stop.code):
+            signal.raise_signal(number)
+        raise
+    return status
+
+
+def _run_stage(target: Target, abandoned: Callable[[], bool], *, is_under_dvc: bool) -> int:
+    """Runs a stage that is used. Under DVC, one that fails gets its earlier output back."""
+    problem = ""
+    try:
+        with (
+            outputs.clean_up_on_signals(),
+            torchrun.failing_together(paths.store() / "tmp"),
+            stage_locks.file_lock(target.folder, WAIT_SECONDS) if is_under_dvc else nullcontext(),
+        ):
+            if not run_and_report(target, environment.url_for_display(), abandoned=abandoned).failed:
+                return 0
+            torchrun.report_failure(paths.store() / "tmp", f"{target} has failed")
     except InputError as error:
         problem = str(error)
-    except KeyboardInterrupt:
+    except (KeyboardInterrupt, SystemExit):
         restore = f"; `dvc checkout {_dvc_name(target)}` brings the earlier output back" if is_under_dvc else ""
-        print(f"{target}: interrupted; finished work is kept{restore}", file=sys.stderr)
-        return 130
-    if is_under_dvc and stage in STAGES and _restore_output(target) and problem and is_still_right(target):
-        print(f"{target} keeps its output, which cannot be checked here: {one_line(problem)}", file=sys.stderr)
+        log.write(logging.INFO, f"{target}: interrupted; finished work is kept{restore}", "stderr")
+        raise
+    if is_under_dvc and _restore_output(target) and problem and is_still_right(target):
+        log.warn(f"{target} keeps its output, which cannot be checked here: {one_line(problem)}")
         return 0
     if problem:
-        print(problem, file=sys.stderr)
+        log.error(problem)
     return 1
 
 
@@ -64,7 +103,7 @@ def run_and_report(
     target: Target,
     server: str,
     *,
-    flow_run: UUID | None = None,
+    parent: "RunDisplay | None" = None,
     is_checked: bool = False,
     abandoned: Callable[[], bool] | None = None,
 ) -> "StageSummary":
@@ -72,28 +111,42 @@ def run_and_report(
 
     With `abandoned`, this process belongs to the stage, and ends when that is true or the stage is cancelled.
     """
-    with allocator.fast_imports():
-        from pipeline.engine import runner
-    if server:
-        environment.disable_telemetry()
-        with allocator.fast_imports():
-            from flows import stage_flow
-
-        with stage_flow.open_display(target, server, flow_run) as display:
-            if abandoned:
-                subprocesses.terminate_when(lambda: abandoned() or display.is_cancelled())
-            summary = display.summary = runner.run(*target, display, is_checked=is_checked)
-    else:
+    if not server:
         if abandoned:
             subprocesses.terminate_when(abandoned)
-        summary = runner.run(*target, is_checked=is_checked)
-    print(summary, flush=True)
-    if not summary.failed and (page := target.folder / "index.html").is_file():
-        print(f"open {page}", flush=True)
-    for outcome in summary.bad_footage:
-        print(f"left out: {outcome.problem}", file=sys.stderr)
-    if summary.failed:
-        print(summary.errors(), file=sys.stderr)
+        return _run_and_report(target, None, is_checked=is_checked)
+    environment.disable_telemetry()
+    with allocator.fast_imports():
+        from flows import stage_flow
+
+    with stage_flow.open_display(target, server, parent) as display:
+        if abandoned:
+            subprocesses.terminate_when(lambda: abandoned() or display.is_cancelled())
+        display.summary = _run_and_report(target, display, is_checked=is_checked)
+    return display.summary
+
+
+def _run_and_report(target: Target, observer: "Observer | None", *, is_checked: bool) -> "StageSummary":
+    with allocator.fast_imports():
+        from pipeline.engine import run_log, runner
+        from pipeline.project import machine
+
+    with log.in_stage(target.stage):
+        if STAGES[target.stage].takes("work"):
+            machine.warn_of_too_many_threads(load(paths.PARAMS).machine)
+        try:
+            summary = runner.run(*target, observer, is_checked=is_checked)
+        finally:
+            run_log.collect()
+        log.say(summary)
+        if not summary.failed and (page := target.folder / "index.html").is_file():
+            log.say(f"open {page}")
+        if summary.left_out:
+            log.note(f"{target} has left out {with_unit(summary.left_out, 'clip')}", logging.WARNING)
+        for outcome in summary.bad_footage:
+            log.warn(f"left out: {outcome.problem}")
+        if summary.failed:
+            log.error(summary.errors())
     return summary
 
 
@@ -124,7 +177,7 @@ def _restore_output(target: Target) -> bool:
         Recorder().restore(target)
     except InputError as error:
         advice = f"`dvc pull {_dvc_name(target)}` may bring it back"
-        print(f"DVC has removed {target.folder}, and its cache lacks it: {advice} ({error})", file=sys.stderr)
+        log.warn(f"DVC has removed {target.folder}, and its cache lacks it: {advice} ({error})")
     has_output = paths.manifest(target.folder).is_file()
     if has_output and target.stage == "clips":  # DVC does not cache this list
         clip_table.write(target.dataset)
@@ -151,12 +204,16 @@ def _dvc_name(target: Target) -> str:
     return f"{paths.TABLES_DVC_YAML}:{target}" if is_of_tables else str(target)
 
 
+def _processes_of_dvc() -> list[psutil.Process]:
+    """Returns the parents of this process up to DVC, if that has started it."""
+    parents = psutil.Process().parents() if "DVC_STAGE" in os.environ else []
+    in_shell = bool(parents) and parents[0].cmdline()[-2:-1] == ["-c"]  # DVC may run `sh -c COMMAND`
+    return list(parents[: 1 + in_shell])
+
+
 def watch_dvc() -> Callable[[], bool]:
     """Returns a function that tells whether DVC has ended since this call."""
-    stage = psutil.Process()
-    parents = stage.parents() if "DVC_STAGE" in os.environ else []
-    in_shell = bool(parents) and parents[0].cmdline()[-2:-1] == ["-c"]  # DVC may run `sh -c COMMAND`
-    family = [stage, *parents[: 1 + in_shell]]
+    family = [psutil.Process(), *_processes_of_dvc()]
     # When a process ends, its children get another parent.
     return lambda: any(child.ppid() != parent.pid for child, parent in pairwise(family))
 

@@ -12,6 +12,7 @@ data/<dataset>/<stage>/manifest.csv   results of a stage, with their keys in the
 data/<dataset>/<stage>/<clip>/        files of a clip, hard links to the store
 reports/<dataset>/index.html          report; also <dataset>.quality, <dataset>.backends and <dataset>.tables
 runs/<id>/                            tracebacks, and TensorBoard curves of trainings
+runs/<id>.log                         the log of a run
 .store/                               finished results (pipeline/io/store.py)
 ~/.cache/vid2vid/weights/             downloaded weights (pipeline/weights/)
 """
@@ -207,6 +208,11 @@ def training_state(work_folder: Path) -> Path:
 def watch(dataset: str, stage_name: str, key: str) -> Path:
     """Returns the folder for the curves of a training. A resumed training uses the same one."""
     return (Path(os.environ.get("DVC_ROOT", ".")) / RUNS / f"{stage_name}-{dataset}-{key[:8]}").resolve()
+
+
+def training_status(watch_folder: Path) -> Path:
+    """Returns the file with the progress and the loss curves of a running training, for the Prefect UI."""
+    return watch_folder / "status.json"
 
 
 def curves(watch_folder: Path) -> Path:

@@ -1,10 +1,12 @@
 """Progress bars on a terminal, or a line every ten seconds elsewhere, such as in log files. Also prints notices."""
 
+import logging
 import os
 import re
 import sys
+import time
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from ctypes import c_uint64
 from dataclasses import dataclass
 from functools import cache
@@ -13,12 +15,17 @@ from typing import Any, Generic, TypeVar
 
 from tqdm import tqdm
 
+from pipeline import log
+
 T = TypeVar("T")
 
 BAR = "{l_bar}{bar}| {n_fmt}/{total_fmt} [{elapsed}<{left}, {rate_fmt}{postfix}]"
 LINE = "{desc}: {n}/{total}, {rate_fmt}, {left} left{postfix}"
+COUNT = "{desc}: {n}, {rate_fmt}"
 LOG_INTERVAL = "V2V_PROGRESS_SECONDS"
 """An environment variable: the seconds between two such lines."""
+LOG_SECONDS = 60.0
+"""How often a bar adds such a line to the log of the run."""
 
 
 class _Stderr:
@@ -57,9 +64,12 @@ def with_heartbeats(items: Iterable[T]) -> Iterator[T]:
 
 
 @cache
-def notice(line: str) -> None:
-    """Prints a line once in each process, although files are read several times."""
-    print(line, file=STDERR, flush=True)
+def notice(line: str, level: int = logging.INFO) -> None:
+    """Prints and logs a line once in each process, although files are read several times.
+
+    A line that begins with `warning:` counts as a warning.
+    """
+    log.write(logging.WARNING if line.startswith("warning:") else level, line, "stderr", once=True)
 
 
 def notice_all(lines: Iterable[str]) -> None:
@@ -70,6 +80,11 @@ def notice_all(lines: Iterable[str]) -> None:
 def as_bytes(number: float) -> str:
     """Formats a number of bytes, such as 1.20 TB."""
     return re.sub(r"(?=[a-zA-Z])", " ", tqdm.format_sizeof(number, "B"), count=1)
+
+
+def as_time(seconds: float) -> str:
+    """Formats a duration, such as 01:30, or 50:01:30 with hours."""
+    return str(tqdm.format_interval(seconds))
 
 
 class Bar(tqdm):  # type: ignore[misc]  # tqdm has no types
@@ -83,12 +98,13 @@ class Bar(tqdm):  # type: ignore[misc]  # tqdm has no types
 
         The unit B, for bytes, is shown as kB or MB.
         """
+        self._logged_at = time.monotonic()
         seconds = float(os.environ.get(LOG_INTERVAL, 10))
         # at other positions, tqdm writes codes that move the cursor
         in_log = {"mininterval": seconds, "bar_format": LINE, "position": 0}
         style = {"mininterval": 0.1, "bar_format": BAR} if sys.stderr.isatty() else in_log
         if total is None:
-            style["bar_format"] = "{desc}: {n}, {rate_fmt}"
+            style["bar_format"] = COUNT
         super().__init__(
             desc=name,
             total=total,
@@ -108,7 +124,7 @@ class Bar(tqdm):  # type: ignore[misc]  # tqdm has no types
         seconds = self.seconds_left
         if seconds is None and speed and self.total:
             seconds = (self.total - self.n) / speed
-        return {**shown, "left": "?" if seconds is None else tqdm.format_interval(seconds)}
+        return {**shown, "left": "?" if seconds is None else as_time(seconds)}
 
     @staticmethod
     def status_printer(file: Any) -> Callable[[str], None]:
@@ -121,6 +137,13 @@ class Bar(tqdm):  # type: ignore[misc]  # tqdm has no types
     def update(self, n: float = 1) -> None:
         heartbeat()
         super().update(n)
+        if not self.disable and time.monotonic() - self._logged_at >= LOG_SECONDS:
+            self._logged_at = time.monotonic()
+            log.note(self.as_line())
+
+    def as_line(self) -> str:
+        """Returns the progress as text, also on a terminal."""
+        return str(self.format_meter(**self.format_dict | {"bar_format": LINE if self.total else COUNT, "ncols": None}))
 
     def advance(self, note: str = "") -> None:
         """Counts one more finished item and shows the note."""
@@ -128,11 +151,9 @@ class Bar(tqdm):  # type: ignore[misc]  # tqdm has no types
         self.update()
 
     def say(self, line: str) -> None:
-        """Prints a line above the bars."""
-        if sys.stderr.isatty():
-            self.write(line, file=STDERR)
-        else:
-            print(line, file=STDERR, flush=True)
+        """Prints a line above the bars, and logs it."""
+        with self.external_write_mode(file=STDERR) if sys.stderr.isatty() else nullcontext():
+            log.write(logging.INFO, line, "stderr")
 
 
 tqdm.set_lock(RLock())  # its own lock is a semaphore, and Python warns about each one that a terminated worker leaves

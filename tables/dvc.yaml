@@ -36,6 +36,7 @@ stages:
       - pipeline/graphs.py
       - pipeline/hashing.py
       - pipeline/io
+      - pipeline/log.py
       - pipeline/older_releases
       - pipeline/params
       - pipeline/paths.py
@@ -94,6 +95,7 @@ stages:
       - pipeline/graphs.py
       - pipeline/hashing.py
       - pipeline/io
+      - pipeline/log.py
       - pipeline/older_releases
       - pipeline/params
       - pipeline/paths.py

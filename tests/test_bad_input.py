@@ -56,9 +56,9 @@ def write_frames(sequence: str) -> None:
 
 
 def error(capsys: pytest.CaptureFixture[str], name: str, dataset: str) -> str:
-    """Runs a stage that must fail. Returns the only line of its error output."""
+    """Runs a stage that must fail. Returns the only line of its error output, besides the name of the log."""
     assert stage.run_command(name, dataset) == 1
-    (line,) = capsys.readouterr().err.splitlines()
+    (line,) = (line for line in capsys.readouterr().err.splitlines() if "The log is runs/" not in line)
     return line
 
 

@@ -7,6 +7,7 @@ keys.py            the key of each job, which decides whether it is computed aga
 workers/           computes the jobs
 publish.py         makes the output folder; stage_outputs.py reads such folders
 records.py         saves what an output was made from
+run_log.py         writes the log of a run
 dry_run/           `vid2vid run --dry`: what would be computed, and why
 trial/             `vid2vid run --trial`: a rehearsal on a few clips
 checks/            checks before and during a run

@@ -10,9 +10,9 @@ from itertools import groupby
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from pipeline import paths, source_code
+from pipeline import log, paths, source_code
 from pipeline.clips import clip_table
-from pipeline.engine import resuming
+from pipeline.engine import resuming, run_log
 from pipeline.engine.checks import preflight, raw_changes, sequence_checks
 from pipeline.engine.dry_run import causes
 from pipeline.engine.plan import Job, StagePlan, plan
@@ -78,6 +78,9 @@ def run(stage_name: str, dataset: str, observer: Observer | None = None, *, is_c
     with _locking_output(str(target), target.folder, store):
         start = time.monotonic()
         planned, missing = _plan_and_check(target, store, is_checked=is_checked)
+        run_log.begin(f"{target}: {len(missing)} of {len(planned.jobs)} to compute")
+        if missing and not is_checked:  # the driver has told the causes already
+            _log_causes(planned, target)
         unfinished = store.root / "planned" / str(target)
         outcomes = []
         if missing:
@@ -115,6 +118,12 @@ def _plan_and_check(target: Target, store: Store, *, is_checked: bool) -> tuple[
         check()
     notice_all(planned.kind.warnings())
     return planned, missing
+
+
+def _log_causes(planned: StagePlan, target: Target) -> None:
+    last = RunRecord.last(planned.keys.stage, target.dataset, planned.keys.store)
+    if last and (changes := causes.list_changes(planned.keys, last, RunRecord.from_plan(planned), {})):
+        log.note(f"{target} runs again, because {format_names(changes)}")
 
 
 def _compute(planned: StagePlan, missing: list[Job], observer: Observer) -> list[Outcome]:

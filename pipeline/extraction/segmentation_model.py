@@ -26,6 +26,7 @@ from pipeline.extraction.segmenter.network import Segmenter
 from pipeline.io.palettes import VOID
 from pipeline.io.torch_files import read_state, save_state
 from pipeline.prefetch import read_ahead
+from pipeline.runtime.stop_signals import delayed_signals
 from pipeline.weights import path_of
 
 POWER = 0.9
@@ -132,7 +133,7 @@ def train(segmenter: Segmenter, seen: list[LabelledFrame], p: params.Segmentatio
 
     steps = range(done + 1, p.steps + 1)
     batches = read_ahead(batch(seen, p, step) for step in steps)
-    with progress.Bar("segmentation_model", p.steps, done) as shown:
+    with delayed_signals() as signals, progress.Bar("segmentation_model", p.steps, done) as shown:
         for step, (rgb, label) in zip(steps, batches, strict=True):
             torch.manual_seed(p.seed * 2**32 + step)  # for dropout
             optimizer.param_groups[0]["lr"] = p.learning_rate * (1 - (step - 1) / p.steps) ** POWER
@@ -144,9 +145,12 @@ def train(segmenter: Segmenter, seen: list[LabelledFrame], p: params.Segmentatio
             optimizer.zero_grad()
             loss.backward()  # type: ignore[no-untyped-call]
             optimizer.step()
-            if state and (step % p.save_every == 0 or step == p.steps):
+            is_stopping = bool(signals)
+            if state and (step % p.save_every == 0 or step == p.steps or is_stopping):
                 save_state(state, {"step": step, "network": network.state_dict(), "optimizer": optimizer.state_dict()})
             shown.advance(f"loss {loss.item():.3f}")
+            if is_stopping:
+                break
 
 
 def cross_entropy(

@@ -1,8 +1,9 @@
 """Mends the store of projects of releases up to 0.3.0, and warns of their blurs."""
 
+import logging
 import uuid
 
-from pipeline import params, paths
+from pipeline import log, params, paths
 from pipeline.io.outputs import link_or_copy, move_finished
 from pipeline.io.store import SIZES, Store, walk_files
 from pipeline.params.file import load
@@ -31,8 +32,9 @@ def warn_of_older_blur(dataset: str, version: int) -> None:
         thing.do in ("blur", "remove", "cut_out") for thing in source.things.values()
     )
     if hides and all_params.version("report", version) < HIDING_REPORT:
-        print(
+        warning = (
             "\nwarning: in results of release 0.3, over-exposed detail can stay readable where something is blurred, "
             "removed or cut away. "
             f"Run `vid2vid update`, and then `vid2vid run {dataset}` again."
         )
+        log.write(logging.WARNING, warning, "stdout")

@@ -13,7 +13,7 @@ from typing import Any
 import psutil  # type: ignore[import-untyped]
 
 from pipeline import params, paths
-from pipeline.errors import InputError
+from pipeline.errors import InputError, with_unit
 from pipeline.params.file import parse
 from pipeline.progress import notice
 from pipeline.project import edit_params
@@ -29,16 +29,17 @@ OWN_CGROUPS = Path("/proc/self/cgroup")
 
 
 def threads() -> int:
-    return min(_cores(), MOST_THREADS)
+    return min(cores(), MOST_THREADS)
 
 
 def workers() -> int:
     limits = [int(text) for text in _cgroup_limits("memory.max", "memory.limit_in_bytes") if text.isdigit()]
     memory = min([psutil.virtual_memory().total, *limits])
-    return max(1, min(_cores(), memory // BYTES_PER_WORKER))
+    return max(1, min(cores(), memory // BYTES_PER_WORKER))
 
 
-def _cores() -> int:
+def cores() -> int:
+    """Returns the number of cores that this process may use."""
     limits = [max(psutil.cpu_count(logical=False) or 2, 2)]  # a virtual machine may show its two cores as one
     if hasattr(os, "sched_getaffinity"):  # macOS has none
         limits.append(len(os.sched_getaffinity(0)))
@@ -47,6 +48,16 @@ def _cores() -> int:
         if quota.isdigit():  # without a limit, it is max or -1
             limits.append(int(quota) // int(period))
     return max(1, min(limits))
+
+
+def warn_of_too_many_threads(machine: params.Machine) -> None:
+    """The threads were chosen where the project was created, which may not be where it runs."""
+    if machine.task_runner == "local" and machine.threads > (available := cores()):
+        notice(
+            f"warning: machine.threads in {paths.PARAMS} is {machine.threads}, but this run may use only "
+            f"{with_unit(available, 'core')}, which makes a training slow: lower it, or ask for more cores, "
+            "with Slurm by --cpus-per-task"
+        )
 
 
 def _cgroup_limits(*names: str) -> Iterator[str]:

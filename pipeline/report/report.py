@@ -21,6 +21,7 @@ from pipeline.io.split_table import read_index
 from pipeline.params.metrics import METHOD_LABELS, METRICS, REAL
 from pipeline.report import page
 from pipeline.report.players import PlayerVideo, real_video_caption, write_videos
+from pipeline.training.curves import loss_curves
 
 STILLS = 5
 """Number of frames in the picture that shows a clip from the first frame to the last."""
@@ -123,25 +124,6 @@ def _classes_by_frequency(dataset: Path, palette: Palette) -> list[Class]:
     """Returns the classes that occur in the training clips, the most frequent first."""
     shares = pd.read_csv(dataset / "train_classes.csv").set_index("id")["share"]
     return sorted((c for c in palette.classes if shares.get(c.id, 0) > 0), key=lambda c: -shares[c.id])
-
-
-def loss_curves(losses: pd.DataFrame) -> list[dict[str, Any]]:
-    """Returns each loss term as the points of an SVG polyline in a square of 100 x 100.
-
-    Infinite and missing values are left out.
-    """
-    curves = []
-    for term in losses.columns.drop("step"):
-        known = losses[np.isfinite(losses[term].astype(float))]
-        if len(known):
-            steps, values = known["step"], known[term]
-            top, bottom = max(values.max(), 1e-6), min(values.min(), 0.0)
-            x, y = 100 * steps / steps.max(), 100 * (top - values) / (top - bottom)
-            points = " ".join(f"{a:.1f},{b:.1f}" for a, b in zip(x, y, strict=True))
-            curves.append(
-                {"term": term, "points": points, "highest": top, "last": values.iloc[-1], "last_step": steps.iloc[-1]}
-            )
-    return curves
 
 
 def _copy_previews(train: Path, media: Path) -> list[dict[str, Any]]:

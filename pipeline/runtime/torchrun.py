@@ -2,7 +2,15 @@
 
 import os
 import signal
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
+from pathlib import Path
+from threading import Event, Thread
+
+from pipeline import log
+from pipeline.errors import one_line
+from pipeline.hashing import key_of
 
 SAVE_SECONDS = 60
 """After SIGTERM, a training has this long to finish a step and save a checkpoint."""
@@ -26,6 +34,52 @@ def this_process() -> ProcessRank:
     if not all(name in os.environ for name in names):
         return ProcessRank(rank=0, world_size=1, local_world_size=1)
     return ProcessRank(*(int(os.environ[name]) for name in names))
+
+
+@contextmanager
+def failing_together(folder: Path) -> Iterator[None]:
+    """Ends this process if another one of the training fails. `folder` is on a drive that all machines share.
+
+    torchrun does that only within a machine. The others would wait a day for a process that has refused its settings.
+    """
+    if this_process().world_size == 1:
+        yield
+        return
+    import psutil  # type: ignore[import-untyped]
+
+    ended, start_of_torchrun = Event(), psutil.Process(os.getppid()).create_time()
+    Thread(target=_exit_after_failure, args=[folder, start_of_torchrun, ended], daemon=True).start()
+    try:
+        yield
+    except Exception as error:
+        ended.set()
+        report_failure(folder, one_line(error))
+        raise
+    finally:
+        ended.set()
+
+
+def report_failure(folder: Path, problem: str) -> None:
+    """Ends the other processes that are in `failing_together`."""
+    if (process := this_process()).world_size > 1:
+        with suppress(OSError):
+            folder.mkdir(parents=True, exist_ok=True)
+            (folder / f"{_failure_prefix()}{process.rank}").write_text(f"process {process.rank} has failed: {problem}")
+
+
+def _failure_prefix() -> str:
+    names = ("TORCHELASTIC_RUN_ID", "TORCHELASTIC_RESTART_COUNT", "MASTER_ADDR", "MASTER_PORT", "SLURM_JOB_ID")
+    return f"failed-{key_of({name: os.environ.get(name) for name in names})[:16]}-"
+
+
+def _exit_after_failure(folder: Path, since: float, ended: Event) -> None:
+    """Older files are those of an earlier training with the same address."""
+    while not ended.wait(1):
+        with suppress(OSError):
+            for file in folder.glob(f"{_failure_prefix()}*"):
+                if file.stat().st_mtime > since and not file.name.endswith(f"-{this_process().rank}"):
+                    log.error(file.read_text())
+                    os._exit(1)  # the main thread may wait inside of torch, where no signal handler runs
 
 
 def launch(processes: int, threads: int, arguments: list[str]) -> bool:

@@ -1,14 +1,17 @@
-"""Shows a training's progress: on the terminal, and as curves and previews for TensorBoard."""
+"""Shows a training's progress: on the terminal, and as curves and previews for TensorBoard and the Prefect UI."""
 
+import json
+import logging
 import math
 from collections import deque
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
-from time import perf_counter, process_time
+from time import monotonic, perf_counter, process_time
 from typing import Any
 
 import numpy as np
+import pandas as pd
 import torch
 import torch.nn.functional as F
 from jaxtyping import Float, UInt8
@@ -20,7 +23,7 @@ from pipeline import params, paths, progress
 from pipeline.conditions.maps import MapKind
 from pipeline.conditions.tensors import maps_to_picture, tensor_to_frames
 from pipeline.io import outputs
-from pipeline.training import diagnostics
+from pipeline.training import curves, diagnostics
 from pipeline.training.batch import Batch
 from pipeline.training.schedule import Schedule, TrainingStep
 from pipeline.visualize import optical_flow_colours, saturation_length
@@ -33,6 +36,11 @@ BUSY_SHARE = 0.4
 BUSY_STEPS = 20
 """That share is measured over this many training steps."""
 
+STATUS_SECONDS = 10.0
+"""How often the progress and the curves for the Prefect UI are written."""
+STATUS_SHARE = 0.002
+"""In a long training they are written less often, so that drawing takes at most this share of the time."""
+
 MAX_FRAMES = 6
 MAX_WIDTH = 512
 """In pixels. Wider frames are shrunk to 1/2, 1/3, ... of their size."""
@@ -43,11 +51,14 @@ Frames = UInt8[np.ndarray, "t h w 3"]
 class Monitor:
     """Shows the steps of a training on a progress bar, and writes them for TensorBoard."""
 
-    def __init__(self, name: str, bar: progress.Bar, writer: Any, work_after: Callable[[int], float]) -> None:
+    def __init__(
+        self, name: str, bar: progress.Bar, writer: Any, work_after: Callable[[int], float], status: Path | None = None
+    ) -> None:
         """`name` is the stage, for messages. `writer` is a SummaryWriter of TensorBoard.
 
-        `work_after`: what is left after a step.
+        `work_after`: what is left after a step. `status`: the file that `write_status` writes.
         """
+        self._status, self._next_status = status, 0.0
         self._name, self._bar, self._writer, self._work_after = name, bar, writer, work_after
         self._last = deque[tuple[float, float, float]](maxlen=LAST_STEPS)
         """At the end of each step: the time, the CPU time of this process, and the work that was left."""
@@ -72,13 +83,29 @@ class Monitor:
             self._warn_if_threads_wait(torch.get_num_threads())
         self._bar.advance(note)
 
+    def write_status(self, step: int, loss_table: Callable[[], pd.DataFrame]) -> None:
+        """Writes the progress and the curves, now and then, and at the last step."""
+        if not self._status or (monotonic() < self._next_status and step != self._bar.total):
+            return
+        start, shown = monotonic(), self._bar.format_dict
+        status = {"step": step, "steps": self._bar.total, "left": shown["left"], "curves": curves.as_svg(loss_table())}
+        with suppress(OSError):  # the training does not depend on it
+            unfinished = self._status.with_suffix(".new")
+            unfinished.write_text(json.dumps(status))
+            unfinished.replace(self._status)
+        self._next_status = monotonic() + max(STATUS_SECONDS, (monotonic() - start) / STATUS_SHARE)
+
+    def stopped(self, step: int) -> None:
+        self._bar.say(f"{self._name}: stopped, and saved after step {step}")
+
     def _warn_if_threads_wait(self, threads: int) -> None:
         (then, cpu_then, _), (now, cpu_now, _) = self._last[-BUSY_STEPS], self._last[-1]
         if threads > 1 and cpu_now - cpu_then < (now - then) * threads * BUSY_SHARE:
             progress.notice(
                 f"{self._name}: the {threads} threads wait for each other most of the time, "
-                "perhaps because other programs are running. "
-                f"Fewer threads (machine.threads in {paths.PARAMS}) can be faster, but the training then begins anew."
+                "because they have too few cores, or share them with other programs. "
+                f"Fewer threads (machine.threads in {paths.PARAMS}) can be faster. The training keeps its steps.",
+                logging.WARNING,
             )
 
     def validation(self, step: int, terms: dict[str, float]) -> None:
@@ -110,7 +137,8 @@ def monitoring(
     ):
         if done:
             bar.say(f"{name}: continues after step {done} of {schedule.steps}")
-        yield Monitor(name, bar, writer, lambda number: schedule.work_after(number, p.work))
+        status = paths.training_status(folder) if with_bar else None
+        yield Monitor(name, bar, writer, lambda number: schedule.work_after(number, p.work), status)
 
 
 def _format_terms(terms: dict[str, float]) -> str:

@@ -17,12 +17,13 @@ from pathlib import Path
 import torch
 
 from models.video_generator import VideoGenerator
-from pipeline import params, paths
+from pipeline import log, params, paths
 from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError, exceeds_cuda_index, is_out_of_memory
 from pipeline.io.split_table import read_index
 from pipeline.progress import notice
 from pipeline.runtime import gpu_checks
+from pipeline.runtime.stop_signals import delayed_signals
 from pipeline.trained.generator import Network
 from pipeline.training import appearance, diagnostics, memory_probe, setup
 from pipeline.training.batch import Batch, StepInput, batches, carry_over, start_of_sequence
@@ -31,7 +32,6 @@ from pipeline.training.monitor import Monitor, monitoring, preview
 from pipeline.training.phase_cache import PhaseCache
 from pipeline.training.rehearsal import Rehearsal, trial_settings
 from pipeline.training.schedule import TrainingStep
-from pipeline.training.stop_signals import delayed_signals
 from pipeline.training.trainer import Trainer
 from pipeline.training.training_state import Row, TrainingState
 from pipeline.training.validation import Validation, hold_out
@@ -180,11 +180,14 @@ def _train(
         if should_save:
             state.save()
         if is_stopping:
+            devices.wait()  # if another process ended now, torchrun or Slurm would kill the one that still saves
+            if monitor:
+                monitor.stopped(step.number)
             signals.append(signal.SIGTERM)  # for the processes that have not received the signal
             break
         del batch, step_input, fake  # the next batch needs the memory
-    for log in unlogged:  # the steps of a trial end without a save
-        log()
+    for log_step in unlogged:  # the steps of a trial end without a save
+        log_step()
 
     # The last validation is not in the saved state, because a longer training would not have it.
     is_validated = any(row["step"] == state.step for row in state.validation)
@@ -217,6 +220,7 @@ def _log(
     state.log(step.number, terms, p.log_every)
     if monitor:
         monitor.step(step, terms)
+        monitor.write_status(step.number, state.loss_table)
 
 
 def _validate(validation: Validation, trainer: Trainer, state: TrainingState, monitor: Monitor, measure: str) -> None:
@@ -257,7 +261,7 @@ def _write_remarks(out: Path, state: TrainingState, p: params.Train, stage: str)
     remarks = diagnostics.remarks(state.loss_table(), p)
     (out / "remarks.txt").write_text("".join(f"{remark}\n" for remark in remarks))
     for remark in remarks:
-        print(f"{stage}: {remark}", flush=True)
+        log.say(f"{stage}: {remark}")
 
 
 @contextmanager

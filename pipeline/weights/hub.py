@@ -6,14 +6,15 @@ one.
 """
 
 import json
+import logging
 import re
-import sys
 from collections.abc import Collection
 from dataclasses import dataclass
 from fnmatch import fnmatch
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from pipeline import log
 from pipeline.errors import InputError, as_input_error
 from pipeline.io import outputs
 
@@ -99,7 +100,7 @@ def download(name: str, folder: Path) -> None:
 
     hub_model = find(name)
     model, _, commit = name.removeprefix(SHARED).partition("@")
-    print(f"downloading {hub_model}", file=sys.stderr, flush=True)
+    log.write(logging.INFO, f"downloading {hub_model}", "stderr")
     with as_input_error(f"{name}: the download failed"), outputs.replacing(folder) as new:
         for file in hub_model.files:
             outputs.link_or_copy(Path(hf_hub_download(model, file, revision=commit)).resolve(), new / file)

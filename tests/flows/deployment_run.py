@@ -8,7 +8,7 @@ from uuid import UUID
 
 import psutil
 from prefect.client.orchestration import get_client
-from prefect.client.schemas.filters import ArtifactFilter, FlowRunFilter, TaskRunFilter
+from prefect.client.schemas.filters import ArtifactFilter, FlowRunFilter, LogFilter, TaskRunFilter
 from prefect.client.schemas.objects import FlowRun, State, TaskRun
 from prefect.deployments import run_deployment
 
@@ -42,6 +42,10 @@ class Run:
         with get_client(sync_client=True) as client:
             tasks = client.read_task_runs(task_run_filter=TaskRunFilter(flow_run_id={"any_": [self.id]}))
         return {task.name: task for task in tasks}
+
+    def logs(self) -> list[tuple[int, str]]:
+        with get_client(sync_client=True) as client:
+            return [(one.level, one.message) for one in client.read_logs(LogFilter(flow_run_id={"any_": [self.id]}))]
 
     def table(self) -> list[dict[str, Any]]:
         """The table that the UI shows beside the run."""

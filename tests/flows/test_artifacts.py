@@ -1,6 +1,13 @@
+import base64
+import logging
+import re
+from io import BytesIO
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
+from xml.etree import ElementTree
 
+import pandas as pd
 import pytest
 from PIL import Image
 from prefect import flow
@@ -9,8 +16,15 @@ from prefect.client.schemas.filters import ArtifactFilter
 from prefect.client.schemas.objects import Artifact
 
 from flows import artifacts, environment
+from flows.training_view import TrainingView
 from pipeline import paths
+from pipeline.engine.plan import Job
+from pipeline.io.store import Store
+from pipeline.training.monitor import monitoring
+from pipeline.training.schedule import Schedule
 from tests.flows.conftest import Server
+from tests.pipeline.dataset.mapped_clips import TRAINING
+from tests.pipeline.training.test_schedule import phase
 
 pytestmark = pytest.mark.server
 
@@ -32,18 +46,24 @@ def new_run() -> tuple[Any, artifacts.Artifacts]:
     return run, artifacts.Artifacts(client, run)
 
 
-def test_one_artifact_always_shows_the_newest_preview(server: Server, tmp_path: Path) -> None:
-    run, of_run = new_run()
-    of_run.show_preview("train@a", tmp_path / "missing")
+def test_one_artifact_always_shows_the_present_state_of_a_training(server: Server, tmp_path: Path) -> None:
+    job = Mock(Job, store=Store(tmp_path), key="key", arguments={"watch": tmp_path})
+    (run, of_run), view = new_run(), TrainingView(job)
+    of_run.show_training("train@a", view)
     shown = artifacts_of(run)
     for step in (2, 10):
-        save_preview(tmp_path, step)
-        of_run.show_preview("train@a", tmp_path)
-        shown += artifacts_of(run)
-    first, last = shown
-    assert (first.id, first.key, first.description) == (last.id, "preview-train-a", "Newest preview, step 2")
-    assert last.description == "Newest preview, step 10"
-    assert str(last.data).startswith("![preview](data:image/png;base64,") and last.data != first.data
+        save_preview(job.store.work_path("key"), step)
+    with monitoring(tmp_path, "train", Schedule([phase(steps=40)], max_frames=100), TRAINING, 9) as monitor:
+        monitor.write_status(10, lambda: pd.DataFrame({"step": [5, 10], "generator_total": [4.0, 1.0]}))
+    view.add_to_log(logging.makeLogRecord({"msg": "<b>slow</b>", "levelname": "WARNING"}))
+    of_run.show_training("train@a", view, at_once=True)
+    first, last = *shown, *artifacts_of(run)
+    assert (first.id, first.key, first.data) == (last.id, "progress-train-a", "It is starting.")
+    assert last.description.startswith("Step 10 of 40, ") and "25%" in last.data and "Preview of step 10" in last.data
+    preview, curves = map(base64.b64decode, re.findall(r"base64,([^)]+)", last.data))
+    assert Image.open(BytesIO(preview)).getpixel((0, 0)) == pytest.approx((10, 0, 0), abs=2)
+    assert ElementTree.fromstring(curves).find(".//{*}polyline").get("points") == "50.0,0.0 100.0,75.0"
+    assert re.search(r"\n    [\d:]+ WARNING <b>slow</b>$", last.data)
 
 
 @pytest.mark.parametrize(

@@ -1,5 +1,6 @@
 """Runs deployments on a real Prefect server, with real DVC."""
 
+import logging
 from collections.abc import Iterator
 from contextlib import suppress
 from subprocess import CompletedProcess
@@ -8,7 +9,8 @@ from typing import Any, NamedTuple
 import psutil
 import pytest
 from prefect.client.orchestration import get_client
-from prefect.states import Cancelling
+from prefect.client.schemas.sorting import FlowRunSort
+from prefect.states import Cancelling, Crashed
 
 from flows.deployments import preprocess
 from tests.flows.conftest import Server
@@ -48,6 +50,7 @@ ENDINGS = {
     "kill-flow": (lambda run: run.processes()[0].kill(), ("CRASHED", "CRASHED")),
     "kill-stage": (kill_stage, ("FAILED", "FAILED")),
     "cancel-flow": (cancel, ("CANCELLED", "CANCELLED")),
+    "sigterm": (lambda run: run.processes()[0].terminate(), ("CANCELLED", "CANCELLED")),
     "cancel-stage": (lambda run: cancel(run.stages()[CLIPS]), ("FAILED", "CANCELLED")),
 }
 """How a run is ended, and the states that it and its stage then get."""
@@ -100,7 +103,7 @@ def test_a_deployment_gives_the_same_results_as_dvc_repro(served: Project, proje
 
 @pytest.mark.server
 def test_a_bad_clip_fails_its_stage_and_prevents_those_that_depend_on_it(served: Project) -> None:
-    served.raw(one="first", two="bad", three="unlucky")
+    served.raw(one="odd", two="bad", three="unlucky")
     (served.root / "attempted").unlink(missing_ok=True)
     run = start()
     assert run.final_state().message == f"{SEGMENTATION}: two: the labels are upside down"
@@ -111,6 +114,10 @@ def test_a_bad_clip_fails_its_stage_and_prevents_those_that_depend_on_it(served:
     assert {row["stage"]: row["why"] for row in run.table()}[OPTICAL_FLOW] == "clips has new results"
 
     stages = run.stages()
+    for shown in (run, Run(stages[SEGMENTATION].id)):
+        assert (logging.WARNING, "warning: the labels are odd\nin two lines") in shown.logs()
+    assert not any("odd" in message for _, message in Run(stages[OPTICAL_FLOW].id).logs())
+    assert "WARNING warning: the labels are odd" in served.logs()[-1]
     completed = dict.fromkeys((CLIPS, OPTICAL_FLOW, PAGE), "COMPLETED")
     assert {name: state_of(stage) for name, stage in stages.items()} == {**completed, SEGMENTATION: "FAILED"}
 
@@ -157,6 +164,30 @@ def test_a_missing_data_set_fails_with_a_one_line_message(
     monkeypatch.chdir(project.root)
     state = preprocess.fn(dataset)
     assert state.is_failed() and message in state.message and "\n" not in state.message
+
+
+@pytest.mark.server
+def test_a_run_that_the_server_took_for_crashed_is_shown_as_running_again(served: Project) -> None:
+    write_slow_clip(served)
+    run = start()
+    wait_for_slow_clip(served)
+    with get_client(sync_client=True) as client:
+        client.set_flow_run_state(run.id, Crashed())  # as the automation does after an outage
+    wait_for(lambda: run.state().is_running(), 60)
+    (served.root / "go").touch()
+    assert run.final_state().is_completed()
+
+
+@pytest.mark.server
+def test_sigterm_of_vid2vid_run_is_shown_as_cancelled(served: Project) -> None:
+    write_slow_clip(served)
+    process = served.start_run("clips")
+    wait_for_slow_clip(served)
+    process.terminate()
+    process.communicate()
+    with get_client(sync_client=True) as client:
+        state = client.read_flow_runs(sort=FlowRunSort.EXPECTED_START_TIME_DESC, limit=1)[0].state
+    assert (state.name, state.message) == ("Cancelled", "Interrupted by SIGTERM; finished work is kept")
 
 
 def state_of(run: Any) -> str:

@@ -1,5 +1,6 @@
 """`vid2vid run` with the stages of tiny_pipeline, real workers and real DVC."""
 
+import re
 import signal
 from pathlib import Path
 
@@ -10,6 +11,8 @@ from flows.run import run
 from pipeline.errors import InputError
 from tests.flows.processes import assert_ended, wait_for
 from tests.flows.tiny_project import DATASET, Project
+
+SEGMENTATION = f"segmentation@{DATASET}"
 
 
 def test_a_wrong_folder_does_not_become_a_project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -54,7 +57,8 @@ def test_the_workers_end_with_the_run_and_no_lock_stays(project: Project, number
     assert running
     assert_ended(running)
     if number != signal.SIGKILL:
-        assert process.returncode == 128 + number and said.endswith("To continue, run the same command again.\n")
+        assert process.returncode == 128 + number and "To continue, run the same command again.\nNo warnings." in said
+        assert re.search(r"INFO +Interrupted by (SIGTERM|Ctrl-C) after [\d:]+\.\n$", project.logs()[0])
     (project.root / "go").touch()
     assert project.run_up_to("clips").returncode == 0
 
@@ -80,3 +84,71 @@ def test_dvc_repro_gets_back_the_output_of_a_stage_that_fails(project: Project) 
     project.raw(one="bad")
     assert project.run("dvc", "repro", f"segmentation@{DATASET}").returncode
     assert (project.manifest("segmentation").parent / "one/text").read_text() == "1"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("way", ["vid2vid run", "dvc repro"])
+def test_a_run_leaves_one_log_with_the_warnings_of_its_workers(project: Project, way: str) -> None:
+    def run_to_the_end() -> str:
+        done = project.run_up_to("segmentation") if way == "vid2vid run" else project.run("dvc", "repro", SEGMENTATION)
+        return done.stderr
+
+    project.variables |= {"SLURM_JOB_ID": "4711", "DASK_SCHEDULER_ADDRESS": "tcp://127.0.0.1:1"}
+    project.raw(one="odd 1", two="odd 2", three="bad")
+    last_line = [line for line in run_to_the_end().splitlines() if "The log is" in line][-1]
+    (text,), (file,) = project.logs(), project.root.glob("runs/*.log")
+    assert all(re.match(r"\d{4}-\d\d-\d\dT[\d:]{8}[+-]\d{4} (INFO|WARNING|ERROR) ", line) for line in text.splitlines())
+    lines = [line.partition(" ")[2] for line in text.splitlines()]
+    assert [line.split()[1] for line in lines[:5]] == ["Command:", "Version:", "Host:", "Devices:", "Slurm"]
+    assert "segmentation" in lines[0] and lines[4].endswith("4711")
+    assert lines.count("WARNING warning: the labels are odd") == lines.count("WARNING   in two lines") == 1
+    assert "WARNING FutureWarning: an old function" in lines and "ERROR   three: the labels are upside down" in lines
+    assert f"{SEGMENTATION}: 2 computed, 0 reused, 1 failed" in text and re.match("ERROR .*Failed after", lines[-1])
+    unused_dask = text.count("WARNING warning: the Dask cluster at tcp://127.0.0.1:1 is not used")
+    assert unused_dask and last_line == f"{2 + unused_dask} warnings. The log is runs/{file.name}"
+
+    project.raw(one="1")
+    run_to_the_end()
+    assert f"clips@{DATASET} runs again, because " in project.logs()[-1] and "Succeeded after" in project.logs()[-1]
+    assert "The log is" not in run_to_the_end() and len(project.logs()) == 2
+
+
+@pytest.mark.slow
+def test_a_log_that_cannot_be_written_stops_nothing(project: Project) -> None:
+    (project.root / "runs").write_text("a file in place of the folder")
+    done = project.run_up_to("clips")
+    assert done.returncode == 0 and done.stderr.endswith(", but it could not be written: File exists\n")
+
+
+@pytest.mark.slow
+def test_a_live_dvc_repro_keeps_its_lock_even_if_its_process_id_means_nothing_here(project: Project) -> None:
+    project.raw(one="slow")
+    repro = project.start("dvc", "repro", f"clips@{DATASET}")
+    wait_for((project.root / "slow").exists, 60)
+    rwlock = project.root / ".dvc/tmp/rwlock"
+    original = rwlock.read_text()
+    rwlock.write_text(original.replace(f'"pid": {repro.pid}', f'"pid": {2**22 + 1}'))  # as from another machine
+    refused = project.run_up_to("clips")
+    rwlock.write_text(original)
+    (project.root / "go").touch()
+    repro.communicate()
+    assert repro.returncode == 0 and refused.returncode == 1 and f"used by process {2**22 + 1}" in refused.stderr
+
+
+@pytest.mark.slow
+def test_a_kill_leaves_no_lock_on_a_drive_without_file_locks(project: Project, tmp_path: Path) -> None:
+    project.variables |= {"NO_LOCKS_IN": str(project.root), "V2V_STORE": str(tmp_path / "store")}
+    (tmp_path / "killed.py").write_text(
+        "import os\nfrom flows.dvc_records import Recorder\nwith Recorder()._guarding_rwlock():\n    os._exit(9)\n"
+    )
+    assert project.run("cProfile", str(tmp_path / "killed.py")).returncode == 9  # a module that runs a script
+    assert (project.root / ".dvc/tmp/lock").exists() and (project.root / ".dvc/tmp/rwlock.lock").exists()
+    assert project.run_up_to("clips").returncode == 0
+
+
+def test_a_refused_run_leaves_a_log_and_one_line(project: Project, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(project.root)
+    with pytest.raises(InputError, match=r"^[^\n]*there is no data set other[^\n]*$"):
+        run("other")
+    (text,) = project.logs()
+    assert re.search(r"ERROR .*there is no data set other.*\n.* ERROR +Failed after 00:0\d.\n$", text)

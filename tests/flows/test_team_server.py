@@ -4,6 +4,7 @@ import shutil
 import signal
 from pathlib import Path
 from unittest.mock import Mock
+from uuid import uuid4
 
 import httpx
 import pytest
@@ -11,7 +12,8 @@ from prefect.settings import Settings
 from prefect.states import Completed
 
 from flows import environment
-from flows.stage_flow import PrefectDisplay
+from flows.run_display import RunDisplay
+from flows.stage_flow import StageDisplay
 from tests.clone import free_port
 from tests.flows.deployment_run import wait_for_slow_clip, write_slow_clip
 from tests.flows.processes import wait_for
@@ -94,14 +96,20 @@ def test_deployments_are_served_there_and_its_end_costs_only_the_display(project
     assert printed().count("runs without it") == 1 and "Traceback" not in printed()
 
 
+def show_whole_stage(url: str) -> None:
+    display = StageDisplay("clips", "a", url)
+    display.start()
+    display.finish(Completed())
+
+
 def test_a_busy_server_still_learns_how_a_stage_has_ended(monkeypatch, capsys):
     request = httpx.Request("POST", "http://127.0.0.1:1/api")
     busy = httpx.HTTPStatusError(
         "", request=request, response=httpx.Response(503, json={"exception_message": "Service Unavailable"})
     )
-    monkeypatch.setattr(PrefectDisplay, "_create", Mock(side_effect=[busy, busy, None]))
-    monkeypatch.setattr(PrefectDisplay, "_set_state", set_state := Mock())
-    PrefectDisplay("clips", "a", str(request.url)).close(Completed())
+    monkeypatch.setattr(StageDisplay, "_create", Mock(side_effect=[busy, busy, None]))
+    monkeypatch.setattr(StageDisplay, "_set_state", set_state := Mock())
+    show_whole_stage(str(request.url))
     assert [call.args[0].name for call in set_state.call_args_list] == [
         "Running",
         "Completed",
@@ -111,6 +119,20 @@ def test_a_busy_server_still_learns_how_a_stage_has_ended(monkeypatch, capsys):
 def test_a_proxy_without_its_server_is_not_waited_for(monkeypatch, capsys):
     request = httpx.Request("POST", "http://127.0.0.1:1/api")
     gone = httpx.HTTPStatusError("", request=request, response=httpx.Response(503, text="no healthy upstream"))
-    monkeypatch.setattr(PrefectDisplay, "_create", create := Mock(side_effect=gone))
-    PrefectDisplay("clips", "a", str(request.url)).close(Completed())
+    monkeypatch.setattr(
+        StageDisplay, "_create", create := Mock(side_effect=[gone, gone, ValueError("the test is over")])
+    )
+    show_whole_stage(str(request.url))
     assert create.call_count == 2 and "answers with the status 503" in capsys.readouterr().err
+
+
+def test_a_refused_update_does_not_keep_the_end_from_being_shown(monkeypatch):
+    request = httpx.Request("PATCH", "http://127.0.0.1:1/api")
+    deleted = httpx.HTTPStatusError("", request=request, response=httpx.Response(404))
+    monkeypatch.setattr(RunDisplay, "_poll", Mock())
+    monkeypatch.setattr(RunDisplay, "_set_state", set_state := Mock())
+    display = RunDisplay("train a", str(request.url), uuid4())
+    display.show(Mock(side_effect=deleted))
+    display.start()
+    display.finish(Completed())
+    assert set_state.call_args.args[0].is_completed()

@@ -72,3 +72,10 @@ def test_an_input_error_on_the_second_machine_ends_both(project: Project) -> Non
     run_stages_before_training(project)
     statuses, printed = torchrun(project, "train")
     assert all(statuses) and "the maps are upside down\n" in printed, printed
+
+
+def test_all_processes_end_if_the_first_refuses_its_settings(project: Project) -> None:
+    run_stages_before_training(project)
+    (project.root / "refuse-settings").touch()
+    statuses, printed = torchrun(project, "train")
+    assert all(statuses) and "process 0 has failed: the batch is too small\n" in printed, printed

@@ -6,6 +6,7 @@ Each text file is a clip. Its text can make a stage wait or fail:
     slow ...    `clips` waits until a file `go` exists
     bad         `segmentation` raises InputError
     unlucky     `segmentation` raises RuntimeError, but only the first time
+    odd ...     `segmentation` gives a notice with a warning, and a warning of Python
     refused     `train` raises InputError in the second process
     endless     `train` does not end
 """
@@ -14,6 +15,7 @@ import inspect
 import os
 import sys
 import time
+import warnings
 from pathlib import Path
 
 import pandas as pd
@@ -25,6 +27,7 @@ from pipeline.engine import job_kinds, stages
 from pipeline.engine.checks import preflight
 from pipeline.engine.stages import Stage
 from pipeline.errors import InputError
+from pipeline.progress import notice
 
 
 def clips(sequence: SourceSequence, root: Path, out: Path) -> None:
@@ -49,6 +52,9 @@ def segmentation(clips: Path, out: Path) -> None:
     text = _read(clips)
     if text == "bad":
         raise InputError("the labels are upside down")
+    if text.startswith("odd"):
+        notice("warning: the labels are odd\nin two lines")
+        warnings.warn("an old function", FutureWarning, stacklevel=1)
     if text == "unlucky" and not Path("attempted").exists():
         Path("attempted").touch()
         raise RuntimeError("a temporary error")
@@ -99,7 +105,8 @@ def _write(folder: Path, text: str) -> None:
 
 
 def nothing_is_missing(*_: object, **__: object) -> None:
-    pass
+    if Path("refuse-settings").exists():
+        raise InputError("the batch is too small")
 
 
 class TinyStage(Stage):

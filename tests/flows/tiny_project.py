@@ -70,6 +70,11 @@ class Project:
     def manifest(self, stage: str) -> Path:
         return self.root / "data" / DATASET / stage / "manifest.csv"
 
+    def logs(self) -> list[str]:
+        return [
+            file.read_text() for file in sorted(self.root.glob("runs/*.log"), key=lambda file: file.stat().st_mtime)
+        ]
+
     def lock(self) -> dict[str, Any]:
         lock: dict[str, Any] = YAML(typ="safe").load(self.root / "dvc.lock")
         return lock["stages"]

@@ -2,6 +2,7 @@ import os
 import sys
 import time
 from contextlib import suppress
+from types import SimpleNamespace
 
 from pipeline import progress
 
@@ -42,3 +43,14 @@ def test_a_log_has_plain_lines_for_a_bar_within_another(capsys):
     with progress.Bar("train@mine", 1), progress.Bar("train", 10) as inner:
         inner.refresh()
     assert "train: 0/10" in (log := capsys.readouterr().err) and log.replace("\n", "").isprintable()
+
+
+def test_a_bar_logs_a_line_each_minute_without_printing_it(monkeypatch, capsys):
+    logged, clock = [], iter(range(0, 1000, 25))
+    monkeypatch.setattr(progress.log, "note", logged.append)
+    monkeypatch.setattr(progress, "time", SimpleNamespace(monotonic=clock.__next__))
+    with progress.Bar("train", 10) as bar:
+        for _ in range(7):
+            bar.advance("loss 2")
+    assert [line.partition(",")[0] for line in logged] == ["train: 3/10", "train: 6/10"]
+    assert logged[0].endswith(" left, loss 2") and "3/10" not in capsys.readouterr().err

@@ -6,7 +6,7 @@ from typing import Any
 
 from safetensors.numpy import save_file
 
-from pipeline import params, paths
+from pipeline import log, params, paths
 from pipeline.conditions.maps import MapKind
 from pipeline.conditions.picture import InputVideo
 from pipeline.io import manifest
@@ -39,4 +39,4 @@ def _write_untrained(out: Path, p: params.Train) -> None:
     save_file({}, paths.networks(out) / "generator.safetensors")
     paths.losses(out).write_text("step,generator_total\n")
     (paths.previews(out) / "none.txt").write_text("Nothing was trained.\n")  # DVC needs the folder
-    print("train: the keyframes have no look, so there is nothing to train", flush=True)
+    log.say("train: the keyframes have no look, so there is nothing to train")

@@ -22,7 +22,7 @@ from typing import Any
 import dask
 import distributed
 
-from pipeline import fingerprint, hashing, params, paths, source_code
+from pipeline import fingerprint, hashing, log, params, paths, source_code
 from pipeline.engine.plan import Job
 from pipeline.engine.workers import pool
 from pipeline.engine.workers.worker import Outcome
@@ -141,6 +141,7 @@ class _ThreadWorker(local):
             if self.run:
                 self.worker.close()
             _require_project(job, run)
+            os.environ[log.SPOOL] = run.variables.get(log.SPOOL, "")  # for the warning of `with_retry`
             index = self._claim_index(job) if job.uses_gpu else 0
             if problem := _shared_gpu_notice(index, run.machine.devices):
                 dask_worker.log_event(run.notices, problem)

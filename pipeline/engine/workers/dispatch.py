@@ -83,6 +83,11 @@ def start(jobs: list[Job], machine: params.Machine, observer: Observer) -> Gener
         from pipeline.engine.workers import cluster  # Dask is optional
 
         return cluster.compute_all(jobs, machine, observer.started, observer.is_cancelled)
+    if machine.task_runner != "dask" and (address := os.environ.get("DASK_SCHEDULER_ADDRESS")):
+        progress.notice(
+            f"warning: the Dask cluster at {address} is not used, because machine.task_runner in {paths.PARAMS} is "
+            f"{machine.task_runner}: set it to dask"
+        )
     if jobs[0].uses_gpu and "torch" in jobs[0].libraries and not jobs[0].key_fields:
         require = gpu_checks.require_gpus if pool.computes_here(jobs, machine) else gpu_checks.require_gpus_for_others
         require(max(process.local_world_size, min(machine.devices, pool.num_workers(jobs, machine))))

@@ -7,7 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from pipeline import paths, source_code
+from pipeline import log, paths, source_code
 from pipeline.engine.plan import Job
 from pipeline.engine.workers import worker
 from pipeline.errors import InputError
@@ -51,7 +51,8 @@ def take_part(folder: Path) -> None:
             worker.call(job, out if process.rank == 0 else Path(unused))
     except Exception as error:
         outcome = worker.failure(job, error)
-        print(outcome.trace, end="", file=sys.stderr)
+        if outcome.trace:
+            log.error(outcome.trace.rstrip())
         (folder / f"{process.rank}.error").write_text(outcome.problem)
         sys.exit(1)
 

@@ -5,12 +5,11 @@ from collections.abc import Callable, Collection, Generator, Iterator
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from contextlib import ExitStack, contextmanager
 from functools import partial
-from multiprocessing.connection import Connection
 from pathlib import Path
 from queue import SimpleQueue
 from threading import Event, Lock
 
-from pipeline import params, progress
+from pipeline import log, params
 from pipeline.engine.plan import Job
 from pipeline.engine.workers.worker import Outcome, compute
 from pipeline.engine.workers.worker_process import Worker
@@ -26,7 +25,6 @@ class _Pool:
 
     def __init__(self) -> None:
         self.keeps_workers = False
-        self.output: Connection | None = None
         self.idle: list[Worker] = []
         self.lock = Lock()
 
@@ -35,18 +33,16 @@ _pool = _Pool()
 
 
 @contextmanager
-def keeping_workers(output: Connection | None = None) -> Iterator[None]:
+def keeping_workers() -> Iterator[None]:
     """Keeps the worker processes alive from one stage to the next.
 
     Within the block, no job runs in this process, and workers outlive their stage, so each imports torch once.
-
-    `output` gets all that they print.
     """
-    _pool.keeps_workers, _pool.output = True, output
+    _pool.keeps_workers = True
     try:
         yield
     finally:
-        _pool.keeps_workers, _pool.output = False, None
+        _pool.keeps_workers = False
         while _pool.idle:
             _pool.idle.pop().close()
 
@@ -59,7 +55,7 @@ def borrowed_worker(gpu: str | None, libraries: Collection[str], *, is_reusable:
         worker = max(suitable, key=lambda worker: len(worker.libraries.intersection(libraries)), default=None)
         if worker:
             _pool.idle.remove(worker)
-    worker = worker or Worker(gpu, Path.cwd(), output=_pool.output)
+    worker = worker or Worker(gpu, Path.cwd())
     try:
         yield worker
     finally:
@@ -140,9 +136,7 @@ def with_retry(attempt: Callable[[Job], Outcome], job: Job, on_start: OnStart) -
     on_start(job.name)
     outcome = attempt(job)
     if outcome.trace and job.stage.clip_by_clip and not job.is_trial:
-        print(
-            f"trying again after this error: {prefix_name(job.name, outcome.problem)}", file=progress.STDERR, flush=True
-        )
+        log.warn(f"trying again after this error: {prefix_name(job.name, outcome.problem)}")
         on_start(job.name)
         outcome = attempt(job)
     return outcome

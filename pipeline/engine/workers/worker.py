@@ -7,7 +7,7 @@ from contextlib import nullcontext
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from pipeline import fingerprint, paths, source_code
+from pipeline import fingerprint, log, paths, source_code
 from pipeline.costs import Cost, cost_since
 from pipeline.engine.plan import Job
 from pipeline.errors import BadFootage, InputError, prefix_name, storage_problem
@@ -93,7 +93,8 @@ def call(job: Job, out: Path) -> None:
         with allocator.fast_imports():
             function = job.called.load()
         _require_code_of_key(job)  # before a long training
-        function(**job.arguments, **work, out=out)
+        with log.in_stage(job.stage.name):
+            function(**job.arguments, **work, out=out)
     _require_code_of_key(job)  # with the modules that it has imported meanwhile
 
 

@@ -8,7 +8,6 @@ from concurrent.futures import Future, ProcessPoolExecutor, wait
 from concurrent.futures.process import BrokenProcessPool
 from ctypes import c_uint64
 from multiprocessing import get_context
-from multiprocessing.connection import Connection
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -27,18 +26,16 @@ EXIT_SECONDS = 5.0
 class Worker:
     """A process that starts with the first call. It keeps its imports, and its networks until `drop_networks`."""
 
-    def __init__(
-        self, gpu: str | None, project: Path, variables: dict[str, str] | None = None, output: Connection | None = None
-    ) -> None:
+    def __init__(self, gpu: str | None, project: Path, variables: dict[str, str] | None = None) -> None:
         """Starts no process yet.
 
-        `gpu`: its CUDA_VISIBLE_DEVICES. `variables` are added to its environment. `output` gets what it prints.
+        `gpu`: its CUDA_VISIBLE_DEVICES. `variables` are added to its environment.
         """
         self.gpu = gpu
         self.libraries: set[str] = set()
         """Those that its process has imported, as far as its jobs tell."""
         self._variables = (variables or {}) | ({} if gpu is None else {"CUDA_VISIBLE_DEVICES": gpu})
-        self._project, self._output = project, output
+        self._project = project
         self._heartbeats = get_context("spawn").RawValue(c_uint64)
         self._executor: ProcessPoolExecutor | None = None
 
@@ -55,7 +52,7 @@ class Worker:
                 self.close()
         # it would list its semaphores if this process is killed
         os.environ.setdefault("PYTHONWARNINGS", "ignore:resource_tracker")
-        setup = (os.getpid(), self._project, self._variables, self._heartbeats, self._output)
+        setup = (os.getpid(), self._project, self._variables, self._heartbeats)
         self._executor = ProcessPoolExecutor(1, get_context("spawn"), initializer=_set_up, initargs=setup)
         with subprocesses.hiding_main_module():
             return self._executor.submit(_call, function, *arguments)
@@ -112,17 +109,12 @@ class Worker:
         self._executor, self.libraries = None, set()
 
 
-def _set_up(
-    parent: int, project: Path, variables: dict[str, str], heartbeats: c_uint64, output: Connection | None
-) -> None:
+def _set_up(parent: int, project: Path, variables: dict[str, str], heartbeats: c_uint64) -> None:
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     os.chdir(project)
     if project != paths.CHECKOUT:  # it may have folders with the names of our packages
         sys.path[:] = [folder for folder in sys.path if Path(folder).resolve() != project]
     os.environ.update(variables)
-    if output:
-        os.dup2(output.fileno(), sys.stdout.fileno())
-        os.dup2(output.fileno(), sys.stderr.fileno())
     progress.heartbeats = heartbeats
     source_code.remember_imported_code()
     subprocesses.terminate_when(lambda: os.getppid() != parent)

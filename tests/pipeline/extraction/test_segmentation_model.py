@@ -1,3 +1,5 @@
+import signal
+
 import numpy as np
 import pytest
 import torch
@@ -95,15 +97,18 @@ def test_three_colours_are_learned(toy, changes, least):
 
 
 @pytest.mark.slow
-def test_a_resumed_training_gives_the_same_bytes(toy, monkeypatch):
-    """It stops in step 6, and resumes from the state of step 4."""
+@pytest.mark.parametrize(("has_time_to_save", "repeated_steps"), [(False, 2), (True, 0)])
+def test_a_resumed_training_gives_the_same_bytes(toy, monkeypatch, has_time_to_save, repeated_steps):
+    """It stops in step 6. After a signal it saves that step, and otherwise it resumes from the state of step 4."""
     p = PARAMS.model_copy(update={"steps": 7, "crop": [48, 32]})
     monkeypatch.setattr(segmentation_model, "STATISTICS_BATCHES", 3)
     whole, cross_entropy, calls = trained(toy, "whole", p), segmentation_model.cross_entropy, []
 
     def stopping(*arguments):
         calls.append(1)
-        if len(calls) == 6:
+        if len(calls) == 6 and has_time_to_save:
+            signal.raise_signal(signal.SIGINT)
+        elif len(calls) == 6:
             raise KeyboardInterrupt
         return cross_entropy(*arguments)
 
@@ -111,7 +116,7 @@ def test_a_resumed_training_gives_the_same_bytes(toy, monkeypatch):
     with pytest.raises(KeyboardInterrupt):
         trained(toy, "stopped", p)
     resumed = trained(toy, "stopped", p)
-    assert len(calls) == 6 + 3
+    assert len(calls) == 7 + repeated_steps
     assert (resumed / "network.safetensors").read_bytes() == (whole / "network.safetensors").read_bytes()
 
 

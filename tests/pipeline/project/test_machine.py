@@ -85,3 +85,10 @@ def test_new_suggests_no_trial_before_a_short_run(project, capsys):
     paths.PARAMS.write_text(create.new_params())
     new_command("mine", None, None, "smoke", False, None)
     assert "--trial" not in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(("threads", "is_too_many"), [(3, False), (8, True)])
+def test_more_threads_than_the_allocation_has_cores_get_a_warning(threads, is_too_many, monkeypatch, capsys):
+    monkeypatch.setattr(machine, "cores", lambda: 3)
+    machine.warn_of_too_many_threads(load(paths.release("params.yaml")).machine.model_copy(update={"threads": threads}))
+    assert ("is 8, but this run may use only 3 cores" in capsys.readouterr().err) == is_too_many

@@ -10,6 +10,7 @@ from pipeline import params
 from pipeline.io import video
 from pipeline.params.metrics import METRICS, OPTIONAL
 from pipeline.report import report
+from pipeline.training import curves
 from tests.pipeline.dataset.mapped_clips import TRAINING
 from tests.pipeline.evaluation.synthesized_clips import FRAMES, SynthesizedClips
 
@@ -102,7 +103,7 @@ def test_given_frames_number_of_clips_and_special_characters(tmp_path):
 
 def test_loss_curves_run_from_0_to_the_highest_value_and_skip_infinite_values():
     losses = pd.DataFrame({"step": [5, 10], "gan": [4.0, 1.0], "flow": [float("inf"), 2.0], "none": [float("nan")] * 2})
-    assert report.loss_curves(losses) == [
+    assert curves.loss_curves(losses) == [
         {"term": "gan", "points": "50.0,0.0 100.0,75.0", "highest": 4.0, "last": 1.0, "last_step": 10},
         {"term": "flow", "points": "100.0,0.0", "highest": 2.0, "last": 2.0, "last_step": 10},
     ]
