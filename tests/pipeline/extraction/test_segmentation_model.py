@@ -10,7 +10,7 @@ from pipeline.extraction import segmentation_model
 from pipeline.extraction.segmenter.iou import confusion, mean_iou
 from pipeline.extraction.segmenter.labelled_frames import labelled_frames
 from pipeline.extraction.segmenter.network import Segmenter
-from pipeline.io import arrays, manifest
+from pipeline.io import arrays, manifest, outputs
 from pipeline.io.palettes import Class, Palette
 from pipeline.weights import imagenet
 
@@ -107,13 +107,13 @@ def test_a_resumed_training_gives_the_same_bytes(toy, monkeypatch, has_time_to_s
     def stopping(*arguments):
         calls.append(1)
         if len(calls) == 6 and has_time_to_save:
-            signal.raise_signal(signal.SIGINT)
+            signal.raise_signal(signal.SIGTERM)
         elif len(calls) == 6:
             raise KeyboardInterrupt
         return cross_entropy(*arguments)
 
     monkeypatch.setattr(segmentation_model, "cross_entropy", stopping)
-    with pytest.raises(KeyboardInterrupt):
+    with pytest.raises(SystemExit if has_time_to_save else KeyboardInterrupt), outputs.clean_up_on_signals():
         trained(toy, "stopped", p)
     resumed = trained(toy, "stopped", p)
     assert len(calls) == 7 + repeated_steps
