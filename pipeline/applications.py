@@ -11,6 +11,7 @@ source        the module of a source with the name of the application: see clips
 trial         the frames for `vid2vid check --backends`
 needs         its weights, and the networks that its stages import by name: see `Needs`
 model         its subclass of `Model`
+network       its own generator, a `SingleFrameNetwork`
 statistics    what its exported model remembers of the training clips
 export        the frames of a clip for other trainers
 card          writes the card of its exported model
@@ -32,6 +33,7 @@ HOOKS: dict[str | None, dict[str, str]] = {
         "dataset": "dataset:run",
         "train": "training:run",
         "model": "model:EditModel",
+        "network": "look.edit_network:EditNetwork",
         "statistics": "stored_segments:statistics",
         "evaluate": "scores:run",
         "report": "report:run",
@@ -41,6 +43,7 @@ HOOKS: dict[str | None, dict[str, str]] = {
         "new": "new:run",
         "train": "training:run",
         "model": "model:PortraitModel",
+        "network": "network:PortraitNetwork",
         "report": "report:run",
         "page": "page:make_application",
     },
@@ -69,6 +72,9 @@ HOOKS: dict[str | None, dict[str, str]] = {
 
 OF_TASK = {"edit": "edit", "portrait": "portrait", "person": "person", "street": "place"}
 """By the value of `vid2vid new --task`. A new street is only a place if it gets `clips.full_size`."""
+
+OF_NETWORK = {hooks["network"].partition(":")[2]: name for name, hooks in HOOKS.items() if "network" in hooks}
+"""By the class in generator.json."""
 
 
 @dataclass(frozen=True)

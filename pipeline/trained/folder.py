@@ -17,7 +17,7 @@ import json
 import shutil
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
 import numpy as np
 
@@ -44,8 +44,6 @@ LABELLER = "segmentation_model/network.safetensors"
 """The network that finds the label maps of a new video."""
 REFERENCES = "references.npz"
 FIRST_FRAMES = "first_frames"
-TASK_OF_NETWORK: dict[str, Task] = {"EditNetwork": "edit", "PortraitNetwork": "portrait"}
-"""By the class in generator.json."""
 
 
 @dataclass(frozen=True)
@@ -86,7 +84,7 @@ class ModelFolder:
             network, kind = description["class"], MapKind.from_attributes(description["maps"])
         if kind.body_channels and self._has_scene(kind):
             return "cut_out"
-        return TASK_OF_NETWORK.get(network, "maps")
+        return cast(Task, applications.OF_NETWORK.get(network, "maps"))  # these tasks are named as their applications
 
     def application(self, task: Task) -> Application | None:
         return application_of(task, has_full_size=(self.networks / REFERENCES).is_file())

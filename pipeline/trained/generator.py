@@ -12,20 +12,30 @@ import torch
 import torch.nn.functional as F
 from einops import rearrange
 from safetensors.torch import load_file, save_file
-from torch import Tensor
+from torch import Tensor, nn
 
 from models.baselines import Baseline
-from models.edit_network import EditNetwork
 from models.feature_encoder import FEATURES
 from models.image_generator import FrameByFrame
 from models.nvidia_checkpoint import RUNNING_STATISTICS
-from models.portrait_network import PortraitNetwork
 from models.slim import slim_weights
 from models.video_generator import VideoGenerator
+from pipeline import applications
 from pipeline.conditions.maps import MapKind
 from pipeline.errors import InputError, as_input_error
 
-Network = VideoGenerator | FrameByFrame | EditNetwork | PortraitNetwork | Baseline
+
+class SingleFrameNetwork(nn.Module):
+    """The base of an application's own network. It has the interface of VideoGenerator, and sees single frames."""
+
+    sees_real_flow = False
+    past_frames = 0
+    foreground = False
+    each_alone = True
+    multiple = 1
+
+
+Network = VideoGenerator | FrameByFrame | SingleFrameNetwork | Baseline
 CLASSES: dict[str, type[Network]] = {cls.__name__: cls for cls in get_args(Network)}
 
 
@@ -71,7 +81,8 @@ def _load(folder: Path, name: str, device: str) -> tuple[Any, MapKind]:
         raise InputError(f"{folder}: no trained {readable_name} there ({description.name} is missing); {how}")
     with as_input_error(f"{folder}: the trained {readable_name} is damaged, train it again"):
         values = json.loads(description.read_text())
-        network = CLASSES[values["class"]](**values["generator"])
+        own_class = applications.load_hook(applications.OF_NETWORK.get(values["class"]), "network")
+        network = (own_class or CLASSES[values["class"]])(**values["generator"])
         if not values.get("untrained"):
             network.load_state_dict(load_file(folder / f"{name}.safetensors"))
         kind = MapKind.from_attributes(values["maps"])

@@ -18,8 +18,8 @@ def run(clips: Path, out: Path, p: params.Train, **others: Any) -> None:
     if not manifest.clips(clips, "train"):
         return _write_untrained(out, p)
     with allocator.fast_imports():  # torch takes seconds
-        from models.edit_network import EditNetwork
         from pipeline.apps.edit.keyframe_crops import KeyframeCrops
+        from pipeline.apps.edit.look.edit_network import EditNetwork
         from pipeline.training import train
 
     train.run(clips, out=out, p=p, network=EditNetwork, reader=KeyframeCrops, **others)

@@ -7,7 +7,7 @@ import numpy as np
 import torch
 from jaxtyping import Float, Float32
 
-from models.portrait_network import SIDE, PortraitNetwork
+from pipeline.apps.portrait.network import SIDE, PortraitNetwork
 from pipeline.apps.portrait.references import PortraitReferences
 from pipeline.conditions.tensors import frames_to_tensor
 from pipeline.extraction import face_shape

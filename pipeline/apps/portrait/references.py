@@ -11,7 +11,7 @@ import cv2
 import numpy as np
 from jaxtyping import Float, Float32, Int, UInt8
 
-from models.portrait_network import SIDE
+from pipeline.apps.portrait.network import SIDE
 from pipeline.apps.portrait.training_frames import TrainingFrames
 from pipeline.errors import as_input_error
 from pipeline.extraction import face_shape

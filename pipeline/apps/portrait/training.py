@@ -7,8 +7,8 @@ from typing import Any
 import numpy as np
 from torch.utils.data import default_collate
 
-from models.portrait_network import PortraitNetwork
 from pipeline import paths
+from pipeline.apps.portrait.network import PortraitNetwork
 from pipeline.apps.portrait.references import PortraitReferences
 from pipeline.apps.portrait.training_frames import TrainingFrames
 from pipeline.extraction import face_shape

@@ -2,5 +2,5 @@
 
 It divides the shot at its keyframes (segments.py), and asks a trained network for each frame's change (network.py).
 motion.py follows the keyframes by optical flow, and blending.py adds what the network has missed in them.
-training_need.py says where to train most.
+edit_network.py has the layers of the network, and training_need.py says where to train most.
 """

@@ -1,4 +1,4 @@
-"""Runs the trained network of a look on a frame. This is the only file of the library that imports torch."""
+"""Runs the trained network of a look on a frame."""
 
 from dataclasses import dataclass
 
@@ -6,8 +6,8 @@ import cv2
 import numpy as np
 import torch
 
-from models.edit_network import EditNetwork
 from pipeline.apps.edit.look.blending import Change, multiply_by_weight
+from pipeline.apps.edit.look.edit_network import EditNetwork
 from pipeline.io.images.pixels import Picture, change_strength, fitting_size, resized
 
 LEAST_CHANGE = 0.75

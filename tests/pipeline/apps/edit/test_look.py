@@ -5,9 +5,9 @@ import numpy as np
 import pytest
 import torch
 
-from models.edit_network import EditNetwork
 from pipeline.apps.edit.keyframes.keyframe import Keyframe
 from pipeline.apps.edit.layers import render
+from pipeline.apps.edit.look.edit_network import EditNetwork
 from pipeline.apps.edit.look.layer import Look
 from pipeline.apps.edit.look.network import LookNetwork
 from pipeline.apps.vision.shots import Shot

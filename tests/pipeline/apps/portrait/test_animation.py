@@ -7,10 +7,10 @@ import numpy as np
 import pytest
 import torch
 
-from models.portrait_network import SIDE as SMALL
-from models.portrait_network import PortraitNetwork
 from pipeline.apps.portrait import training_frames
 from pipeline.apps.portrait.animation import Animation
+from pipeline.apps.portrait.network import SIDE as SMALL
+from pipeline.apps.portrait.network import PortraitNetwork
 from pipeline.apps.portrait.references import PortraitReferences
 from pipeline.apps.portrait.whole_frame import in_whole_frame
 from pipeline.conditions.maps import Maps

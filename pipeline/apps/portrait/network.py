@@ -13,10 +13,11 @@ from typing import Any
 import torch
 import torch.nn.functional as F
 from jaxtyping import Float, UInt8
-from torch import Tensor, nn
+from torch import Tensor
 
-from models.plain_unet import UNet
 from models.video_generator import Generated
+from pipeline.apps.vision.plain_unet import UNet
+from pipeline.trained.generator import SingleFrameNetwork
 
 SIDE = 128
 """The size at which the network works."""
@@ -29,6 +30,12 @@ SHIFT_FACTOR = 0.03
 """The factor of the outputs that shift the references. It is small, so that the first steps change little."""
 ADDED_COLOUR_FACTOR = 0.3
 """The factor of the outputs that add colours. It is small for the same reason."""
+FLOW_GAIN = 10
+"""Flows are a few hundredths of the picture. The U-Net gets them about as large as its other inputs."""
+MAX_PREFERENCE = 3
+"""How far the network can shift the logit of a region from its prior."""
+LOGIT_GAIN = 4
+"""The factor of the outputs that are added to the logits of "stays in its place" and "is background"."""
 
 
 @dataclass(frozen=True)
@@ -42,15 +49,7 @@ class Mix:
     added: Float[Tensor, "b 3 s s"]
 
 
-class PortraitNetwork(nn.Module):
-    """Has the interface of VideoGenerator, and sees single frames."""
-
-    sees_real_flow = False
-    past_frames = 0
-    foreground = False
-    each_alone = True
-    multiple = 1
-
+class PortraitNetwork(SingleFrameNetwork):
     def __init__(self, *, width: int, downsamplings: int, blocks: int, **_unused: Any) -> None:
         """Takes the arguments of VideoGenerator."""
         super().__init__()
@@ -79,7 +78,7 @@ class PortraitNetwork(nn.Module):
 
         unmoved = by_region(references[:, :-1])[:, :1] - still
         moved = by_region(_warp(references[:, :-1], flows)) - still
-        pictures = [x.flatten(1, 2) for x in (still, unmoved, moved, 10 * by_region(flows))]
+        pictures = [x.flatten(1, 2) for x in (still, unmoved, moved, FLOW_GAIN * by_region(flows))]
         seen = torch.cat(
             [*pictures, masks, varies, _pixel_coordinates(SIDE, masks.device).expand(len(masks), -1, -1, -1)], dim=1
         )
@@ -90,12 +89,16 @@ class PortraitNetwork(nn.Module):
         # still.
         face, mouth, eyes = masks[:, :1], masks[:, 4:5], masks[:, 5:6] * (1 - masks[:, 4:5])
         prior = torch.cat([1 - mouth - eyes, mouth, eyes], dim=1) + 1e-4
-        regions = (prior.log() + 3 * preferred.tanh()).softmax(dim=1)
+        regions = (prior.log() + MAX_PREFERENCE * preferred.tanh()).softmax(dim=1)
         # A wall does not move with the head.
         # The face always does, and hides the background, which has a blurred face in it.
         face = F.avg_pool2d(face, 5, stride=1, padding=2)
-        follows = 1 - (1 - face) * (3 - 4 * follows - 8 * varies).sigmoid()
-        behind = (1 - face) * (4 * behind - 10 * varies + 2).sigmoid()
+        # Untrained, 95 % of a still pixel stays in its place, and 88 % of it is background.
+        # Where the footage varies, both are below 1 %.
+        stays_logit = 3 - LOGIT_GAIN * follows - 8 * varies
+        background_logit = LOGIT_GAIN * behind - 10 * varies + 2
+        follows = 1 - (1 - face) * stays_logit.sigmoid()
+        behind = (1 - face) * background_logit.sigmoid()
         shift_by_region = shifts.reshape(-1, REGIONS, 2, SIDE, SIDE)
         flows = flows * follows[:, None] + SHIFT_FACTOR * shift_by_region.repeat_interleave(2, dim=1)
         weights = (regions * (1 - behind))[:, :, None].repeat_interleave(2, dim=1) * shares

@@ -1,7 +1,4 @@
-"""The network of edits: it predicts how each pixel of a frame changes.
-
-It has the interface of VideoGenerator, and sees single frames.
-"""
+"""The network of edits: it predicts how each pixel of a frame changes."""
 
 from typing import Any
 
@@ -9,20 +6,16 @@ import torch.nn.functional as F
 from jaxtyping import Float
 from torch import Tensor
 
-from models.plain_unet import UNet
 from models.video_generator import Generated
+from pipeline.apps.vision.plain_unet import UNet
+from pipeline.trained.generator import SingleFrameNetwork
 
 GAIN = 0.3
 """The output is multiplied by it, so that the first steps change the picture only a little."""
 
 
-class EditNetwork(UNet):
+class EditNetwork(UNet, SingleFrameNetwork):
     """Works on squares of 2x2 pixels. Untrained, it changes nothing."""
-
-    sees_real_flow = False
-    past_frames = 0
-    foreground = False
-    each_alone = True
 
     def __init__(self, *, width: int, downsamplings: int, blocks: int, **_unused: Any) -> None:
         """Takes the arguments of VideoGenerator."""
