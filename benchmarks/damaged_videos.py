@@ -1,4 +1,4 @@
-"""What the scores say about damaged videos: the table of docs/results.md that shows what a number means.
+"""What the scores say about damaged videos: the tables in docs/reference/scores.md.
 
 VIDEO is a video, or a folder with its images.
 """

@@ -1,4 +1,4 @@
-"""What Cityscapes costs at 2048x1024: disk space and CPU time of a frame. Compares with another checkout.
+"""What Cityscapes costs at 2048x1024: disk space and CPU time of a frame.
 
 The frames are those of CamVid, enlarged.
 Each checkout uses the flow settings of its own entry `cityscapes`, with DIS as the network.
@@ -29,7 +29,7 @@ STAGES = Path(__file__).with_name("full_size_stages.py")
 
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.full_size", description=__doc__)
-    parser.add_argument("checkout", type=Path, help="another checkout of this repository")
+    parser.add_argument("checkout", type=Path, nargs="?", help="another checkout, with the same stage functions")
     parser.add_argument(
         "--camvid", type=Path, required=True, help="folder with images/ and labels/: successive frames of CamVid"
     )
@@ -37,9 +37,15 @@ def main() -> None:
     parser.add_argument("--folder", type=Path, default=paths.RUNS / "full_size", help="for the files that it writes")
     asked = parser.parse_args()
     folder = asked.folder.resolve()
-    checkouts = {"other": asked.checkout.resolve(), "this": paths.CHECKOUT}
     write_clip(asked.camvid, asked.first, folder / "clip.zip")
-    other, this = (measure_stages(checkout, folder / name, folder / "clip.zip") for name, checkout in checkouts.items())
+    this = measure_stages(paths.CHECKOUT, folder / "this", folder / "clip.zip")
+    print_table(["for a frame of 2048x1024", "cost"], ([name, f"{cost:.3g}"] for name, cost in this.items()))
+    if not asked.checkout:
+        return
+    try:
+        other = measure_stages(asked.checkout.resolve(), folder / "other", folder / "clip.zip")
+    except subprocess.CalledProcessError:
+        sys.exit(f"error: the stages of {asked.checkout} cannot be called as this checkout's: name a newer one")
     rows = ([name, f"{other[name]:.3g}", f"{this[name]:.3g}", f"{this[name] / other[name]:.2f}"] for name in this)
     print_table(["for a frame of 2048x1024", "the other checkout", "this one", "ratio"], rows)
     compare(folder / "other", folder / "this")

@@ -4,6 +4,7 @@ working.
 
 import re
 import shlex
+from functools import cache
 from pathlib import Path
 
 import cv2
@@ -27,6 +28,11 @@ from tests.conftest import REPOSITORY
 from tests.pipeline.synthesis.untrained import save_untrained
 
 DOCUMENTS = sorted([*REPOSITORY.glob("*.md"), *REPOSITORY.glob("docs/**/*.md"), *REPOSITORY.glob("benchmarks/*.md")])
+NOT_IN_THE_CODE = re.compile(
+    r"backends/\w+\.py|.*/farneback\.py|pipeline\.py"  # examples of the reader's own files
+    r"|KillWait|spatial_correlation_sampler"  # names in other programs
+    r"|\w+_k|first_changed|(fvd|pck)_(network|size|window)"  # keys that the code puts together
+)
 
 
 def examples(document: str, language: str) -> list[str]:
@@ -61,6 +67,53 @@ def test_links_lead_to_headings(document):
     for file, anchor in re.findall(r"\]\(([^):#]*)#([^)]*)\)", document.read_text()):
         headings = re.findall(r"^#+ (.*)", (document.parent / file if file else document).read_text(), re.MULTILINE)
         assert anchor in [re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-") for heading in headings], file
+
+
+@cache
+def source_files() -> dict[str, str]:
+    """Returns the text of each file of code or settings, by its path."""
+    folders = ("pipeline", "flows", "models", "vid2vid", "benchmarks", "tests", "docker", ".ci")
+    files = [*REPOSITORY.glob("*"), *(file for folder in folders for file in (REPOSITORY / folder).rglob("*"))]
+    return {
+        file.as_posix(): file.read_text(encoding="utf-8")
+        for file in files
+        if file.suffix in (".py", ".js", ".j2", ".yaml", ".toml", ".csv") or file.name in ("Makefile", "Dockerfile")
+        if "releases" not in file.parts and file.name != Path(__file__).name
+    }
+
+
+@cache
+def words_of_the_code() -> set[str]:
+    return {word for text in source_files().values() for word in re.findall(r"\w+", text)}
+
+
+def exists_in_the_code(name: str) -> bool:
+    """Checks `file.py`, `Class`, `Class.member`, `snake_case` and `dotted.names`. Other text passes."""
+    texts = source_files().values()
+    if re.fullmatch(r"[a-z_/]+\.py", name):
+        is_written = any(f'"{name}"' in text for text in texts)  # as by an export
+        return is_written or any(path.endswith(f"/{name}") for path in source_files())
+    if found := re.fullmatch(r"((?:[A-Z][a-z]+)+)\.([a-z_]{3,})", name):
+        definition = rf"^class {found[1]}\b.*\n(?:(?: .*)?\n)*?    (?:def )?{found[2]}\b"
+        return any(re.search(definition, text, re.MULTILINE) for text in texts)
+    if re.fullmatch(r"([A-Z][a-z]+)+|[a-z]+([_.][a-z]+)+", name) and not name.endswith(".sbatch"):
+        return set(name.split(".")) <= words_of_the_code()
+    return True
+
+
+@pytest.mark.parametrize(
+    "document", [one for one in DOCUMENTS if one.name != "CHANGELOG.md"], ids=lambda path: path.name
+)
+def test_names_of_code_exist(document):
+    names = re.findall(r"`([\w./]+)(?:\(.*?\))?`", document.read_text())
+    assert [name for name in names if not exists_in_the_code(name) and not NOT_IN_THE_CODE.fullmatch(name)] == []
+
+
+@pytest.mark.parametrize(
+    "name", ["Frame.image", "Edit.layers", "portrait_network.py", "train.stpes_per_epoch", "Learner"]
+)
+def test_a_name_that_is_gone_is_found(name):
+    assert not exists_in_the_code(name)
 
 
 def test_the_graph_in_the_readme_has_the_stages_of_dvc_yaml():
