@@ -8,7 +8,7 @@ export DO_NOT_TRACK = 1
 unexport PYTHONDONTWRITEBYTECODE  # without compiled files, each stage would compile its imports again
 
 .DEFAULT_GOAL := help
-.PHONY: help install demo demo-street demo-edit demo-remove demo-portrait demo-face demo-person tables train-demo pretrained smoke camvid test test-fast test-slow test-all check format server test-detectron2 gpu-check release-hashes dvc-yaml
+.PHONY: help install demo demo-street demo-edit demo-remove demo-portrait demo-face demo-person tables train-demo pretrained smoke camvid test test-fast test-slow test-without-browser test-with-browser test-browser test-gpu-when-idle check-hashes test-all check format server test-detectron2 gpu-check release-hashes dvc-yaml
 
 help:  ## list the targets
 	@grep -E '^[a-z0-9-]+:.*##' Makefile | sed -E 's/:.*## /\t/' | expand -t 18
@@ -102,15 +102,40 @@ check: install  ## run ruff, mypy and import-linter
 
 test: install  ## run all checks and the fast tests
 	@$(MAKE) --no-print-directory -j 2 check test-fast  # mypy uses only one core
+	@python -m pipeline.fingerprint --remind
+
+# Large pages make the memory of new processes and tensors cheaper.
+PYTEST := OMP_NUM_THREADS=1 OMP_WAIT_POLICY=PASSIVE GLIBC_TUNABLES=glibc.malloc.hugetlb=1 python -m pytest -q
+SLOW := --durations 10 -n 2 --dist loadgroup --no-loadscope-reorder --max-worker-restart 0
 
 test-fast: install  ## run only the fast tests
-	OMP_NUM_THREADS=1 OMP_WAIT_POLICY=PASSIVE python -m pytest -q -n 2 --dist worksteal -m "not slow and not browser and not server" --ignore tests/pipeline/apps
+	$(PYTEST) -n 2 --dist worksteal -m "not slow and not browser and not server"
 
-test-slow: install  ## run the slow tests, and those of the applications, the server and the web pages
-	OMP_NUM_THREADS=1 OMP_WAIT_POLICY=PASSIVE python -m pytest -q -n 2 --dist loadfile --no-loadscope-reorder --max-worker-restart 0 -m "(slow or server) and not browser"
-	python -m pytest -q -m browser  # not in parallel, because they measure how videos play
+test-slow: install  ## run the slow tests; PART=flows runs one part: see CONTRIBUTING.md
+ifeq ($(PART),)
+	@$(MAKE) --no-print-directory --keep-going test-without-browser test-with-browser
+else ifeq ($(PART),browser)
+	@$(MAKE) --no-print-directory test-browser
+else
+	$(PYTEST) $(SLOW) --part=$(PART)
+endif
 
-test-all: test test-slow  ## run all checks and all tests
+test-without-browser:
+	$(PYTEST) $(SLOW) --part=flows --part=pipeline --part=apps --part=releases
+
+test-with-browser:  # the browser often waits, so the pretended GPU gets the time that it leaves
+	@$(MAKE) --no-print-directory --keep-going -j 2 test-browser test-gpu-when-idle
+
+test-browser:  # not in parallel, because they measure how videos play
+	python -m pytest -q --durations 10 --part=browser
+
+test-gpu-when-idle:
+	nice -n 19 env $(PYTEST) $(SLOW) --part=gpu
+
+check-hashes: install  ## fail if pipeline/released.csv is out of date
+	@python -m pipeline.fingerprint --check
+
+test-all: test test-slow check-hashes  ## run all checks and all tests
 
 test-detectron2:  ## run the tests that need detectron2: make test-detectron2 PYTHON=/path/to/python
 	OMP_NUM_THREADS=1 "$(PYTHON)" -m pytest -q -m detectron2
@@ -125,7 +150,7 @@ format: install  ## format the code and fix what ruff can fix
 	ruff format .
 
 release-hashes: install  ## after an edit of the code that changes no results: say so in pipeline/released.csv
-	OMP_NUM_THREADS=1 python -m pytest -q tests/test_releases.py
+	$(PYTEST) -n 2 tests/test_releases.py
 	@python -m pipeline.fingerprint
 
 dvc-yaml: install  ## write dvc.yaml and tables/dvc.yaml from the table of stages

@@ -3,6 +3,7 @@
 import atexit
 import fcntl
 import gc
+import json
 import os
 import shutil
 import socket
@@ -24,6 +25,7 @@ if TYPE_CHECKING:
     from starlette.applications import Starlette
 
 REPOSITORY = Path(__file__).parents[1]
+AT_START = REPOSITORY / "tests/at_start"
 SHARED = Path(os.environ.get("SHARED_DIR", REPOSITORY.parent / "shared"))
 
 PARAMS_TEXT = (REPOSITORY / "params.yaml").read_text().replace("  threads: 2\n", "  threads: 1\n")
@@ -62,7 +64,16 @@ def change_params(path: Path, changes: dict[str, Any]) -> None:
         yaml.dump(values, file)
 
 
+def keep_only_smoke(path: Path) -> None:
+    """Removes all other data sets from a params.yaml. Each command of DVC makes the stages of all."""
+    values = _parsed(path.read_text())
+    path.write_text(json.dumps({**values, "datasets": {"smoke": values["datasets"]["smoke"]}}))
+    change_params(path, {})
+
+
 type_checks.install()
+pytest_plugins = ["tests.parts"]
+os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [os.environ.get("PYTHONPATH"), str(AT_START)]))
 
 
 def pytest_sessionstart() -> None:
@@ -76,12 +87,6 @@ def pytest_collection() -> Iterator[None]:
         if not (REPOSITORY / ".pytest_cache").exists():
             fcntl.flock(lock, fcntl.LOCK_EX)
         return (yield)
-
-
-def pytest_itemcollected(item: pytest.Item) -> None:
-    """Most tests of the applications render videos. `make test` does not even import them."""
-    if item.path.is_relative_to(REPOSITORY / "tests/pipeline/apps"):
-        item.add_marker(pytest.mark.slow)
 
 
 def pytest_collection_finish() -> None:

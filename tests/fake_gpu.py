@@ -21,7 +21,7 @@ import threading
 import traceback
 import weakref
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, nullcontext
 from functools import partial
 from pathlib import Path
@@ -30,7 +30,7 @@ from unittest import mock
 
 import numpy as np
 import torch
-from torch._subclasses.fake_tensor import FakeTensor, FakeTensorMode
+from torch._subclasses.fake_tensor import FakeTensor, FakeTensorMode, in_kernel_invocation_manager
 from torch.overrides import TorchFunctionMode
 from torch.utils import backend_registration
 from torch.utils._python_dispatch import TorchDispatchMode
@@ -67,9 +67,9 @@ class FakeGpu(TorchDispatchMode):
         self._in_backward = False
 
     def __enter__(self) -> Self:
-        self._patches = ExitStack()
+        self._patches, self._mode = ExitStack(), FakeTensorMode(allow_non_fake_inputs=True)
         for patch in (
-            FakeTensorMode(allow_non_fake_inputs=True),
+            self._mode,
             torch.autograd.set_multithreading_enabled(False),  # otherwise CUDA's own thread computes gradients
             mock.patch("torch.cuda.amp.common.amp_definitely_not_available", return_value=False),
             mock.patch("torch.cuda.is_bf16_supported", return_value=True),
@@ -131,13 +131,32 @@ class FakeGpu(TorchDispatchMode):
             return arguments[0].fake_device
         if operation in FILL_RANDOMLY and keywords.get("generator") is None:
             return arguments[0]
-        for problem in cuda_limits.problems(operation, arguments, _on_fake_gpu(arguments)):
-            self.problems.add(f"{_line()}: {operation}: {problem}")
+        call = operation, torch.get_default_dtype(), _describe(arguments), _describe(keywords.items())
+        if repeat := _known_calls.get(call):
+            result = repeat(arguments, self._mode)
+        else:
+            result = self._first_call(call, operation, arguments, keywords)
+        for tensor in _on_fake_gpu([result]):
+            self._count(tensor.untyped_storage())
+        return result
+
+    def _first_call(self, call: Any, operation: Any, arguments: Any, keywords: Any) -> Any:
+        """Checks the call, and lets FakeTensorMode compute it. That is slow, so simple results are remembered."""
+        problems = list(cuda_limits.problems(operation, arguments, _on_fake_gpu(arguments)))
+        self.problems.update(f"{_line()}: {operation}: {problem}" for problem in problems)
         if operation is torch.ops.aten.cudnn_grid_sampler.default:  # it has no fake form
             operation, arguments = torch.ops.aten.grid_sampler_2d.default, (*arguments, 0, 0, True)
         result = operation(*arguments, **keywords)
-        for tensor in _on_fake_gpu([result]):
-            self._count(tensor.untyped_storage())
+        tensors = _tensors([*arguments, *keywords.values()])
+        if problems or not tensors or len(_on_fake_gpu(tensors)) < len(tensors):
+            return result
+        results = result if isinstance(result, tuple) else (result,)
+        inputs = {tensor.untyped_storage()._cdata for tensor in tensors}
+        if result is arguments[0] and torch.Tag.pointwise in operation.tags:
+            _known_calls[call] = lambda arguments, _: arguments[0]
+        elif not operation._schema.is_mutable and all(one is None or _is_new(one, inputs) for one in results):
+            layouts = [one if one is None else (one.shape, one.stride(), one.dtype, one.fake_device) for one in results]
+            _known_calls[call] = partial(_empty_results, layouts, isinstance(result, tuple))
         return result
 
     def _count(self, storage: torch.UntypedStorage) -> None:
@@ -151,6 +170,38 @@ class FakeGpu(TorchDispatchMode):
     def _free(self, name: int, size: int) -> None:
         if self._storages.pop(name, None) is not None:
             self.used -= size
+
+
+_known_calls: dict[Any, Callable[[Any, FakeTensorMode], Any]] = {}
+"""By an operation and the description of its arguments: a function that returns its result."""
+
+
+def _describe(values: Any) -> tuple[Any, ...]:
+    described = []
+    for value in values:
+        if isinstance(value, torch.Tensor):
+            device = value.fake_device if isinstance(value, FakeTensor) else None
+            described.append((value.shape, value.stride(), value.storage_offset(), value.dtype, device))
+        else:
+            described.append(_describe(value) if isinstance(value, list | tuple) else (type(value), value))
+    return tuple(described)
+
+
+def _is_new(result: Any, inputs: set[int]) -> bool:
+    """Returns whether a result is a tensor on the GPU with a storage of its own, and of just its size."""
+    if not _on_fake_gpu([result]) or not isinstance(result, FakeTensor) or result.storage_offset():
+        return False
+    storage = result.untyped_storage()
+    return storage._cdata not in inputs and storage.nbytes() == result.numel() * result.element_size()
+
+
+def _empty_results(layouts: list[Any], is_tuple: bool, _arguments: Any, mode: FakeTensorMode) -> Any:
+    def empty(shape: Any, strides: Any, dtype: torch.dtype, device: torch.device) -> FakeTensor:
+        return FakeTensor(mode, torch.empty_strided(shape, strides, dtype=dtype, device="meta"), device)
+
+    with in_kernel_invocation_manager(mode):
+        results = tuple(layout and empty(*layout) for layout in layouts)
+    return results if is_tuple else results[0]
 
 
 def _line() -> str:

@@ -8,6 +8,7 @@ python -m tests.gpu_path small    # a training step of the catalog's other entri
 python -m tests.gpu_path large [ENTRY [PART ...]]  # the networks of the paper's entries, at their true sizes
 
 A part is a stage, a name that `large` prints, or the number of a phase of `train`, which counts from 0.
+`limits + small` runs two checks, with an empty line after each.
 """
 
 import json
@@ -168,5 +169,7 @@ def large(name: str = "", *chosen: str) -> Iterator[dict[str, Any]]:
 
 if __name__ == "__main__":
     checks = {check.__name__: check for check in (stages, resumed, mistakes, limits, small, large)}
-    for line in checks[sys.argv[1]](*sys.argv[2:]):
-        print(json.dumps(line), flush=True)
+    for name, *arguments in map(str.split, " ".join(sys.argv[1:]).split(" + ")):
+        for line in checks[name](*arguments):
+            print(json.dumps(line), flush=True)
+        print()

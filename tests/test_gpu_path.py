@@ -7,6 +7,7 @@ import ast
 import json
 import subprocess
 import sys
+from functools import cache
 from importlib.metadata import packages_distributions
 from typing import Any
 
@@ -22,14 +23,29 @@ from tests.gpu_cases import CASES, NOT_COVERED
 
 LARGEST = 24
 """Gigabytes, as in docs/guide/training.md. CUDA and cuDNN need 10 to 20 % more."""
+WITH_VALUES = ("stages", "resumed", "mistakes")
+LARGE = {
+    "large cityscapes segmentation_model segmentation optical_flow synthesize evaluate": 19,
+    "large cityscapes -1 train_image_generator": 23,
+    "large dance 0 -1 pose synthesize": 22,
+}
+"""The most gigabytes that each needs, as in the guide. All parts would take a quarter of an hour."""
+ON_SHAPES = ("limits", "small", *LARGE)
+with_values, on_shapes = pytest.mark.xdist_group("with values"), pytest.mark.xdist_group("on shapes")
 
 
-def results(*arguments: str) -> list[dict[str, Any]]:
-    done = subprocess.run(
-        [sys.executable, "-m", "tests.gpu_path", *arguments], cwd=REPOSITORY, text=True, capture_output=True
-    )
+@cache
+def run_checks(checks: tuple[str, ...]) -> subprocess.CompletedProcess[str]:
+    command = [sys.executable, "-m", "tests.gpu_path", *" + ".join(checks).split()]
+    return subprocess.run(command, cwd=REPOSITORY, text=True, capture_output=True)
+
+
+def results(check: str) -> list[dict[str, Any]]:
+    """The checks of each kind share a process, because its imports take ten seconds."""
+    checks = WITH_VALUES if check in WITH_VALUES else ON_SHAPES
+    done = run_checks(checks)
     assert done.returncode == 0, done.stderr  # an operation got tensors of two devices
-    return [json.loads(line) for line in done.stdout.splitlines()]
+    return [json.loads(line) for line in done.stdout.split("\n\n")[checks.index(check)].splitlines()]
 
 
 def test_each_stage_and_backend_that_takes_a_device_has_a_case_or_a_reason():
@@ -63,6 +79,7 @@ def test_gpu_check_asks_for_the_packages_that_the_stages_import():
 
 
 @pytest.mark.slow
+@with_values
 def test_stages_and_commands_compute_on_the_gpu():
     found = results("stages")
     assert len(found) == sum(len(case.stages) + len(case.commands) for case in CASES.values())
@@ -70,6 +87,7 @@ def test_stages_and_commands_compute_on_the_gpu():
 
 
 @pytest.mark.slow
+@with_values
 def test_a_training_that_has_begun_on_a_cpu_goes_on():
     (found,) = results("resumed")
     assert found["operations"] and "continues after step 3 of 5" in found["printed"]
@@ -77,12 +95,14 @@ def test_a_training_that_has_begun_on_a_cpu_goes_on():
 
 
 @pytest.mark.slow
+@with_values
 def test_the_gpu_with_values_refuses_what_cuda_refuses():
     (found,) = results("mistakes")
     assert found["accepted"] == []
 
 
 @pytest.mark.slow
+@on_shapes
 def test_each_limit_of_cuda_is_noticed():
     problems = {one["what"]: one["problems"] for one in results("limits")}
     assert problems.pop("no mistake") == []
@@ -92,24 +112,18 @@ def test_each_limit_of_cuda_is_noticed():
 
 
 @pytest.mark.slow
+@on_shapes
 def test_no_small_step_waits_for_the_gpu_or_breaks_a_limit():
     found = results("small")
     assert found and [one for one in found if one["waits"] or one["problems"]] == []
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("entry", "parts", "largest"),
-    [
-        ("cityscapes", ["segmentation_model", "segmentation", "optical_flow", "synthesize", "evaluate"], 19),
-        ("cityscapes", ["-1", "train_image_generator"], 23),
-        ("dance", ["0", "-1", "pose", "synthesize"], 22),
-    ],
-)
-def test_the_networks_of_the_paper_fit_a_gpu_at_their_true_sizes(entry, parts, largest):
-    """`largest`: gigabytes, as in the guide. All parts would take a quarter of an hour: `gpu_path large`."""
-    found = results("large", entry, *parts)
-    assert len(found) >= len(parts)
+@on_shapes
+@pytest.mark.parametrize(("check", "largest"), LARGE.items())
+def test_the_networks_of_the_paper_fit_a_gpu_at_their_true_sizes(check, largest):
+    found = results(check)
+    assert len(found) >= len(check.split()[2:])
     assert [one for one in found if one["waits"] or one["problems"]] == []
     assert max(one["gigabytes"] for one in found) == pytest.approx(largest, abs=0.6)
     workers = load(REPOSITORY / "params.yaml").machine.workers_per_gpu

@@ -17,7 +17,7 @@ import torch
 
 from benchmarks.deployments import prefect_server, run_deployment
 from tests.clone import Clone
-from tests.conftest import change_params
+from tests.conftest import AT_START, IN_PROCESS, change_params, keep_only_smoke
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
 
@@ -31,7 +31,13 @@ def finished(tmp_path_factory: pytest.TempPathFactory) -> Clone:
     Its path has a space.
     """
     clone = Clone(tmp_path_factory.mktemp("journey") / "a project")
-    with chdir(clone.root), mock.patch.dict(os.environ, {**clone.variables, "PYTHONPATH": str(clone.root)}, clear=True):
+    keep_only_smoke(clone.root / "params.yaml")
+    change_params(clone.root / "params.yaml", {"machine": IN_PROCESS})
+    for name, value in (("user.name", "Somebody"), ("user.email", "somebody@example.org")):
+        clone.run("git", "config", name, value)
+    clone.run("git", "commit", "-qam", "Keep only smoke")
+    variables = {**clone.variables, "PYTHONPATH": f"{clone.root}:{AT_START}"}
+    with chdir(clone.root), mock.patch.dict(os.environ, variables, clear=True):
         with prefect_server() as api_url:
             run_deployment("preprocess/smoke", api_url)
         assert "Stage 'dataset@smoke' didn't change" in clone.run("dvc", "repro", "report@smoke")
@@ -121,8 +127,6 @@ def check_typos(clone: Clone) -> None:
 
 
 def test_typos_in_settings_lose_no_results_and_experiments_can_be_compared(project):
-    for name, value in (("user.name", "Somebody"), ("user.email", "somebody@example.org")):
-        project.run("git", "config", name, value)
     check_typos(project)
     project.run("git", "add", "dvc.lock", "data")
     project.run("git", "commit", "-q", "-m", "smoke")

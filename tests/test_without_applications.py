@@ -10,7 +10,7 @@ import pytest
 from flows import environment
 from pipeline import applications, paths
 from pipeline.io import arrays
-from tests.conftest import IN_PROCESS, REPOSITORY, change_params
+from tests.conftest import AT_START, IN_PROCESS, REPOSITORY, change_params
 
 ALL_STAGES = """
 from flows.driver import dry_run
@@ -34,7 +34,9 @@ def test_a_new_project_gets_its_report_with_its_own_back_end(project, tmp_path_f
         shutil.rmtree(code / "pipeline/apps" / name)
 
     def python(*arguments):
-        subprocess.run([sys.executable, *arguments], env=environment.variables(PYTHONPATH=str(code)), check=True)
+        subprocess.run(
+            [sys.executable, *arguments], env=environment.variables(PYTHONPATH=f"{code}:{AT_START}"), check=True
+        )
 
     python("-m", "pipeline", "new", "--like", "smoke", "--name", "smoke")
     change_params(paths.PARAMS, {"machine": IN_PROCESS, "datasets": {"smoke": {"edges": {"backend": "mine.py"}}}})

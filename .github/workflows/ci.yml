@@ -1,3 +1,4 @@
+# The same as .ci/run, with the parts side by side.
 name: CI
 on: [push, pull_request]
 permissions:
@@ -5,7 +6,36 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        target:
+          - test check-hashes
+          - test-slow PART=flows
+          - test-slow PART=pipeline
+          - test-slow PART=apps
+          - test-slow PART=releases
+          - test-slow PART=gpu
+          - test-slow PART=browser
     steps:
       - uses: actions/checkout@v4
-      - run: .ci/run
+      - uses: actions/setup-python@v5
+        id: python
+        with:
+          python-version: "3.11"
+      - name: Cache the installation
+        uses: actions/cache@v4
+        with:
+          path: .venv
+          key: venv-${{ runner.os }}-${{ steps.python.outputs.python-version }}-${{ hashFiles('requirements.txt', 'pyproject.toml', 'Makefile') }}
+      - name: Cache the weights
+        uses: actions/cache@v4
+        with:
+          path: |
+            ~/.cache/vid2vid
+            ~/.cache/huggingface
+          key: weights-${{ matrix.target }}-${{ hashFiles('pipeline/weights/weights.csv') }}
+          restore-keys: weights-${{ matrix.target }}-
+      - run: make install TORCH=cpu
+      - run: make --keep-going ${{ matrix.target }}

@@ -10,6 +10,7 @@ import os
 import sys
 
 from pipeline import fingerprint, source_code
+from pipeline.errors import format_names
 from pipeline.extraction import backends
 
 CHECKED = {
@@ -51,7 +52,27 @@ def unconfirmed_backends() -> dict[str, list[str]]:
     return doubts
 
 
-def main() -> None:
+def outdated() -> str:
+    """Returns a sentence that names the modules whose rows in released.csv are out of date, or an empty string."""
+    rows = set(table().splitlines()) ^ set(fingerprint.RELEASED.read_text(encoding="utf-8").splitlines())
+    modules = sorted({row.partition(",")[0] for row in rows})
+    advice = "run `make release-hashes` before you merge"
+    return f"pipeline/released.csv is out of date for {format_names(modules, most=3)}: {advice}" if modules else ""
+
+
+def main(option: str = "") -> None:
+    """With `--check`, only fails if the file is out of date. With `--remind`, only says so."""
+    if option not in ("", "--check", "--remind"):
+        sys.exit(f"error: unknown option {option}: use --check, --remind or none")
+    if not option:
+        _write()
+    elif (problem := outdated()) and option == "--check":
+        sys.exit(f"error: {problem}")
+    elif problem:
+        print(f"reminder: {problem}")
+
+
+def _write() -> None:
     doubts = {
         name: changed
         for name, changed in unconfirmed_backends().items()
@@ -71,4 +92,4 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    main()
+    main(*sys.argv[1:2])

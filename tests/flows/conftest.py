@@ -35,9 +35,9 @@ class Server:
     printed: Path
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="package")
 def server(template: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
-    """Prefect in this process uses the server, too."""
+    """Prefect in this process uses the server, too. It ends with the tests of this folder."""
     home, port = tmp_path_factory.mktemp("served"), free_port()
     project = Project(Path(shutil.copytree(template, home / "a project")), {"PREFECT_HOME": str(home / "prefect")})
     printed = home / "printed.txt"

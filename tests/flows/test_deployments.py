@@ -3,6 +3,7 @@
 import logging
 from collections.abc import Iterator
 from contextlib import suppress
+from functools import partial
 from subprocess import CompletedProcess
 from typing import Any, NamedTuple
 
@@ -56,6 +57,12 @@ ENDINGS = {
 """How a run is ended, and the states that it and its stage then get."""
 
 
+def shows_running_clips(run: Run) -> bool:
+    """A stage does not wait for the server, so it may begin before it is shown."""
+    stage = run.stages().get(CLIPS)
+    return stage is not None and bool(Run(stage.id).tasks())
+
+
 class Ended(NamedTuple):
     run: Run
     again: CompletedProcess[str]
@@ -71,6 +78,7 @@ def ended(server: Server) -> dict[str, Ended]:
         try:
             run = start()
             wait_for_slow_clip(server.project)
+            wait_for(partial(shows_running_clips, run), MAX_SECONDS)
             processes = run.processes()
             end(run)
             assert_ended(processes, 60)

@@ -13,10 +13,9 @@ from ruamel.yaml import YAML
 
 from flows import environment
 from pipeline.io import arrays
-from tests.conftest import IN_PROCESS, REPOSITORY, change_params
-from tests.flows.tiny_project import AT_START
+from tests.conftest import AT_START, IN_PROCESS, REPOSITORY, change_params, keep_only_smoke
 
-pytestmark = pytest.mark.server
+pytestmark = [pytest.mark.server, pytest.mark.xdist_group("server")]
 
 CANNY = "pipeline/extraction/backends/edges/canny.py"
 BACKEND = "def build(weights: str):\n    return lambda rgb: rgb[..., :1] * 0 + int(open(weights).read())\n"
@@ -31,6 +30,8 @@ from flows.deployments import preprocess
 print(preprocess(sys.argv[1], return_state=True).message)
 """
 """As a deployment's run does it. test_deployments.py starts such runs through the server."""
+DRY_RUNS: dict[tuple[str, str], str] = {}
+"""What `--dry` has printed after each change. It is the same for both drivers."""
 
 
 @dataclass
@@ -74,6 +75,7 @@ def finished(tmp_path_factory):
     (clone.code / ".dvc").mkdir()
     (clone.code / ".dvc/config").write_text("[core]\n    no_scm = true\n    check_update = false\n")
 
+    keep_only_smoke(clone.code / "params.yaml")
     outside.project.mkdir()
     for name in ("smoke", "own"):
         outside.python("-m", "pipeline", "new", "--like", "smoke", "--name", name)
@@ -100,7 +102,10 @@ def check(request, folders):
     """Returns a function that compares a dry run and a real one with the expected stages and cause."""
 
     def run_and_compare(dataset, stages, cause):
-        dry = re.findall(rf"^(\w+)@{dataset}  +(.*?)(?:  +(.*))?$", folders.run(dataset, "--dry"), re.MULTILINE)
+        change = request.node.originalname, folders.project.name
+        if change not in DRY_RUNS:
+            DRY_RUNS[change] = folders.run(dataset, "--dry")
+        dry = re.findall(rf"^(\w+)@{dataset}  +(.*?)(?:  +(.*))?$", DRY_RUNS[change], re.MULTILINE)
         assert [stage for stage, *_ in dry] == ["clips", "edges", "dataset"]
         named = {stage: why for stage, work, why in dry if work not in ("up to date", "taken from the store")}
         assert list(named) == stages and all(named[stage] == cause for stage in stages[:1])

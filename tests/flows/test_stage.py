@@ -10,8 +10,9 @@ import pytest
 
 from flows import environment
 from pipeline.engine.workers.worker import Outcome
+from tests.conftest import REPOSITORY
 from tests.flows.processes import assert_ended
-from tests.flows.tiny_project import DATASET, REPOSITORY, Project
+from tests.flows.tiny_project import DATASET, Project
 
 
 @pytest.mark.slow

@@ -1,6 +1,11 @@
 """Training in two processes of one machine, and on two machines, which are two torchrun processes on this machine."""
 
+import os
+import shutil
 import signal
+import subprocess
+import sys
+from pathlib import Path
 
 import psutil
 import pytest
@@ -13,10 +18,17 @@ from tests.flows.tiny_project import DATASET, Project
 pytestmark = pytest.mark.slow
 
 
-def run_stages_before_training(project: Project) -> None:
-    for stage in ("clips", "segmentation", "optical_flow", "dataset"):
-        done = project.stage(stage)
-        assert done.returncode == 0, done.stderr
+@pytest.fixture(scope="module")
+def before_training(template: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    project = Project(shutil.copytree(template, tmp_path_factory.mktemp("torchrun") / "project"))
+    done = project.run_up_to("dataset")
+    assert done.returncode == 0, done.stderr
+    return project.root
+
+
+@pytest.fixture
+def project(before_training: Path, tmp_path: Path) -> Project:
+    return Project(shutil.copytree(before_training, tmp_path / "a project"))
 
 
 def torchrun(project: Project, stage: str) -> tuple[list[int], str]:
@@ -36,7 +48,6 @@ def torchrun(project: Project, stage: str) -> tuple[list[int], str]:
 
 
 def test_two_devices_of_one_machine_train_together(project: Project) -> None:
-    run_stages_before_training(project)
     change_params(project.root / "params.yaml", {"machine": {"devices": 2}, "train": {"batch_size": 2}})
     done = project.stage("train")
     assert done.returncode == 0 and f"train@{DATASET}: 1 computed" in done.stdout, done.stderr
@@ -45,8 +56,7 @@ def test_two_devices_of_one_machine_train_together(project: Project) -> None:
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGKILL])
 def test_no_process_of_a_training_outlives_its_stage(project: Project, number: int) -> None:
-    project.raw(one="endless")
-    run_stages_before_training(project)
+    (project.root / "endless-training").touch()
     change_params(project.root / "params.yaml", {"machine": {"devices": 2}, "train": {"batch_size": 2}})
     with (project.root / "printed.txt").open("w") as output:
         stage = project.start("tests.flows.tiny_pipeline", "train", "--dataset", DATASET, output=output)
@@ -59,7 +69,6 @@ def test_no_process_of_a_training_outlives_its_stage(project: Project, number: i
 
 
 def test_two_machines_train_together_and_reuse_the_result(project: Project) -> None:
-    run_stages_before_training(project)
     for counts in ("1 computed, 0 reused", "0 computed, 1 reused"):
         statuses, printed = torchrun(project, "train")
         assert statuses == [0, 0] and printed.count(f"train@{DATASET}: {counts}, 0 failed") == 1, printed
@@ -68,14 +77,31 @@ def test_two_machines_train_together_and_reuse_the_result(project: Project) -> N
 
 
 def test_an_input_error_on_the_second_machine_ends_both(project: Project) -> None:
-    project.raw(two="refused")
-    run_stages_before_training(project)
+    (project.root / "refuse-maps").touch()
     statuses, printed = torchrun(project, "train")
     assert all(statuses) and "the maps are upside down\n" in printed, printed
 
 
 def test_all_processes_end_if_the_first_refuses_its_settings(project: Project) -> None:
-    run_stages_before_training(project)
     (project.root / "refuse-settings").touch()
     statuses, printed = torchrun(project, "train")
-    assert all(statuses) and "process 0 has failed: the batch is too small\n" in printed, printed
+    assert all(statuses) and "the batch is too small\n" in printed, printed
+
+
+WAITS_OR_FAILS = """
+import os, sys, time
+from pathlib import Path
+from pipeline.runtime import torchrun
+with torchrun.failing_together(Path(sys.argv[1])):
+    time.sleep(100) if os.environ["RANK"] == "1" else 1 / 0
+"""
+
+
+def test_a_process_names_the_failure_of_another(tmp_path: Path) -> None:
+    """Without torchrun, which may end it before it has printed that."""
+    command = [sys.executable, "-c", WAITS_OR_FAILS, str(tmp_path)]
+    variables = [
+        {**os.environ, "WORLD_SIZE": "2", "LOCAL_WORLD_SIZE": "1", "LOCAL_RANK": "0", "RANK": rank} for rank in "01"
+    ]
+    _, waiting = (subprocess.run(command, env=own, capture_output=True, text=True, timeout=60) for own in variables)
+    assert waiting.returncode and "process 0 has failed: " in waiting.stderr and "division by zero" in waiting.stderr

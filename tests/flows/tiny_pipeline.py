@@ -7,8 +7,11 @@ Each text file is a clip. Its text can make a stage wait or fail:
     bad         `segmentation` raises InputError
     unlucky     `segmentation` raises RuntimeError, but only the first time
     odd ...     `segmentation` gives a notice with a warning, and a warning of Python
-    refused     `train` raises InputError in the second process
-    endless     `train` does not end
+
+So can a file in the project:
+    refuse-settings    each stage refuses its settings
+    refuse-maps        `train` raises InputError in the second process
+    endless-training   `train` does not end
 """
 
 import inspect
@@ -85,9 +88,9 @@ def train(clips: Path, dataset: Path, out: Path, device: str) -> None:
     from accelerate import PartialState
 
     process = PartialState(cpu=device == "cpu")
-    if "refused" in _read(dataset) and process.process_index == 1:
+    if Path("refuse-maps").exists() and process.process_index == 1:
         raise InputError("the maps are upside down")
-    if "endless" in _read(dataset):
+    if Path("endless-training").exists():
         Path(f"training{process.process_index}").touch()
         time.sleep(600)
     total = torch.tensor(process.process_index + 1)

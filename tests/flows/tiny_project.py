@@ -12,9 +12,8 @@ from ruamel.yaml import YAML
 
 from flows import environment
 from pipeline.clips import raw_files
+from tests.conftest import AT_START, REPOSITORY
 
-REPOSITORY = Path(__file__).parents[2]
-AT_START = Path(__file__).with_name("at_start")
 DATASET, IN_CATALOG = "tiny-street", "famous-street"
 
 STAGES = {

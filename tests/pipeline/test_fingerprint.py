@@ -46,9 +46,16 @@ def test_a_kept_hash_is_used_until_the_module_changes(tmp_path, monkeypatch):
     assert hash_in_a_new_process(CODE.replace("2 * x", "3 * x")) != first
 
 
-def test_the_hashes_of_the_release_are_current():
-    """If this fails: see "Change the code of a stage" in CONTRIBUTING.md."""
-    assert fingerprint.RELEASED.read_text() == release_hashes.table()
+def test_outdated_hashes_fail_only_the_check(tmp_path, monkeypatch, capsys):
+    """`make check-hashes` runs that check on the real file."""
+    (file := tmp_path / "released.csv").write_text(release_hashes.table())
+    monkeypatch.setattr(fingerprint, "RELEASED", file)
+    release_hashes.main("--check")
+    file.write_text(release_hashes.table().replace("models.warp,", "models.warp,0"))
+    release_hashes.main("--remind")
+    assert capsys.readouterr().out.startswith("reminder: pipeline/released.csv is out of date for models.warp: ")
+    with pytest.raises(SystemExit, match="out of date for models.warp: run `make release-hashes`"):
+        release_hashes.main("--check")
 
 
 @pytest.fixture(scope="module")

@@ -22,6 +22,7 @@ from pipeline.training import setup, trainer
 from pipeline.training.devices import Devices
 from pipeline.training.trainer import Trainer
 from tests.pipeline.training.tiny_trainings import PHASES, SMALL, TINY, VALIDATION, section, terms, weights
+from tests.quick_bfloat16 import QuickBfloat16
 
 
 @pytest.fixture(autouse=True)
@@ -171,7 +172,8 @@ def test_a_training_can_start_from_the_weights_of_another(folder, tmp_path):
 
 @pytest.mark.slow
 def test_the_loss_decreases(folder):
-    out = folder.train("long", steps=100, log_every=10, learning_rate=0.01, sequence_frames=2, precision="bfloat16")
+    with QuickBfloat16():
+        out = folder.train("long", steps=100, log_every=10, learning_rate=0.01, sequence_frames=2, precision="bfloat16")
     losses = pd.read_csv(paths.losses(out))["reconstruction"]
     assert losses.iloc[-1] < 0.92 * losses.iloc[0]
 

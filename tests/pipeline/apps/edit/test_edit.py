@@ -69,6 +69,7 @@ def no_network(rgb: np.ndarray) -> np.ndarray:
         "regions with one centre",
     ],
 )
+@pytest.mark.slow
 def test_paint_and_grades_need_no_network(keyframes, true, found):
     edit = edit_of(keyframes)
     made = [drawn.rgb for drawn in edit.render(no_network, SHOT.frames)]
@@ -78,11 +79,13 @@ def test_paint_and_grades_need_no_network(keyframes, true, found):
 @pytest.mark.parametrize(
     "change", [vignetted, lambda rgb: round_to_uint8(2.0 * rgb - cv2.GaussianBlur(rgb, (0, 0), 2))]
 )
+@pytest.mark.slow
 def test_what_no_lut_does_is_a_look_and_takes_the_grades_of_other_keyframes_along(change):
     edit = edit_of({1: change(WALL), 4: graded(WALL)})
     assert edit.is_only_look and [*edit.look_keyframes] == [1, 4]
 
 
+@pytest.mark.slow
 def test_a_change_that_is_no_surface_goes_to_the_look_without_the_grade_and_the_paint(monkeypatch):
     monkeypatch.setattr("pipeline.apps.edit.edit.is_surface", lambda region, track, shot: region.mask[70].any())
     tinted = WALL.copy()
@@ -100,6 +103,7 @@ def test_a_setting_overrules_what_is_found(carry, found):
     assert edit_of({1: painted(graded(WALL))}, carry).describe_keyframe(1) == found
 
 
+@pytest.mark.slow
 def test_a_faint_spot_on_a_grade_is_kept():
     retouched = graded(WALL)
     retouched[40:45, 60:65] -= 20
@@ -109,12 +113,14 @@ def test_a_faint_spot_on_a_grade_is_kept():
     assert (drawn.rgb[40:45, 58:63] == keyframe[40:45, 58:63]).all() and cv2.PSNR(drawn.rgb, keyframe) > 50
 
 
+@pytest.mark.slow
 def test_the_look_does_not_learn_the_paint_of_a_draft():
     edit = edit_of({1: painted(WALL), 4: painted(vignetted(WALL))})
     # the paint: 90
     assert np.abs(edit.look_keyframes[4].edited.astype(int) - passing(vignetted(WALL), 5)[4])[32:48, 74:90].mean() < 20
 
 
+@pytest.mark.slow
 def test_a_trimmed_copy_keeps_the_grade_of_a_keyframe_that_is_cut_off():
     grade, word = (
         replace(Keyframe.from_saved(FILMED[0], passing(one, 1)[0]), carry="auto")
@@ -124,6 +130,7 @@ def test_a_trimmed_copy_keeps_the_grade_of_a_keyframe_that_is_cut_off():
     assert cv2.PSNR(drawn.rgb, passing(graded(painted(WALL)), 4)[3]) > 38
 
 
+@pytest.mark.slow
 def test_a_region_is_followed_once_whatever_its_colour(tmp_path, monkeypatch):
     followed, save = [], tracks.save_arrays
     monkeypatch.setattr(tracks, "save_arrays", lambda *arguments: followed.append(1) or save(*arguments))

@@ -17,6 +17,8 @@ from tests.conftest import IN_PROCESS, change_params
 from tests.gpu_cases import in_order, run
 from tests.pipeline.apps.edit.scene import painted, passing, save, wall
 
+pytestmark = pytest.mark.slow
+
 FIRST, SECOND = passing(wall(0, 20), 20), passing(wall(1, 6) // np.uint8([4, 4, 1]), 6)
 """Two shots."""
 TRUE = passing(painted(wall(0, 20)), 20)

@@ -118,6 +118,7 @@ def test_a_growing_highlight_makes_no_hole() -> None:
     assert drawn(filmed, region_of(filmed, [with_dot(filmed[0])]))[-1].rgb[45:52, 77:84, 1].max() < 40
 
 
+@pytest.mark.slow
 def test_paint_leaves_the_picture_and_returns() -> None:
     shifts = [0, 10, 25, 45, 65, 85, 105, 120, 120, 105, 85, 65, 45]
     filmed, right = panned(wall(), shifts), panned(with_dot(wall()), shifts)
@@ -127,6 +128,7 @@ def test_paint_leaves_the_picture_and_returns() -> None:
 
 
 @pytest.mark.parametrize("returns", [False, True])
+@pytest.mark.slow
 def test_lost_paint_goes_with_its_coverage_until_its_surface_is_found(returns: bool) -> None:
     end = [wall(), with_dot(wall())] if returns else [wall(1)] * 2
     filmed, right = (

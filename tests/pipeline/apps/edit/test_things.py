@@ -36,6 +36,7 @@ def new(option: str, frames: list[np.ndarray] = FILMED, marked=range(LENGTH)) ->
     return list(video.Video("shot.mp4"))
 
 
+@pytest.mark.slow
 def test_a_removed_thing_leaves_the_wall_behind_it(project):
     filmed = new("--remove")
     assert not paths.keyframes("shot").exists()
@@ -47,6 +48,7 @@ def test_a_removed_thing_leaves_the_wall_behind_it(project):
     assert b"edited with vid2vid" in Path("reports/shot/result.mp4").read_bytes()
 
 
+@pytest.mark.slow
 def test_a_cut_out_has_its_mask_as_alpha_and_nothing_of_the_rest(project):
     filmed = new("--cut-out")
     result()
@@ -59,6 +61,7 @@ def test_a_cut_out_has_its_mask_as_alpha_and_nothing_of_the_rest(project):
     assert b"edited with vid2vid" in Path("reports/shot/result.mov").read_bytes()
 
 
+@pytest.mark.slow
 def test_a_blur_names_what_it_does_not_hide_and_refuses_other_footage(project, capsys):
     filmed = new("--blur", FILMED + OTHER_SHOT)
     made = result()
@@ -88,6 +91,7 @@ def test_a_blur_names_what_it_does_not_hide_and_refuses_other_footage(project, c
         run("shot", "clips")
 
 
+@pytest.mark.slow
 def test_one_mask_is_followed_once_whatever_is_done_with_it(project, monkeypatch):
     new("--remove", marked=[4])
     assert min(map(cv2.PSNR, result(), EMPTY)) > 32
@@ -167,6 +171,7 @@ def contrast_of_text(path: str) -> float:
 @pytest.mark.parametrize(
     ("option", "pixels"), [("--blur", "yuv420p"), ("--remove", "yuv420p10le"), ("--cut-out", "yuv420p")]
 )
+@pytest.mark.slow
 def test_over_exposed_text_is_gone_from_what_is_hidden(project, option, pixels):
     write_screen("shot.mkv", pixels)
     mask = MASKS[7] if option == "--cut-out" else MASKS[0]
@@ -204,6 +209,7 @@ def test_masks_of_nearly_all_get_a_notice_and_those_of_all_are_refused(project, 
     assert "a mask of most covers 94% of the frame" in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_a_blur_of_an_older_release_gets_a_warning_until_the_update(project, monkeypatch, capsys):
     new("--blur")
     monkeypatch.setattr("flows.run._run_stages", lambda prepared: [])
@@ -217,6 +223,7 @@ def test_a_blur_of_an_older_release_gets_a_warning_until_the_update(project, mon
     assert "can stay readable" not in capsys.readouterr().out
 
 
+@pytest.mark.slow
 def test_the_terminal_and_the_report_say_that_hdr_becomes_sdr(project, capsys):
     test_hdr.write(Path("shot.mkv"), np.full((*MASKS[0].shape, 3), 0.5), curve=16)
     visualize.save(Path("square_0.png"), MASKS[0])

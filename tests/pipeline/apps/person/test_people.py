@@ -29,6 +29,8 @@ from pipeline.weights.mediapipe import Network
 from tests.conftest import IN_PROCESS, change_params
 from tests.gpu_cases import in_order, run
 
+pytestmark = pytest.mark.slow
+
 BARS = 16, 8, 0, 0
 
 

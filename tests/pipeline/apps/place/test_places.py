@@ -23,6 +23,8 @@ from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
 from tests.pipeline.web.play.test_page import opened
 from tests.test_new_datasets import TINY_TRAINING, run, save
 
+pytestmark = pytest.mark.slow
+
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
 
 WIDTH, HEIGHT, FRAMES, TEST_FRAMES = 320, 168, 50, 10

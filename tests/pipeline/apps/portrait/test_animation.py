@@ -39,6 +39,7 @@ def test_a_flow_leads_each_landmark_to_the_other_face():
     assert np.abs(flow[-1, [0, -1]]).max() < 0.02  # the lower corners stay
 
 
+@pytest.mark.slow
 def test_a_face_that_was_not_filmed_looks_right_and_the_wall_stays(references):
     points = face(x=0.07, roll=-0.05, gap=0.13, eyes=0.6)
     (made,) = Animation(PortraitNetwork(width=4, downsamplings=2, blocks=1), references).frames([points])

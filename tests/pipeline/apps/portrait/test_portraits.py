@@ -26,6 +26,8 @@ from pipeline.web import local_page
 from tests.conftest import IN_PROCESS, change_params
 from tests.gpu_cases import in_order, run
 
+pytestmark = pytest.mark.slow
+
 CROP = FaceCrop(every=2, enlarge=2.0, follow=None)
 
 

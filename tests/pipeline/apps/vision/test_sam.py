@@ -20,6 +20,8 @@ from tests.pipeline.apps.edit.scene import RED, wall
 
 pytestmark = pytest.mark.slow
 
+pytestmark = pytest.mark.slow
+
 
 def ball_at(x: int, side: int = 384) -> tuple[np.ndarray, np.ndarray]:
     """Returns a frame and the ball's pixels."""

@@ -31,6 +31,8 @@ from tests.pipeline.apps.edit.test_edits import result
 from tests.pipeline.apps.edit.things.square import EMPTY, MASKS
 from tests.pipeline.io.video import test_hdr
 
+pytestmark = pytest.mark.slow
+
 STAMP = paths.things("shot") / "stamp"
 STROKE = {"t": 2, "points": [[20, 20], [60, 20]], "width": 8, "colour": "#00ff00"}
 

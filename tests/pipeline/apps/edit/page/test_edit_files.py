@@ -73,6 +73,7 @@ def test_one_setting_changes_and_the_comments_around_it_stay(source):
     )
 
 
+@pytest.mark.slow
 def test_strokes_over_a_keyframe_reach_the_result_and_the_model_in_their_frames(project):
     name = edit_page.find_or_add(str(save(Path("shot"), EMPTY[:5])))
     save(paths.keyframes(name), {2: painted(EMPTY[2])})

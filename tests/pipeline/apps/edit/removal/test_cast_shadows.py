@@ -28,6 +28,7 @@ def scene(t, gap):
 
 
 @pytest.mark.parametrize("gap", [0, 9], ids=["at the feet", "apart"])
+@pytest.mark.slow
 def test_a_thing_takes_its_shadow_along_and_other_shadows_stay(gap, monkeypatch):
     monkeypatch.setattr(cast_shadows, "SIDE", 160)
     filmed, right, masks = map(np.stack, zip(*(scene(t, gap) for t in range(LENGTH)), strict=True))
@@ -41,6 +42,7 @@ def test_a_thing_takes_its_shadow_along_and_other_shadows_stay(gap, monkeypatch)
         assert cv2.PSNR(result[TREE], right[t][TREE]) > 35
 
 
+@pytest.mark.slow
 def test_only_frames_near_the_thing_are_searched(tmp_path, monkeypatch):
     monkeypatch.setattr(cast_shadows, "SIDE", 160)
     monkeypatch.setattr(cast_shadows, "STEPS", (2, 4, 6))

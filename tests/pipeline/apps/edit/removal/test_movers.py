@@ -2,6 +2,7 @@
 
 import cv2
 import numpy as np
+import pytest
 
 from pipeline.apps.edit.removal.background import Background, Hole
 from pipeline.apps.vision.shots import Shot
@@ -14,6 +15,7 @@ def texture(height: int, width: int, seed: int) -> np.ndarray:
     return cv2.resize(noise, (width, height), interpolation=cv2.INTER_CUBIC)
 
 
+@pytest.mark.slow
 def test_a_car_behind_the_thing_comes_back() -> None:
     right = np.stack([texture(HEIGHT, WIDTH, seed=0)] * FRAMES)
     masks = np.zeros((FRAMES, HEIGHT, WIDTH), np.uint8)

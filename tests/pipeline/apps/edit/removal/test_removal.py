@@ -136,6 +136,7 @@ def test_a_shadow_is_not_copied_and_stays_outside_the_hole() -> None:
     assert np.array_equal(result[0].rgb[:, :40], filmed[0, :, :40])
 
 
+@pytest.mark.slow
 def test_any_range_has_the_pixels_of_the_whole() -> None:
     masks = square(30, 8)
     masks[3] = 0
@@ -172,6 +173,7 @@ def test_no_files_are_left(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> N
     assert not list(tmp_path.iterdir())
 
 
+@pytest.mark.slow
 def test_a_stored_background_is_used_until_its_masks_or_plates_change(tmp_path: Path) -> None:
     masks, reads = square(30, 8), []
     filmed = with_thing(pan(), masks)

@@ -65,6 +65,7 @@ def test_a_keyframe_gives_its_colours_to_the_thing_alone():
     assert cv2.PSNR(made[6], blue(6)) > 50
 
 
+@pytest.mark.slow
 def test_the_grade_in_such_a_keyframe_is_applied_once():
     edit, made = edited("colour", {2: graded(blue(2))})
     assert edit.describe_keyframe(2) == "the colours of square and a grade"
@@ -115,12 +116,14 @@ def test_a_still_mask_holds_across_a_cut():
     assert all(((rgb != filmed).any(axis=-1) == (MASKS[0] > 0)).all() for rgb, filmed in zip(made, FILMED, strict=True))
 
 
+@pytest.mark.slow
 def test_a_graded_keyframe_that_still_shows_a_removed_thing_does_not_bring_it_back():
     edit, made = edited("remove", {3: graded(FILMED[3])})
     assert edit.describe_keyframe(3) == "a grade"
     assert min(cv2.PSNR(rgb, graded(empty)) for rgb, empty in zip(made, EMPTY, strict=True)) > 34
 
 
+@pytest.mark.slow
 def test_the_keyframe_of_a_look_does_not_bring_it_back():
     edit, made = edited("remove", {3: cv2.filter2D(FILMED[3], -1, np.float32([[0, -1, 0], [-1, 5, -1], [0, -1, 0]]))})
     assert edit.has_look and cv2.PSNR(made[3][MASKS[3] > 0], EMPTY[3][MASKS[3] > 0]) > 28
@@ -134,6 +137,7 @@ def test_a_keyframe_shows_what_no_frame_does():
 
 
 @pytest.mark.parametrize("settings", ["blur", "#20c040", "remove"])
+@pytest.mark.slow
 def test_of_a_corrected_draft_only_the_correction_is_paint(settings):
     draft = cv2.circle(edited(settings)[1][3], (130, 15), 6, (250, 250, 0), -1)
     edit, _ = edited(settings, {3: draft})

@@ -4,9 +4,16 @@ TINY_STAGES   if set, a flow run has the stages of tiny_pipeline
 NO_LOCKS_IN   a folder whose files cannot be locked, as on some network drives
 """
 
+import atexit
 import errno
 import fcntl
+import gc
 import os
+import sys
+
+# Imports leave little garbage, but the search for it takes a quarter of a short process, also at its exit.
+gc.set_threshold(100_000)
+atexit.register(lambda: "triton" in sys.modules or gc.freeze())  # triton warns about objects that are left
 
 if "TINY_STAGES" in os.environ and "PREFECT__FLOW_RUN_ID" in os.environ:
     import tests.flows.tiny_pipeline  # noqa: F401

@@ -1,0 +1,1 @@
+"""With this file, the fixture `server` ends after the tests of this folder."""

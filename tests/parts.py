@@ -1,0 +1,55 @@
+"""Divides the slow tests into the parts of `make test-slow PART=NAME`, and tells pytest-xdist how to share them."""
+
+from pathlib import Path
+
+import pytest
+
+TESTS = Path(__file__).parent
+PARTS = {
+    "flows": ("flows", "test_journey.py", "test_teams.py", "test_get_dataset.py"),
+    "gpu": ("test_gpu_path.py",),
+    "apps": ("pipeline/apps",),
+    "releases": ("test_releases.py", "test_install.py", "test_docker.py"),
+    "pipeline": ("",),
+}
+"""A test belongs to the first part that has its file or folder. Parts with long tests come first."""
+BROWSER = "browser"
+"""The part of all tests with this marker."""
+SLOW_MARKERS = ("slow", "server", BROWSER)
+
+
+def part_of_file(file: Path) -> str:
+    return next(part for part, names in PARTS.items() if any(file.is_relative_to(TESTS / name) for name in names))
+
+
+def part_of(item: pytest.Item) -> str | None:
+    """Returns None for a fast test."""
+    if not any(map(item.get_closest_marker, SLOW_MARKERS)):
+        return None
+    return BROWSER if item.get_closest_marker(BROWSER) else part_of_file(item.path)
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--part", action="append", choices=[*PARTS, BROWSER], help="run only the slow tests of this part")
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """Skips the imports of other parts."""
+    chosen = config.getoption("part")
+    is_test = collection_path.name.startswith("test_") and collection_path.is_relative_to(TESTS)
+    return True if is_test and chosen and not {BROWSER, part_of_file(collection_path)} & set(chosen) else None
+
+
+def pytest_itemcollected(item: pytest.Item) -> None:
+    """One worker gets all tests of a file, which share fixtures, and all that share the Prefect server."""
+    if item.config.getoption("part") and not item.get_closest_marker("xdist_group"):
+        item.add_marker(pytest.mark.xdist_group("server" if "server" in item.fixturenames else item.path.stem))
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    if chosen := config.getoption("part"):
+        order = [*PARTS, BROWSER]
+        items[:] = sorted(
+            (item for item in items if part_of(item) in chosen), key=lambda item: order.index(part_of(item))
+        )
