@@ -106,7 +106,7 @@ test: install  ## run all checks and the fast tests
 
 # Large pages make the memory of new processes and tensors cheaper.
 PYTEST := OMP_NUM_THREADS=1 OMP_WAIT_POLICY=PASSIVE GLIBC_TUNABLES=glibc.malloc.hugetlb=1 python -m pytest -q
-SLOW := --durations 10 -n 2 --dist loadgroup --no-loadscope-reorder --max-worker-restart 0
+SLOW := --durations 10 -n 2 --no-loadscope-reorder --max-worker-restart 0
 
 test-fast: install  ## run only the fast tests
 	$(PYTEST) -n 2 --dist worksteal -m "not slow and not browser and not server"

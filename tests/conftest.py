@@ -3,7 +3,6 @@
 import atexit
 import fcntl
 import gc
-import json
 import os
 import shutil
 import socket
@@ -62,13 +61,6 @@ def change_params(path: Path, changes: dict[str, Any]) -> None:
     values = merged(_parsed(path.read_text()), changes)
     with path.open("w") as file:
         yaml.dump(values, file)
-
-
-def keep_only_smoke(path: Path) -> None:
-    """Removes all other data sets from a params.yaml. Each command of DVC makes the stages of all."""
-    values = _parsed(path.read_text())
-    path.write_text(json.dumps({**values, "datasets": {"smoke": values["datasets"]["smoke"]}}))
-    change_params(path, {})
 
 
 type_checks.install()

@@ -1,8 +1,11 @@
 """Divides the slow tests into the parts of `make test-slow PART=NAME`, and tells pytest-xdist how to share them."""
 
+import re
 from pathlib import Path
+from typing import Any
 
 import pytest
+from xdist.scheduler import LoadScopeScheduling
 
 TESTS = Path(__file__).parent
 PARTS = {
@@ -16,6 +19,10 @@ PARTS = {
 BROWSER = "browser"
 """The part of all tests with this marker."""
 SLOW_MARKERS = ("slow", "server", BROWSER)
+GROUPS = (
+    r"flows/test_(artifacts|deployments|drivers|server)\.py",  # they share a Prefect server
+    r"test_gpu_path\.py::test_on_shapes",  # they share a process, and the rest of that file another
+)
 
 
 def part_of_file(file: Path) -> str:
@@ -40,10 +47,15 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
     return True if is_test and chosen and not {BROWSER, part_of_file(collection_path)} & set(chosen) else None
 
 
-def pytest_itemcollected(item: pytest.Item) -> None:
-    """One worker gets all tests of a file, which share fixtures, and all that share the Prefect server."""
-    if item.config.getoption("part") and not item.get_closest_marker("xdist_group"):
-        item.add_marker(pytest.mark.xdist_group("server" if "server" in item.fixturenames else item.path.stem))
+class ByGroup(LoadScopeScheduling):
+    """Gives all tests of a file to one worker, because they share fixtures. So it does with those of a group."""
+
+    def _split_scope(self, nodeid: str) -> str:
+        return next((group for group in GROUPS if re.search(group, nodeid)), nodeid.partition("::")[0])
+
+
+def pytest_xdist_make_scheduler(config: pytest.Config, log: Any) -> ByGroup | None:
+    return ByGroup(config, log) if config.getoption("part") else None
 
 
 @pytest.hookimpl(trylast=True)

@@ -31,7 +31,6 @@ LARGE = {
 }
 """The most gigabytes that each needs, as in the guide. All parts would take a quarter of an hour."""
 ON_SHAPES = ("limits", "small", *LARGE)
-with_values, on_shapes = pytest.mark.xdist_group("with values"), pytest.mark.xdist_group("on shapes")
 
 
 @cache
@@ -79,7 +78,6 @@ def test_gpu_check_asks_for_the_packages_that_the_stages_import():
 
 
 @pytest.mark.slow
-@with_values
 def test_stages_and_commands_compute_on_the_gpu():
     found = results("stages")
     assert len(found) == sum(len(case.stages) + len(case.commands) for case in CASES.values())
@@ -87,7 +85,6 @@ def test_stages_and_commands_compute_on_the_gpu():
 
 
 @pytest.mark.slow
-@with_values
 def test_a_training_that_has_begun_on_a_cpu_goes_on():
     (found,) = results("resumed")
     assert found["operations"] and "continues after step 3 of 5" in found["printed"]
@@ -95,15 +92,13 @@ def test_a_training_that_has_begun_on_a_cpu_goes_on():
 
 
 @pytest.mark.slow
-@with_values
 def test_the_gpu_with_values_refuses_what_cuda_refuses():
     (found,) = results("mistakes")
     assert found["accepted"] == []
 
 
 @pytest.mark.slow
-@on_shapes
-def test_each_limit_of_cuda_is_noticed():
+def test_on_shapes_each_limit_of_cuda_is_noticed():
     problems = {one["what"]: one["problems"] for one in results("limits")}
     assert problems.pop("no mistake") == []
     assert len(problems) == 6
@@ -112,16 +107,14 @@ def test_each_limit_of_cuda_is_noticed():
 
 
 @pytest.mark.slow
-@on_shapes
-def test_no_small_step_waits_for_the_gpu_or_breaks_a_limit():
+def test_on_shapes_no_small_step_waits_for_the_gpu_or_breaks_a_limit():
     found = results("small")
     assert found and [one for one in found if one["waits"] or one["problems"]] == []
 
 
 @pytest.mark.slow
-@on_shapes
 @pytest.mark.parametrize(("check", "largest"), LARGE.items())
-def test_the_networks_of_the_paper_fit_a_gpu_at_their_true_sizes(check, largest):
+def test_on_shapes_the_networks_of_the_paper_fit_a_gpu_at_their_true_sizes(check, largest):
     found = results(check)
     assert len(found) >= len(check.split()[2:])
     assert [one for one in found if one["waits"] or one["problems"]] == []

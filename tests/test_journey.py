@@ -16,8 +16,9 @@ import pytest
 import torch
 
 from benchmarks.deployments import prefect_server, run_deployment
+from pipeline.params import yaml_file
 from tests.clone import Clone
-from tests.conftest import AT_START, IN_PROCESS, change_params, keep_only_smoke
+from tests.conftest import AT_START, IN_PROCESS, change_params
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
 
@@ -31,7 +32,9 @@ def finished(tmp_path_factory: pytest.TempPathFactory) -> Clone:
     Its path has a space.
     """
     clone = Clone(tmp_path_factory.mktemp("journey") / "a project")
-    keep_only_smoke(clone.root / "params.yaml")
+    values = yaml_file.read(clone.root / "params.yaml")
+    values["datasets"] = {"smoke": values["datasets"]["smoke"]}  # each command of DVC makes the stages of all
+    (clone.root / "params.yaml").write_text(json.dumps(values))
     change_params(clone.root / "params.yaml", {"machine": IN_PROCESS})
     for name, value in (("user.name", "Somebody"), ("user.email", "somebody@example.org")):
         clone.run("git", "config", name, value)

@@ -13,9 +13,9 @@ from ruamel.yaml import YAML
 
 from flows import environment
 from pipeline.io import arrays
-from tests.conftest import AT_START, IN_PROCESS, REPOSITORY, change_params, keep_only_smoke
+from tests.conftest import AT_START, IN_PROCESS, REPOSITORY, change_params
 
-pytestmark = [pytest.mark.server, pytest.mark.xdist_group("server")]
+pytestmark = pytest.mark.server
 
 CANNY = "pipeline/extraction/backends/edges/canny.py"
 BACKEND = "def build(weights: str):\n    return lambda rgb: rgb[..., :1] * 0 + int(open(weights).read())\n"
@@ -75,7 +75,6 @@ def finished(tmp_path_factory):
     (clone.code / ".dvc").mkdir()
     (clone.code / ".dvc/config").write_text("[core]\n    no_scm = true\n    check_update = false\n")
 
-    keep_only_smoke(clone.code / "params.yaml")
     outside.project.mkdir()
     for name in ("smoke", "own"):
         outside.python("-m", "pipeline", "new", "--like", "smoke", "--name", name)
