@@ -121,7 +121,7 @@ else
 endif
 
 test-without-browser:
-	$(PYTEST) $(SLOW) --part=flows --part=pipeline --part=apps --part=releases
+	$(PYTEST) $(SLOW) --part=flows --part=dvc --part=pipeline --part=apps --part=releases
 
 test-with-browser:  # the browser often waits, so the pretended GPU gets the time that it leaves
 	@$(MAKE) --no-print-directory --keep-going -j 2 test-browser test-gpu-when-idle

@@ -9,7 +9,8 @@ from xdist.scheduler import LoadScopeScheduling
 
 TESTS = Path(__file__).parent
 PARTS = {
-    "flows": ("flows", "test_journey.py", "test_teams.py", "test_get_dataset.py"),
+    "flows": ("flows",),
+    "dvc": ("test_journey.py", "test_teams.py", "test_get_dataset.py"),
     "gpu": ("test_gpu_path.py",),
     "apps": ("pipeline/apps",),
     "releases": ("test_releases.py", "test_install.py", "test_docker.py"),
@@ -20,7 +21,7 @@ BROWSER = "browser"
 """The part of all tests with this marker."""
 SLOW_MARKERS = ("slow", "server", BROWSER)
 GROUPS = (
-    r"flows/test_(artifacts|deployments|drivers|server)\.py",  # they share a Prefect server
+    r"flows/test_(artifacts|deployments|server|drivers.*deployment)",  # they share a Prefect server
     r"test_gpu_path\.py::test_on_shapes",  # they share a process, and the rest of that file another
 )
 

@@ -122,7 +122,8 @@ def check_typos(clone: Clone) -> None:
     params = clone.root / "params.yaml"
     correct = params.read_text()
     for section in ("train", "synthesize"):
-        params.write_text(correct.replace(f"\n{section}:\n", f"\n{section}:\n  stpes: 3\n"))
+        params.write_text(correct)
+        change_params(params, {section: {"stpes": 3}})
         assert f"{section}.stpes" in clone.run("dvc", "repro", "-s", f"{section}@smoke", succeeds=False)
     assert (clone.root / "data/smoke/train/networks").is_dir()
     params.write_text(correct)

@@ -13,6 +13,7 @@ jobs:
         target:
           - test check-hashes
           - test-slow PART=flows
+          - test-slow PART=dvc
           - test-slow PART=pipeline
           - test-slow PART=apps
           - test-slow PART=releases

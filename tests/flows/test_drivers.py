@@ -30,8 +30,6 @@ from flows.deployments import preprocess
 print(preprocess(sys.argv[1], return_state=True).message)
 """
 """As a deployment's run does it. test_deployments.py starts such runs through the server."""
-DRY_RUNS: dict[tuple[str, str], str] = {}
-"""What `--dry` has printed after each change. It is the same for both drivers."""
 
 
 @dataclass
@@ -101,10 +99,7 @@ def check(request, folders):
     """Returns a function that compares a dry run and a real one with the expected stages and cause."""
 
     def run_and_compare(dataset, stages, cause):
-        change = request.node.originalname, folders.project.name
-        if change not in DRY_RUNS:
-            DRY_RUNS[change] = folders.run(dataset, "--dry")
-        dry = re.findall(rf"^(\w+)@{dataset}  +(.*?)(?:  +(.*))?$", DRY_RUNS[change], re.MULTILINE)
+        dry = re.findall(rf"^(\w+)@{dataset}  +(.*?)(?:  +(.*))?$", folders.run(dataset, "--dry"), re.MULTILINE)
         assert [stage for stage, *_ in dry] == ["clips", "edges", "dataset"]
         named = {stage: why for stage, work, why in dry if work not in ("up to date", "taken from the store")}
         assert list(named) == stages and all(named[stage] == cause for stage in stages[:1])
