@@ -95,10 +95,9 @@ camvid: install  ## run the whole pipeline on CamVid: make camvid DATA=FOLDER (w
 	@vid2vid run camvid --path "$(DATA)"
 
 check: install  ## run ruff, mypy and import-linter
-	ruff check .
-	ruff format --check .
-	python -c 'from importlinter.cli import lint_imports_command; lint_imports_command()'
-	python -m mypy
+	@status=0; for check in 'ruff check .' 'ruff format --check .' lint-imports 'python -m mypy'; do \
+	  echo "$$check"; $$check || status=1; \
+	done; exit $$status
 
 test: install  ## run all checks and the fast tests
 	@$(MAKE) --no-print-directory -j 2 check test-fast  # mypy uses only one core
