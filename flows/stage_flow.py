@@ -90,8 +90,6 @@ class StageDisplay(RunDisplay, Observer):
                 training.add_to_log(record)
 
     def planned(self, jobs: list[Job]) -> None:
-        if jobs[0].key_fields and jobs[0].name in self._group_of:
-            return  # the job starts again after its subjobs, and is shown already
         size = ceil(len(jobs) / MAX_TASKS)
         for start in range(0, len(jobs), size):
             group = JobGroup([job.name for job in jobs[start : start + size]])

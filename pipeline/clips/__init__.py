@@ -1,7 +1,9 @@
 """Step 1: cuts raw footage into clips of one size. Begin with clips.py.
 
 sources/            reads each kind of footage
-scene_cuts.py       finds cuts; trimming.py finds bars and fades
+shots.py            finds the shots: with transitions.py, and trimming.py for bars and fades
+scene_cuts.py       finds only hard cuts: for edits, for videos that drive a model, and without `source.reading: 2`
+parts.py            divides a long video among the workers
 fit.py              crops and scales frames; clip_files.py writes them
 splits.py           decides what is for testing, with published_splits/
 given_maps/         maps that users bring with their footage

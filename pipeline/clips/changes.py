@@ -124,7 +124,7 @@ def mismatch(first: Grey, second: Grey) -> float:
     return float(squared_error / error_if_unrelated)
 
 
-def _detail(grey: Grey) -> Float32[np.ndarray, "side side"]:
+def _detail(grey: Grey) -> Float32[np.ndarray, "h w"]:
     """Returns the picture after a band-pass filter.
 
     Leaves out noise, and the large areas in which any two pictures can agree.

@@ -1,9 +1,12 @@
 """Cuts source videos into clips. All have the same frame size; training clips also have the same length."""
 
+import json
 import shutil
+from bisect import bisect, bisect_left
 from collections.abc import Callable, Iterator
 from dataclasses import replace
-from itertools import chain, pairwise
+from functools import partial
+from itertools import chain, groupby, pairwise
 from pathlib import Path
 from tempfile import SpooledTemporaryFile
 from typing import Any
@@ -11,14 +14,16 @@ from typing import Any
 from pipeline import params, paths
 from pipeline.clips import clip_files, overlaps, repeats
 from pipeline.clips.fit import centre_crop, fit
+from pipeline.clips.parts import PART_FRAMES, InParts, divide
 from pipeline.clips.sources import Footage, SourceFrame, SourceSequence, open_sequence
 from pipeline.clips.sources.sequence_parameters import TestFrames
 from pipeline.errors import BadFootage, InputError
 from pipeline.hashing import file_sha256, key_of
 from pipeline.io import arrays, manifest
 from pipeline.io.manifest import Row
+from pipeline.io.outputs import link_or_copy
 from pipeline.params.preprocessing import is_turned
-from pipeline.progress import notice
+from pipeline.progress import notice, track, with_heartbeats
 from pipeline.vision.boxes import Box
 
 COLUMNS = ["clip", "split", "sequence", "first_frame", "frames_per_second", "num_frames", "labelled", "height", "width"]
@@ -28,20 +33,77 @@ COLUMNS = ["clip", "split", "sequence", "first_frame", "frames_per_second", "num
 MOST_ENLARGED = 1.25
 """If frames are enlarged by more than this factor, a message says so: it takes time and memory, and adds no detail."""
 
+WRITING = "writing clips"
+PART_ROWS = "rows.json"
+
+Planned = list[tuple[str, range]]
+"""The split and the frames of each clip."""
 Tap = Callable[[int, Iterator[SourceFrame], Path], Iterator[SourceFrame]]
 """Lets an application store frames before they are scaled. Takes the number, the frames and the folder of a clip."""
 
 
-def run_sequence(sequence: SourceSequence, root: Path, out: Path, p: params.Clips, made_by: dict[str, Any]) -> None:
+def run_sequence(
+    sequence: SourceSequence,
+    root: Path,
+    out: Path,
+    p: params.Clips,
+    made_by: dict[str, Any],
+    in_parts: InParts | None = None,
+) -> None:
     """Writes the clips of a sequence."""
-    footage = open_sequence(sequence, root)
+    footage = open_sequence(sequence, root, in_parts)
     if problem := _why_other_orientation(footage, p):
         split = "test" if sequence.parameters["test_frames"] == "all" else "train"
         _write_tables(out, [], [_clip_row(sequence, footage, split, range(footage.num_frames)) | {"reason": problem}])
         return
+    planned = clips_of_sequence(sequence, footage, p)
+    if in_parts and footage.read_part and not footage.crop:
+        calls = [partial(_write_part, sequence, *part, p, made_by) for part in _parts_with_clips(footage, planned)]
+        _join_parts(in_parts(WRITING, calls), out, _unused_rows(sequence, footage, planned, p))
+        return
     if footage.covering and not (footage.crop or p.crop):
         footage = replace(footage, frames=footage.covering(p.width, p.height))
-    write_clips(sequence, footage, clips_of_sequence(sequence, footage, p), out=out, p=p, made_by=made_by)
+    write_clips(sequence, footage, planned, out=out, p=p, made_by=made_by)
+
+
+def _parts_with_clips(footage: Footage, planned: Planned) -> Iterator[tuple[dict[str, Any], Planned]]:
+    """Divides the clips into parts. Yields the fields of each part's Footage, and its clips in that footage."""
+    numbers = footage.numbers or range(footage.num_frames)
+    starts = [part.start for part in divide(range(footage.num_frames))]
+    for _, of_part in groupby(planned, lambda clip: bisect(starts, clip[1].start)):
+        clips = list(of_part)
+        used = sorted({t for _, frames in clips for t in frames})
+        fields = {name: getattr(footage, name) for name in ("frames_per_second", "picture", "bars", "read_part")}
+        fields |= {"num_frames": len(used), "numbers": [numbers[t] for t in used]}
+        yield fields, [(split, range(bisect_left(used, one.start), bisect(used, one[-1]))) for split, one in clips]
+
+
+def _write_part(
+    sequence: SourceSequence,
+    fields: dict[str, Any],
+    planned: Planned,
+    p: params.Clips,
+    made_by: dict[str, Any],
+    out: Path,
+) -> None:
+    size = None if p.crop else (p.width, p.height)  # a crop is in pixels of the whole frame
+    footage = Footage(fields["read_part"](fields["numbers"], size), **fields)
+    (out / PART_ROWS).write_text(json.dumps(_write_planned(sequence, footage, planned, out, p, made_by)))
+
+
+def _join_parts(folders: list[Path], out: Path, left_out: list[Row]) -> None:
+    rows: list[Row] = []
+    for folder in with_heartbeats(folders):
+        written, unusable = json.loads((folder / PART_ROWS).read_text())
+        rows += written
+        left_out += unusable
+        for row in written:
+            shutil.copytree(folder / row["clip"], out / row["clip"], copy_function=_link)
+    _write_tables(out, rows, left_out)
+
+
+def _link(file: str, destination: str) -> None:
+    link_or_copy(Path(file), Path(destination))
 
 
 def _why_other_orientation(footage: Footage, p: params.Clips) -> str:
@@ -58,7 +120,7 @@ def _why_other_orientation(footage: Footage, p: params.Clips) -> str:
 def write_clips(
     sequence: SourceSequence,
     footage: Footage,
-    planned: list[tuple[str, range]],
+    planned: Planned,
     *,
     out: Path,
     p: params.Clips,
@@ -69,14 +131,30 @@ def write_clips(
 
     Frozen clips, and those that the source cannot crop, such as those without a face, are left out and listed.
     """
+    title = WRITING if sum(len(frames) for _, frames in planned) > PART_FRAMES else ""
+    rows, left_out = _write_planned(sequence, footage, planned, out, p, made_by, tap, title)
+    _write_tables(out, rows, _unused_rows(sequence, footage, planned, p) + left_out)
+
+
+def _write_planned(
+    sequence: SourceSequence,
+    footage: Footage,
+    planned: Planned,
+    out: Path,
+    p: params.Clips,
+    made_by: dict[str, Any],
+    tap: Tap | None = None,
+    title: str = "",
+) -> tuple[list[Row], list[Row]]:
+    """Writes the clips. Returns the rows of those that it has written, and of those that it has left out."""
     rows: list[Row] = []
-    left_out = list(_short_shot_rows(sequence, footage, planned, p)) if p.skip_short else []
+    left_out: list[Row] = []
     starts = [*(frames.start for _, frames in planned), footage.num_frames]
     as_video = p.storage == "video"
     portable = sequence.parameters.get("portable_video", False)
     with SpooledTemporaryFile(overlaps.IN_MEMORY, dir=str(out)) as temporary:
         reader = overlaps.ClipReader(footage.frames, temporary)
-        for number, (split, frames) in enumerate(planned):
+        for number, (split, frames) in enumerate(track(planned, title, len(planned))):
             row = _clip_row(sequence, footage, split, frames)
             folder = out / row["clip"]
             try:
@@ -109,7 +187,7 @@ def write_clips(
                 video = file_sha256(folder / clip_files.VIDEO)
                 row["key"] = key_of({"item": made_by["key"], "clip": row["clip"], "video": video})
             rows.append({**row, "labelled": labelled, "height": p.height, "width": p.width})
-    _write_tables(out, rows, left_out)
+    return rows, left_out
 
 
 def _clip_row(sequence: SourceSequence, footage: Footage, split: str, frames: range) -> Row:
@@ -126,9 +204,18 @@ def _clip_row(sequence: SourceSequence, footage: Footage, split: str, frames: ra
     }
 
 
-def _short_shot_rows(
-    sequence: SourceSequence, footage: Footage, planned: list[tuple[str, range]], p: params.Clips
-) -> Iterator[Row]:
+def _unused_rows(sequence: SourceSequence, footage: Footage, planned: Planned, p: params.Clips) -> list[Row]:
+    """Returns a row for each transition, and for each shot that is too short."""
+    test_frames, numbers = sequence.parameters.get("test_frames", 0), footage.numbers
+    rows = list(_short_shot_rows(sequence, footage, planned, p)) if p.skip_short else []
+    for frames in footage.transitions:
+        is_test = test_frames == "all" or len(numbers) - bisect(numbers, frames.start) < test_frames
+        row = _clip_row(sequence, replace(footage, numbers=()), "test" if is_test else "train", frames)
+        rows.append(row | {"reason": f"frames {frames[0]} to {frames[-1]}: a transition between two shots"})
+    return rows
+
+
+def _short_shot_rows(sequence: SourceSequence, footage: Footage, planned: Planned, p: params.Clips) -> Iterator[Row]:
     """Yields a row for each shot that is left out, because it is shorter than a clip."""
     used = {frames.start for _, frames in planned}
     for split, shots in _shots_by_split(footage, sequence.parameters["test_frames"]).items():
@@ -166,14 +253,14 @@ def fit_to_clip(frame: SourceFrame, p: params.Clips, name: str, box: Box | None 
     return fit(frame, box, p.width, p.height, p.full_size)
 
 
-def clips_of_sequence(sequence: SourceSequence, footage: Footage, p: params.Clips) -> list[tuple[str, range]]:
+def clips_of_sequence(sequence: SourceSequence, footage: Footage, p: params.Clips) -> Planned:
     """Returns the split and frames of each clip. A single labelled image is a clip of one frame."""
     if not sequence.is_video:
         return [(sequence.parameters["image_split"], range(1))]
     return plan_clips(footage, sequence.parameters["test_frames"], p, sequence.name)
 
 
-def plan_clips(footage: Footage, test_frames: TestFrames, p: params.Clips, name: str) -> list[tuple[str, range]]:
+def plan_clips(footage: Footage, test_frames: TestFrames, p: params.Clips, name: str) -> Planned:
     """Returns the split and frames of each clip. A shot is the part between two cuts, and clips never cross a cut.
 
     Training clips have `clips.frames` frames. Each test clip is a whole shot.

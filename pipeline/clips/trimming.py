@@ -17,6 +17,7 @@ from pipeline.frame_lists import format_frames
 from pipeline.io.images.pixels import Picture
 from pipeline.progress import notice, track
 from pipeline.vision.boxes import Box
+from pipeline.vision.warping import Grey
 
 BLACK = 20
 """A bar has at most this grey value."""
@@ -58,6 +59,8 @@ TRACE = 0.6
 moves."""
 
 THUMBNAIL = 32
+SAMPLES = 128
+"""The black between the lines of credits is counted at this many points along each side."""
 EMPTY = 8
 """In the thumbnail of an empty frame, grey values differ by at most this much."""
 CARD = 0.8
@@ -100,36 +103,91 @@ class Trim:
             )
 
 
-def find(frames: Iterable[UInt8[np.ndarray, "h w 3"]], shrink: Callable[[Picture], Picture] | None = None) -> Trim:
+@dataclass(frozen=True)
+class FrameMeasures:
+    """All that is needed of some frames to find their bars and fades."""
+
+    total: Float[np.ndarray, "h w"]
+    """The sum of their grey values."""
+    thumbnails: UInt8[np.ndarray, "t side side"]
+    excerpt_bars: Integer[np.ndarray, "excerpt 4"]
+    black: UInt8[np.ndarray, "_ side side"]
+    """Thumbnails of where the frames are pure black, with 255 for all pixels. Empty unless credits are looked for."""
+
+    @classmethod
+    def of(cls, frames: Iterable[tuple[Grey, Grey]], *, finds_credits: bool = False) -> "FrameMeasures":
+        """Takes each frame in grey, and a copy that may be smaller."""
+        thumbnails, excerpt_bars, black = [], [], []
+        for t, (grey, small) in enumerate(frames):
+            if t == 0:
+                total, excerpt = np.zeros(grey.shape), np.zeros(grey.shape, np.float32)
+            cv2.accumulate(grey, excerpt)
+            thumbnails.append(_thumbnail(small))
+            if finds_credits:  # single pixels, because text is smeared in a small copy
+                samples = cv2.resize(grey, (SAMPLES, SAMPLES), interpolation=cv2.INTER_NEAREST)
+                black.append(_thumbnail((samples <= PURE_BLACK) * np.uint8(255)))
+            if (t + 1) % EXCERPT == 0:
+                excerpt_bars.append(_all_bars(excerpt / EXCERPT, BLACK))
+                total += excerpt
+                excerpt[:] = 0
+        bars = np.array(excerpt_bars, int).reshape(-1, 4)
+        return cls(
+            total + excerpt, np.array(thumbnails), bars, np.array(black, np.uint8).reshape(-1, THUMBNAIL, THUMBNAIL)
+        )
+
+    @classmethod
+    def join(cls, parts: Iterable["FrameMeasures"]) -> "FrameMeasures":
+        """Returns the measures of all frames. Each part but the last must have whole excerpts."""
+        total, others = np.zeros(()), []
+        for part in parts:
+            total = total + part.total
+            others.append((part.thumbnails, part.excerpt_bars, part.black))
+        return cls(total, *map(np.concatenate, zip(*others, strict=True)))
+
+    @property
+    def whole(self) -> Box:
+        return Box(0, 0, *self.total.shape[::-1])
+
+    def picture(self) -> Box:
+        """Returns the part of the frames between their bars."""
+        # In the mean of all frames, a fade to white makes bars grey. Such bars count if they are black in an excerpt.
+        mean = self.total / len(self.thumbnails)
+        grey_bars = _all_bars(mean, 255)
+        are_black = (np.abs(self.excerpt_bars - grey_bars) <= SAME_BAR).any(axis=0)
+        return _box_between_bars(np.where(are_black, grey_bars, _all_bars(mean, BLACK)), self.whole)
+
+    def trim(self) -> Trim:
+        whole, picture = self.whole, self.picture()
+        rows = without_bars(picture.top, picture.height, whole.height, THUMBNAIL)
+        columns = without_bars(picture.left, picture.width, whole.width, THUMBNAIL)
+        black_share = self.black[:, rows, columns].mean(axis=(1, 2)) / 255
+        kept = _frames_to_keep(self.thumbnails[:, rows, columns], black_share)
+        return Trim(whole, picture, kept, _frames_with_other_bars(self.excerpt_bars, picture, whole))
+
+
+def find(
+    frames: Iterable[UInt8[np.ndarray, "h w 3"]],
+    shrink: Callable[[Picture], Picture] | None = None,
+    *,
+    finds_credits: bool = False,
+) -> Trim:
     """Returns the bars and fades of a sequence. Reads the frames once.
 
     `shrink` gets each frame, and returns a smaller copy in which fades are found faster.
     """
-    thumbnails, excerpt_bars = list[np.ndarray](), list[np.ndarray]()
-    for t, rgb in enumerate(frames):
+
+    def in_grey(rgb: Picture) -> tuple[Grey, Grey]:
         grey = cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY)
-        if t == 0:
-            total, excerpt = np.zeros(grey.shape), np.zeros(grey.shape, np.float32)
-        cv2.accumulate(grey, excerpt)
-        small = cv2.cvtColor(shrink(rgb), cv2.COLOR_RGB2GRAY) if shrink else grey
-        thumbnails.append(cv2.resize(small, (THUMBNAIL, THUMBNAIL), interpolation=cv2.INTER_AREA))
-        if (t + 1) % EXCERPT == 0:
-            excerpt_bars.append(_all_bars(excerpt / EXCERPT, BLACK))
-            total += excerpt
-            excerpt[:] = 0
-    # In the mean of all frames, a fade to white makes bars grey. Such bars count if they are black in an excerpt.
-    mean = (total + excerpt) / len(thumbnails)
-    whole = Box(0, 0, grey.shape[1], grey.shape[0])
-    grey_bars = _all_bars(mean, 255)
-    are_black = (np.abs(np.reshape(excerpt_bars, (-1, 4)) - grey_bars) <= SAME_BAR).any(axis=0)
-    picture = _box_between_bars(np.where(are_black, grey_bars, _all_bars(mean, BLACK)), whole)
-    rows = _thumbnail_slice(picture.top, picture.height, whole.height)
-    columns = _thumbnail_slice(picture.left, picture.width, whole.width)
-    kept = _frames_to_keep([thumbnail[rows, columns] for thumbnail in thumbnails])
-    return Trim(whole, picture, kept, _frames_with_other_bars(excerpt_bars, picture, whole))
+        return grey, cv2.cvtColor(shrink(rgb), cv2.COLOR_RGB2GRAY) if shrink else grey
+
+    return FrameMeasures.of(map(in_grey, frames), finds_credits=finds_credits).trim()
 
 
-def _frames_with_other_bars(excerpt_bars: list[np.ndarray], picture: Box, whole: Box) -> list[int]:
+def _thumbnail(grey: Grey) -> Grey:
+    return cv2.resize(grey, (THUMBNAIL, THUMBNAIL), interpolation=cv2.INTER_AREA)
+
+
+def _frames_with_other_bars(excerpt_bars: Integer[np.ndarray, "excerpt 4"], picture: Box, whole: Box) -> list[int]:
     """Returns the frames of the excerpts whose own bars leave clearly less than `picture`."""
     # In so few frames, a bar is only sure if the opposite side has one, too.
     boxes = [_box_between_bars(np.minimum(bars, bars[[1, 0, 3, 2]]), whole) for bars in excerpt_bars]
@@ -138,9 +196,9 @@ def _frames_with_other_bars(excerpt_bars: list[np.ndarray], picture: Box, whole:
     return [t for n in smaller for t in range(n * EXCERPT, (n + 1) * EXCERPT)]
 
 
-def _thumbnail_slice(start: int, length: int, side: int) -> slice:
-    """Returns the rows or columns of a thumbnail that show nothing of a bar."""
-    return slice(-(-start * THUMBNAIL // side), (start + length) * THUMBNAIL // side)
+def without_bars(start: int, length: int, side: int, small_side: int) -> slice:
+    """Returns the rows or columns of a small copy that show nothing of a bar."""
+    return slice(-(-start * small_side // side), (start + length) * small_side // side)
 
 
 def _box_between_bars(bars: Integer[np.ndarray, " 4"], whole: Box) -> Box:
@@ -208,13 +266,18 @@ def _sharp_edge(lit: Float[np.ndarray, " h"]) -> int:
     return edge if is_sharp else 0
 
 
-def _frames_to_keep(thumbnails: list[np.ndarray]) -> Bool[np.ndarray, " t"]:
-    """Returns which frames to keep: those that are not empty, no title card, and in no fade."""
+def _frames_to_keep(thumbnails: UInt8[np.ndarray, "t h w"], black: Float[np.ndarray, " _"]) -> Bool[np.ndarray, " t"]:
+    """Returns which frames to keep: those that are not empty, no title card, and in no fade.
+
+    `black`: the share of pure black pixels in each frame, or nothing.
+    """
     contrast, spread = np.array([(small.std(), np.ptp(small)) for small in thumbnails]).T
     fades_in = _find_fade_ins(contrast, spread)
     fades_out = _find_fade_ins(contrast[::-1], spread[::-1])[::-1]  # played backwards, a fade-out is a fade-in
     kept = (spread > EMPTY) & ~fades_in & ~fades_out
     plain = np.array([max((small <= PURE_BLACK).mean(), (small >= PURE_WHITE).mean()) for small in thumbnails])
+    if len(black):
+        plain = np.maximum(plain, black)
     if kept.any() and np.median(plain[kept]) < CARD / 2:  # otherwise, ordinary frames look like title cards
         kept &= plain < CARD
     return np.asarray(kept)
@@ -263,7 +326,8 @@ def parameters(source: params.VideoFiles | params.Frames) -> SequenceParameters:
         "cut_at_gaps",
         "single_pass",
     }
-    return copy_settings(source, names, omit_defaults=True)
+    of_reading: SequenceParameters = {"transitions": True} if source.reading >= 2 else {}
+    return copy_settings(source, names, omit_defaults=True) | of_reading
 
 
 def apply_trim(footage: Footage, sequence: SourceSequence, trim: Trim | None = None) -> Footage:

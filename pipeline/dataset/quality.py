@@ -8,6 +8,10 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any
 
+import cv2
+import numpy as np
+
+from pipeline.clips import transitions
 from pipeline.conditions.maps import Maps
 from pipeline.dataset import clip_preview
 from pipeline.dataset.quality_metrics import broken_objects, changed_labels
@@ -42,7 +46,16 @@ def run_clip(clips: Path, all_maps: Maps, optical_flow: Path | None, out: Path, 
     preview = clip_preview.write(clips, all_maps, out)
     as_dicts = {name: asdict(finding) for name, finding in findings.items()}
     attributes = {**made_by, "findings": as_dicts, "panels": preview.panels, "flat_maps": preview.flat_maps}
+    attributes["transition"] = _strongest_transition(arrays.reading(clips / "frames.zip"))
     arrays.write(out / "quality.zip", attributes, thumbnails=preview.thumbnails[None])
+
+
+def _strongest_transition(frames: arrays.ArrayFile) -> dict[str, float]:
+    """Returns the `strength` of what looks most like a change of the shot, and its `frame`."""
+    greys = (transitions.shrink(cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY)) for rgb in frames["rgb"])
+    strengths = transitions.strengths(transitions.survival(greys), lenient=True)
+    span, t = np.unravel_index(strengths.argmax(), strengths.shape)
+    return {"strength": round(float(strengths[span, t]), 2), "frame": int(t) - transitions.SPANS[span] // 2}
 
 
 def _compare_neighbours(optical_flow: Path, maps: dict[str, arrays.ArrayFile]) -> dict[str, Finding]:

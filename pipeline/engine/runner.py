@@ -133,13 +133,16 @@ def _compute(planned: StagePlan, missing: list[Job], observer: Observer) -> list
     if stage.takes("work"):
         for job in missing:
             resuming.adopt_checkpoint(keys, planned.inputs[job.name], job.key)
-    jobs = [with_subjobs(job, keys.dataset) if job.key_fields else job for job in missing]
+    jobs = [with_subjobs(job, keys.dataset) for job in missing]
     outcomes, reused = [], len(planned.jobs) - len(jobs)
     with raw_changes.require_unchanged(jobs, keys.dataset, keys.entry.source):
         # extra maps take turns, because their back-ends may need other devices
         for extra_map, map_jobs in groupby(jobs, lambda job: job.arguments.get("name", "")):
             title = f"{target} {extra_map}".strip()
             outcomes += dispatch.compute(title, [*map_jobs], keys.all_params.machine, observer, reused, target.folder)
+    for outcome in outcomes:
+        if outcome.is_bad_footage:  # its other parts would count as unfinished work for ever
+            shutil.rmtree(keys.store.work_path(planned.chosen[outcome.name]), ignore_errors=True)
     return outcomes
 
 

@@ -20,6 +20,7 @@ The parameters of a function say what the stage needs:
     watch                    a folder for progress, such as the curves of a training
     made_by                  the provenance: all that the result depends on, to be saved with it
     for_clips                computes and stores a subjob for each clip, on all workers: see workers/subjobs.py
+    in_parts                 the same for the parts of a long video
     device                   cpu or cuda
     stage, dataset_name      the names of the stage and the data set
     trial                    the log of a trial, in which a training takes only a few steps; only a trial passes it
@@ -174,8 +175,8 @@ STAGES = {
         Stage("pose", "pipeline.extraction.pose:run_clip", per="clip"),
         Stage("edges", "pipeline.extraction.edges:run_clip", per="clip"),
         Stage("extra_maps", "pipeline.extraction.extra_maps:run_clip", per="map"),
-        Stage("quality", "pipeline.dataset.quality:run_clip", per="clip", version=2),
-        Stage("quality_page", "pipeline.report.quality_page:run", per="dataset", version=2, files=PAGE, has_notes=True),
+        Stage("quality", "pipeline.dataset.quality:run_clip", per="clip", version=3),
+        Stage("quality_page", "pipeline.report.quality_page:run", per="dataset", version=3, files=PAGE, has_notes=True),
         Stage("dataset", "pipeline.dataset.dataset:run_split", per="split"),
         Stage(
             "train",

@@ -66,7 +66,7 @@ class Packing(Section):
         return self
 
 
-READING = 1
+READING = 2
 """What `vid2vid new` writes as `source.reading`."""
 ALWAYS_RIGHT = ("accurate_colours", "ignore_flashes", "cut_at_gaps", "caption_tables", "use_numbers")
 """The settings that `reading: 1` turns on."""
@@ -91,7 +91,9 @@ class OwnFiles(Section):
     """The version of the rules by which files are read. `vid2vid new` writes the newest.
     1 = `accurate_colours`, `ignore_flashes`, `cut_at_gaps`, `caption_tables` and `use_numbers` are true unless you set
     them, and footage with the same hash counts once.
-    With `clips.storage: video`, the files say where colour is sampled, and older readers get their colours right."""
+    With `clips.storage: video`, the files say where colour is sampled, and older readers get their colours right.
+    2 = also finds dissolves, wipes, dim cuts and rolling credits, never takes a flash for a cut, and divides a long
+    video among the workers, if its file allows exact jumps."""
     footage: Patterns = []  # noqa: RUF012  # pydantic copies it
     """Patterns of the files in `path` that are footage, such as `'{name}_src.mp4'` or `'{name}/rgb/{frame}.png'`.
     One that begins with `!` leaves files out. Without any, all videos or images are footage."""

@@ -1,5 +1,9 @@
-"""Finds clips that show the footage of another video, also if it was scaled, brightened or encoded again."""
+"""Finds clips that show the footage of another video, also if it was scaled, brightened or encoded again.
 
+Also finds test clips that repeat the training clips of their own video, as in a loop.
+"""
+
+from collections import defaultdict
 from collections.abc import Sequence
 
 import numpy as np
@@ -22,6 +26,9 @@ SEARCHED_FREQUENCIES = 4
 """The search for similar frames uses only this many of the lowest frequencies along each axis."""
 CANDIDATES = 16
 """The search returns at most this many frames for each frame. They are then compared in all frequencies."""
+REPLAY = 0.25
+"""A training frame is a replay of a test frame if their squared distance is below this share of that to any other
+thumbnail of the test clip. From a fixed camera, all frames look alike, but none as much as the same moment."""
 
 
 def find_originals(clips: Sequence[Row], thumbnails: Sequence[UInt8[np.ndarray, "n side side"]]) -> dict[str, Row]:
@@ -53,6 +60,33 @@ def find_originals(clips: Sequence[Row], thumbnails: Sequence[UInt8[np.ndarray, 
         if copy["clip"] not in original_of or original["split"] != copy["split"]:
             original_of[copy["clip"]] = original
     return original_of
+
+
+def find_replays(clips: Sequence[Row], thumbnails: Sequence[UInt8[np.ndarray, "n side side"]]) -> dict[str, Row]:
+    """Finds test clips of which at least half is also in the training clips of the same video.
+
+    Returns one such training clip for each of them, and the test clip for each of these training clips.
+    """
+    by_split: defaultdict[tuple[str, str], list[int]] = defaultdict(list)
+    for number, clip in enumerate(clips):
+        by_split[clip["sequence"], clip["split"]].append(number)
+    replays: dict[str, Row] = {}
+    for (sequence, split), tests in by_split.items():
+        if split != "test" or not (training := by_split.get((sequence, "train"))):
+            continue
+        owners = np.repeat(training, [len(thumbnails[number]) for number in training])
+        seen = _details(np.concatenate([thumbnails[number] for number in training]))[0].reshape(len(owners), -1)
+        for test in tests:
+            details, has_contrast = _details(thumbnails[test])
+            own = details.reshape(len(details), -1)
+            correlations, within = own @ seen.T, own @ own.T
+            np.fill_diagonal(within, -1)
+            best = correlations.max(axis=1)
+            is_replay = has_contrast & (best >= SAME) & (1 - best < REPLAY * (1 - within.max(axis=1)))
+            if is_replay.mean() >= 0.5:
+                originals = [clips[number] for number in owners[correlations.argmax(axis=1)[is_replay]]]
+                replays |= {clip["clip"]: clips[test] for clip in originals} | {clips[test]["clip"]: originals[0]}
+    return replays
 
 
 def _details(thumbnails: UInt8[np.ndarray, "n side side"]) -> tuple[Float32[np.ndarray, "n side side"], np.ndarray]:

@@ -31,6 +31,8 @@ COPY_SCORE = 1.5
 """The least score of a clip that repeats one of its own split."""
 COPY_OF_TEST_SCORE = 3.0
 """The least score of a clip that repeats a test clip, but is in another split."""
+NEARLY_A_TRANSITION = 2.0
+"""A clip with this strength of a transition has the score 1. The stage `clips` usually cuts at 3."""
 PANEL_WIDTH = 220
 """The least width of a wide picture on the page, in pixels."""
 MANY_CLIPS = 1000
@@ -171,7 +173,8 @@ def rank_clips(clips: list[Row], quality: Path, limits: dict[str, float | None])
 
     Each flaw has the columns <key>, <key>_worst, <key>_frame and <key>_what: the fields of `Finding` in
     pipeline/dataset/quality.py. `flat_maps` names the maps that are nearly one level.
-    `copy_of` and `copy_of_split` are the clip of another video that shows the same.
+    `copy_of` and `copy_of_split` are the clip of another video or split that shows the same.
+    `other_shot_at` is the frame of the sequence near which another shot may begin.
     """
     results, with_thumbnails, thumbnails = {}, [], []
     for clip in track(clips, "reading the clips" if len(clips) > MANY_CLIPS else "", len(clips)):
@@ -180,7 +183,9 @@ def rank_clips(clips: list[Row], quality: Path, limits: dict[str, float | None])
         if "thumbnails" in file:  # a project keeps the results of an older release until it is updated
             with_thumbnails.append(clip)
             thumbnails.append(file["thumbnails"][0])
-    originals = lookalikes.find_originals(with_thumbnails, thumbnails)
+    originals = lookalikes.find_replays(with_thumbnails, thumbnails) | lookalikes.find_originals(
+        with_thumbnails, thumbnails
+    )
     rows = [_row(clip, results[clip["clip"]], originals.get(clip["clip"], {}), limits) for clip in clips]
     table = pd.json_normalize(rows, sep="_").rename(columns=lambda name: name.removesuffix("_value"))
     frames = [f"{flaw.key}_frame" for flaw in FLAWS if flaw.key in table]
@@ -198,6 +203,10 @@ def _row(clip: Row, result: dict[str, Any], original: Row, limits: dict[str, flo
     if flat_maps:
         scores.append(FLAT_MAP_SCORE)
     of_maps = max(scores, default=0.0)
+    transition = result.get("transition", {"strength": 0.0})
+    is_doubtful = transition["strength"] > NEARLY_A_TRANSITION
+    if is_doubtful:
+        scores.append(transition["strength"] / NEARLY_A_TRANSITION)
     if original:
         scores.append(COPY_SCORE if original["split"] == clip["split"] else COPY_OF_TEST_SCORE)
     return {
@@ -206,6 +215,7 @@ def _row(clip: Row, result: dict[str, Any], original: Row, limits: dict[str, flo
         "score_of_maps": round(of_maps, 4),
         **findings,
         "flat_maps": ", ".join(flat_maps),
+        "other_shot_at": str(clip["first_frame"] + transition["frame"]) if is_doubtful else "",
         "copy_of": original.get("clip", ""),
         "copy_of_split": original.get("split", ""),
         "panels": result.get("panels", []),
@@ -219,8 +229,10 @@ def _card(row: Row, flaws: list[Flaw], limits: dict[str, float | None]) -> dict[
     if row["flat_maps"]:
         problems["Nearly one level"] = row["flat_maps"]
     if row["copy_of"]:
-        is_leak = row["copy_of_split"] != row["split"]
-        problems["Looks like a test clip" if is_leak else "Looks like another video"] = row["copy_of"]
+        leak = "Repeats a training clip" if row["split"] == "test" else "Looks like a test clip"
+        problems[leak if row["copy_of_split"] != row["split"] else "Looks like another video"] = row["copy_of"]
+    if row["other_shot_at"]:
+        problems["May show two shots"] = f"near frame {row['other_shot_at']}"
     return {
         "name": row["clip"],
         "sequence": row["sequence"],

@@ -4,6 +4,7 @@ import hashlib
 import importlib
 import os
 from collections import Counter
+from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -28,12 +29,13 @@ def find_sequences(source: params.Source, files: list[str]) -> list[SourceSequen
     return sequences
 
 
-def open_sequence(sequence: SourceSequence, root: Path) -> Footage:
-    """Opens a sequence. `root` is the source's path."""
+def open_sequence(sequence: SourceSequence, root: Path, in_parts: Callable[..., list[Path]] | None = None) -> Footage:
+    """Opens a sequence. `root` is the source's path. `in_parts`: see `InParts` in clips/parts.py."""
     if sequence.problem:
         is_incomplete = sequence.kind == "cityscapes"  # in other sources, a wrong setting may be the cause
         raise BadFootage(sequence.problem) if is_incomplete else InputError(sequence.problem)
-    return _source_function(sequence.kind, "open_sequence")(sequence, root)
+    of_videos = {"in_parts": in_parts} if sequence.kind == "videos" else {}
+    return _source_function(sequence.kind, "open_sequence")(sequence, root, **of_videos)
 
 
 def _source_function(kind: str, name: str) -> Any:

@@ -9,7 +9,7 @@ from pathlib import Path, PurePosixPath
 from typing import Any, cast
 
 from pipeline import params, paths
-from pipeline.clips import published_splits, scene_cuts, splits, trimming
+from pipeline.clips import published_splits, scene_cuts, shots, splits, trimming
 from pipeline.clips.given_maps import finding
 from pipeline.clips.sources import (
     Footage,
@@ -148,6 +148,12 @@ def open_sequence(sequence: SourceSequence, root: Path) -> Footage:
         footage = shapes.draw_labels(image_files.open_images(replace(sequence, truth={}), root), sequence, root)
     else:
         footage = _open_with_label_images(sequence, root)
+    if shots.is_asked_for(sequence):
+        search = shots.ShotSearch(
+            lambda _: footage.pictures(), footage.num_frames, sequence.parameters["scene_threshold"]
+        )
+        trim, found = search.run([range(footage.num_frames)])
+        return shots.apply_transitions(trimming.apply_trim(footage, sequence, trim), sequence, found)
     return scene_cuts.with_cuts(trimming.apply_trim(footage, sequence), sequence)
 
 

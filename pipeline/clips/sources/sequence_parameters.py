@@ -49,6 +49,8 @@ class SequenceParameters(TypedDict, total=False):
     """Flag: cut off black bars."""
     skip_fades: bool
     """Flag: leave out empty frames, fades and title cards."""
+    transitions: bool
+    """Flag: shots.py finds cuts, bars and fades, and also dissolves, wipes and credits."""
 
     # Video files: videos and faceforensics. Edits have the first.
     accurate_colours: bool

@@ -70,6 +70,11 @@ class Footage:
     """The part of the raw frames between their bars, if bars were looked for."""
     bars: Bars = ()
     """The bars that were cut off, if results are to get them back."""
+    transitions: Sequence[range] = ()
+    """The frames of the file that are left out because they show two shots."""
+    read_part: Callable[[Sequence[int], tuple[int, int] | None], Iterator[SourceFrame]] | None = None
+    """Reads the frames with these ascending numbers in the file, as `covering` does if it gets a size.
+    Only a video that is divided into parts has it. It can be sent to other processes."""
 
 
 def first_frames(footage: Footage, count: int | None) -> Footage:

@@ -1,8 +1,8 @@
 """A folder of videos; each file is a sequence. No labels."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from fractions import Fraction
 from functools import partial
 from itertools import compress, islice
@@ -13,8 +13,8 @@ from tempfile import TemporaryFile
 import numpy as np
 
 from pipeline import params, paths
-from pipeline.clips import control_videos, raw_files, scene_cuts, splits, trimming
-from pipeline.clips.fit import covering_size
+from pipeline.clips import control_videos, parts, raw_files, scene_cuts, shots, splits, trimming
+from pipeline.clips.fit import covering_size, fit
 from pipeline.clips.previews import Previews
 from pipeline.clips.sources import Footage, SourceFrame, SourceSequence, first_frames, sequence_name
 from pipeline.clips.sources.sequence_parameters import SequenceParameters, TestFrames, copy_settings
@@ -25,6 +25,7 @@ from pipeline.io.images.pixels import Picture
 from pipeline.io.video.files import filter_videos
 from pipeline.older_releases import conversions
 from pipeline.progress import notice, notice_all, track
+from pipeline.vision.boxes import Box
 
 FASTEST = 31
 """Frames per second. Of faster videos, every second or third frame is enough."""
@@ -60,7 +61,7 @@ def find_sequences(source: params.Videos, files: list[str]) -> list[SourceSequen
     ]
 
 
-def open_sequence(sequence: SourceSequence, root: Path) -> Footage:
+def open_sequence(sequence: SourceSequence, root: Path, in_parts: parts.InParts | None = None) -> Footage:
     path, frames_per_second = root / sequence.files[0], sequence.parameters["frames_per_second"]
     properties = video.properties(path, frames_per_second)
     accurate = sequence.parameters.get("accurate_colours", False)
@@ -73,6 +74,8 @@ def open_sequence(sequence: SourceSequence, root: Path) -> Footage:
         pictures_at=partial(video.frames_at, path, frames_per_second, accurate=accurate),
     )
     whole = first_frames(whole, sequence.max_frames)
+    if sequence.parameters.get("transitions"):
+        return _open_with_transitions(whole, sequence, properties, path, in_parts)
     if sequence.parameters.get("single_pass"):
         return _open_in_single_pass(whole, sequence, properties, pictures)
     return scene_cuts.with_cuts(_keep_usable_frames(whole, sequence, properties), sequence)
@@ -85,6 +88,60 @@ def _keep_usable_frames(
     footage = trimming.apply_trim(whole, sequence, trim)
     footage = trimming.drop_gap_frames(footage, sequence, properties.in_gaps)
     return trimming.keep_frame_range(footage, sequence.parameters.get("frame_range"))
+
+
+@dataclass(frozen=True)
+class VideoReader:
+    """Reads some frames of a video, at the frame rate of the data set."""
+
+    path: Path
+    frames_per_second: float | None
+    accurate: bool
+    jumps: bool
+    """Whether it jumps to the frames. Otherwise, it decodes the video from its start."""
+
+    def pictures(self, numbers: Sequence[int], size: tuple[int, int] | None = None) -> Iterator[Picture]:
+        if self.jumps:
+            return video.frames_at(self.path, self.frames_per_second, numbers, accurate=self.accurate, size=size)
+        all_frames = video.frames(self.path, self.frames_per_second, accurate=self.accurate, size=size)
+        return compress(all_frames, np.isin(range(numbers[-1] + 1), numbers))
+
+    def frames(
+        self, box: Box, may_shrink: bool, numbers: Sequence[int], least: tuple[int, int] | None
+    ) -> Iterator[SourceFrame]:
+        """Yields the `box` of these frames. The decoder `may_shrink` them, as long as they cover the size `least`."""
+        if may_shrink and least and (size := covering_size(box, *least))[0] < box.width:
+            return map(SourceFrame, self.pictures(numbers, size))
+        return (fit(SourceFrame(rgb), box, box.width, box.height) for rgb in self.pictures(numbers))
+
+
+def _open_with_transitions(
+    whole: Footage,
+    sequence: SourceSequence,
+    properties: video.VideoProperties,
+    path: Path,
+    in_parts: parts.InParts | None,
+) -> Footage:
+    """Finds bars, fades and transitions in one pass. A long video that allows jumps is divided into parts."""
+    values, all_frames = sequence.parameters, range(whole.num_frames)
+    pieces = parts.divide(all_frames)
+    jumps = len(pieces) > 1 and video.Video(path).allows_exact_jumps()
+    reader = VideoReader(path, values["frames_per_second"], values.get("accurate_colours", False), jumps)
+    if jumps:
+        next(whole.pictures())  # prints the notices about the frame rate
+    trim, found = None, list[range]()
+    if shots.is_asked_for(sequence):
+        search = shots.ShotSearch(replace(reader, accurate=False).pictures, len(all_frames), values["scene_threshold"])
+        trim, found = search.run(pieces if jumps else [all_frames], in_parts)
+        if values.get("single_pass"):  # otherwise, `vid2vid new` has said it
+            trim.say_which_bars_stay(sequence.name)
+    footage = shots.apply_transitions(_keep_usable_frames(whole, sequence, properties, trim), sequence, found)
+    full = Box(0, 0, properties.width, properties.height)
+    box = footage.picture or full
+    # Scaling would blur the bars into the picture.
+    read = partial(reader.frames, box, bool(values.get("single_pass")) and box == full)
+    numbers = footage.numbers or all_frames
+    return replace(footage, covering=lambda *size: read(numbers, size), read_part=read if jumps else None)
 
 
 def _open_in_single_pass(

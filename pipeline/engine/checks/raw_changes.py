@@ -1,6 +1,7 @@
 """Refuses results of raw files that have changed since the last scan, because keys have the hashes of that scan."""
 
 import json
+import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -29,6 +30,7 @@ def require_unchanged(jobs: list[Job], dataset: str, source: params.Source) -> I
         edited = {name for name, file in files.items() if _state(file) != before[name]}
         for job in jobs:
             if not edited.isdisjoint(_raw_files(job)):
+                shutil.rmtree(job.store.work_path(job.key), ignore_errors=True)  # the parts of a long video
                 with suppress(FileNotFoundError):  # it has failed, or has not begun
                     job.store.remove(job.key)
     if edited:

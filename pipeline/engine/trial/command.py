@@ -1,6 +1,7 @@
 """`vid2vid run NAME --trial`: rehearses all stages up to a target, at their true sizes, on a few clips."""
 
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 
 from pipeline import params, paths
@@ -43,9 +44,13 @@ def run(dataset: str, stages: list[str], say: Callable[[str], None] = lambda lin
                 if not is_unused(stage, dataset, trial.all_params):
                     say(f"trying {stage}")
                 results += trial.run(stage)
-                if attempt < len(GROWTH) and _lacks_clips(trial, stage, results[-1], plans):
+                lacks_clips = _lacks_clips(trial, stage, results[-1], plans)
+                if lacks_clips and attempt < len(GROWTH):
                     notice("the sample has too few usable clips: trying a larger one")
                     break
+                if lacks_clips and "left out" in results[-1].problem:
+                    only_sample = "this holds only for the first frames, which a trial takes: the run may succeed"
+                    results[-1] = replace(results[-1], problem=f"{results[-1].problem}; {only_sample}")
             else:
                 return trial.write_page(results, f"a run up to {', '.join(stages)}")
     raise AssertionError("the last attempt does not end early")

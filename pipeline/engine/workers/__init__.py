@@ -4,5 +4,5 @@ dispatch.py         sends them to pool.py (this machine) or cluster.py (Dask), a
 worker_process.py   a process that computes one job after the other, and is watched
 worker.py           calls the function of the stage, and stores its result
 multi_gpu.py        wraps a training in torchrun
-subjobs.py          splits a job for the whole data set into one for each clip
+subjobs.py          splits a job into one for each clip, or for each part of a long video
 """

@@ -72,7 +72,7 @@ def compute_all(
         for future in _as_completed(list(job_of), is_cancelled):
             try:
                 outcome = future.result()
-                if outcome.state != "failed":
+                if outcome.state in ("computed", "reused"):
                     job_of[future].store.wait_for(job_of[future].key)
                 yield outcome
             except distributed.KilledWorker:

@@ -3,8 +3,9 @@
 import os
 import re
 import time
-from collections.abc import Generator
+from collections.abc import Generator, Iterator
 from contextlib import closing
+from dataclasses import replace
 from pathlib import Path
 
 from pipeline import params, paths, progress
@@ -39,29 +40,50 @@ def compute(
 
     `reused`: the number of further jobs, for the progress bar. `out`: where the results will be linked to.
     """
-    while True:
-        try:
-            return _compute(title, jobs, machine, observer, reused, out)
-        except SubjobsMissing as missing:
-            outcomes = _compute(missing.title, missing.subjobs, machine, observer, 0, None)
-            if failed := [outcome for outcome in outcomes if outcome.state == "failed"]:
-                return [Outcome(jobs[0].name, "failed", "\n".join(map(str, failed)))]
+    if jobs:
+        observer.planned(jobs)
+    ended: dict[str, Outcome] = {}
+    while remaining := [job for job in jobs if job.name not in ended]:
+        outcomes = _compute(title, remaining, machine, observer, reused, out)
+        waiting = {outcome.name: outcome.subjobs for outcome in outcomes if outcome.subjobs}
+        ended |= {outcome.name: outcome for outcome in outcomes if not outcome.subjobs}
+        for failure in _compute_subjobs(waiting, machine, observer):
+            observer.ended(failure)
+            ended[failure.name] = failure
+    return [ended[name] for name in sorted(ended)]
+
+
+def _compute_subjobs(
+    waiting: dict[str, SubjobsMissing], machine: params.Machine, observer: Observer
+) -> Iterator[Outcome]:
+    """Computes the subjobs of all jobs that wait. Yields an outcome for each of these jobs that has failed by them."""
+    subjobs = [subjob for missing in waiting.values() for subjob in missing.subjobs]
+    if not subjobs:
+        return
+    observer.planned(subjobs)
+    title = ", ".join(dict.fromkeys(missing.title for missing in waiting.values()))
+    outcomes = {outcome.name: outcome for outcome in _compute(title, subjobs, machine, observer, 0, None)}
+    for name, missing in waiting.items():
+        failed = [outcomes[subjob.name] for subjob in missing.subjobs if outcomes[subjob.name].state == "failed"]
+        if bad := [outcome for outcome in failed if outcome.is_bad_footage]:
+            yield replace(bad[0], name=name)
+        elif failed:
+            yield Outcome(name, "failed", "\n".join(map(str, failed)))
 
 
 def _compute(
     title: str, jobs: list[Job], machine: params.Machine, observer: Observer, reused: int, out: Path | None
 ) -> list[Outcome]:
-    if not jobs:
-        return []
-    observer.planned(jobs)
     forecast = DiskForecast(title, jobs, out) if out and jobs[0].stage.clip_by_clip else None
     tracebacks = paths.RUNS / f"{time.strftime('%Y%m%d-%H%M%S')}-{re.sub('[@ ]', '-', title)}-{os.getpid()}"
     outcomes = []
     num_failed = num_bad = 0
     with closing(start(jobs, machine, observer)) as running, progress.Bar(title, len(jobs)) as bar:
         for outcome in running:
-            observer.ended(outcome)
             outcomes.append(outcome)
+            if outcome.subjobs:
+                continue
+            observer.ended(outcome)
             if outcome.trace:
                 _write_traceback(tracebacks, outcome)
             num_bad += outcome.is_bad_footage
@@ -70,7 +92,7 @@ def _compute(
             bar.advance(f"{note}, {num_bad} unusable" if num_bad else note)
             if forecast:
                 forecast.add(outcome.name)
-    return sorted(outcomes, key=lambda outcome: outcome.name)
+    return outcomes
 
 
 def start(jobs: list[Job], machine: params.Machine, observer: Observer) -> Generator[Outcome, None, None]:

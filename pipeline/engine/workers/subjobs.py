@@ -1,12 +1,14 @@
-"""Splits a stage for the whole data set, such as `evaluate`, into a subjob for each clip.
+"""Splits a job into subjobs. It stops where it needs their results, and is started again when they are stored.
 
-The key of a subjob is that of the stage without the other clips. So one more test clip computes one more subjob.
-Their results are kept only in the store.
+A stage for the whole data set, such as `evaluate`, has a subjob for each clip. Its key is that of the stage without
+the other clips. So one more test clip computes one more subjob. Their results are kept only in the store.
+
+A long video has a subjob for each part. Their results are in the job's folder `work`, and are removed with it.
 """
 
 import json
 import pickle
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -20,6 +22,7 @@ from pipeline.errors import InputError
 from pipeline.hashing import key_of
 from pipeline.io import manifest
 from pipeline.io.manifest import Row
+from pipeline.io.store import Store
 from pipeline.runtime import determinism
 
 FILE = "part.json"
@@ -28,7 +31,14 @@ FEW_PIXELS = 50_000_000
 
 
 def with_subjobs(job: Job, dataset: str) -> Job:
-    """Adds the argument `for_clips`: see ForClips in pipeline/evaluation/scoring.py."""
+    """Adds the argument `for_clips` or `in_parts`, if the job takes it.
+
+    See ForClips in pipeline/evaluation/scoring.py, and InParts in pipeline/clips/parts.py.
+    """
+    if job.called.takes("in_parts"):
+        return replace(job, arguments={**job.arguments, "in_parts": partial(_in_parts, job)})
+    if not job.key_fields:
+        return job
     planned = job.store.root / "planned" / f"{job.stage.name}@{dataset}.parts"
     return replace(job, arguments={**job.arguments, "for_clips": partial(_for_clips, job, planned, [])})
 
@@ -71,3 +81,31 @@ def _make_subjob(job: Job, title: str, clip: str, call: Callable[[], Any]) -> Jo
 def write(call: bytes, device: str, out: Path) -> None:
     """Runs the pickled call and saves its result. `device` only tells the engine that it may use a GPU."""
     (out / FILE).write_text(json.dumps(pickle.loads(call)()))
+
+
+def _in_parts(job: Job, title: str, calls: Sequence[Callable[[Path], None]]) -> list[Path]:
+    """Returns the folder that each call has written. Raises SubjobsMissing until the workers have computed all."""
+    store = Store(job.store.work(job.key))
+    stage = replace(job.stage, function=f"{__name__}:write_part")
+    keys = [key_of({"job": job.key, "part": [title, number, len(calls)]}) for number in range(len(calls))]
+    missing = [
+        replace(
+            job,
+            stage=stage,
+            called=stage,
+            name=f"{job.name} ({title}, part {number} of {len(calls)})",
+            key=key,
+            store=store,
+            arguments={"call": pickle.dumps(call), "root": job.arguments["root"]},
+        )
+        for number, (key, call) in enumerate(zip(keys, calls, strict=True), start=1)
+        if not store.has(key)
+    ]
+    if missing:
+        raise worker.SubjobsMissing(title, missing)
+    return list(map(store.path, keys))
+
+
+def write_part(call: bytes, root: Path, out: Path) -> None:
+    """Runs the pickled call. `root` only tells the engine that it reads the raw files."""
+    pickle.loads(call)(out)

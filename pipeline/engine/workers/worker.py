@@ -33,13 +33,14 @@ class Outcome:
     name: str
     """The name of the job."""
     state: str
-    """computed, reused or failed"""
+    """computed, reused, failed, or waits: for its `subjobs`"""
     problem: str = ""
     """The error message."""
     trace: str = ""
     """The traceback. Empty for errors in the input."""
     is_bad_footage: bool = False
     cost: Cost = field(default=Cost(), compare=False)
+    subjobs: SubjobsMissing | None = None
 
     def __str__(self) -> str:
         """Returns the problem, after the name of the clip if the job is for one."""
@@ -49,7 +50,7 @@ class Outcome:
 
 
 def compute(job: Job) -> Outcome:
-    """Computes a job and saves the result in the store. Errors are returned, and only SubjobsMissing is raised."""
+    """Computes a job and saves the result in the store. Errors are returned, not raised."""
     has_checkpoints = job.stage.takes("work")  # two processes must not write the same ones
     start = time.perf_counter()
     try:
@@ -58,8 +59,8 @@ def compute(job: Job) -> Outcome:
                 return Outcome(job.name, "reused")
             with job.store.writing(job.key, job.stage.files) as out:
                 call(job, out)
-    except SubjobsMissing:
-        raise
+    except SubjobsMissing as missing:
+        return Outcome(job.name, "waits", subjobs=missing.with_traceback(None))
     except Exception as error:
         return failure(job, error)
     return Outcome(job.name, "computed", cost=cost_since(start))

@@ -17,6 +17,9 @@ from pipeline.progress import notice, with_heartbeats
 
 ALPHA_DECODERS = {"vp8": "libvpx", "vp9": "libvpx-vp9"}
 """Codec -> decoder that reads its alpha channel. FFmpeg's own one leaves it out."""
+MANY_FRAMES = 1000
+
+_last_long_file: dict[tuple[Path, int, int], timestamps.Times] = {}
 
 
 @contextmanager
@@ -107,5 +110,12 @@ def first_frame(path: Path, decoded: Iterator[Any]) -> Any:
 
 
 def read_times(path: Path) -> timestamps.Times:
+    """Returns when the frames are shown. That reads the whole file, so those of the last long one are kept."""
     with open_video(path) as (container, stream):
-        return timestamps.read(path, container, stream, decode)
+        state = path.stat()
+        file = path.resolve(), state.st_size, state.st_mtime_ns
+        times = _last_long_file.get(file) or timestamps.read(path, container, stream, decode)
+    if len(times.seconds) > MANY_FRAMES:
+        _last_long_file.clear()
+        _last_long_file[file] = times
+    return times

@@ -30,6 +30,12 @@ They need the keyframe before that one."""
 SHORTEST_JUMP = 40
 """In frames. Shorter gaps are decoded, because a jump has to begin at a keyframe."""
 
+LONGEST_GROUP = 1000
+"""If keyframes are more frames apart than this, a jump takes nearly as long as decoding from the start."""
+
+SAME_TIME = 1e-6
+"""Times that differ by at most this many seconds are those of the same frame."""
+
 MOST_PAUSED = 3
 """The number of decoders that wait for the next piece of a video that allows no jumps."""
 
@@ -48,15 +54,21 @@ def frames(
 
 
 def frames_at(
-    path: Path, frames_per_second: float | None, numbers: Sequence[int], *, accurate: bool = True
+    path: Path,
+    frames_per_second: float | None,
+    numbers: Sequence[int],
+    *,
+    accurate: bool = True,
+    size: tuple[int, int] | None = None,
 ) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
     """Yields those of `frames` that have these ascending numbers. Jumps over long gaps."""
     in_file = numbers_in_file(path, frames_per_second)[list(numbers)]
     whole = Video(path, accurate=accurate)
     for group in filter(len, np.split(in_file, np.flatnonzero(np.diff(in_file) > SHORTEST_JUMP) + 1)):
-        read = whole.read(range(group[0], group[-1] + 1))
-        for rgb, count in zip(read, np.bincount(group - group[0]), strict=True):
-            yield from repeat(rgb, count)
+        decoded = whole.decode(range(group[0], group[-1] + 1))
+        for frame, count in zip(decoded, np.bincount(group - group[0]), strict=True):
+            if count:
+                yield from repeat(whole.display.rgb(frame, accurate=accurate, size=size), count)
 
 
 def numbers_in_file(path: Path, frames_per_second: float | None) -> np.ndarray:
@@ -86,6 +98,7 @@ class Video:
         self.size = self.width, self.height
         self.bits: int = first.format.components[0].bits
         self._can_seek = not first.interlaced_frame
+        self._has_near_keyframes = 0 < times.longest_group <= LONGEST_GROUP
         self.frames_per_second = selected.rate
         """The usual rate, if it varies."""
         self.seconds = times.seconds[len(times.seconds) - len(selected.copies) :]
@@ -106,20 +119,36 @@ class Video:
 
         Jumps to the first one if the file allows that, and otherwise decodes all before it.
         """
+        return map(self._rgb, self.decode(frames))
+
+    def decode(self, frames: range) -> Iterator[Any]:
+        """Does the same as `read`, but yields the frames of PyAV."""
         if frames and frames.start and self._can_seek:
             with decoding.open_video(self.path) as (container, stream):
-                wanted = self.seconds[frames.start]
-                earlier = self.seconds[max(frames.start - REORDERED, 0)]
-                decoded = _seek(container, stream, wanted, jump=wanted)
-                if decoded is None:
-                    decoded = _seek(container, stream, wanted, jump=earlier)
-                if decoded is not None:
+                if decoded := self._jump(container, stream, frames.start):
                     first, others = next(decoded), islice(decoded, len(frames) - 1)
-                    yield from map(self._rgb, _check_frames(self.path, first, others, len(frames), frames.start))
-                    return
-        yield from self._read_without_seeking(frames)
+                    for frame in _check_frames(self.path, first, others, len(frames), frames.start):
+                        if frame.interlaced_frame:  # it needs the frames around it
+                            break
+                        yield frame
+                        frames = frames[1:]
+                    else:
+                        return
+        yield from self._decode_without_seeking(frames)
 
-    def _read_without_seeking(self, frames: range) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
+    def allows_exact_jumps(self) -> bool:
+        """Returns whether `read` can jump to any frame, and needs to decode only a few others for it."""
+        if not (self._can_seek and self._has_near_keyframes and all(np.diff(self.seconds) > SAME_TIME)):
+            return False
+        with decoding.open_video(self.path) as (container, stream):
+            jumps = (self._jump(container, stream, (len(self) - 1) * quarter // 4) for quarter in range(1, 5))
+            return all(decoded and not next(decoded).interlaced_frame for decoded in jumps)
+
+    def _jump(self, container: Any, stream: Any, t: int) -> Iterator[Any] | None:
+        wanted, earlier = self.seconds[t], self.seconds[max(t - REORDERED, 0)]
+        return _seek(container, stream, wanted, jump=wanted) or _seek(container, stream, wanted, jump=earlier)
+
+    def _decode_without_seeking(self, frames: range) -> Iterator[Any]:
         """Goes on where an earlier call has stopped, so that reading piece by piece decodes each frame once.
 
         Threads may share a video.
@@ -130,12 +159,11 @@ class Video:
             position, decoded = 0, self.decoded()
         wanted = islice(decoded, frames.start - position, frames.stop - position)
         for t, frame in enumerate(wanted, start=frames.start + 1):
-            rgb = self._rgb(frame)
             if t == frames.stop < len(self):  # callers need not ask for more after the last frame
                 self._paused[t] = decoded
                 for oldest in [*self._paused][:-MOST_PAUSED]:
                     self._paused.pop(oldest, None)
-            yield rgb
+            yield frame
 
     def decoded(self) -> Iterator[Any]:
         """Yields the frames of PyAV, before they are converted to RGB."""
@@ -184,12 +212,12 @@ def _seek(container: Any, stream: Any, seconds: float, jump: float) -> Iterator[
         if keyframe is None or keyframe.pict_type in (PictureType.P, PictureType.B):
             return None
         later = dropwhile(
-            lambda frame: frame.time is not None and frame.time < seconds - 1e-6, chain([keyframe], decoded)
+            lambda frame: frame.time is not None and frame.time < seconds - SAME_TIME, chain([keyframe], decoded)
         )
         first = next(later, None)
     except av.InvalidDataError:
         return None
-    if first is None or first.time is None or first.time > seconds + 1e-6:
+    if first is None or first.time is None or first.time > seconds + SAME_TIME:
         return None
     return chain([first], later)
 

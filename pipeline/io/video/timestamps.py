@@ -35,6 +35,8 @@ class Times:
     """In frames per second: the average, and a guess of the usual one. May be empty."""
     ends_early: bool = False
     """Whether the recording was cut off within a frame. The last frames are then left out."""
+    longest_group: int = 0
+    """The most frames from one keyframe to the next. 0 = the times are not those of the file's index."""
 
 
 _counted: dict[tuple[Path, int, int], Times] = {}
@@ -89,7 +91,9 @@ def _times_of_packets(path: Path, container: Any, stream: Any) -> Times:
     if len(known) < len(times):
         return Times([t / rate for t in range(len(times))], 0, rates)
     before_keyframe = 0 if keyframe is None else sum(time < keyframe for time in known)
-    return Times(sorted(time * unit for time in known), before_keyframe, rates)
+    keyframes = [number for number, packet in enumerate(packets) if packet.is_keyframe]
+    longest_group = max(stop - start for start, stop in pairwise([0, *keyframes, len(packets)]))
+    return Times(sorted(time * unit for time in known), before_keyframe, rates, longest_group=longest_group)
 
 
 def _read_packets(container: Any, stream: Any) -> list[_Packet]:

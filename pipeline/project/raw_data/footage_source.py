@@ -83,7 +83,7 @@ def _find_trim(sequence: SourceSequence, root: Path, progress_title: str) -> tri
     Prints notices about bars that stay, and about pictures that look like labels.
     """
     footage = open_sequence(sequence, root)
-    trim = trimming.find(track(footage.pictures(), progress_title, footage.num_frames))
+    trim = trimming.find(track(footage.pictures(), progress_title, footage.num_frames), finds_credits=True)
     trim.say_which_bars_stay(sequence.name)
     from_first_kept = islice(footage.pictures(), int(trim.kept.argmax()), None)
     if _looks_like_labels(next(trimming.crop_frames(from_first_kept, trim.picture))):

@@ -94,7 +94,7 @@ def run(tmp_path, monkeypatch) -> Callable[..., None]:
 
     def run_clips(p: params.Clips, crop: Callable[[range], list[Box]] | None = None) -> None:
         footage = Footage(iter([SourceFrame(rgb)] * 6), 6, "15/1", crop=crop)
-        monkeypatch.setattr("pipeline.clips.clips.open_sequence", lambda sequence, root: footage)
+        monkeypatch.setattr("pipeline.clips.clips.open_sequence", lambda *_: footage)
         run_sequence(SourceSequence("a", "videos", (), {"test_frames": 0}), tmp_path, tmp_path, p, {})
 
     return run_clips

@@ -1,7 +1,23 @@
+import cv2
 import numpy as np
 import pytest
 
-from pipeline.clips import scene_cuts
+from pipeline.clips import scene_cuts, transitions
+
+
+def find_transitions(frames, threshold=3.0) -> list[range]:
+    return transitions.find([transitions.shrink(cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY)) for rgb in frames], threshold)
+
+
+def hard_cuts(frames, threshold) -> tuple[int, ...]:
+    found = find_transitions(frames, threshold)
+    assert not any(found), "a hard cut loses no frame"
+    return tuple(one.start for one in found)
+
+
+@pytest.fixture(params=[scene_cuts.find_cuts, hard_cuts], ids=["reading 1", "reading 2"])
+def find_cuts(request):
+    return request.param
 
 
 def scene(seed: int, num_frames: int, speed: int) -> list[np.ndarray]:
@@ -13,17 +29,17 @@ def scene(seed: int, num_frames: int, speed: int) -> list[np.ndarray]:
 
 @pytest.mark.parametrize("speed", [0, 3])
 @pytest.mark.parametrize("cut", [1, 30, 59])
-def test_cut_is_found(speed, cut):
-    assert scene_cuts.find_cuts([*scene(1, cut, speed), *scene(2, 60 - cut, speed)], 3.0) == (cut,)
+def test_cut_is_found(find_cuts, speed, cut):
+    assert find_cuts([*scene(1, cut, speed), *scene(2, 60 - cut, speed)], 3.0) == (cut,)
 
 
 @pytest.mark.parametrize("speed", [0, 6, 40])
-def test_moving_camera_is_not_a_cut(speed):
-    assert scene_cuts.find_cuts(scene(2, 30, speed), 3.0) == ()
+def test_moving_camera_is_not_a_cut(find_cuts, speed):
+    assert find_cuts(scene(2, 30, speed), 3.0) == ()
 
 
-def test_two_cuts_close_together():
-    assert scene_cuts.find_cuts([*scene(1, 20, 1), *scene(2, 5, 1), *scene(3, 20, 1)], 3.0) == (20, 25)
+def test_two_cuts_close_together(find_cuts):
+    assert find_cuts([*scene(1, 20, 1), *scene(2, 5, 1), *scene(3, 20, 1)], 3.0) == (20, 25)
 
 
 def test_higher_threshold_finds_fewer_cuts():
@@ -45,34 +61,38 @@ def held(frames: list[np.ndarray], times: int) -> list[np.ndarray]:
 @pytest.mark.parametrize(
     "levels", [{9: 90}, {9: -120, 10: -120}, {9: 255, 10: 255, 11: 255}, {9: 180, 10: 120, 11: 60}]
 )
-def test_a_flash_is_not_a_cut(levels):
+def test_a_flash_is_not_a_cut(find_cuts, levels):
     frames = flashed(scene(2, 20, 0), levels)
-    assert scene_cuts.find_cuts(frames, 3.0) == () and 9 in scene_cuts.find_cuts(frames, 2.0, ignore_flashes=False)
+    assert find_cuts(frames, 3.0) == () and 9 in scene_cuts.find_cuts(frames, 2.0, ignore_flashes=False)
 
 
-def test_a_flash_in_a_dark_room_is_not_a_cut():
-    assert scene_cuts.find_cuts([rgb if t == 9 else rgb // 8 for t, rgb in enumerate(scene(2, 20, 1))], 3.0) == ()
+def test_a_flash_in_a_dark_room_is_not_a_cut(find_cuts):
+    assert find_cuts([rgb if t == 9 else rgb // 8 for t, rgb in enumerate(scene(2, 20, 1))], 3.0) == ()
 
 
 @pytest.mark.parametrize("levels", [{8: 120}, {9: 255}, {10: -40}, {11: 255}])
 def test_a_cut_beside_a_flash_is_found(levels):
-    (cut,) = scene_cuts.find_cuts(flashed([*scene(2, 10, 1), *scene(1, 10, 1)], levels), 3.0)
-    assert cut == 10
+    frames = flashed([*scene(2, 10, 1), *scene(1, 10, 1)], levels)
+    assert scene_cuts.find_cuts(frames, 3.0) == (10,)
+    (found,) = find_transitions(frames)
+    assert found.start <= 10 <= found.stop
 
 
 @pytest.mark.parametrize("times", [2, 3, 4])
-def test_held_animation_has_only_its_real_cut(times):
-    assert scene_cuts.find_cuts(held([*scene(2, 6, 4), *scene(4, 6, 4)], times), 3.0) == (6 * times,)
+def test_held_animation_has_only_its_real_cut(find_cuts, times):
+    assert find_cuts(held([*scene(2, 6, 4), *scene(4, 6, 4)], times), 3.0) == (6 * times,)
 
 
 @pytest.mark.parametrize("length", [1, 2, 3])
 def test_a_short_insert_has_two_cuts(length):
     shot = scene(1, 20, 1)
-    assert scene_cuts.find_cuts([*shot[:9], *scene(2, length, 1), *shot[9 + length :]], 3.0) == (9, 9 + length)
+    frames = [*shot[:9], *scene(2, length, 1), *shot[9 + length :]]
+    assert scene_cuts.find_cuts(frames, 3.0) == (9, 9 + length)
+    assert find_transitions(frames) == [range(9, 9 + length)]
 
 
-def test_a_slide_show_has_a_cut_at_each_picture():
-    assert scene_cuts.find_cuts(held([scene(seed, 1, 0)[0] for seed in range(5)], 5), 3.0) == (5, 10, 15, 20)
+def test_a_slide_show_has_a_cut_at_each_picture(find_cuts):
+    assert find_cuts(held([scene(seed, 1, 0)[0] for seed in range(5)], 5), 3.0) == (5, 10, 15, 20)
 
 
 def test_a_jump_in_the_same_place_is_a_cut():
@@ -81,3 +101,29 @@ def test_a_jump_in_the_same_place_is_a_cut():
 
 def test_shots_lie_between_cuts():
     assert scene_cuts.shot_ranges((3, 5), 9) == [range(3), range(3, 5), range(5, 9)]
+
+
+def joined(kind: str, length: int, speed: int) -> list[np.ndarray]:
+    """Returns two shots. The frames from 40 to `40 + length - 1` show both."""
+    pictures = (np.random.default_rng(seed).integers(0, 256, (30, 125, 3), np.uint8) for seed in (2, 4))
+    textures = [cv2.resize(picture, (300, 72), interpolation=cv2.INTER_CUBIC) for picture in pictures]
+    first, second = ([picture[:, speed * t : speed * t + 128] for t in range(80 + length)] for picture in textures)
+    shares = np.interp(range(80 + length), [39, 40 + length], [0, 1])
+    if kind == "wipe":
+        shares = [(np.arange(128) < 128 * share)[:, None] for share in shares]
+    return [(a * (1 - share) + b * share).astype(np.uint8) for a, b, share in zip(first, second, shares, strict=True)]
+
+
+@pytest.mark.parametrize(
+    ("kind", "length", "speed"),
+    [("dissolve", 1, 1), ("dissolve", 8, 0), ("dissolve", 8, 1), ("dissolve", 24, 0), ("wipe", 12, 0), ("wipe", 12, 1)],
+)
+def test_the_frames_of_a_transition_are_found_with_few_others(kind, length, speed):
+    (found,) = find_transitions(joined(kind, length, speed))
+    assert found.start <= 40 and found.stop >= 40 + length and len(found) <= length + 28
+
+
+def test_a_cut_in_dim_grey_footage_is_found():
+    dim = [np.repeat(rgb[..., :1] // 8 + 20, 3, axis=2) for rgb in joined("dissolve", 0, 1)]
+    assert hard_cuts(dim, 3.0) == (40,)
+    assert scene_cuts.find_cuts(dim, 3.0) == ()

@@ -96,6 +96,15 @@ def test_copies_are_found_although_they_are_changed_and_the_test_clip_stays():
     }
 
 
+def test_a_loop_is_found_but_not_the_still_background_of_a_fixed_camera():
+    chance = np.random.default_rng(0)
+    frames = chance.integers(40, 200, (24, 24)) + chance.normal(0, 4, (4, 8, 24, 24))
+    clips = [{"clip": str(n), "sequence": "a", "split": "test" if n == 3 else "train"} for n in range(4)]
+    assert lookalikes.find_replays(clips, list(frames.astype(np.uint8))) == {}
+    frames[3] = frames[1] + chance.normal(0, 1, frames[1].shape)
+    assert lookalikes.find_replays(clips, list(frames.astype(np.uint8))) == {"1": clips[3], "3": clips[1]}
+
+
 def run(capsys, *arguments):
     """Returns what `vid2vid run x` prints."""
     main(["run", "x", *arguments])

@@ -142,6 +142,12 @@ def test_a_video_that_begins_with_black_frames_gets_a_larger_sample(project, cap
     assert "trying a larger one" in capsys.readouterr().err
 
 
+def test_a_sample_without_any_clip_does_not_condemn_the_run(project):
+    add_video([frame(0)] * 400 + street(40), clips={"max_repeated": 0.6})
+    (failure,) = command.run("x", ["clips"]).failures
+    assert "every clip is left out" in failure and "the run may succeed" in failure
+
+
 @pytest.mark.slow
 def test_settings_for_the_whole_data_set_do_not_refuse_the_sample(project):
     validation = {"every": 50, "clips": 3, "frames": 4, "take": "best", "measure": "reconstruction"}
