@@ -103,8 +103,7 @@ test: install  ## run all checks and the fast tests
 	@$(MAKE) --no-print-directory -j 2 check test-fast  # mypy uses only one core
 	@python -m pipeline.fingerprint --remind
 
-# Large pages make the memory of new processes and tensors cheaper.
-PYTEST := OMP_NUM_THREADS=1 OMP_WAIT_POLICY=PASSIVE GLIBC_TUNABLES=glibc.malloc.hugetlb=1 python -m pytest -q
+PYTEST := OMP_NUM_THREADS=1 OMP_WAIT_POLICY=PASSIVE python -m pytest -q
 SLOW := --durations 10 -n 2 --no-loadscope-reorder --max-worker-restart 0
 
 test-fast: install  ## run only the fast tests
