@@ -49,7 +49,7 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
 
 
 class ByGroup(LoadScopeScheduling):
-    """Gives all tests of a file to one worker, because they share fixtures. So it does with those of a group."""
+    """Keeps the tests of each file, or of each of the GROUPS, on one worker, because they share fixtures."""
 
     def _split_scope(self, nodeid: str) -> str:
         return next((group for group in GROUPS if re.search(group, nodeid)), nodeid.partition("::")[0])

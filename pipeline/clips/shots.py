@@ -33,7 +33,7 @@ class ShotSearch:
     read: ReadPictures
     num_frames: int
     threshold: float | None
-    """None = there are no transitions."""
+    """None = transitions are not looked for."""
 
     def run(self, pieces: list[range], in_parts: parts.InParts | None = None) -> tuple[Trim, list[range]]:
         """Returns the bars and fades, and the transitions. `pieces` are the parts of the sequence."""
@@ -140,7 +140,7 @@ def apply_transitions(footage: Footage, sequence: SourceSequence, found: Sequenc
     if not gradual or not kept.any():
         return footage
     notice(
-        f"{sequence.name}: {with_unit(int((~kept).sum()), 'frame')} in {with_unit(len(gradual), 'transition')} "
-        "between shots are left out; source.scene_threshold: null keeps them"
+        f"{sequence.name}: leaving out {with_unit(len(gradual), 'transition')} between shots "
+        f"({with_unit(int((~kept).sum()), 'frame')}); source.scene_threshold: null turns the search off"
     )
     return replace(trimming.keep_frames(footage, kept), transitions=gradual)

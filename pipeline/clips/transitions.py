@@ -36,11 +36,12 @@ USUAL_LOSS = 0.05
 CLEAR_DIFFERENCE = 15
 """A pixel that differs this much between two shots, in grey levels, shows well how far they are mixed."""
 LEAST_RISE = 0.55
+"""A transition causes at least this share of the change in the frames around it.
+An object that passes before the camera also breaks the optical flow, but causes less."""
 LONGEST_RISE = 0.9
-"""A transition makes LEAST_RISE of the change in the frames around it, within this share of them.
-Something that passes before the camera also ruins the flow, but changes the picture less, or all the time."""
+"""A change that lasts for more than this share of these frames is taken for motion."""
 STEADY = 0.3
-"""A moving camera changes the picture all the time, too. There, this much detail must survive on both sides."""
+"""A pan can hide the rise. A transition then still counts if this share of the detail survives before and after it."""
 SAFETY = 0.7
 """The faint ends of a transition are hard to see. So this share of the span is added on each side."""
 IS_BACK = 0.4
@@ -63,7 +64,7 @@ def find(greys: Sequence[Grey], threshold: float) -> list[range]:
     found = _inserts(greys, survived[0], threshold)
     for span, of_span, strength in zip(SPANS, survived, strengths(survived), strict=True):
         for ends in consecutive_ranges(np.flatnonzero(strength >= threshold).tolist()):
-            # All spans that end at these frames have crossed it, so it lies in what they have in common.
+            # Each span that ends at one of these frames contains the transition, so it lies where they overlap.
             before, after = sorted((ends[-1] - span, ends[0]))
             if before == after or any(one.start <= ends[-1] and one.stop > ends[0] - span for one in found):
                 continue
@@ -114,7 +115,7 @@ def strengths(survived: Float[np.ndarray, "span t"], *, lenient: bool = False) -
     for span, row, of_half in zip(SPANS[1:], survived[1:], survived, strict=False):
         padded = np.pad(row, span, constant_values=np.nan)
         around = np.fmax(padded[: len(row)], padded[2 * span :])
-        if lenient:  # as if both halves of the span were like the best half
+        if lenient:  # without a neighbouring span, estimate it from the best span of half the length
             around[np.isnan(around)] = np.nan_to_num(of_half).max() ** 2
         rows.append(np.nan_to_num(around / np.maximum(row, GONE / 3)) * (lenient | (row < GONE)))
     return np.array(rows)

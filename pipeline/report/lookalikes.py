@@ -27,8 +27,8 @@ SEARCHED_FREQUENCIES = 4
 CANDIDATES = 16
 """The search returns at most this many frames for each frame. They are then compared in all frequencies."""
 REPLAY = 0.25
-"""A training frame is a replay of a test frame if their squared distance is below this share of that to any other
-thumbnail of the test clip. From a fixed camera, all frames look alike, but none as much as the same moment."""
+"""From a fixed camera, all frames look alike. So a training frame only repeats a test frame if it is much nearer
+to it than the other frames of the test clip are. This is the largest ratio of their squared distances."""
 
 
 def find_originals(clips: Sequence[Row], thumbnails: Sequence[UInt8[np.ndarray, "n side side"]]) -> dict[str, Row]:

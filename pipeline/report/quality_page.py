@@ -32,7 +32,7 @@ COPY_SCORE = 1.5
 COPY_OF_TEST_SCORE = 3.0
 """The least score of a clip that repeats a test clip, but is in another split."""
 NEARLY_A_TRANSITION = 2.0
-"""A clip with this strength of a transition has the score 1. The stage `clips` usually cuts at 3."""
+"""A clip is doubtful if one of its `transitions.strengths` is above this. The stage `clips` usually cuts at 3."""
 PANEL_WIDTH = 220
 """The least width of a wide picture on the page, in pixels."""
 MANY_CLIPS = 1000

@@ -33,7 +33,7 @@ class Outcome:
     name: str
     """The name of the job."""
     state: str
-    """computed, reused, failed, or waits: for its `subjobs`"""
+    """computed, reused, failed or waits. A job that waits needs its `subjobs` first."""
     problem: str = ""
     """The error message."""
     trace: str = ""

@@ -18,6 +18,7 @@ from pipeline.progress import notice, with_heartbeats
 ALPHA_DECODERS = {"vp8": "libvpx", "vp9": "libvpx-vp9"}
 """Codec -> decoder that reads its alpha channel. FFmpeg's own one leaves it out."""
 MANY_FRAMES = 1000
+"""Only the times of a longer video are cached."""
 
 _last_long_file: dict[tuple[Path, int, int], timestamps.Times] = {}
 
@@ -110,7 +111,7 @@ def first_frame(path: Path, decoded: Iterator[Any]) -> Any:
 
 
 def read_times(path: Path) -> timestamps.Times:
-    """Returns when the frames are shown. That reads the whole file, so those of the last long one are kept."""
+    """Returns when the frames are shown. This reads the whole file, so the last long video is cached."""
     with open_video(path) as (container, stream):
         state = path.stat()
         file = path.resolve(), state.st_size, state.st_mtime_ns
