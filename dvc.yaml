@@ -288,6 +288,32 @@ stages:
         - extra_maps
       outs:
       - data/${key}/extra_maps
+  captions:
+    foreach: ${datasets}
+    do:
+      cmd: python -m flows.stage captions --dataset ${key}
+      deps:
+      - data/${key}.files.csv
+      - data/${key}/clips/manifest.csv
+      - pipeline/errors.py
+      - pipeline/extraction
+      - pipeline/fingerprint.py
+      - pipeline/graphs.py
+      - pipeline/hashing.py
+      - pipeline/io
+      - pipeline/log.py
+      - pipeline/params
+      - pipeline/paths.py
+      - pipeline/progress.py
+      - pipeline/source_code.py
+      - pipeline/weights
+      params:
+      - machine.device
+      - datasets.${key}
+      - data/${key}.hashes.yaml:
+        - captions
+      outs:
+      - data/${key}/captions
   quality:
     foreach: ${datasets}
     do:
@@ -331,6 +357,7 @@ stages:
       cmd: python -m flows.stage quality_page --dataset ${key}
       deps:
       - data/${key}.files.csv
+      - data/${key}/captions/manifest.csv
       - data/${key}/clips/manifest.csv
       - data/${key}/edges/manifest.csv
       - data/${key}/extra_maps/manifest.csv
@@ -362,9 +389,7 @@ stages:
       params:
       - quality_page
       - dataset
-      - datasets.${key}.quality_page
-      - datasets.${key}.source
-      - datasets.${key}.dataset
+      - datasets.${key}
       - data/${key}.hashes.yaml:
         - quality_page
       outs:
@@ -374,6 +399,7 @@ stages:
     do:
       cmd: python -m flows.stage dataset --dataset ${key}
       deps:
+      - data/${key}/captions/manifest.csv
       - data/${key}/clips/manifest.csv
       - data/${key}/edges/manifest.csv
       - data/${key}/extra_maps/manifest.csv

@@ -40,7 +40,7 @@ UNLIMITED = 1_000_000_000
 def page() -> str:
     defaults = yaml_file.read(paths.release("params.yaml"))
     sections: dict[str, type[params.Section]] = {"machine": params.Machine, **params.SECTIONS}
-    tables = [_table(f"`{name}`", section, defaults[name]) for name, section in sections.items()]
+    tables = [_table(f"`{name}`", section, defaults.get(name, {})) for name, section in sections.items()]
     tables.append(_table("`extra_maps.NAME`", params.ExtraMap, {}))
     for source in get_args(params.Source):
         (kind,) = get_args(source.model_fields["kind"].annotation)

@@ -113,7 +113,9 @@ def _require_replaceable(out: Path) -> None:
 
 def _download(project: Any, dataset: str, out: Path) -> None:
     top = f"/{(paths.DATA / dataset).as_posix()}"
-    stages = STAGES if project.exists(f"{top}/dataset/{paths.EXTRA_MAPS}") else REQUIRED
+    # According to dvc.lock. A stage that the data set does not use has only its manifest, which need not be pushed.
+    used = {Path(output.def_path) for output in project.repo.index.outs if (output.meta.nfiles or 0) > 1}
+    stages = [stage for stage in STAGES if stage in REQUIRED or paths.stage(dataset, stage) in used]
     files = [file for stage in stages for file in project.find(f"{top}/{stage}")]
     for manifest in (f"{top}/{stage}/manifest.csv" for stage in stages):
         if manifest not in files:  # DVC lists a folder that was not pushed as empty

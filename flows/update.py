@@ -1,7 +1,9 @@
 """`vid2vid update`: brings a project to the installed release. Runs no stage, and says which would run again."""
 
+from itertools import product
+
 from flows.dvc_records import Recorder
-from pipeline import paths
+from pipeline import params, paths
 from pipeline.clips import raw_files
 from pipeline.engine import file_hashes
 from pipeline.engine.dry_run import DryRun, StageForecast, table
@@ -27,9 +29,10 @@ def run() -> int:
         if paths.TABLES_DVC_YAML.exists():
             stage_files.write(paths.TABLES_DVC_YAML)
     all_params = load(paths.PARAMS)
-    for dataset in all_params.datasets():
-        if paths.stage(dataset, "dataset").is_dir() and not paths.stage(dataset, "extra_maps").exists():
-            skip_if_unused("extra_maps", dataset)  # later stages depend on its empty output
+    for dataset, optional in product(all_params.datasets(), params.OPTIONAL_SECTIONS):
+        has_later_stage = any(paths.stage(dataset, name).is_dir() for name in ("dataset", "quality_page"))
+        if has_later_stage and not paths.stage(dataset, optional).exists():
+            skip_if_unused(optional, dataset)  # later stages depend on its empty output
     steps = _finished_stages(all_params)
     # DVC can only record a stage whose inputs are there.
     current = {step.target for step in steps if not (step.is_outdated or step.problem)}

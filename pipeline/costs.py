@@ -44,7 +44,7 @@ class CostEstimate:
     cost: Cost | None = None
     """Of one `unit`, in one process. None if it was not measured."""
     unit: str = ""
-    """`frame`, `step` or `save`. Empty if the cost is that of all work on the sample."""
+    """`frame`, `clip`, `step` or `save`. Empty if the cost is that of all work on the sample."""
     total_seconds: float = 0.0
     disk: float = 0.0
     """In bytes. Both are for the whole run."""

@@ -82,6 +82,14 @@ def as_bytes(number: float) -> str:
     return re.sub(r"(?=[a-zA-Z])", " ", tqdm.format_sizeof(number, "B"), count=1)
 
 
+def format_duration(seconds: float) -> str:
+    for unit, length in (("days", 86400), ("hours", 3600), ("minutes", 60)):
+        if seconds >= 2 * length:
+            decimals = 0 if seconds >= 10 * length else 1
+            return f"{seconds / length:.{decimals}f} {unit}"
+    return f"{seconds:.0f} s"
+
+
 def as_time(seconds: float) -> str:
     """Formats a duration, such as 01:30, or 50:01:30 with hours."""
     return str(tqdm.format_interval(seconds))

@@ -58,6 +58,7 @@ def add_new(commands: Commands) -> None:
     new.add_argument(
         "--packing", default="", help="where label images have classes and objects, as in red:green,blue or grey:1000"
     )
+    new.add_argument("--caption", action="store_true", help="let a model write a caption for each clip that has none")
     new.add_argument("--quick", action="store_true", help="train only briefly, for a first result")
     new.add_argument(
         "--weights-from",
@@ -107,6 +108,7 @@ def new(
     trainer: str | None = None,
     footage: Sequence[str] = (),
     maps: Sequence[str] = (),
+    caption: bool = False,
     **masks: list[Path],
 ) -> None:
     """Checks the options, and adds the data set. `masks`: the files of --remove, --cut-out and --blur."""
@@ -124,6 +126,8 @@ def new(
         )
     if (footage or maps) and (task in WITHOUT_CHOICES or not (path and path.expanduser().is_dir())):
         raise InputError("--footage and --map need a folder as PATH, and --task street, person, face, edges or depth")
+    if caption and task in WITHOUT_CHOICES:
+        raise InputError("--caption only works with --task street, person, face, edges or depth")
     if like and quick:
         raise InputError("--quick only works with --task: with --like, train.step_share shortens the training")
     choices = Choices(
@@ -137,6 +141,7 @@ def new(
         clip_frames=clip_frames,
         frames_per_second=frames_per_second,
         for_diffusion=trainer == "diffusion",
+        caption=caption,
     )
     if choices.keeps_all and (task in WITHOUT_CHOICES or person_mask):
         raise InputError(

@@ -19,7 +19,7 @@ from pipeline.progress import notice
 
 SPLITS = ("train", "test")
 REQUIRED = ("clips", *params.MAPS, "optical_flow", "dataset")
-STAGES = (*REQUIRED, "extra_maps")
+STAGES = (*REQUIRED, *params.OPTIONAL_SECTIONS)
 """Their outputs are the data set. Those of release 0.5 and older have only the required ones."""
 
 
@@ -69,19 +69,20 @@ class FinishedDataset:
         return {row["clip"]: row for row in self._manifest("clips") if row["split"] in ("train", "test")}
 
     def clips(self, split: str) -> pd.DataFrame:
-        """Returns the table of `read_index`, with the column `caption`. It is empty where there is none."""
+        """Returns the table of `read_index`, with the columns `caption` and `caption_model`, which may be empty."""
         if split not in SPLITS:
             raise InputError(f"split is {split!r}, but it must be train or test")
         if not (self.folder / "dataset" / f"{split}.parquet").is_file():
             raise self._error(f"the data set {self.folder.name} is not finished")
-        table, texts = read_index(self.folder / "dataset", split), captions.read(self.folder / "clips")
+        table = read_index(self.folder / "dataset", split)
         rows: list[Any] = table.to_dict("records")
         for row in rows:
             stored = self.stored_clips.get(row["clip"], {})
             is_same = all(stored.get(column) == row[column] for column in ("split", "width", "height"))
             if not is_same or row["start"] + row["num_frames"] > stored["num_frames"]:
                 raise self._outdated_error(row["clip"])
-        return table.assign(caption=[captions.clip_caption(texts, row) for row in rows])
+        found = captions.for_clips(self.folder, rows)
+        return table.assign(caption=[text for text, _ in found], caption_model=[model for _, model in found])
 
     def has(self, stage: str) -> bool:
         """Returns whether the data set uses a stage."""
@@ -134,13 +135,15 @@ class DatasetVersion:
     def __init__(self, folder: Path) -> None:
         self._folder = folder
         self._files = {stage: paths.manifest(folder / stage) for stage in STAGES}
-        self._files["captions"] = folder / "clips" / captions.FILE
+        self._files["given captions"] = folder / "clips" / captions.FILE
+        self._files["captions"] = folder / "captions" / captions.FILE
         self._hashes = {name: _hash(file) for name, file in self._files.items()}
 
     def require_same(self, stages: Iterable[str]) -> None:
         """Raises InputError if these stages, the clips or their captions have changed. Also takes extra maps."""
         stages = [stage if stage in STAGES else "extra_maps" for stage in stages]
-        if any(_hash(self._files[name]) != self._hashes[name] for name in {"clips", "captions", "dataset", *stages}):
+        names = {"clips", "given captions", "captions", "dataset", *stages}
+        if any(_hash(self._files[name]) != self._hashes[name] for name in names):
             raise InputError(
                 f"{self._folder} has changed since it was opened: open it again, "
                 "or work on a copy from `vid2vid get-dataset`"

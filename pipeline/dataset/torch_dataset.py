@@ -26,7 +26,7 @@ def open_dataset(
     """Returns all windows of `frames` successive frames of a clip.
 
     `dataset`: the name of a data set in the current folder, or its folder.
-    `maps`: the arrays to read, such as ["rgb", "label"]; None = all. "caption" adds the text of the video.
+    `maps`: the arrays to read, such as ["rgb", "label"]; None = all. "caption" adds the text of the clip.
     `step`: the distance between the first frames of two windows.
     """
     for name, value in {"frames": frames, "step": step}.items():
@@ -76,7 +76,9 @@ class WindowDataset(Dataset[dict[str, Any]]):
                 f"{finished.folder} has no map {unknown[0]!r}; there are {', '.join(self._stage_of)} and {CAPTION}"
             )
         if CAPTION in self.maps and (without := (self.clips[CAPTION] == "").sum()):
-            notice(f"{finished.folder}: {without} of {len(self.clips)} clips have no caption: see docs/guide/export.md")
+            notice(
+                f"{finished.folder}: {without} of {len(self.clips)} clips have no caption: see docs/guide/captions.md"
+            )
         with_people = self._rows if "keypoints" in self.maps else []
         self._most_people = max(
             (finished.file("pose", row["clip"])["keypoints"].shape[1] for row in with_people), default=0

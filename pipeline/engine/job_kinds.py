@@ -21,7 +21,7 @@ from pipeline.conditions.maps import Maps
 from pipeline.engine import extra_maps, page_notes
 from pipeline.engine.checks import duplicates, file_roles, sequence_checks, split_leaks
 from pipeline.engine.stages import STAGES, Stage
-from pipeline.errors import InputError
+from pipeline.errors import InputError, did_you_mean
 from pipeline.hashing import key_of
 from pipeline.io import captions, manifest
 from pipeline.io.manifest import WHOLE, Row
@@ -203,6 +203,8 @@ class SequenceJobs(JobKind):
             files = [*self.upstream.raw] if source.caption_tables else []
             root = raw_files.root(paths.raw(source.path))
             captions.write(output, root, videos=videos, files=files, frames_per_second=source.frames_per_second)
+            if not self.entry.captions.backend:
+                captions.warn_of_gaps(output)
 
     def warnings(self) -> list[str]:
         sequences = list(self.sequences.values())
@@ -239,6 +241,28 @@ class ClipJobs(JobKind):
             advice = "run it again with `dvc repro --force --single-item`"
             raise InputError(f"the stage {read} did not make the clip {clip}: {advice}")
         return keys[clip]
+
+
+class CaptionJobs(ClipJobs):
+    """A job for each clip that has no caption of the user's. In a trial, for each clip."""
+
+    def inputs(self) -> dict[str, Inputs]:
+        inputs = super().inputs() if self.entry.captions.backend else {}
+        if self.upstream.sample is not None:
+            return inputs
+        corrections, given = self.entry.captions.corrections, captions.read(self.upstream.folders["clips"])
+        clips = {row["clip"]: row for row in self.clips if "sequence" in row}  # the placeholders of a dry run have none
+        if len(clips) == len(self.clips) and (unknown := sorted(corrections.keys() - clips.keys())):
+            where = f"datasets.{self.dataset}.captions.corrections"
+            raise InputError(f"{where}: there is no clip {unknown[0]}{did_you_mean(unknown[0], clips)}")
+        done = {*corrections, *(name for name, row in clips.items() if captions.clip_caption(given, row))}
+        return {name: inputs[name] for name in inputs if name not in done}
+
+    def result(self, name: str, key: str) -> Row:
+        return {"clip": name, "key": key, "use": key_of({"prefix": self.entry.captions.prefix})[:8]}
+
+    def add_files(self, output: Path) -> None:
+        captions.write_stage_table(output, self.entry.captions)
 
 
 class MapJobs(JobKind):
@@ -384,6 +408,7 @@ class DatasetJob(JobKind):
 KINDS: dict[str, type[JobKind]] = {
     "sequence": SequenceJobs,
     "clip": ClipJobs,
+    "caption": CaptionJobs,
     "map": MapJobs,
     "split": SplitJobs,
     "method": MethodJobs,

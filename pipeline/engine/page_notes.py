@@ -4,7 +4,7 @@ import json
 from contextlib import suppress
 from pathlib import Path
 
-from pipeline import params
+from pipeline import params, paths
 from pipeline.clips import raw_files
 from pipeline.clips.sources import SourceSequence, find_sequences
 from pipeline.errors import InputError
@@ -19,12 +19,14 @@ def write(page: Path, clips: Path, dataset: str, all_params: Params) -> None:
     """Writes the notes beside the page. `page` and `clips` are the outputs of `quality_page` and `clips`."""
     entry, shared = all_params.entry(dataset), all_params.default_section(params.Dataset)
     own = {name: value for name, value in entry.dataset if name != "exclude" and value != getattr(shared, name)}
-    texts, files = captions.read(clips), {}
+    rows, files = manifest.clips(clips), {}
+    texts = dict(zip((row["clip"] for row in rows), captions.for_clips(paths.DATA / dataset, rows), strict=True))
     with suppress(InputError, OSError):  # a clone may have the clips without their footage
         sequences = find_sequences(entry.source, sorted(row["path"] for row in raw_files.last_scan(dataset)))
         files = {sequence.name: _source(sequence) for sequence in sequences if sequence.files}
     notes = {
-        "captions": {row["clip"]: captions.clip_caption(texts, row) for row in manifest.clips(clips) if texts},
+        "captions": {clip: text for clip, (text, _) in texts.items() if text},
+        "caption_models": {clip: model for clip, (_, model) in texts.items() if model},
         "files": files,
         "excluded": entry.dataset.exclude,
         "other_settings": "".join(f"{name}: {json.dumps(value)}, " for name, value in own.items()),

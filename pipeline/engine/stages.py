@@ -57,9 +57,9 @@ class Stage:
     name: str
     function: str
     """The function that does the work, as `module:function`."""
-    per: Literal["sequence", "clip", "map", "split", "method", "dataset"]
+    per: Literal["sequence", "clip", "caption", "map", "split", "method", "dataset"]
     """What one call works on. A sequence is a video or a folder of images. A map is one extra map of one clip.
-    job_kinds.py has a class for each."""
+    A caption is a clip that has none of the user's. job_kinds.py has a class for each."""
     version: int = 1
     """Raise it when a change of the code changes results, so that they are computed again. It is part of their keys."""
     only_for: tuple[tuple[int, Application], ...] = ()
@@ -76,6 +76,8 @@ class Stage:
     """Whether it writes metrics.json, which `dvc metrics` shows."""
     has_notes: bool = False
     """Whether its output gets the captions, outside of its key: see page_notes.py."""
+    after: tuple[str, ...] = ()
+    """Stages that run before it, but do not count in its keys."""
     dvc_file: Path = paths.DVC_YAML
     """A plain `dvc repro` runs only the stages of dvc.yaml."""
 
@@ -94,7 +96,7 @@ class Stage:
 
     @property
     def clip_by_clip(self) -> bool:
-        return self.per in ("sequence", "clip", "map")
+        return self.per in ("sequence", "clip", "caption", "map")
 
     @property
     def module(self) -> str:
@@ -110,9 +112,9 @@ class Stage:
         return _parameters(self.function)
 
     def reads(self) -> list[str]:
-        """Returns the stages whose results this one needs."""
+        """Returns the stages that must run before this one."""
         maps = [*params.MAPS, "extra_maps"] if self.takes("maps") or self.takes("all_maps") else []
-        return [name for name in self.parameters() if name in STAGES] + maps
+        return [name for name in self.parameters() if name in STAGES] + maps + [*self.after]
 
     def models(self, entry: params.Entry) -> list[str]:
         """Returns the stages whose trained models it also reads for this data set."""
@@ -175,9 +177,18 @@ STAGES = {
         Stage("pose", "pipeline.extraction.pose:run_clip", per="clip"),
         Stage("edges", "pipeline.extraction.edges:run_clip", per="clip"),
         Stage("extra_maps", "pipeline.extraction.extra_maps:run_clip", per="map"),
+        Stage("captions", "pipeline.extraction.captions:run_clip", per="caption"),
         Stage("quality", "pipeline.dataset.quality:run_clip", per="clip", version=3),
-        Stage("quality_page", "pipeline.report.quality_page:run", per="dataset", version=3, files=PAGE, has_notes=True),
-        Stage("dataset", "pipeline.dataset.dataset:run_split", per="split"),
+        Stage(
+            "quality_page",
+            "pipeline.report.quality_page:run",
+            per="dataset",
+            version=3,
+            files=PAGE,
+            has_notes=True,
+            after=("captions",),
+        ),
+        Stage("dataset", "pipeline.dataset.dataset:run_split", per="split", after=("captions",)),
         Stage(
             "train",
             "pipeline.training.train:run",

@@ -25,7 +25,9 @@ class Target(NamedTuple):
         """Returns the targets whose outputs it reads. The segmentation model may be that of another data set."""
         stage, entry = STAGES[self.stage], all_params.entry(self.dataset)
         owners = {"segmentation_model": entry.segmentation.weights_from}
-        names = [name for name in (*stage.reads(), *stage.models(entry)) if entry.extra_maps or project_has_stage(name)]
+        names = [
+            name for name in (*stage.reads(), *stage.models(entry)) if project_has_stage(name) or entry.has_set(name)
+        ]
         return [Target(name, owners.get(name, self.dataset)) for name in names]
 
     def __str__(self) -> str:
@@ -44,5 +46,6 @@ def input_folders(stage: Stage, dataset: str, all_params: Params) -> dict[str, P
     lacking = {params.section_name(type(section)) for section in sections if section.backend is None}
     if not all_params.entry(dataset).extra_maps:
         lacking.add("extra_maps")
+    lacking.update(stage.after)
     read = Target(stage.name, dataset).reads(all_params)
     return {target.stage: target.folder for target in read if target.stage not in lacking}

@@ -30,9 +30,9 @@ def is_unused(stage: str, dataset: str, all_params: Params) -> bool:
         return all_params.entry(dataset).segmentation.backend in (None, "given")
     if stage in ("quality", "quality_page"):  # an edit has nothing to measure, and a page of its own
         return not (all_params.entry(dataset).has_maps or all_params.entry(dataset).optical_flow.backend)
+    if stage in params.OPTIONAL_SECTIONS:
+        return not all_params.entry(dataset).has_set(stage)
     section = getattr(all_params.entry(dataset), stage, None)
-    if stage == "extra_maps":
-        return not section
     if isinstance(section, params.OptionalBackend):
         return section.backend is None
     return isinstance(section, params.TrainImageGenerator) and not section.enabled

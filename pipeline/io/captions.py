@@ -2,30 +2,38 @@
 
 The caption of VIDEO.mp4 is in VIDEO.txt, or else in a table, which may have one for each scene: see video_tables.py.
 
-The stage `clips` collects them outside of all keys, so an edit computes nothing again.
+The stage `clips` collects them outside of all keys, so an edit computes nothing again. The stage `captions` has those
+of a model for the other clips.
 """
 
 import json
+from bisect import bisect_left
 from collections.abc import Mapping, Sequence
 from fractions import Fraction
 from pathlib import Path
+from typing import NamedTuple
 
 import numpy as np
 
-from pipeline import paths
+from pipeline import params, paths
 from pipeline.errors import InputError, as_input_error, format_names
-from pipeline.io import manifest, outputs, tables, video, video_tables
+from pipeline.io import folders, manifest, outputs, tables, video, video_tables
 from pipeline.io.manifest import Row
+from pipeline.io.tables import as_one_line
 from pipeline.io.video.frame_rate import TIME_TOLERANCE
 from pipeline.io.video_tables import VideoSegment
 from pipeline.progress import notice
 
 FILE = "captions.json"
+"""In the outputs of the stages `clips` and `captions`."""
+OF_CLIP = "caption.txt"
+"""In the folder of a clip: what a model has written."""
+HOW_TO_ADD = "`captions: {backend: transformers}` in the entry in params.yaml lets a model write them"
 
 Caption = str | list[tuple[int, int, str]]
 """The text for a whole sequence, or for each scene its first frame, the frame after its last, and its text.
 
-These frames are counted like `first_frame` of a clip. Where scenes overlap, the first in the list counts.
+These frames are counted like `first_frame` of a clip. The latest scene comes first, and counts if they overlap.
 """
 
 CUT_TOLERANCE = 2
@@ -51,16 +59,65 @@ def write(
             caption = _scene_captions(scenes[file], clips[sequence], root / file, frames_per_second)
         if caption:
             captions[sequence] = caption
-    if outside := [
-        clip["clip"] for name in captions for clip in clips.get(name, ()) if not clip_caption(captions, clip)
-    ]:
+    if captions:
+        _save(clips_folder, captions)
+
+
+def with_own_captions(source: params.Source, first_files: Mapping[str, str], files: Sequence[str]) -> set[str]:
+    """Returns the sequences for which the user has captions. Takes the first file of each, and all raw files."""
+    if not isinstance(source, params.VideoFiles):
+        return set()
+    root = folders.root(paths.raw(source.path))
+    listed = video_tables.read(root, files).captions if source.caption_tables else {}
+    return {name for name, file in first_files.items() if file in listed or _read_caption_file(root / file)}
+
+
+def warn_of_gaps(clips_folder: Path) -> None:
+    """Names the clips that have no caption, although other parts of their video have."""
+    captions = read(clips_folder)
+    clips = [clip for clip in manifest.read(clips_folder) if clip["sequence"] in captions]
+    if outside := [clip["clip"] for clip in clips if not clip_caption(captions, clip)]:
         notice(
             f"warning: no caption for {format_names(outside)}, whose middle is in no scene of the table: "
             "add a row for these frames"
         )
-    if captions:
-        with outputs.replacing(clips_folder / FILE) as new:
-            new.write_text(json.dumps(captions, ensure_ascii=False, indent=1), encoding="utf-8")
+
+
+def write_stage_table(output: Path, p: params.Captions) -> None:
+    """Gathers the results and the settings of the stage `captions` in one file."""
+    written = {clip: (output / clip / OF_CLIP).read_text(encoding="utf-8").strip() for clip in manifest.keys(output)}
+    corrections = {clip: as_one_line(text) for clip, text in p.corrections.items()}
+    _save(
+        output, {"prefix": as_one_line(p.prefix), "corrections": corrections, "model": p.model_name, "written": written}
+    )
+
+
+def _save(folder: Path, content: object) -> None:
+    with outputs.replacing(folder / FILE) as new:
+        new.write_text(json.dumps(content, ensure_ascii=False, indent=1), encoding="utf-8")
+
+
+class ClipCaption(NamedTuple):
+    text: str
+    model: str
+    """What has written it. Empty if it is the user's."""
+
+
+def for_clips(dataset_folder: Path, clips: Sequence[Row]) -> list[ClipCaption]:
+    """Returns the caption of each clip with its prefix: a correction, or else that of its video, or else a model's."""
+    given, path = read(dataset_folder / "clips"), dataset_folder / "captions" / FILE
+    with as_input_error(f"{path}: is damaged; run the stage captions again"):
+        table = json.loads(path.read_bytes()) if path.is_file() else {}
+
+    def choose(clip: Row) -> ClipCaption:
+        own = table.get("corrections", {}).get(clip["clip"]) or clip_caption(given, clip)
+        written = "" if own else table.get("written", {}).get(clip["clip"], "")
+        text, prefix = own or written, table.get("prefix", "")
+        if text and prefix and not text.startswith(f"{prefix} "):
+            text = f"{prefix} {text}"
+        return ClipCaption(text, table["model"] if written else "")
+
+    return [choose(clip) for clip in clips]
 
 
 def read(clips_folder: Path) -> dict[str, Caption]:
@@ -79,14 +136,16 @@ def clip_caption(captions: Mapping[str, Caption], clip: Row) -> str:
     if isinstance(caption, str):
         return caption
     middle = clip["first_frame"] + clip.get("start", 0) + clip["num_frames"] // 2
-    return next((text for first, stop, text in caption if first <= middle < stop), "")
+    latest = bisect_left(caption, -middle, key=lambda scene: -scene[0])
+    begun = (caption[number] for number in range(latest, len(caption)))
+    return next((text for _, stop, text in begun if middle < stop), "")
 
 
 def _read_caption_file(path: Path) -> str:
     """Returns the text of VIDEO.txt on one line, or an empty string."""
     try:
         file = paths.caption(path)
-        return " ".join(tables.read_text(file).split()) if file else ""
+        return as_one_line(tables.read_text(file)) if file else ""
     except InputError as problem:  # no stage needs it
         notice(f"warning: a caption is left out: {problem}")
         return ""

@@ -93,6 +93,11 @@ def unescape_formula(cell: str) -> str:
     return cell[1:] if cell.startswith("'") and FORMULA.match(cell) else cell
 
 
+def as_one_line(text: str) -> str:
+    """Joins the lines of a text. Drops half an emoji, which JSON has where a program has shortened a text."""
+    return " ".join(text.encode(errors="ignore").decode().split())
+
+
 def normalize_name(name: str) -> str:
     """Returns the same text for names of a file that look alike. Macs store accents as characters of their own."""
     return unicodedata.normalize("NFC", name.strip()).replace("\\", "/")

@@ -1,10 +1,10 @@
 """Tells which stages the dvc.yaml of an older project lacks."""
 
-from pipeline import paths
+from pipeline import params, paths
 
 
 def project_has_stage(stage: str) -> bool:
     """Returns whether dvc.yaml has the stage. An older project lacks newer ones until `vid2vid update`."""
-    if stage not in ("extra_maps", "scan") or not paths.DVC_YAML.is_file():
+    if stage not in (*params.OPTIONAL_SECTIONS, "scan") or not paths.DVC_YAML.is_file():
         return True
     return f" {stage}:".encode() in paths.DVC_YAML.read_bytes()

@@ -6,8 +6,9 @@ Begin with entry.py, which lists the sections of a data set. file.py reads param
 Import each name from the file that defines it, without an alias: pipeline/fingerprint.py finds its file by the name.
 """
 
+from pipeline.params.captions import Captions
 from pipeline.params.edits import Carry, Edit, PaintLimit, Thing
-from pipeline.params.entry import MAPS, SECTIONS, Entry, section_name
+from pipeline.params.entry import MAPS, OPTIONAL_SECTIONS, SECTIONS, SHARED_SECTIONS, Entry, section_name
 from pipeline.params.extra_maps import DEPTH_MAPS, TAKEN_NAMES, ExtraMap, checked_map_name
 from pipeline.params.networks import Discriminator, FaceDiscriminator, Generator, ImageGenerator
 from pipeline.params.preprocessing import (
@@ -67,13 +68,16 @@ __all__ = [
     "DEPTH_MAPS",
     "KINDS_WITH_READING",
     "MAPS",
+    "OPTIONAL_SECTIONS",
     "READING",
     "SECTIONS",
+    "SHARED_SECTIONS",
     "SOURCE_KINDS",
     "TAKEN_NAMES",
     "Apolloscape",
     "Augmentation",
     "Backend",
+    "Captions",
     "Carry",
     "Cityscapes",
     "Clips",

@@ -7,6 +7,7 @@ from typing import Annotated, Any, cast
 from pydantic import Field, field_validator, model_validator
 
 from pipeline.params import preprocessing, results
+from pipeline.params.captions import Captions
 from pipeline.params.edits import Edit
 from pipeline.params.extra_maps import ExtraMap, MapName
 from pipeline.params.section import Section
@@ -40,6 +41,7 @@ class Entry(Section):
     pose: preprocessing.Pose
     edges: preprocessing.Edges
     extra_maps: dict[MapName, ExtraMap] = Field(default={})
+    captions: Captions = Captions()
     quality_page: preprocessing.QualityPage
     dataset: preprocessing.Dataset
     train: Train
@@ -76,6 +78,10 @@ class Entry(Section):
         """The names of the extra maps that the generator sees."""
         return [name for name, p in self.extra_maps.items() if p.input]
 
+    def has_set(self, section: str) -> bool:
+        """Returns whether one of OPTIONAL_SECTIONS has any setting."""
+        return bool(getattr(self, section) != Entry.model_fields[section].default)
+
     def section(self, name: str) -> Any:
         """Takes the name of a section, or of an extra map."""
         return self.extra_maps.get(name) or getattr(self, name)
@@ -105,6 +111,8 @@ class Entry(Section):
         ]
         if self.application and self.clips.storage == "video":
             problems.append("clips.storage must be lossless for edits, portraits, source.cut_out and clips.full_size")
+        if self.task == "edit" and self.has_set("captions"):
+            problems.append("captions must be empty for an edit, whose clips do not store the footage")
         if problems:
             raise ValueError(problems[0])
         return self
@@ -115,7 +123,12 @@ SECTIONS: dict[str, type[Section]] = {
     for name, field in Entry.model_fields.items()
     if name not in ("source", "extra_maps")
 }
-"""The sections that have defaults at the top of params.yaml: name -> type."""
+"""Name -> type."""
+
+OPTIONAL_SECTIONS = tuple(name for name, field in Entry.model_fields.items() if not field.is_required())
+"""Only a data set has these. Each has a stage of its name, which older projects lack."""
+SHARED_SECTIONS = tuple(name for name in SECTIONS if name not in OPTIONAL_SECTIONS)
+"""The sections that have defaults at the top of params.yaml."""
 
 MAPS = tuple(name for name, section in SECTIONS.items() if issubclass(section, preprocessing.Map))
 """The maps that have a section and a stage of their own. pipeline/conditions/ says how each is used."""

@@ -30,10 +30,10 @@ class Params:
             raise InputError(f"{path} must contain sections, found {short_repr(values)}")
         self._values, self._path = values, path
         self._entries: dict[str, params.Entry] = {}
-        known = ["machine", *params.SECTIONS, "unchanged", "versions", *GROUPS]  # `unchanged` is a YAML anchor
+        known = ["machine", *params.SHARED_SECTIONS, "unchanged", "versions", *GROUPS]  # `unchanged` is a YAML anchor
         for name in values:
-            if name == "extra_maps":
-                raise InputError(f"{path}: extra_maps belongs to a data set: move it to datasets.NAME.extra_maps")
+            if name in params.OPTIONAL_SECTIONS:
+                raise InputError(f"{path}: {name} belongs to a data set: move it to datasets.NAME.{name}")
             if name not in known:
                 raise InputError(f"{path}: unknown section {name}{did_you_mean(name, known)}")
         for group in GROUPS:
@@ -130,9 +130,9 @@ class Params:
         own, where = self._group(group)[name], f"{self._path}: {group}.{name}"
         if not isinstance(own, dict):
             raise InputError(f"{where} must contain source and sections, found {short_repr(own)}")
-        if missing := [section for section in params.SECTIONS if section not in own]:
+        if missing := [section for section in params.SHARED_SECTIONS if section not in own]:
             raise InputError(f"{where}.{missing[0]} is missing: add `{missing[0]}: {{}}`")
-        shared = {section: self._values.get(section) for section in params.SECTIONS}
+        shared = {section: self._values.get(section) for section in params.SHARED_SECTIONS}
         entry = _validate(params.Entry, merge(shared, own), where)
         known = self.datasets() if group == "datasets" else [*self.datasets(), *self.catalog()]
         if entry.segmentation.weights_from not in known:

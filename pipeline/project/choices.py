@@ -32,6 +32,7 @@ class Choices:
     clip_frames: int | None = None
     frames_per_second: float | None = None
     for_diffusion: bool = False
+    caption: bool = False
 
     def __post_init__(self) -> None:
         if self.clip_frames is not None and self.clip_frames < SHORTEST_CLIP:
@@ -60,6 +61,7 @@ class Choices:
             "--frames": self.frames,
             "--labels": self.labels,
             "--palette": self.palette,
+            "--caption": self.caption,
             "--packing": _format_packing(self.packing) if self.packing else "",
         }
         footage = [("--footage", pattern) for pattern in self.footage]

@@ -2,6 +2,7 @@
 
 import shlex
 from dataclasses import replace
+from itertools import chain
 from pathlib import Path
 from typing import Any
 
@@ -76,5 +77,5 @@ def _keep_only_controls(sections: dict[str, dict[str, Any]]) -> None:
 
 
 def _format_command(path: Path, options: list[tuple[str, object]]) -> str:
-    words = [word for option, value in options if value for word in (option, str(value))]
-    return shlex.join(["vid2vid", "new", str(path), *words])
+    given = [[option] if value is True else [option, str(value)] for option, value in options if value]
+    return shlex.join(["vid2vid", "new", str(path), *chain.from_iterable(given)])

@@ -122,6 +122,8 @@ def _set_footage(
     entry["source"]["path"] = new_path
     for setting in ("mask", "frame_range"):  # they are about the other video
         entry["source"].pop(setting, None)
+    if is_new:
+        (entry.get("captions") or {}).pop("corrections", None)
     if path.expanduser().is_dir() and copied.has_maps:
         entry["clips"] = entry.get("clips") or {}
         entry["clips"].setdefault("max_left_out", MAX_LEFT_OUT)

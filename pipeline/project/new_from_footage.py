@@ -13,10 +13,11 @@ from pipeline.clips import raw_files, repeats
 from pipeline.clips.clips import plan_clips
 from pipeline.clips.given_maps.files import find_all_maps
 from pipeline.clips.sources import Footage, SourceSequence, find_sequences, open_sequence
-from pipeline.engine.checks import duplicates
+from pipeline.engine.checks import duplicates, preflight
 from pipeline.errors import BadFootage, InputError, format_names
-from pipeline.io import video
+from pipeline.io import captions, video
 from pipeline.io.file_order import frames_after_gaps
+from pipeline.params.captions import SMOLVLM2
 from pipeline.params.file import load
 from pipeline.params.preprocessing import has_similar_shape
 from pipeline.progress import track
@@ -47,6 +48,8 @@ class Draft:
     tested: set[str]
     """The sequences that are all for testing. If there are none, the end of each sequence is."""
     choices: Choices
+    captioned: set[str]
+    """The sequences for which the user has captions."""
     results: str = ""
     """What the summary says about the results of an application."""
 
@@ -101,6 +104,8 @@ def make_draft(
         raise InputError(f"{path}: no such folder or file")
     files = raw_files.names(path)
     choices = choices or Choices()
+    if choices.caption:
+        preflight.require_in_project(["captions"])
     choices = replace(choices, few_sequences=quick and not choices.keeps_all, keep_unlabelled=bool(weights_from))
     source, left_out = footage_source.find(name, path, files, task, all_params, choices)
     pretrained = None
@@ -132,9 +137,22 @@ def make_draft(
         clip_size = choices.size or (clip_size if task == "face" else (width, height))
         maps = task_maps.adapt_to_other_trainers(maps, choices.clip_frames)
     sections = {"clips": {"width": clip_size[0], "height": clip_size[1]}, **maps}
+    if choices.caption:
+        sections["captions"] = {"backend": "transformers", "options": {"weights": SMOLVLM2}}
     chosen = footage_source.with_face(source, all_params) if task == "face" else source
+    captioned = captions.with_own_captions(source, {sequence.name: sequence.files[0] for sequence in usable}, files)
     return Draft(
-        name, chosen, footage, (width, height), recipe, sections, left_out, sizes, tested & footage.keys(), choices
+        name,
+        chosen,
+        footage,
+        (width, height),
+        recipe,
+        sections,
+        left_out,
+        sizes,
+        tested & footage.keys(),
+        choices,
+        captioned,
     )
 
 
@@ -209,7 +227,15 @@ def add(draft: Draft) -> None:
     if draft.recipe is ON_GPU:
         machine.use_gpus()
     sizes = {name: draft.sizes[name] for name in used}
-    summary.show(draft.name, used, planned=planned, sizes=sizes, results=draft.results, left_out=left_out)
+    summary.show(
+        draft.name,
+        used,
+        planned=planned,
+        captioned=draft.captioned,
+        sizes=sizes,
+        results=draft.results,
+        left_out=left_out,
+    )
 
 
 def _why_no_room(name: str, footage: Footage, clip_frames: int, test_frames: int) -> str:

@@ -2,13 +2,16 @@
 
 from dataclasses import dataclass
 from functools import cache
+from math import ceil
 from time import process_time
 from typing import Any
 
 import numpy as np
 
 from pipeline import params
+from pipeline.errors import with_unit
 from pipeline.params.sources import has_real_person
+from pipeline.progress import format_duration
 
 
 @dataclass(frozen=True)
@@ -69,6 +72,8 @@ ON_GPU = Recipe(
 
 CORE_SPEED = 64.0
 """The speed of the cores on which the times below were measured (AMD EPYC), as `core_speed` gives it."""
+CAPTION_SECONDS = 16
+"""What the default model takes for a clip, on one such core."""
 
 
 @cache
@@ -119,3 +124,10 @@ def expected_time(entry: params.Entry, num_frames: int, machine: params.Machine)
     minutes = expected_minutes(entry, num_frames, machine.threads, core_speed())
     time = f"{minutes:.0f} minutes" if minutes < 100 else f"{minutes / 60:.0f} hours"
     return f"about {time} on {'2 CPU cores' if machine.threads > 1 else 'one CPU core'}"
+
+
+def expected_caption_time(num_clips: int, machine: params.Machine) -> str:
+    workers = min(num_clips, machine.workers)
+    seconds = CAPTION_SECONDS * (1 + ceil(num_clips / workers)) * CORE_SPEED / core_speed()  # loading counts as a clip
+    on_gpu = "; GPUs have not been measured yet" if machine.device == "cuda" else ""
+    return f"about {format_duration(seconds)} on {with_unit(workers, 'CPU core')}{on_gpu}"

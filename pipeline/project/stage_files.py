@@ -87,7 +87,7 @@ def _inputs(stage: Stage) -> list[str]:
     """
     read = [name for name in stage.reads() if stage.dvc_file == paths.DVC_YAML or project_has_stage(name)]
     folders = [paths.stage(MODEL_OWNER if name == "segmentation_model" else DATASET, name) for name in read]
-    reads_raw_files = stage.per in ("sequence", "map") or stage.takes("own_labels") or stage.has_notes
+    reads_raw_files = stage.per in ("sequence", "caption", "map") or stage.takes("own_labels") or stage.has_notes
     raw = [paths.files_table(DATASET)] if reads_raw_files else []
     return [file.as_posix() for file in (*raw, *sorted(map(paths.manifest, folders)))]
 
@@ -115,14 +115,14 @@ def _settings(stage: Stage) -> list[str]:
     machine = []
     if "torch" in fingerprint.library_versions(_modules(stage)):
         machine = ["machine.device", "machine.threads"] if stage.per == "dataset" else ["machine.device"]
-    if stage.per == "map":  # an entry need not have this section, but DVC refuses a missing one
+    if stage.name in params.OPTIONAL_SECTIONS:  # an entry need not have this section, but DVC refuses a missing one
         return [*machine, f"datasets.{DATASET}"]
     # `segmentation` says whether the model is needed.
     sections = [*stage.settings(), *(["segmentation"] if stage.name == "segmentation_model" else [])]
     if stage.takes("models"):  # its output cannot be a dependency
         sections.append("train_image_generator")
-    if stage.has_notes:
-        sections += ["source", "dataset"]
+    if stage.has_notes:  # they also depend on `source` and `captions`
+        return [*machine, *sections, "dataset", f"datasets.{DATASET}"]
     if stage.takes("all_maps"):  # an entry need not have the section extra_maps
         return [*machine, f"datasets.{DATASET}"]
     defaults = [name for name in sections if name in params.SECTIONS]

@@ -6,12 +6,12 @@ from pathlib import Path
 from pipeline import params, paths
 from pipeline.clips.clips import MOST_ENLARGED
 from pipeline.clips.sources import Footage
-from pipeline.errors import format_names
-from pipeline.io import palettes
+from pipeline.errors import format_names, with_unit
+from pipeline.io import captions, palettes
 from pipeline.params.file import load
 from pipeline.params.preprocessing import has_similar_shape
 from pipeline.project.raw_data import sequence_table
-from pipeline.project.recipes import expected_time, is_worth_a_trial
+from pipeline.project.recipes import expected_caption_time, expected_time, is_worth_a_trial
 
 MUCH_LOST = 1 / 3
 """A crop that loses more than this share of the picture gets a warning."""
@@ -33,6 +33,7 @@ def show(
     footage: Mapping[str, Footage],
     *,
     planned: Mapping[str, list[tuple[str, range]]],
+    captioned: set[str],
     sizes: Mapping[str, tuple[int, int]],
     results: str,
     left_out: Mapping[str, str],
@@ -40,7 +41,7 @@ def show(
     """Prints the summary of the new data set `name`.
 
     All mappings are by the name of a sequence. `planned`: the split and the frames of its clips. `left_out`: what is
-    wrong with it.
+    wrong with it. `captioned`: the sequences for which the user has captions.
     """
     all_params = load(paths.PARAMS)
     entry = all_params.entry(name)
@@ -51,6 +52,7 @@ def show(
         *_extra_map_lines(entry),
         *_clip_lines(entry, clips, len(footage)),
         *_size_lines(entry, sizes),
+        *_caption_lines(entry, sum(len(planned[name]) for name in planned.keys() - captioned), all_params.machine),
     ]
     if results:
         lines.append(("results", results))
@@ -118,6 +120,17 @@ def _extra_map_lines(entry: params.Entry) -> Lines:
             yield "", f"extra_maps.{name}.meaning is {p.meaning}: {MEANINGS[p.meaning]}"
         if p.stretch:
             yield "", f"extra_maps.{name}.stretch is true: each clip's control video goes from black to white"
+
+
+def _caption_lines(entry: params.Entry, missing: int, machine: params.Machine) -> Lines:
+    """`missing`: the number of clips without a caption."""
+    clips = with_unit(missing, "clip")
+    if entry.captions.backend:
+        yield "captions", f"for {clips} without one, by {entry.captions.model_name.partition('@')[0]}"
+        if missing:
+            yield "", expected_caption_time(missing, machine)
+    elif missing and entry.clips.keep_rest:
+        yield "captions", f"none for {clips}: add --caption, or {captions.HOW_TO_ADD}"
 
 
 def _describe_classes(palette: str) -> str:

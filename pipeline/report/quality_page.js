@@ -1,8 +1,13 @@
 // Shows the clips of quality_page.html.j2. `page` is written by quality_page.py, and `notes` by engine/page_notes.py.
-const { captions = {}, files = {}, excluded = [], other_settings: otherSettings = "" } = window.notes ?? {};
+const { captions = {}, caption_models: models = {}, files = {}, excluded = [], other_settings: otherSettings = "" } = window.notes ?? {};
 const $ = id => document.getElementById(id);
 const noteOf = (notes, name) => (Object.hasOwn(notes, name) ? notes[name] : "");
 const NO_CAPTION = "No caption";
+
+const numMissing = page.clips.length - Object.keys(captions).length;
+$("missing-captions").hidden = !numMissing;
+$("num-missing").textContent = numMissing;
+$("model-captions").hidden = !Object.keys(models).length;
 
 // A missing caption ranks below all clips that are above a limit, and above the others.
 if (Object.keys(captions).length) {
@@ -75,6 +80,8 @@ function cardOf(clip) {
   card.append(preview, element("b", "", clip.name));
   card.append(...clip.problems.map(problem => element("span", "problem", problem.text)));
   card.append(element("small", "", origin), element("span", "caption", noteOf(captions, clip.name)));
+  const model = noteOf(models, clip.name);
+  if (model) card.append(element("small", "author", `written by ${model.split("@")[0]}`));
   card.classList.toggle("excluded", isExcluded.has(clip.name));
   card.setAttribute("aria-pressed", marked.has(clip.name));
   card.onclick = () => mark([clip], !marked.has(clip.name));

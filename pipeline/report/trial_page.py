@@ -14,7 +14,7 @@ from pipeline.costs import CostEstimate
 from pipeline.extraction import face_sketch
 from pipeline.io import arrays, manifest, outputs
 from pipeline.io.images.pixels import Picture
-from pipeline.progress import as_bytes
+from pipeline.progress import as_bytes, format_duration
 from pipeline.report import page
 
 PICTURE_WIDTH = 640
@@ -36,6 +36,8 @@ class StageResult:
     note: str = ""
     maps: Path | None = None
     """The folder with its maps of each clip."""
+    caption: str = ""
+    """That of the first clip, if the stage writes captions."""
 
     @property
     def name(self) -> str:
@@ -90,7 +92,8 @@ class Findings:
         with_figures = [row for row in rows if len(row) == len(columns)]
         widths = [max(len(row[n]) for row in (with_figures if n else rows)) for n in range(len(columns))]
         table = ["  ".join(map(str.ljust, row, widths)).rstrip() for row in rows]
-        return [*table, "", self.summary(), *self.failures]
+        examples = [f"A caption: {result.caption}" for result in self.results if result.caption]
+        return [*table, "", *examples, self.summary(), *self.failures]
 
     def show(self) -> int:
         """Prints the lines and the address of the page. Returns the exit status: 1 if a stage has failed."""
@@ -113,14 +116,6 @@ def _cells(estimate: CostEstimate) -> list[str]:
         f"{cost.memory / 1e9:.1f} GB",
         f"{cost.gpu_memory / 1e9:.1f} GB" if cost.gpu_memory else "",
     ]
-
-
-def format_duration(seconds: float) -> str:
-    for unit, length in (("days", 86400), ("hours", 3600), ("minutes", 60)):
-        if seconds >= 2 * length:
-            decimals = 0 if seconds >= 10 * length else 1
-            return f"{seconds / length:.{decimals}f} {unit}"
-    return f"{seconds:.0f} s"
 
 
 def write(findings: Findings, clips: Path | None, device: str) -> None:

@@ -1,8 +1,7 @@
 """Models on the Hugging Face hub: finds their commit, size and licence, and downloads them once.
 
-They are segmentation models, which `save_pretrained` of transformers has written, or hf:OWNER/MODEL: a model of vid2vid
-that somebody shares. Settings in params.yaml also name the commit, OWNER/MODEL@COMMIT, so that later runs use the same
-one.
+They are models that `save_pretrained` of transformers has written, or hf:OWNER/MODEL: a model of vid2vid that somebody
+shares. Settings in params.yaml also name the commit, OWNER/MODEL@COMMIT, so that later runs use the same one.
 """
 
 import json
@@ -31,6 +30,8 @@ NAME = rf"(?:{SHARED})?\w[\w.-]*/\w[\w.-]*"
 SETTINGS = ("config.json", "preprocessor_config.json")
 FILES = (
     *(*SETTINGS, "model.safetensors", "model.safetensors.index.json", "model-*-of-*.safetensors"),
+    *("generation_config.json", "processor_config.json", "video_preprocessor_config.json", "chat_template.j*"),
+    *("tokenizer*.json", "tokenizer.model", "vocab.*", "merges.txt", "added_tokens.json", "special_tokens_map.json"),
     *("generator.json", "generator.safetensors", "image_generator.json", "image_generator.safetensors", "example.npz"),
     *("finding.json", "usual.npz", "references.npz", "segmentation_model/network.safetensors"),
     *("first_frames/image_generator.json", "first_frames/image_generator.safetensors"),
@@ -84,6 +85,7 @@ def find(name: str) -> HubModel:
                     info = api.model_info(
                         model, revision=offer.git_reference, files_metadata=True, timeout=TIMEOUT_SECONDS
                     )
+            files = _file_sizes(info)
         except (RepositoryNotFoundError, RevisionNotFoundError):
             raise InputError(
                 f"{name}: there is no such folder, and no such model that everybody may use on the Hugging Face hub"
@@ -91,7 +93,7 @@ def find(name: str) -> HubModel:
     architecture, *_ = (info.config or {}).get("architectures") or [""]
     card: Any = info.card_data or {}
     licence = card.get("license_name") or card.get("license") or "not stated"
-    return HubModel(f"{model}@{info.sha}", architecture, str(licence), _file_sizes(info))
+    return HubModel(f"{model}@{info.sha}", architecture, str(licence), files)
 
 
 def download(name: str, folder: Path) -> None:
@@ -131,8 +133,14 @@ def read_architecture(folder: Path) -> str:
 
 
 def _file_sizes(info: "ModelInfo") -> dict[str, int]:
+    from huggingface_hub import get_hf_file_metadata, hf_hub_url
+
+    def size_in_header(file: str) -> int | None:  # some mirrors of the hub list no sizes
+        address = hf_hub_url(info.id, file, revision=info.sha)
+        return get_hf_file_metadata(address, timeout=TIMEOUT_SECONDS).size if _has_weights([file]) else 0
+
     return {
-        file.rfilename: file.size or 0
+        file.rfilename: file.size or size_in_header(file.rfilename) or 0
         for file in info.siblings or []
         if any(fnmatch(file.rfilename, pattern) for pattern in FILES)
     }

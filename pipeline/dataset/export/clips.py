@@ -18,8 +18,8 @@ from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.conditions.maps import Maps
 from pipeline.dataset.export import dwpose
 from pipeline.dataset.finished import SPLITS, FinishedDataset
-from pipeline.errors import InputError
-from pipeline.io import arrays
+from pipeline.errors import InputError, format_names
+from pipeline.io import arrays, captions
 from pipeline.io.video import lossless
 from pipeline.io.video.stored import StoredVideo, encoding_frames
 from pipeline.io.video.writing import notice_odd_size
@@ -206,6 +206,19 @@ class Export:
             "warning: the videos keep their stored frames, whose colours musubi-tuner and other older readers "
             f"get wrong: set {remedy} and run {self.dataset} again, which repeats its clips, maps and trainings."
         )
+
+    def caption_notes(self) -> Iterator[str]:
+        """Yields a line each on the captions that a model has written, and on those that are missing."""
+        if models := [clip.row["caption_model"] for clip in self.clips if clip.row["caption_model"]]:
+            yield (
+                f"{len(models)} of {len(self.clips)} captions are by {models[0].partition('@')[0]}, "
+                "which may make things up. The column caption_model says which."
+            )
+        if without := sorted({clip.row["sequence"] for clip in self.clips if not clip.row["caption"]}):
+            yield (
+                f"There is no caption for {format_names(without)}: write VIDEO.txt beside each video, "
+                f"or add rows to your table; or {captions.HOW_TO_ADD}. Then run the stage dataset again."
+            )
 
     def summary(self) -> str:
         return f"{self.folder} has {len(self.clips)} clips with {sum(len(clip.times) for clip in self.clips)} frames"

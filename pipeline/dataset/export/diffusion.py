@@ -25,6 +25,9 @@ def write(export: Export, control: str | None) -> list[str]:
     control = export.control(control, ("control", "pose", "segmentation", "edges", "depth"))
     rows, are_frozen = zip(*export.map_clips(partial(_write_clip, export.out, control)), strict=True)
     frozen = [clip.name for clip in compress(export.clips, are_frozen)]
+    if any(clip.row["caption_model"] for clip in export.clips):
+        for row, clip in zip(rows, export.clips, strict=True):
+            row["caption_model"] = clip.row["caption_model"]
     longest = max(len(clip.times) for clip in export.clips if clip.row["split"] == "train")
     frames = longest - (longest - 1) % FRAME_STEP
     width, height = (export.clips[0].row[side] // SIZE_STEP * SIZE_STEP for side in ("width", "height"))
@@ -110,8 +113,4 @@ def _remarks(export: Export, frames: int, frozen: list[str]) -> Iterator[str]:
             yield f"pose.people is {people}, so further people have no pose: `all` gives everybody one."
         if export.clips[0].skeleton != "dwpose":
             yield "The poses have OpenPose's 24 limbs. For a model that has learned DWPose's, add --skeleton dwpose."
-    if without := sorted({clip.row["sequence"] for clip in export.clips if not clip.row["caption"]}):
-        yield (
-            f"There is no caption for {format_names(without)}: "
-            "write VIDEO.txt beside each video, or add rows to your table, and run the stage dataset again."
-        )
+    yield from export.caption_notes()

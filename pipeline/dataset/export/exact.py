@@ -24,7 +24,9 @@ SHORT_CLIP = 10
 def write(export: Export, entry: params.Entry, *, videos: bool) -> list[str]:
     out, folder, first = export.out, export.folder, export.clips[0]
     files = export.map_clips(partial(_write_videos if videos else _write_images, out))
-    table = [{name: clip.row[name] for name in COLUMNS} | own for clip, own in zip(export.clips, files, strict=True)]
+    has_captions = any(clip.row["caption"] for clip in export.clips)
+    columns = [*COLUMNS, "caption", "caption_model"] if has_captions else COLUMNS
+    table = [{name: clip.row[name] for name in columns} | own for clip, own in zip(export.clips, files, strict=True)]
     manifest.write_table(out / TABLE, table, list(table[0]))
     if palette := first.maps.kind.palette:
         palettes.save(palette, out / PALETTE)
@@ -34,6 +36,7 @@ def write(export: Export, entry: params.Entry, *, videos: bool) -> list[str]:
     return [
         f"{export.summary()}: {', '.join(files[0])}. {folder / TABLE} lists them.",
         "Optical flow is not exported." + read_back,
+        *(export.caption_notes() if has_captions or videos else ()),
     ]
 
 

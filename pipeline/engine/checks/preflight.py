@@ -58,8 +58,7 @@ def check_stages(stages: set[str], dataset: str, all_params: Params, *, knows_ta
 
 def require(stages: Collection[str], dataset: str, all_params: Params) -> None:
     """Raises InputError if these stages lack files, weights, libraries or a segmentation model."""
-    if all_params.entry(dataset).extra_maps:
-        require_in_project(["extra_maps"])
+    require_in_project([*filter(all_params.entry(dataset).has_set, params.OPTIONAL_SECTIONS)])
     if {"segmentation_model", "segmentation"}.intersection(stages):
         _check_segmentation_model(dataset, all_params, f"{paths.PARAMS}: datasets.{dataset}")
     if lines := list_missing(set(stages), dataset, all_params):

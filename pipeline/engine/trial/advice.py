@@ -25,11 +25,11 @@ def with_advice(
         return problem
     sections = [f"extra_maps.{name}"] if stage == "extra_maps" else STAGES[stage].settings()
     where = ".".join(["datasets", dataset, *sections[:1]])
-    has_backend = stage in (*params.MAPS, "optical_flow", "extra_maps")
+    has_backend = stage in (*params.MAPS, "optical_flow", *params.OPTIONAL_SECTIONS)
     if is_too_large:
         workers = "machine.workers_per_gpu" if machine.device == "cuda" else "machine.workers"
         if stage == "edges" or not has_backend:
             return f"{problem}; lower {workers}, or the size of the clips"
-        size = "scale" if stage == "optical_flow" else "batch_size"
+        size = {"optical_flow": "scale", "captions": "frames"}.get(stage, "batch_size")
         return f"{problem}; lower {workers}, or {where}.{size}"
     return f"{problem}; mend the back-end, or change {where}.backend" if has_backend else f"{problem}; see {where}"

@@ -14,6 +14,7 @@ from pipeline.costs import CostEstimate
 from pipeline.engine.checks import disk_space
 from pipeline.engine.stages import STAGES
 from pipeline.engine.trial.trial import Trial, workspace
+from pipeline.extraction import backends
 from pipeline.io import manifest
 from pipeline.params.file import Params
 from pipeline.params.tasks import require_ability
@@ -27,7 +28,7 @@ COARSE_BYTES = 0.13
 """The size of a coarse stride, relative to a whole one. It has a 16th of the pixels, but they compress less."""
 
 CLIP = "clip"
-IN_ORDER = [name for name in STAGES if name in ("segmentation_model", "optical_flow", *params.MAPS, "extra_maps")]
+IN_ORDER = [name for name in STAGES if name == "segmentation_model" or (backends.FOLDER / name).is_dir()]
 
 
 def run(dataset: str, all_params: Params, files: list[str], plans: list[PlannedSequence]) -> Findings:

@@ -25,7 +25,7 @@ from pipeline.engine.workers import pool
 from pipeline.engine.workers.subjobs import FEW_PIXELS
 from pipeline.errors import InputError
 from pipeline.extraction.backends import uses_segmentation_model
-from pipeline.io import arrays, manifest, outputs
+from pipeline.io import arrays, captions, manifest, outputs
 from pipeline.io.store import Store
 from pipeline.params.file import Params
 from pipeline.report import trial_page
@@ -66,7 +66,9 @@ class Trial:
     ) -> None:
         """Prepares a trial on the `sample`, with all results in `folder`. `files` and `plans` cover the data set."""
         self.dataset, self.all_params, self.folder = dataset, all_params, folder
-        self.frames = FrameCounts(plans, folder / "clips", self.entry.report.clips)
+        first_files = {plan.sequence.name: plan.sequence.files[0] for plan in plans if plan.sequence.files}
+        captioned = captions.with_own_captions(self.entry.source, first_files, files)
+        self.frames = FrameCounts(plans, folder / "clips", self.entry.report.clips, captioned)
         self.outputs: dict[str, Path] = {}
         """The folder of each stage that has succeeded, or that has a stand-in."""
         self._files, self._sample = files, sample
@@ -83,7 +85,7 @@ class Trial:
 
     def run(self, stage: str) -> list[StageResult]:
         """Tries a stage. Returns a result for it, or for each of its maps or methods; none if it is not used."""
-        if is_unused(stage, self.dataset, self.all_params):
+        if is_unused(stage, self.dataset, self.all_params) or (stage == "captions" and not self.entry.captions.backend):
             self.outputs[stage] = self.folder / stage
             manifest.write(self.outputs[stage], [])
             return []
@@ -226,6 +228,9 @@ class Trial:
             folder = self._publish(stage)
         except InputError as error:  # all clips are left out
             return replace(result, problem=str(error))
+        if stage == "captions":
+            first = folder / manifest.read(folder)[0]["clip"] / captions.OF_CLIP
+            return replace(result, caption=first.read_text(encoding="utf-8").strip())
         return replace(result, maps=folder) if stage in (*params.MAPS, "optical_flow") else result
 
     def _use_stand_in(self, stage: str) -> str:

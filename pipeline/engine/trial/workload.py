@@ -30,6 +30,8 @@ class FrameCounts:
     """The output of the stage `clips` for the sample."""
     clips_on_page: int
     """The number of test clips that the report and the tables show."""
+    captioned: set[str]
+    """The sequences for which the user has captions."""
 
     def clip_workload(self, *splits: str) -> Workload:
         sample = [row["num_frames"] for row in manifest.read(self.clips) if row["split"] in splits]
@@ -42,6 +44,9 @@ class FrameCounts:
             lengths = {plan.sequence.name: plan.num_frames for plan in self.plans}
             sample = [min(job.arguments["sequence"].max_frames, lengths[job.name]) for job in jobs]
             return Workload(sample, list(lengths.values()))
+        if stage.per == "caption":  # the length of a clip does not matter
+            plans = [plan for plan in self.plans if plan.sequence.name not in self.captioned]
+            return Workload([1] * len(jobs), [1 for plan in plans for _ in plan.clips_in_split(*stage.splits)] or [0])
         if stage.per == "split":
             return Workload(
                 [sum(self.clip_workload(job.name).sample) for job in jobs], [sum(self._lengths(*stage.splits))]

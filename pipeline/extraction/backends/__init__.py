@@ -1,4 +1,4 @@
-"""Back-ends compute the maps: segmentation, instances, optical flow, poses, edges and extra maps.
+"""Back-ends compute the maps: segmentation, instances, optical flow, poses, edges and extra maps; and captions.
 
 Each is one file, `<modality>/<backend>.py`. params.yaml chooses it by its name, for example `edges.backend: canny`.
 A file of the user's project is chosen by its path: `edges.backend: backends/mine.py`.

@@ -64,6 +64,15 @@ class Contract:
         self._require_type(built, "the result of `build`", Callable)
         return find
 
+    def captions(self, built: Any) -> Any:
+        def describe(rgb: np.ndarray) -> str:
+            caption = built(rgb)
+            self._require_type(caption, "the caption", str)
+            return caption
+
+        self._require_type(built, "the result of `build`", Callable)
+        return describe
+
     def optical_flow(self, built: Any) -> Any:
         def motions(strides: list[int]) -> Iterator[dict[int, Motion]]:
             for by_stride in built.motions(strides):

@@ -69,15 +69,17 @@ class PretrainedNetwork(nn.Module):
         return torch.einsum("bqk,bqhw->bkhw", classes, masks)
 
 
-def from_folder(folder: Path, auto: str, task: str) -> tuple[Any, Any]:
-    """Returns a network and its image processor. `auto`: the name of the class of transformers that loads it."""
+def from_folder(
+    folder: Path, auto: str, task: str, auto_processor: str = "AutoImageProcessor", dtype: Any = torch.float32
+) -> tuple[Any, Any]:
+    """Returns a network and its processor. `auto` and `auto_processor` name the classes that load them."""
     import transformers  # takes seconds
 
     with _quiet(transformers.logging), as_input_error(f"{folder}: transformers cannot load this model"):
         only_data = {"use_safetensors": True, "trust_remote_code": False, "use_kernels": False}  # no code from the hub
         load = getattr(transformers, auto).from_pretrained
-        network, loading_info = load(folder, dtype=torch.float32, output_loading_info=True, **only_data)
-        processor = transformers.AutoImageProcessor.from_pretrained(folder, trust_remote_code=False)
+        network, loading_info = load(folder, dtype=dtype, output_loading_info=True, **only_data)
+        processor = getattr(transformers, auto_processor).from_pretrained(folder, trust_remote_code=False)
     used = {name for name, _ in network.named_parameters() if not any(layer in name for layer in UNUSED)}
     if missing := loading_info["missing_keys"] & used:
         raise InputError(f"{folder} has no weights for {min(missing)}: it has not been trained for {task}")
