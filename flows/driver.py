@@ -7,7 +7,7 @@ import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
-from functools import cached_property
+from functools import cached_property, partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -164,7 +164,8 @@ def _preflight_in_worker(steps: list[StageForecast], all_params: Params) -> Iter
     has_own_code = any(section.own_file for name in stages for section in backends.chosen(all_params.entry(name)))
     with pool.borrowed_worker(pool.visible_gpu(0, all_params.machine), (), is_reusable=not has_own_code) as worker:
         sys.stdout.flush()  # before the worker prints
-        checks = [worker.submit(preflight.check_stages, stages[name], name, all_params) for name in stages]
+        check_stages = partial(preflight.check_stages, is_planned=True)
+        checks = [worker.submit(check_stages, stages[name], name, all_params) for name in stages]
         yield
         for check in checks:
             check.result()

@@ -25,6 +25,7 @@ from pipeline.io import video
 from pipeline.params import yaml_file
 from pipeline.params.metrics import BY_KEY
 from tests.pipeline.extraction.backends.stand_ins import maskrcnn_of_cars
+from tests.pipeline.extraction.backends.test_captions import save_tiny_captioner
 from tests.pipeline.extraction.backends.test_depth import save_tiny_model
 from tests.pipeline.io.video.test_stored import pan
 
@@ -272,6 +273,11 @@ CASES = {
             "extra_maps": {"depth": {"backend": "transformers", "options": {"weights": "depth"}}},
         },
         prepare=lambda: save_tiny_model("depth"),
+    ),
+    "captions": Case(
+        ["captions"],
+        {**TWO_FRAMES, "captions": {"backend": "transformers", "options": {"weights": "llava", "max_tokens": 3}}},
+        prepare=lambda: save_tiny_captioner("llava"),
     ),
     "scores": Case(
         [],

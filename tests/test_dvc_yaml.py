@@ -32,11 +32,13 @@ def test_a_new_project_has_the_stages_that_the_last_release_wrote():
     """With other inputs or outputs, DVC would run them again."""
     texts = (DRIVE.folder / paths.DVC_YAML).read_text(), stage_files.text(paths.DVC_YAML, with_code=False)
     old, new = (YAML(typ="safe").load(text)["stages"] for text in texts)
-    del new["extra_maps"], new["scan"]  # `vid2vid update` adds them, and the hashes of the scan
+    del new["extra_maps"], new["captions"], new["scan"]  # `vid2vid update` adds them, and the hashes of the scan
     for name in ("quality", "quality_page"):  # their versions have risen, and no other stage reads them
         del old[name], new[name]
     for stage in (*old.values(), *new.values()):
-        stage["do"]["deps"] = sorted(file for file in stage["do"]["deps"] if "extra_maps" not in file)
+        stage["do"]["deps"] = sorted(
+            file for file in stage["do"]["deps"] if "extra_maps" not in file and "captions" not in file
+        )
         stage["do"]["params"] = sorted(name for name in stage["do"]["params"] if isinstance(name, str))
     assert new == old
 

@@ -31,7 +31,10 @@ def lab(tmp_path_factory):
         write("raw/depth/a/{}.png", lambda t: frame(t)[..., 0], range(10))
     new = "vid2vid new ../../raw --task edges --name m --for diffusion --size 96x48 --clip-frames 9"
     sh(lab, "git init -q repo", "mkdir repo/sub", "cd repo/sub", new)
-    change_params(lab / "repo/sub/params.yaml", {"machine": IN_PROCESS})
+    change_params(
+        lab / "repo/sub/params.yaml", {"machine": IN_PROCESS, "datasets": {"m": {"captions": {"backend": "say.py"}}}}
+    )
+    (lab / "repo/sub/say.py").write_text("def build():\n    return lambda rgb: 'A street.'")
     sh(lab / "repo/sub", "vid2vid run m --stage dataset", f"dvc remote add -d lab {lab}/remote")
     sh(lab / "repo/sub", "dvc push --with-deps dataset@m", COMMIT, "git clone -q --bare .. ../../bare.git")
     return lab
@@ -47,6 +50,7 @@ def test_the_files_are_copies(lab, project, monkeypatch, address, other_drive):
     assert {(file.is_symlink(), file.stat().st_nlink) for file in walk_files(Path("data"))} == {(False, 1)}
     fetched, pushed = (vid2vid.open_dataset(folder)[0] for folder in ("m", lab / "repo/sub/data/m"))
     assert fetched["rgb"].equal(pushed["rgb"]) and fetched["depth"].equal(pushed["depth"])
+    assert set(vid2vid.open_dataset("m").clips["caption"]) == {"A street."}
 
 
 def test_half_a_file_is_named_and_the_earlier_version_stays(lab, project):

@@ -8,7 +8,7 @@ of a model for the other clips.
 
 import json
 from bisect import bisect_left
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from fractions import Fraction
 from pathlib import Path
 from typing import NamedTuple
@@ -59,6 +59,12 @@ def write(
             caption = _scene_captions(scenes[file], clips[sequence], root / file, frames_per_second)
         if caption:
             captions[sequence] = caption
+    with_scenes = {videos[name]: clips[name] for name, caption in captions.items() if not isinstance(caption, str)}
+    if short := [file for file, own in with_scenes.items() if _ends_before_a_scene(root / file, scenes[file], own)]:
+        notice(
+            f"warning: the table has scenes that begin after the end of {format_names(short)}: "
+            "give times in seconds, not in milliseconds or frames, and count them from the start of this file"
+        )
     if captions:
         _save(clips_folder, captions)
 
@@ -149,6 +155,17 @@ def _read_caption_file(path: Path) -> str:
     except InputError as problem:  # no stage needs it
         notice(f"warning: a caption is left out: {problem}")
         return ""
+
+
+def _ends_before_a_scene(path: Path, scenes: Iterable[VideoSegment], clips: list[Row]) -> bool:
+    """Returns whether a scene begins after the end of the video. Opens that only if its clips cannot tell."""
+    seconds = max(clip["first_frame"] + clip["num_frames"] for clip in clips) / Fraction(clips[0]["frames_per_second"])
+    doubtful = [scene for scene in scenes if scene.start > seconds]
+    if not doubtful:
+        return False
+    whole = video.properties(path)
+    lengths = {"frames": whole.num_frames, "seconds": whole.num_frames / Fraction(whole.frames_per_second)}
+    return any(scene.start > lengths[scene.unit] for scene in doubtful)
 
 
 def _scene_captions(

@@ -8,7 +8,10 @@ import io
 import json
 import re
 import unicodedata
-from collections.abc import Collection
+from codecs import BOM_UTF8
+from collections.abc import Collection, Iterator
+from contextlib import suppress
+from itertools import islice, zip_longest
 from pathlib import Path
 from typing import Any
 
@@ -17,9 +20,14 @@ from pipeline.errors import InputError, as_input_error, short_repr
 DELIMITERS = ",;\t"
 """Excel separates values by semicolons where numbers have a decimal comma."""
 
-WESTERN = re.compile(rb"(?:[\x00-\x7f]|(?<![\x80-\xff])[\xc0-\xff](?![\x80-\xff]))*")
-"""Matches text that can only be code page 1252 of Windows: its accented letters stand alone between ASCII
-characters."""
+NOT_WESTERN = re.compile(
+    rb"[\x80-\xff]{4,}|(?<![a-zA-Z\x80-\xff])[\xc0-\xff]{2,3}(?![a-zA-Z])|\x83"  # words of other scripts
+    rb"|(?<=[a-z])[\x86-\x8c\x8e\x91\x9f]"  # accents of old Macs, which would be capitals or signs inside a word
+    rb"|[\xc2\xc3][\x80-\xbf]|\xe2\x80[\x80-\xbf]"  # UTF-8, in a file that is damaged elsewhere
+)
+"""Matches bytes that are rare in code page 1252 of Windows, but frequent in other encodings."""
+MOST_NOT_WESTERN = 0.25
+"""The share of such bytes among those that are not ASCII, below which a text is taken for that code page."""
 
 FORMULA = re.compile(r"'*[=+\-@\t\r]")
 """Matches the start of text that a spreadsheet would run as a formula, also if it is escaped already."""
@@ -38,22 +46,29 @@ def read_text(path: Path) -> str:
 def _guess_encoding(raw: bytes) -> str:
     if raw.startswith((b"\xff\xfe", b"\xfe\xff")):
         return "utf-16"
-    return "cp1252" if not raw.isascii() and WESTERN.fullmatch(raw) else "utf-8-sig"
+    with suppress(UnicodeDecodeError):
+        raw.decode()
+        return "utf-8-sig"
+    not_ascii = len(raw) - len(raw.decode("ascii", errors="ignore"))
+    is_western = sum(map(len, NOT_WESTERN.findall(raw))) < MOST_NOT_WESTERN * not_ascii
+    return "cp1252" if is_western and not raw.startswith(BOM_UTF8) else "utf-8-sig"
 
 
 def read(path: Path, *layouts: Collection[str]) -> list[dict[str, str]]:
     """Returns the rows of a table that has all columns of one of the `layouts`.
 
-    Lines above the names of the columns are ignored. Values are text, without spaces around them: 007 and NA stay as
-    they are.
+    The header is the first line that has them, with any delimiter. Lines above it are ignored.
+    Values are text, without spaces around them: 007 and NA stay as they are.
     """
     text = read_text(path)
     with as_input_error(f"{path}: is damaged, perhaps by a missing quote"):
-        for delimiter in DELIMITERS:
-            for number, cells in enumerate(split_cells(text, delimiter, strict=False)):
+        readers = [_lines(text, delimiter, strict=False) for delimiter in DELIMITERS]
+        for number, readings in enumerate(zip_longest(*readers, fillvalue=())):
+            for delimiter, cells in zip(DELIMITERS, readings, strict=True):
                 names = {cell.casefold() for cell in cells}
                 if layout := next((layout for layout in layouts if names.issuperset(map(str.casefold, layout))), None):
-                    return _as_rows(path, split_cells(text, delimiter, strict=True)[number:], layout)
+                    lines = islice(_lines(text, delimiter, strict=True), number, None)
+                    return _as_rows(path, [*filter(any, lines)], layout)
     needed = ", or ".join(" and ".join(layout) for layout in layouts)
     raise InputError(f"{path}: is not a table with the columns {needed}")
 
@@ -68,8 +83,12 @@ def read_json(path: Path) -> Any:
 
 def split_cells(text: str, delimiter: str, *, strict: bool) -> list[list[str]]:
     """Returns the lines that are not empty. `strict`: raise csv.Error for wrong quotes."""
-    lines = csv.reader(io.StringIO(text), delimiter=delimiter, skipinitialspace=True, strict=strict)
-    return [cells for line in lines if any(cells := [unescape_formula(cell.strip()) for cell in line])]
+    return [*filter(any, _lines(text, delimiter, strict=strict))]
+
+
+def _lines(text: str, delimiter: str, *, strict: bool) -> Iterator[list[str]]:
+    for line in csv.reader(io.StringIO(text), delimiter=delimiter, skipinitialspace=True, strict=strict):
+        yield [unescape_formula(cell.strip()) for cell in line]
 
 
 def _as_rows(path: Path, lines: list[list[str]], layout: Collection[str]) -> list[dict[str, str]]:

@@ -10,18 +10,21 @@ import math
 import posixpath
 import re
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
-from functools import lru_cache
+from functools import cache, lru_cache
 from pathlib import Path
 from typing import Any, Literal
 
-from pipeline.errors import InputError, as_input_error, format_names
+from pipeline.errors import InputError, as_input_error, format_names, short_repr, with_unit
 from pipeline.io import folders, tables
 from pipeline.io.video.files import VIDEOS
 
 METADATA = re.compile(r"(^|/)(metadata[^/]*\.(csv|jsonl|json)|(train|val|validation|test)\.jsonl)$", re.IGNORECASE)
 VIDEO_LIST = re.compile(r"(^|/)videos?\.txt$", re.IGNORECASE)
 PROMPT_LIST = re.compile(r"(^|/)(prompt|caption)s?\.txt$", re.IGNORECASE)
+TABLE_ENDING = re.compile(r"\.(txt|csv|tsv|jsonl?|xlsx?|ods|parquet)$", re.IGNORECASE)
+LIKE_A_TABLE = re.compile(r"(^|/)(metadata|captions?|prompts?)\.(?!txt)\w+$", re.IGNORECASE)
 
 VIDEO_COLUMNS = ("video", "file_name", "file_path", "video_path", "media_path", "filename", "path", "file")
 CAPTION_COLUMNS = ("prompt", "caption", "text", "description")
@@ -35,18 +38,22 @@ SCENE_COLUMNS: dict[tuple[str, str], Unit] = {
     ("start", "end"): "seconds",
 }
 """The first pair with a value counts. Times come before frames, which PySceneDetect counts from 1."""
-POSITIONS = {"seconds": re.compile(r"(\d+:){0,2}\d+([.,]\d*)?"), "frames": re.compile(r"\d+(\.0*)?")}
+POSITIONS = {"seconds": re.compile(r"(\d+:){0,2}\d+([.,]\d*)?"), "frames": re.compile(r"\d+(\.0{0,2})?")}
+"""pandas writes the frame 1 as 1.0. But 1.000 is a thousand in many countries."""
 
 MAP_NAMES = (
     r"(?:control|cond|condition|conditioning|depth|disparity|normal|albedo|canny|hed|edge|lineart|scribble|"
     r"(?:open|dw|dense)?pose|skeleton|seg|segmentation|mask|flow)s?"
 )
 CONTROL_COLUMN = re.compile(rf"(^|_)({MAP_NAMES}|vace|reference)($|_)")
+LIST_OF_TIMES = re.compile(r"time|span|segment|scene|frame")
 SPLIT_COLUMN = re.compile(r"(^|_)(split|subset|set|fold|partition|train|val|test)($|_)")
 
 EXAMPLE = '{"video": "a.mp4", "prompt": "text"}'
 
 Row = dict[str, str]
+VideoIndex = dict[str, dict[str, str]]
+"""The name of a file -> its normalized path -> its path."""
 
 
 @dataclass(frozen=True)
@@ -80,22 +87,47 @@ class VideoListing:
 
 
 def read(root: Path, files: Sequence[str]) -> VideoListing:
-    """Reads the tables among `files`, which are relative to `root`."""
-    videos = {tables.normalize_name(file): file for file in files if file.lower().endswith(VIDEOS)}
+    """Reads the tables among `files`, which are relative to `root`. Callers share the result: do not change it."""
+    inside = sorted(file for file in files if not file.startswith("/"))
+    videos = tuple(file for file in inside if file.lower().endswith(VIDEOS))
+    texts = [file for file in inside if TABLE_ENDING.search(file)]
+    found = tuple(_find_tables(texts))
+    others = tuple(file for file in texts if LIKE_A_TABLE.search(file) and not METADATA.search(file))
+    versions = tuple(_version(root / name) for names in found for name in names)
+    return _read_once(root.absolute(), found, others, videos, versions)
+
+
+def _version(path: Path) -> tuple[int, int] | None:
+    return folders.file_version(path) if path.is_file() else None
+
+
+@lru_cache(maxsize=8)
+def _read_once(
+    root: Path, found: tuple[tuple[str, ...], ...], others: tuple[str, ...], files: tuple[str, ...], versions: object
+) -> VideoListing:
+    """Reads the tables that were `found`; `others` only look like tables. With other `versions`, it reads again."""
+    videos = VideoIndex()
+    for file in files:
+        name = tables.normalize_name(file)
+        videos.setdefault(name.rpartition("/")[2], {})[name] = file
     listed = VideoListing()
-    for names in _find_tables(files):
+    for names in found:
         try:
             with as_input_error(f"{root / names[0]}: is not a table of videos, with a row such as {EXAMPLE}"):
-                rows = _read_rows(*((root.absolute() / name, folders.file_version(root / name)) for name in names))
+                rows = _read_rows(*(root / name for name in names))
             _add_table(listed, rows, names, videos)
         except InputError as problem:
             listed.problems.append(str(problem))
+    if others and not listed.captions:
+        listed.problems.append(
+            f"no captions are read from {format_names(others, most=3)}: "
+            "save the table as metadata.csv, with the columns video and caption"
+        )
     return listed
 
 
-def _find_tables(files: Sequence[str]) -> Iterator[tuple[str, ...]]:
+def _find_tables(texts: Sequence[str]) -> Iterator[tuple[str, ...]]:
     """Yields the files of each table."""
-    texts = sorted(file for file in files if not file.startswith("/") and not file.lower().endswith(VIDEOS))
     yield from ((file,) for file in texts if METADATA.search(file))
     prompts = {posixpath.dirname(file): file for file in texts if PROMPT_LIST.search(file)}
     for file in filter(VIDEO_LIST.search, texts):
@@ -103,19 +135,21 @@ def _find_tables(files: Sequence[str]) -> Iterator[tuple[str, ...]]:
             yield file, prompt
 
 
-def _add_table(listed: VideoListing, rows: list[Row], names: tuple[str, ...], videos: dict[str, str]) -> None:
+def _add_table(listed: VideoListing, rows: list[Row], names: tuple[str, ...], videos: VideoIndex) -> None:
     """Adds the rows of one table to `listed`. `names`: the files of the table."""
     entries = [_first_value(row, VIDEO_COLUMNS) for row in rows]
     folder = _base_folder(names[0], entries, videos)
-    if any(map(SPLIT_COLUMN.search, {column for row in rows for column in row})):
+    all_columns = dict.fromkeys(column for row in rows for column in row)
+    if any(map(SPLIT_COLUMN.search, all_columns)):
         listed.with_splits.add(names[0])
     missing, repeated, unclear = list[str](), list[str](), list[str]()
     scene_columns = _scene_columns(rows)
+    control_columns = sorted(filter(CONTROL_COLUMN.search, all_columns), key=lambda column: "control" not in column)
     for row, entry in zip(rows, entries, strict=True):
         caption = _caption(row)
         video = _find_video(entry, folder, videos)
-        columns = sorted(filter(CONTROL_COLUMN.search, row), key=lambda column: "control" not in column)
-        controls = [file for column in columns if (file := _find_video(row[column], folder, videos)) not in ("", video)]
+        named = (_find_video(row.get(column, ""), folder, videos) for column in control_columns)
+        controls = [file for file in named if file not in ("", video)]
         listed.controls.update(controls)
         if controls:
             listed.control_of.setdefault(video, controls[0])
@@ -133,9 +167,10 @@ def _add_table(listed: VideoListing, rows: list[Row], names: tuple[str, ...], vi
             if listed.scenes.setdefault(video, {}).setdefault(scene, caption) != caption:
                 repeated.append(video)
     listed.problems += _describe_problems(names, missing=missing, repeated=repeated, unclear=unclear)
+    listed.problems += _describe_unread_captions(names[-1], rows, entries)
 
 
-def _base_folder(table: str, entries: list[str], videos: dict[str, str]) -> str:
+def _base_folder(table: str, entries: list[str], videos: VideoIndex) -> str:
     """Returns the folder that all paths of a table are relative to: the one in which most of them exist."""
     beside_table = posixpath.dirname(table)
     candidates = dict.fromkeys([beside_table, "", posixpath.join(beside_table, "videos")])
@@ -145,7 +180,7 @@ def _base_folder(table: str, entries: list[str], videos: dict[str, str]) -> str:
 def _caption(row: Row) -> str:
     """Returns the caption on one line. Columns such as `caption_long` count if they have several words."""
     variants = [column for column in row if column.startswith(("caption", "prompt")) and " " in row[column]]
-    return " ".join(_first_value(row, [*CAPTION_COLUMNS, *variants]).split())
+    return tables.as_one_line(_first_value(row, [*CAPTION_COLUMNS, *variants]))
 
 
 def _describe_problems(
@@ -164,6 +199,25 @@ def _describe_problems(
             f"{names[0]}: the caption of {format_names(unclear, most=3)} is left out: "
             "give a start and a later end, as whole frames, or as times such as 62.5 or 0:01:02.5"
         )
+
+
+def _describe_unread_captions(table: str, rows: list[Row], entries: list[str]) -> Iterator[str]:
+    """Yields a sentence if captions have no video, or if the table seems to be for captions, but has none."""
+    if orphans := [
+        caption for row, entry in zip(rows, entries, strict=True) if not entry and (caption := _caption(row))
+    ]:
+        yield (
+            f"{table} has {with_unit(len(orphans), 'caption')} without a video, such as {short_repr(orphans[0])}: "
+            "name the video in each row, in the column video"
+        )
+    if not rows or any(map(_caption, rows)):
+        return
+    if prose := [
+        column for column, text in rows[0].items() if text.count(" ") >= 2 and not re.search(r"\.\w{3,4}$", text)
+    ]:
+        yield f"{table} gives no caption, because its column {prose[0]} is not read: if it has them, call it caption"
+    elif empty := [column for column in rows[0] if column in CAPTION_COLUMNS]:
+        yield f"{table} gives no caption, because its column {empty[0]} has no text"
 
 
 def _scene_columns(rows: list[Row]) -> list[tuple[str, str]]:
@@ -198,23 +252,24 @@ def _first_value(row: Row, columns: Iterable[str]) -> str:
     return next(filter(None, map(row.get, columns)), "")
 
 
-def _find_video(entry: str, folder: str, videos: dict[str, str]) -> str:
+def _find_video(entry: str, folder: str, videos: VideoIndex) -> str:
     """Returns the video with this path in `folder`, or an empty string.
 
     An absolute path may be from another machine, so its first folders are dropped until it fits.
     """
     components = tables.normalize_name(entry).split("/")
+    if not (same_name := videos.get(components[-1])):
+        return ""
     is_absolute = not components[0] or components[0].endswith(":")
     for start in range(len(components) if is_absolute else 1):
-        if video := videos.get(posixpath.normpath(posixpath.join(tables.normalize_name(folder), *components[start:]))):
+        if video := same_name.get(
+            posixpath.normpath(posixpath.join(tables.normalize_name(folder), *components[start:]))
+        ):
             return video
     return ""
 
 
-@lru_cache(maxsize=8)
-def _read_rows(*files: tuple[Path, tuple[int, int]]) -> list[Row]:
-    """Reads a table. Takes each of its files with its version, so that an edited one is read again."""
-    path, *prompts = (path for path, _ in files)
+def _read_rows(path: Path, *prompts: Path) -> list[Row]:
     if prompts:
         return _pair_lines(path, prompts[0])
     records: Any
@@ -226,6 +281,7 @@ def _read_rows(*files: tuple[Path, tuple[int, int]]) -> list[Row]:
     return [_as_text_row(scene) for record in named for scene in _split_into_scenes(record)]
 
 
+@cache
 def _normalize_column(name: str) -> str:
     """Returns the name in small letters. `Start Time` and `Start Time (seconds)` become `start_time`."""
     return re.sub(r"^(start|end) (\w+)( \(seconds\))?$", r"\1_\2", name.lower())
@@ -233,14 +289,14 @@ def _normalize_column(name: str) -> str:
 
 def _split_into_scenes(record: dict[str, Any]) -> list[dict[str, Any]]:
     """Splits a row as in Panda-70M, where `timestamp` is a list of [start, end], and `caption` a list of texts."""
-    if str(record.get("timestamp")).startswith("[["):
-        try:
-            times, texts = (ast.literal_eval(str(record[column])) for column in ("timestamp", "caption"))
+    column = next((name for name in filter(LIST_OF_TIMES.search, record) if str(record[name]).startswith("[[")), None)
+    if column in ("timestamp", "timestamps"):
+        with suppress(KeyError, SyntaxError, TypeError, ValueError):
+            times, texts = (ast.literal_eval(str(record[name])) for name in (column, "caption"))
             scenes = zip(times, texts, strict=True)
             return [record | {"start_time": start, "end_time": end, "caption": text} for (start, end), text in scenes]
-        except (KeyError, SyntaxError, TypeError, ValueError):
-            if str(record.get("caption")).startswith("["):  # `_scene` reports that the lists do not fit
-                return [record | {"start_time": record["timestamp"]}]
+    if column and str(record.get("caption")).startswith("["):  # `_scene` reports that these times are not understood
+        return [record | {"start_time": record[column]}]
     return [record]
 
 

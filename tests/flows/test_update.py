@@ -40,7 +40,7 @@ def test_an_update_keeps_results_and_says_what_would_run_again(project, monkeypa
     for page in ("report", "quality_page"):  # only their manifests are stored
         (paths.stage("small", page) / "index.html").touch()
     assert update.run() == 0
-    assert capsys.readouterr().out == f"{len(STREETS.stages()) + 1} results are up to date\n"  # with extra_maps
+    assert capsys.readouterr().out == f"{len(STREETS.stages()) + 2} results are up to date\n"  # and the optional ones
     assert status().split() == ["scan@small:", "always", "changed"]
 
     monkeypatch.setitem(STAGES, "synthesize", replace(STAGES["synthesize"], version=2, only_for=()))

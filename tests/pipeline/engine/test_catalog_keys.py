@@ -64,7 +64,7 @@ def keys_of_stages(name: str, project: Path) -> dict[str, str]:
     keys = {}
     for stage in STAGES.values():
         if not is_unused(stage.name, name, all_params):
-            inputs = item_inputs if stage.name == "clips" else dict.fromkeys(stage.reads())
+            inputs = item_inputs if stage.name == "clips" else dict.fromkeys(sorted({*stage.reads()} - {*stage.after}))
             stage_keys = StageKeys(stage, name, all_params, Store(project / "store"))
             keys[stage.name] = hashing.key_of(stage_keys.key_fields(inputs))[:16]
     return keys

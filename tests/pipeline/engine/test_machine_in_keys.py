@@ -29,7 +29,7 @@ def cases():
         for name in names
     }
     for name, entry in {"smoke": smoke, **entries}.items():
-        yield from ((name, stage, entry) for stage in STAGES if stage != "extra_maps")
+        yield from ((name, stage, entry) for stage in STAGES if stage not in params.OPTIONAL_SECTIONS)
     for kind in sorted(params.SOURCE_KINDS):
         yield kind, "clips", smoke.model_copy(update={"source": smoke.source.model_copy(update={"kind": kind})})
     for file in sorted(backends.FOLDER.glob("*/[!_]*.py")):

@@ -33,6 +33,7 @@ def captions_of(folder, table, starts=(0, 10, 20), rate=None):
     clips = [{"clip": f"a_{first}", "first_frame": first, **about} for first in starts]
     manifest.write(folder, clips)
     captions.write(folder, folder, videos={"a": "a.mp4"}, files=["a.mp4", name], frames_per_second=rate)
+    captions.warn_of_gaps(folder)
     return [captions.clip_caption(captions.read(folder), clip) for clip in clips]
 
 
@@ -45,6 +46,7 @@ def captions_of(folder, table, starts=(0, 10, 20), rate=None):
         "a.mp4,1,00:00:00.000,10,00:00:01.000,x\na.mp4,11,00:00:01.000,20,00:00:02.000,y",
         f'video,timestamp,caption\na.mp4,"{PANDA["timestamp"]}","{PANDA["caption"]}"',
         [PANDA],
+        [{"video": "a.mp4", "timestamps": [[0, 1.0], [1.0, 2]], "caption": ["x", "y"]}],
         [{"video": "a.mp4", "start_time": t, "end_time": t + 1.0, "text": text} for t, text in enumerate("xy")],
     ],
 )
@@ -52,6 +54,20 @@ def test_times_give_the_caption_of_the_middle_without_the_video(tmp_path, table,
     notice.cache_clear()
     assert captions_of(tmp_path, table) == ["x", "y", ""]
     assert "no caption for a_20," in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(("second", "warns"), [("1500,3000", True), ("3.5,4", False)])
+def test_a_scene_after_the_end_of_the_video_is_named(tmp_path, capsys, second, warns):
+    video.write_mp4(tmp_path / "a.mp4", np.zeros((40, 16, 16, 3), np.uint8), "10/1", crf=18)  # longer than its clips
+    notice.cache_clear()
+    captions_of(tmp_path, f"video,start_time,end_time,caption\na.mp4,0,3,x\na.mp4,{second},y")
+    assert ("after the end of a.mp4: give times in seconds" in capsys.readouterr().err) == warns
+
+
+def test_half_an_emoji_is_dropped(tmp_path):
+    assert captions_of(tmp_path, [{"video": "a.mp4", "caption": "\U0001f436 a dog \ud83d"}], [0]) == [
+        "\U0001f436 a dog"
+    ]
 
 
 def test_frames_are_those_of_the_file(tmp_path):
@@ -71,6 +87,8 @@ def test_a_video_may_be_its_only_scene(tmp_path, times, expected):
     [
         ("video,start_time,end_time,text\na.mp4,2,1,x", "a.mp4 (start_time '2', end_time '1') is left out"),
         ("video,start_frame,end_frame,text\na.mp4,0:01,,x", "a.mp4 (start_frame '0:01', end_frame '') is left out"),
+        ("video;start_frame;end_frame;text\na.mp4;1.000;2.000;x", "(start_frame '1.000', end_frame '2.000') is left"),
+        ('video,segments,caption\na.mp4,"[[0, 1], [1, 2]]","[1, 2]"', "is left out"),
         ("video,start,end,text\na.mp4,0,9,x\na.mp4,9,20,y", "or start_frame and end_frame"),
         ("video,timestamp,caption\na.mp4,\"[[0, 1], [1, 2]]\",['x']", "is left out"),
     ],

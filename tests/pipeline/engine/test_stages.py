@@ -15,8 +15,8 @@ from tests.pipeline.params.settings import changed
 def test_unused_stages():
     def unused(dataset: str) -> set[str]:
         found = {name for name in STAGES if is_unused(name, dataset, changed({}))}
-        found.remove("extra_maps")  # no example has any
-        return found
+        assert found >= {"extra_maps", "captions"}  # no example has any
+        return found - {"extra_maps", "captions"}
 
     assert unused("sample-street") == {
         "segmentation_model",

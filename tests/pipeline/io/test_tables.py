@@ -39,6 +39,11 @@ def test_the_same_table_saved_in_other_ways(tmp_path, raw):
     ("raw", "problem"),
     [
         ("name,why\nмама,a\n".encode("cp1251"), "cannot be read as text; save it as UTF-8"),
+        ("name,why\nкот,a\n".encode("cp1251"), "cannot be read as text"),
+        ("name,why\na,犬が走る\n".encode("shift_jis"), "cannot be read as text"),
+        ("name,why\na,小狗\n".encode("gbk"), "cannot be read as text"),
+        ("name,why\na,Größe für Bäume\n".encode("mac_roman"), "cannot be read as text"),
+        ("name,why\na,café’s\n".encode() + b"\xe9", "cannot be read as text"),
         ("name,why\nZoë,a\n".encode("mac_roman"), "cannot be read as text; save it as UTF-8"),
         (b"name,reason\na,b\n", "is not a table with the columns name and why"),
         (b"name,why\na, b.mp4,c\n", "the row .* has more values than there are columns"),
@@ -51,6 +56,15 @@ def test_a_table_that_could_be_misread_raises(tmp_path, raw, problem):
     (tmp_path / "a.csv").write_bytes(raw)
     with pytest.raises(InputError, match=f"a.csv: {problem}"):
         tables.read(tmp_path / "a.csv", ("name", "why"))
+
+
+@pytest.mark.parametrize(
+    "text",
+    ["The dog’s toy", "“Stop” – and go…", "Größe", "„Süße“ Äpfel", "ação", "«\xa0Été\xa0» à 20\xa0°C, 5 €", "Œuf"],
+)
+def test_prose_in_the_plain_csv_of_excel(tmp_path, text):
+    (tmp_path / "a.csv").write_bytes(f"name;why\r\na;{text}\r\n".encode("cp1252"))
+    assert tables.read(tmp_path / "a.csv", ("name", "why")) == [{"name": "a", "why": text}]
 
 
 @settings(derandomize=True, max_examples=200)

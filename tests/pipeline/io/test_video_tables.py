@@ -46,8 +46,29 @@ def test_a_column_names_control_videos(tmp_path):
         ({"videos.txt": "videos/a.mp4", "prompt.txt": "two\nlines"}, "has 2 captions, but videos.txt has 1"),
         ({"metadata.json": "[{"}, "is not a table of videos"),
         ({"metadata.csv": "video,prompt\nother/a.mp4,text"}, "not there: other/a.mp4"),
+        ({"metadata.csv": "video,prompt\n,lost"}, "has 1 caption without a video, such as 'lost'"),
+        ({"metadata.jsonl": '{"clip": "videos/a.mp4", "text": "lost"}'}, "in the column video"),
+        ({"metadata.csv": "video,summary\nvideos/a.mp4,A dog runs."}, "its column summary is not read"),
+        ({"metadata.csv": "video,prompt\nvideos/a.mp4,"}, "its column prompt has no text"),
+        ({"captions.csv": "video,prompt\nvideos/a.mp4,text"}, "no captions are read from captions.csv"),
     ],
 )
 def test_no_caption_is_guessed(tmp_path, texts, problem):
     listed = read(tmp_path, texts)
     assert not listed.captions and problem in listed.problems[0]
+
+
+def test_a_table_of_other_things_gets_no_warning(tmp_path):
+    assert read(tmp_path, {"metadata.csv": "video,split,source\nvideos/a.mp4,train,my old film.mov"}).problems == []
+
+
+@pytest.mark.parametrize("delimiter", [";", "\t"])
+def test_a_caption_is_not_taken_for_the_header(tmp_path, delimiter):
+    table = "video;caption\nvideos/a.mp4;A dog runs\nx/a.mp4;forest, path, trees".replace(";", delimiter)
+    assert [*read(tmp_path, {"metadata.csv": table}).captions.values()] == ["A dog runs", "forest, path, trees"]
+
+
+def test_a_table_is_read_again_only_after_an_edit(tmp_path):
+    first = read(tmp_path, {"metadata.csv": "video,text\nx/a.mp4,old"})
+    assert video_tables.read(tmp_path, ["x/a.mp4", "videos/a.mp4", "x/a.txt", "metadata.csv"]) is first
+    assert read(tmp_path, {"metadata.csv": "video,text\nx/a.mp4,newer"}).captions == {"x/a.mp4": "newer"}

@@ -15,7 +15,9 @@ from tests.conftest import REPOSITORY
 def test_a_project_has_the_released_defaults_and_all_stages(project):
     create.create_if_missing()
     mine, released = yaml_file.read(paths.PARAMS), yaml_file.read(REPOSITORY / "params.yaml")
-    assert {name: mine[name] for name in params.SECTIONS} == {name: released[name] for name in params.SECTIONS}
+    assert {name: mine[name] for name in params.SHARED_SECTIONS} == {
+        name: released[name] for name in params.SHARED_SECTIONS
+    }
     assert set(load(paths.PARAMS).catalog()) == {*released["datasets"], *yaml_file.read(CATALOG)["catalog"]}
 
     stages = YAML(typ="safe").load(paths.DVC_YAML)["stages"]

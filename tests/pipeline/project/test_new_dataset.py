@@ -64,9 +64,9 @@ def test_weights_from(raw):
 
 def test_dvc_experiments_can_change_every_section_of_a_new_entry(raw):
     new_dataset.run("mine", raw, like="edges")
-    apply_overrides(paths.PARAMS, [f"++datasets.mine.{section}.new=5" for section in params.SECTIONS])
+    apply_overrides(paths.PARAMS, [f"++datasets.mine.{section}.new=5" for section in params.SHARED_SECTIONS])
     mine = yaml_file.read(paths.PARAMS)["datasets"]["mine"]
-    assert all(mine[section]["new"] == 5 for section in params.SECTIONS)
+    assert all(mine[section]["new"] == 5 for section in params.SHARED_SECTIONS)
 
 
 def test_dvc_experiments_do_not_ignore_settings_of_sections_that_are_aliases(project):
@@ -75,7 +75,7 @@ def test_dvc_experiments_do_not_ignore_settings_of_sections_that_are_aliases(pro
     paths.PARAMS.write_text(
         f"unchanged: {unchanged.partition('datasets:')[0]}datasets: {{mine: {{<<: *unchanged, source: 1}}}}"
     )
-    for section in params.SECTIONS:
+    for section in params.SHARED_SECTIONS:
         with pytest.raises(KeyError):
             apply_overrides(paths.PARAMS, [f"++datasets.mine.{section}.new=5"])
 

@@ -131,6 +131,7 @@ def test_a_data_set_without_optical_flow_is_reviewed_in_a_browser(chromium, caps
     flat, uncaptioned, good = tab.locator(".clip").all_inner_texts()
     assert "Nearly one level: depth" in flat and "c.mp4" in flat
     assert "No caption" in uncaptioned and "</script><b>a" in good
+    assert "captions: {backend: transformers}" in tab.inner_text("header")
     tab.locator(".clip").nth(1).click()
     assert tab.inner_text("#line") == 'dataset: {exclude: ["b_000000", "c_000000"]}'
 
@@ -144,7 +145,12 @@ def test_a_data_set_without_optical_flow_is_reviewed_in_a_browser(chromium, caps
     assert tab.inner_text("#line") == 'dataset: {min_frames: 3, exclude: ["a_000000", "c_000000"]}'
     write("d", pan(5, seed=3))
     np.save("raw/d_depth.npy", depth)
+    Path("say.py").write_text("def build():\n    return lambda rgb: 'A guess.'")
+    change_params(paths.PARAMS, {"datasets": {"x": {"captions": {"backend": "say.py"}}}})
     assert "quality@x: 1 computed, 3 reused" in run(capsys, "--stage", "quality_page")
+    tab.reload()
+    assert tab.locator(".author").all_text_contents() == ["written by say.py"] * 2
+    assert "A guess." in tab.text_content("#cards") and "Models make things up" in tab.inner_text("header")
 
 
 def test_pictures_of_poses_show_body_surface_and_keypoints(tmp_path):

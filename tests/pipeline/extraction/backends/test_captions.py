@@ -1,0 +1,89 @@
+"""The back-end `transformers` for captions, and the tidying of what any model answers."""
+
+import numpy as np
+import pytest
+import skimage.data
+import torch
+
+from pipeline import params
+from pipeline.extraction import backends, captions
+from pipeline.io import arrays
+from pipeline.params.captions import SMOLVLM2
+from pipeline.weights import hub
+
+SMALLEST = "HuggingFaceTB/SmolVLM2-256M-Video-Instruct@9cda5c165b28c68a52e9bb542d2b89f0f6963709"
+WORDS = ["?", "<image>", "a", "dog", "runs", "far."]
+TEMPLATE = "{% for part in messages[0].content %}{{ part.text or '<image>' }} {% endfor %}"
+
+
+def save_tiny_captioner(folder, chat_template=TEMPLATE):
+    """Saves a LLaVA with random weights."""
+    import transformers
+    from tokenizers import Tokenizer, models, pre_tokenizers
+
+    words = Tokenizer(models.WordLevel({word: n for n, word in enumerate(WORDS)}, unk_token="?"))
+    words.pre_tokenizer = pre_tokenizers.WhitespaceSplit()
+    tokenizer = transformers.PreTrainedTokenizerFast(tokenizer_object=words, extra_special_tokens=["<image>"])
+    images = transformers.CLIPImageProcessor(size={"shortest_edge": 16}, crop_size=16)
+    options = {"patch_size": 8, "vision_feature_select_strategy": "default", "num_additional_image_tokens": 1}
+    transformers.LlavaProcessor(images, tokenizer, chat_template=chat_template, **options).save_pretrained(folder)
+    sizes = {"hidden_size": 16, "intermediate_size": 16, "num_hidden_layers": 2, "num_attention_heads": 2}
+    config = transformers.LlavaConfig(
+        vision_config=transformers.CLIPVisionConfig(image_size=16, patch_size=8, **sizes),
+        text_config=transformers.LlamaConfig(vocab_size=len(WORDS), eos_token_id=None, initializer_range=1.0, **sizes),
+        image_token_index=1,
+    )
+    torch.manual_seed(0)
+    transformers.LlavaForConditionalGeneration(config).save_pretrained(folder)
+
+
+@pytest.mark.parametrize(
+    ("answer", "caption"),
+    [
+        (" The video shows a dog.\n\nIt runs. ", "A dog. It runs."),
+        ("In this video, we see a dog running.", "A dog running."),
+        ("These frames depict a 3.5 m boat! Then it", "A 3.5 m boat!"),
+        ('A sign says "Stop." A car waits and...', 'A sign says "Stop."'),
+        ("A dog runs. It is fast....", "A dog runs. It is fast."),
+        ("A dog runs on grass, wagging its...", "A dog runs on grass."),
+        ("A dog with a...", ""),
+        ("dog, grass, sunset", "dog, grass, sunset"),
+        ("The video game shows a castle.", "The video game shows a castle."),
+        ("一只狗在跑。它很...", "一只狗在跑。"),
+    ],
+)
+def test_an_answer_becomes_whole_sentences_on_one_line(answer, caption):
+    assert captions.tidy(answer) == caption
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("template", "prompt"), [(TEMPLATE, "a dog"), (None, "<image> a dog")])
+def test_another_architecture_answers_as_in_the_pipeline_of_transformers(tmp_path, template, prompt):
+    import transformers
+    from PIL import Image
+
+    save_tiny_captioner(tmp_path, template)
+    rgb = np.random.default_rng(0).integers(0, 255, (3, 20, 30, 3), np.uint8)
+    options = {"weights": str(tmp_path), "prompt": prompt, "max_tokens": 6}
+    answer = backends.load(params.Captions(backend="transformers", options=options), device="cpu")(rgb)
+
+    images = [Image.fromarray(frame) for frame in (rgb if template else rgb[1:2])]
+    pipeline = transformers.pipeline("image-text-to-text", model=str(tmp_path), device="cpu")
+    text = "<image> " * len(images) + "a dog"
+    (expected,) = pipeline(images=images, text=text, max_new_tokens=6, return_full_text=False)
+    assert answer == f"{expected['generated_text'].strip()}..." and len(answer.split()) > 1
+
+
+@pytest.mark.slow
+def test_the_smallest_trained_model_names_a_cat(tmp_path):
+    arrays.write(tmp_path / "frames.zip", {}, rgb=skimage.data.chelsea()[None])
+    p = params.Captions(backend="transformers", options={"weights": SMALLEST})
+    captions.run_clip(tmp_path, tmp_path, p, "cpu")
+    caption = (tmp_path / "caption.txt").read_text()
+    assert " cat" in caption and caption.endswith(".\n") and not caption.startswith("The video")
+
+
+@pytest.mark.slow
+def test_the_default_model_has_the_size_and_the_licence_in_the_guide():
+    model = hub.find(SMOLVLM2)
+    assert (round(sum(model.files.values()) / 1e9, 1), model.licence) == (2.0, "apache-2.0")
