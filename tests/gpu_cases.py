@@ -353,7 +353,7 @@ def write_params(cases: dict[str, Case] = CASES) -> None:
     values["machine"] |= {"device": "cuda", "threads": 1, "workers": 1, "stall_seconds": None}
     for name, case in cases.items():
         values["datasets"][name] = {
-            section: {**old, **case.settings.get(section, {})} for section, old in (smoke | {"extra_maps": {}}).items()
+            section: {**smoke.get(section, {}), **case.settings.get(section, {})} for section in smoke | case.settings
         }
         if "kind" in case.settings.get("source", {}):
             values["datasets"][name]["source"] = case.settings["source"]

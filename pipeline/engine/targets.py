@@ -25,9 +25,7 @@ class Target(NamedTuple):
         """Returns the targets whose outputs it reads. The segmentation model may be that of another data set."""
         stage, entry = STAGES[self.stage], all_params.entry(self.dataset)
         owners = {"segmentation_model": entry.segmentation.weights_from}
-        names = [
-            name for name in (*stage.reads(), *stage.models(entry)) if project_has_stage(name) or entry.has_set(name)
-        ]
+        names = [name for name in stage.reads() + stage.models(entry) if project_has_stage(name) or entry.has_set(name)]
         return [Target(name, owners.get(name, self.dataset)) for name in names]
 
     def __str__(self) -> str:

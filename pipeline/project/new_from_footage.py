@@ -141,19 +141,8 @@ def make_draft(
         sections["captions"] = {"backend": "transformers", "options": {"weights": SMOLVLM2}}
     chosen = footage_source.with_face(source, all_params) if task == "face" else source
     captioned = captions.with_own_captions(source, {sequence.name: sequence.files[0] for sequence in usable}, files)
-    return Draft(
-        name,
-        chosen,
-        footage,
-        (width, height),
-        recipe,
-        sections,
-        left_out,
-        sizes,
-        tested & footage.keys(),
-        choices,
-        captioned,
-    )
+    tested &= footage.keys()
+    return Draft(name, chosen, footage, (width, height), recipe, sections, left_out, sizes, tested, choices, captioned)
 
 
 def _choose_recipe(*, quick: bool) -> Recipe:
@@ -227,15 +216,8 @@ def add(draft: Draft) -> None:
     if draft.recipe is ON_GPU:
         machine.use_gpus()
     sizes = {name: draft.sizes[name] for name in used}
-    summary.show(
-        draft.name,
-        used,
-        planned=planned,
-        captioned=draft.captioned,
-        sizes=sizes,
-        results=draft.results,
-        left_out=left_out,
-    )
+    about: dict[str, Any] = {"planned": planned, "sizes": sizes, "captioned": draft.captioned, "left_out": left_out}
+    summary.show(draft.name, used, results=draft.results, **about)
 
 
 def _why_no_room(name: str, footage: Footage, clip_frames: int, test_frames: int) -> str:
