@@ -11,7 +11,7 @@ from bisect import bisect_left
 from collections.abc import Iterable, Mapping, Sequence
 from fractions import Fraction
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -92,10 +92,23 @@ def warn_of_gaps(clips_folder: Path) -> None:
 def write_stage_table(output: Path, p: params.Captions) -> None:
     """Gathers the results and the settings of the stage `captions` in one file."""
     written = {clip: (output / clip / OF_CLIP).read_text(encoding="utf-8").strip() for clip in manifest.keys(output)}
+    _save(output, {**_settings(p), "written": written})
+
+
+def are_up_to_date(dataset_folder: Path, p: params.Captions) -> bool:
+    """Returns whether the stage `captions` has last run with this model, prefix and corrections."""
+    return _settings(p).items() <= _read_stage_table(dataset_folder).items()
+
+
+def _settings(p: params.Captions) -> dict[str, Any]:
     corrections = {clip: as_one_line(text) for clip, text in p.corrections.items()}
-    _save(
-        output, {"prefix": as_one_line(p.prefix), "corrections": corrections, "model": p.model_name, "written": written}
-    )
+    return {"model": p.model_name, "prefix": as_one_line(p.prefix), "corrections": corrections}
+
+
+def _read_stage_table(dataset_folder: Path) -> dict[str, Any]:
+    path = dataset_folder / "captions" / FILE
+    with as_input_error(f"{path}: is damaged; run the stage captions again"):
+        return json.loads(path.read_bytes()) if path.is_file() else {**_settings(params.Captions()), "written": {}}
 
 
 def _save(folder: Path, content: object) -> None:
@@ -111,14 +124,12 @@ class ClipCaption(NamedTuple):
 
 def for_clips(dataset_folder: Path, clips: Sequence[Row]) -> list[ClipCaption]:
     """Returns the caption of each clip with its prefix: a correction, or else that of its video, or else a model's."""
-    given, path = read(dataset_folder / "clips"), dataset_folder / "captions" / FILE
-    with as_input_error(f"{path}: is damaged; run the stage captions again"):
-        table = json.loads(path.read_bytes()) if path.is_file() else {}
+    given, table = read(dataset_folder / "clips"), _read_stage_table(dataset_folder)
 
     def choose(clip: Row) -> ClipCaption:
-        own = table.get("corrections", {}).get(clip["clip"]) or clip_caption(given, clip)
-        written = "" if own else table.get("written", {}).get(clip["clip"], "")
-        text, prefix = own or written, table.get("prefix", "")
+        own = table["corrections"].get(clip["clip"]) or clip_caption(given, clip)
+        written = "" if own else table["written"].get(clip["clip"], "")
+        text, prefix = own or written, table["prefix"]
         if text and prefix and not text.startswith(f"{prefix} "):
             text = f"{prefix} {text}"
         return ClipCaption(text, table["model"] if written else "")

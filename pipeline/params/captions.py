@@ -24,7 +24,8 @@ class Captions(OptionalBackend):
     corrections: dict[str, str] = Field(default={})
     """Captions by the name of their clip. They replace any other, and no model describes these clips."""
 
-    not_in_key = frozenset({"prefix", "corrections"})
+    def key_fields(self) -> dict[str, Any]:
+        return self.model_dump(exclude={"prefix", "corrections"}, exclude_defaults=True)
 
     @property
     def model_name(self) -> str:
@@ -39,6 +40,8 @@ class Captions(OptionalBackend):
         """Names the default weights in `options`, so that they count in keys and are fetched before a run."""
         if not isinstance(values, dict) or not isinstance(options := values.get("options", {}), dict):
             return values
+        if misplaced := sorted(values.keys() & {"weights", "prompt", "max_tokens"}):
+            raise ValueError(f"{misplaced[0]} is an option of the back-end: move it into `options`")
         if values.get("backend") == "transformers":
             return {**values, "options": {"weights": SMOLVLM2, **options}}
         return values if values.get("backend") else {**values, "options": {}}

@@ -199,7 +199,10 @@ def add(draft: Draft) -> None:
             left_out[name] = _why_no_room(name, footage, clips.frames, test_frames)
     used = {name: footage for name, footage in draft.footage.items() if name not in left_out}
     if not used.keys() - draft.tested:
-        raise InputError(f"{format_names([*left_out.values()], most=3)}: choose fewer with --clip-frames")
+        shortest = min(footage.num_frames for footage in draft.footage.values())
+        rate = f" at {draft.choices.frames_per_second:g} frames per second" if draft.choices.frames_per_second else ""
+        advice = f"choose fewer with --clip-frames; the shortest has {shortest}{rate}"
+        raise InputError(f"{format_names([*left_out.values()], most=3)}: {advice}")
     if Path(draft.source.path).is_dir():
         share = len(left_out) / (len(left_out) + len(used))
         clips = clips.model_copy(update={"max_left_out": min(1.0, round(share + new_dataset.MAX_LEFT_OUT, 2))})

@@ -9,7 +9,7 @@ from pipeline.dataset.export.clips import Export, clips_to_export
 from pipeline.dataset.finished import DatasetVersion, FinishedDataset
 from pipeline.dataset.page_address import quality_page_hint
 from pipeline.errors import InputError, format_names
-from pipeline.io import outputs
+from pipeline.io import captions, outputs
 from pipeline.params.file import load
 from pipeline.params.tasks import require_ability
 
@@ -68,7 +68,9 @@ def run(
     print(*lines, sep="\n")
     if not is_fetched:
         excluded = set(all_params.entry(dataset).dataset.exclude)
+        command = f"vid2vid run {dataset} --stage dataset"
+        if not captions.are_up_to_date(finished.folder, all_params.entry(dataset).captions):
+            print(f"warning: the section captions has changed, but the export has the old ones: run `{command}` first.")
         if stale := [clip.name for clip in clips if clip.name in excluded]:
-            command = f"vid2vid run {dataset} --stage dataset"
             print(f"warning: dataset.exclude has {format_names(stale)}, but they were exported: run `{command}` first.")
         print(quality_page_hint(dataset))

@@ -117,7 +117,7 @@ def _changed_values(name: str, old: Any, new: Any) -> Iterator[tuple[str, Any, A
 
 def _format_value(value: Any) -> str:
     """Formats a value as in params.yaml."""
-    if isinstance(value, str):
+    if isinstance(value, str) and value:
         return value
     return json.dumps(value, default=lambda section: section.key_fields(), ensure_ascii=False)
 

@@ -78,10 +78,13 @@ def test_only_missing_captions_are_computed_and_nothing_else(two_videos, capsys)
     assert run(**OWN) == {"captions": 1}
     assert captions() == {"a": ("Mine.", ""), "b": ("3 frames.", "count.py v1")}
     change_params(paths.PARAMS, {"datasets": {"x": {"captions": {"prefix": "ohwx,"}}}})
-    assert [step.target.stage for step in dry_run([Target("dataset", "x")]) if step.is_outdated] == ["captions"]
+    (outdated,) = [step for step in dry_run([Target("dataset", "x")]) if step.is_outdated]
+    assert outdated.causes == ['captions.prefix is ohwx, (was "")'] and not outdated.missing
+    main(["export-dataset", "x", "early", "--for", "diffusion"])
+    assert "the export has the old ones" in capsys.readouterr().out
     assert run() == {}
     main(["export-dataset", "x", "out", "--for", "diffusion"])
-    assert "1 of 2 captions are by count.py v1" in capsys.readouterr().out
+    assert "1 of 2 captions are by count.py v1" in (printed := capsys.readouterr().out) and "warning" not in printed
     rows = map(json.loads, Path("out/train/metadata.jsonl").read_text().splitlines())
     expected = [("ohwx, Mine.", ""), ("ohwx, 3 frames.", "count.py v1")]
     assert [(row["prompt"], row["caption_model"]) for row in rows] == expected
