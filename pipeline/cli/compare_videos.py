@@ -32,6 +32,9 @@ def _add_score(commands: Commands) -> None:
     score.add_argument(
         "--unpaired", action="store_true", help="compare two sets, whatever their names; for fvd and --fid"
     )
+    score.add_argument(
+        "--given-frames", type=int, metavar="N", help="leave out the first N frames, which the model has only copied"
+    )
     pairing = score.add_argument_group("pairing", "`score` stops if frames fit clearly better in another way.")
     pairing.add_argument(
         "--pair-by", metavar="RULE", help="number, time, length, name, or a step: 2 = every second real frame"

@@ -48,6 +48,7 @@ def add_new(commands: Commands) -> None:
         metavar="NAME=PATTERN",
         help="the files of a map in PATH, as in 'depth={name}_depths.npz'; may be repeated",
     )
+    new.add_argument("--estimate-depth", action="store_true", help="use a model, even if files in PATH look like depth")
     new.add_argument(
         "--frames", default="", metavar="FOLDER", help="the folder of the frames in PATH, if there is a choice"
     )
@@ -109,6 +110,7 @@ def new(
     footage: Sequence[str] = (),
     maps: Sequence[str] = (),
     caption: bool = False,
+    estimate_depth: bool = False,
     **masks: list[Path],
 ) -> None:
     """Checks the options, and adds the data set. `masks`: the files of --remove, --cut-out and --blur."""
@@ -142,7 +144,10 @@ def new(
         frames_per_second=frames_per_second,
         for_diffusion=trainer == "diffusion",
         caption=caption,
+        estimate_depth=estimate_depth,
     )
+    if estimate_depth and (task != "depth" or "depth" in choices.maps):
+        raise InputError("--estimate-depth only works with --task depth, and without --map depth=PATTERN")
     if choices.keeps_all and (task in WITHOUT_CHOICES or person_mask):
         raise InputError(
             "--for, --size, --clip-frames and --frames-per-second only work with --task street, person, face, edges or "

@@ -175,7 +175,7 @@ def _ends_before_a_scene(path: Path, scenes: Iterable[VideoSegment], clips: list
     if not doubtful:
         return False
     whole = video.properties(path)
-    lengths = {"frames": whole.num_frames, "seconds": whole.num_frames / Fraction(whole.frames_per_second)}
+    lengths = {"frames": whole.num_frames, "seconds": float(whole.num_frames / Fraction(whole.frames_per_second))}
     return any(scene.start > lengths[scene.unit] for scene in doubtful)
 
 

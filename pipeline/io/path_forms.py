@@ -6,17 +6,18 @@ It goes only by the form of the paths, and knows no words.
 import re
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator
-from functools import cache, partial
+from functools import cache
+from itertools import product, starmap
 from os.path import commonprefix
 from posixpath import splitext
 
-from pipeline.io.patterns import FRAME, NAME
-from pipeline.io.tables import normalize_name
+from pipeline.io.patterns import FRAME, NAME, normalize
 from pipeline.io.video.files import VIDEOS
 
 SEPARATOR = "[-_. ]"
-WORD = re.compile(r"[^-_. /]+")
 NUMBER = re.compile(r"\d+")
+NOT_LITERAL = re.compile(r"\{(?!name\}|frame\})\w*\}|[\x00-\x1f\x7f-\x9f\u2028\u2029]+|\s+\Z")
+"""Text that a pattern must not have, or that cannot be copied from a terminal."""
 
 SUFFIXES = (rf".+({SEPARATOR}[^-_. /]+)", rf".+((?:{SEPARATOR}[^-_. /]+){{2}})")
 FOLDERS = (r"(?:.+/)?([^/]+/)[^/]+", r"([^/]+/).+")
@@ -29,16 +30,43 @@ MOST_KINDS = 6
 """More groups with the same names are classes or recordings whose files are numbered alike."""
 
 
-def group_by_pattern(files: Iterable[str], names: Iterable[str]) -> dict[str, list[str]]:
+def group_by_pattern(files: Iterable[str], names: Collection[str]) -> dict[str, list[str]]:
     """Groups files by the pattern that their paths follow. `names` are those of the sequences."""
-    components = {component for name in names for component in normalize_name(name).lower().split("/")}
-    with_name = cache(partial(_replace_name, components))
+    components = _components(names)
+    innermost = components - _components(name.rpartition("/")[0] for name in names)
+    with_name = cache(lambda component: _replace_name(components, component))
     groups: dict[str, list[str]] = {}
-    for path, group in _collapse_series(files, components):
-        stem, ending = splitext(normalize_name(path))  # pathlib is too slow for a million files
-        pattern = "/".join(map(with_name, stem.split("/")))
-        groups.setdefault(re.sub(r"(\{name\}/)+(?=\{name\})", "", pattern) + ending.lower(), []).extend(group)
+    for path, group in _collapse_series(files, components, innermost):
+        stem, ending = splitext(normalize(path))  # pathlib is too slow for a million files
+        pattern = re.sub(r"(\{name\}/)+(?=\{name\})", "", "/".join(map(with_name, stem.split("/"))))
+        groups.setdefault(as_pattern(pattern + ending.lower()), []).extend(group)
     return groups
+
+
+def as_pattern(path: str) -> str:
+    """Returns a pattern for the path that can be given to an option. `./` protects a sign or a space at its start."""
+    return re.sub(r"^(?=[-!\s])", "./", NOT_LITERAL.sub("*", path))
+
+
+def shared_names(paths: Collection[str], others: Iterable[str]) -> dict[str, str]:
+    """Returns the part of each path that the others have, too: `walk` for rgb/walk_left beside depth/walk."""
+    own, theirs = _components(paths), _components(others)
+    names = _longest_shared(own, theirs) & _longest_shared(theirs, own)
+    name_in = {component: component[_name_span(names, component)] for component in own}
+    return {path: "/".join(filter(None, map(name_in.get, _split(path)))) for path in paths}
+
+
+def _longest_shared(components: set[str], others: set[str]) -> set[str]:
+    runs = {other[span] for other in others for span in _spans(other)}
+    return {component[_name_span(runs, component)] for component in components}
+
+
+def _components(paths: Iterable[str]) -> set[str]:
+    return {component for path in paths for component in _split(path)}
+
+
+def _split(path: str) -> list[str]:
+    return normalize(path).lower().split("/")
 
 
 def limit_groups(groups: dict[str, list[str]], count: int) -> dict[str, list[str]]:
@@ -51,9 +79,11 @@ def limit_groups(groups: dict[str, list[str]], count: int) -> dict[str, list[str
     joined = list(by_ending.values())
     if len(joined) > count:
         joined[count - 1 :] = [[pattern for patterns in joined[count - 1 :] for pattern in patterns]]
-    return {
-        _merge_patterns(patterns): [file for pattern in patterns for file in groups[pattern]] for patterns in joined
-    }
+    return {_merge(forms): [file for form in forms for file in groups[form]] for forms in joined}
+
+
+def _merge(patterns: list[str]) -> str:
+    return patterns[0] if len(patterns) == 1 else _replace_differences(patterns, "*", "[^-_. /]")
 
 
 def find_parallel_groups(paths: Collection[str]) -> dict[str, dict[str, str]]:
@@ -67,24 +97,23 @@ def find_parallel_groups(paths: Collection[str]) -> dict[str, dict[str, str]]:
     candidates = [_complete_groups(paths, kind, least_names=1) for kind in FOLDERS]
     # With one name, my_dog and your_dog, or any two files in a folder, would be groups.
     candidates += [_complete_groups(paths, kind, least_names=2) for kind in OTHER_PLACES]
-    return max(candidates, key=_likelihood)
+    # Of the ways to group scene1/left, scene1/right, ..., the true one covers all paths with few kinds without numbers.
+    return max(candidates, key=lambda way: (sum(map(len, way.values())), not any(map(NUMBER.search, way)), -len(way)))
 
 
 def _complete_groups(paths: Collection[str], kind: str, *, least_names: int) -> dict[str, dict[str, str]]:
     """Returns the groups if they are few, each has most of the names, and they have a third of the paths."""
-    groups = _group_by_kind(paths, re.compile(kind))
+    groups = _group_by_kind(paths, re.compile(kind, re.DOTALL))
     names = {name for group in groups.values() for name in group.values()}
+    least_names = 2 if any(map(NUMBER.search, groups)) else least_names  # clip_0_rgb and clip_1_rgb are two names
     are_complete = all(2 * len(group) > len(names) >= least_names for group in groups.values())
     are_many = 3 * sum(map(len, groups.values())) > len(paths)
     return groups if 1 < len(groups) <= MOST_KINDS and are_complete and are_many else {}
 
 
-def _likelihood(groups: dict[str, dict[str, str]]) -> tuple[int, bool, int]:
-    """Returns a rank for a way to group scene1/left, scene1/right, ...
-
-    True kinds cover all paths, have no numbers, and are few.
-    """
-    return sum(map(len, groups.values())), not any(map(NUMBER.search, groups)), -len(groups)
+def place_of(file: str) -> str:
+    """Returns what all files of a sequence share: the path of a video without its ending, or the folder of an image."""
+    return without_ending(file) if file.lower().endswith(VIDEOS) else file.rpartition("/")[0]
 
 
 def without_ending(file: str) -> str:
@@ -112,41 +141,39 @@ def _group_by_kind(paths: Collection[str], kind: re.Pattern[str]) -> dict[str, d
     return groups
 
 
-def _collapse_series(files: Iterable[str], names: set[str]) -> Iterator[tuple[str, list[str]]]:
-    """Yields each series of numbered files as one path with {frame}, and each other file as it is."""
+def _collapse_series(files: Iterable[str], names: set[str], innermost: set[str]) -> Iterator[tuple[str, list[str]]]:
+    """Yields each series of numbered files as one path with {frame}, and each other file as it is.
+
+    1.txt and 2.txt beside 1.mp4 and 2.mp4 are no series, unless they lie in the folder of one sequence.
+    """
     series: dict[tuple[str, str], list[str]] = {}
     for file in files:
         folder, _, base = file.rpartition("/")
         series.setdefault((folder, NUMBER.sub("0", base)), []).append(file)
     for (folder, base), group in series.items():
-        if len(group) == 1 or base.lower().endswith(VIDEOS) or _are_named_apart(folder, group, names):
+        ends = {_replace_name(names, without_ending(_split(file)[-1])) for file in (group[0], group[-1])}
+        are_named_apart = len(ends) == 1 and not any(name[_name_span(innermost, name)] for name in _split(folder))
+        if len(group) == 1 or base.lower().endswith(VIDEOS) or are_named_apart:
             yield from ((file, [file]) for file in group)
         else:
             yield _replace_differences(group, FRAME, r"[\d.]"), group
 
 
-def _are_named_apart(folder: str, files: list[str], names: set[str]) -> bool:
-    """Returns whether numbered files belong to different sequences, as 1.txt and 2.txt beside 1.mp4 and 2.mp4 do."""
-    if folder.rpartition("/")[2].lower() in names and len(files) > len(names):
-        return False
-    stems = [without_ending(file.rpartition("/")[2]) for file in (files[0], files[-1])]
-    first, last = (_replace_name(names, stem) for stem in stems)
-    return first == last
+def _spans(component: str) -> Iterator[slice]:
+    """Yields each run of words in the name of one folder or file. It may have further separators at its ends."""
+    cuts = [match.start() for match in re.finditer(SEPARATOR + "|{", component)]
+    return starmap(slice, product([0, *(cut + 1 for cut in cuts)], [*cuts, len(component)]))
+
+
+def _name_span(names: set[str], component: str) -> slice:
+    """Returns the longest run of words that is a name. It is empty if there is none."""
+    found = (span for span in _spans(component) if component[span].lower() in names)
+    return max(found, key=lambda span: span.stop - span.start, default=slice(0))
 
 
 def _replace_name(names: set[str], component: str) -> str:
-    """Replaces the longest run of words that is a name by {name}, in the name of one folder or file."""
-    words = list(WORD.finditer(component))
-    spans = [(0, len(component)), *((a.start(), b.end()) for n, a in enumerate(words) for b in words[n:])]
-    matches = [(start, end) for start, end in spans if component[start:end].lower() in names]
-    if not matches or not component:
-        return component
-    start, end = max(matches, key=lambda span: span[1] - span[0])
-    return component[:start] + NAME + component[end:]
-
-
-def _merge_patterns(patterns: list[str]) -> str:
-    return patterns[0] if len(patterns) == 1 else _replace_differences(patterns, "*", "[^-_. /]")
+    span = _name_span(names, component)
+    return component[: span.start] + NAME + component[span.stop :] if component[span] else component
 
 
 def _replace_differences(paths: list[str], wildcard: str, inside: str) -> str:

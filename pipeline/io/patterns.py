@@ -4,19 +4,19 @@
 {frame}    the number or time of a frame
 *          anything
 
-Capital and small letters are the same.
+Capital and small letters are the same, and so are both spellings of an accent.
 """
 
 import re
+import unicodedata
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cache
 from itertools import chain, groupby
 
-from pipeline.io.tables import normalize_name
-
 NAME, FRAME = "{name}", "{frame}"
 WILDCARD = re.compile(r"(\{name\}|\{frame\}|\*)")
-EXPRESSIONS = {NAME: r"(.+)(?!(?<=\d)\d)", FRAME: "[^/]+", "*": ".*"}
+SHORTEST = {NAME: "(.+?)", FRAME: "[^/]+?", "*": ".*?"}
+NOT_IN_A_NUMBER = r"(?!(?<=\d)\d)"
 """A name does not end in the middle of a number."""
 
 
@@ -29,9 +29,9 @@ def match_footage(
     """
     excluded = [pattern[1:] for pattern in footage if pattern.startswith("!")]
     wanted = [pattern for pattern in footage if not pattern.startswith("!")]
-    if excluded:
-        files = (file for file in files if not any(_compile(pattern).fullmatch(file) for pattern in excluded))
-    return _match_names(files, wanted, rivals=list(chain.from_iterable((maps or {}).values())))
+    names = _match_names(files, wanted, rivals=list(chain.from_iterable((maps or {}).values())))
+    left_out = _match_names(names, excluded, rivals=())
+    return {file: name for file, name in names.items() if file not in left_out}
 
 
 def match_maps(files: Iterable[str], patterns: Sequence[str], footage: Sequence[str] = ()) -> dict[str, str]:
@@ -59,21 +59,35 @@ def _match_names(
     for file in files:
         if file.startswith("/"):  # it lies outside of the source's path
             continue
-        path = file if file.isascii() else normalize_name(file)
+        backwards = normalize(file)[::-1]
         for expression, is_wanted in expressions:
-            if match := expression.fullmatch(path):
+            if match := expression.match(backwards):
                 if is_wanted:
-                    names[file] = _join_name(match.groups())
+                    names[file] = _join_name("/".join(match.groups())[::-1])
                 break
     return names
 
 
-def _join_name(groups: tuple[str, ...]) -> str:
-    """Joins what each {name} has matched. A repeated component, as in walk/walk_rgb.mp4, counts once."""
-    return "/".join(component for component, _ in groupby("/".join(groups).lower().split("/")))
+def _join_name(matched: str) -> str:
+    """Takes what all {name} have matched, as one path. A repeated component, as in walk/walk_rgb.mp4, counts once."""
+    return "/".join(component for component, _ in groupby(matched.lower().split("/")))
+
+
+def normalize(path: str) -> str:
+    return unicodedata.normalize("NFC", path).replace("\\", "/")
 
 
 @cache
 def _compile(pattern: str) -> re.Pattern[str]:
-    pieces = WILDCARD.split(normalize_name(pattern).removeprefix("./"))
-    return re.compile("".join(EXPRESSIONS.get(piece) or re.escape(piece) for piece in pieces), re.IGNORECASE)
+    """Returns an expression for the reversed path. Each wildcard takes as much as it can, the first one first.
+
+    So, read backwards, each takes as little as it can, and an atomic group never has to try again.
+    A {frame} spans no folders, and may fail: it is inside the group of the next wildcard, which then takes more.
+    """
+    *pieces, last_text = WILDCARD.split(normalize(pattern.strip()).removeprefix("./"))
+    groups, frames, check = "", "", r"\Z"
+    for text, wildcard in zip(pieces[::2], pieces[1::2], strict=True):
+        step = SHORTEST[wildcard] + re.escape(text[::-1]) + check
+        groups, frames = (groups, f"(?>{step}){frames}") if wildcard == FRAME else (f"(?>{step}{frames}){groups}", "")
+        check = NOT_IN_A_NUMBER if wildcard == NAME else ""
+    return re.compile(re.escape(last_text[::-1]) + check + frames + groups, re.IGNORECASE | re.DOTALL)

@@ -33,6 +33,7 @@ class Choices:
     frames_per_second: float | None = None
     for_diffusion: bool = False
     caption: bool = False
+    estimate_depth: bool = False
 
     def __post_init__(self) -> None:
         if self.clip_frames is not None and self.clip_frames < SHORTEST_CLIP:
@@ -62,6 +63,7 @@ class Choices:
             "--labels": self.labels,
             "--palette": self.palette,
             "--caption": self.caption,
+            "--estimate-depth": self.estimate_depth,
             "--packing": _format_packing(self.packing) if self.packing else "",
         }
         footage = [("--footage", pattern) for pattern in self.footage]

@@ -41,6 +41,8 @@ class Pairing:
     """One of RULES, which give the step, or the step itself as text."""
     offset: float = 0.0
     fit: Fit = "crop"
+    given: int = 0
+    """So many fake frames at the start are not compared."""
 
     def options(self) -> dict[str, str]:
         """Returns the options of `vid2vid score` that choose it."""
@@ -110,7 +112,9 @@ class Pair:
 
     def numbers(self, pairing: Pairing) -> tuple[Numbers, Numbers]:
         """Returns the real frames that are compared, and their fake ones."""
-        fake = np.arange(self.fake.num_frames)
+        fake = np.arange(pairing.given, self.fake.num_frames)
+        if not len(fake):
+            raise InputError(f"--given-frames {pairing.given}: {self.name} has only {self.fake.num_frames} frames")
         real = self.real_numbers(pairing.by, np.array(pairing.offset), fake)
         if real.max() < 0:
             raise InputError(

@@ -5,6 +5,7 @@ It never takes the better pairing by itself: a search over many would flatter a 
 
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
+from itertools import islice
 from typing import Any, NamedTuple
 
 import cv2
@@ -35,6 +36,13 @@ A frozen or shuffled video is near some real frames, but no pairing leads to the
 OTHER_SHAPE = 1.1
 """If the aspect ratios differ by a larger factor, only the user can say what a fake frame shows."""
 
+FIRST_FRAMES = 32
+"""Copies are looked for among so many frames."""
+COPY_ERROR = 40
+"""A copy has a smaller mean squared error than this, in levels of 8 bits: its PSNR is above 32 dB."""
+COPY_JUMP = 4
+"""Each frame after the copies has more than this many times their error."""
+
 Errors = Float32[np.ndarray, "sample real_frame"]
 
 
@@ -45,6 +53,7 @@ class PairingOptions:
     by: str | None = None
     offset: float | None = None
     fit: Fit | None = None
+    given: int | None = None
 
     def __post_init__(self) -> None:
         is_step = self.by and self.by.replace(".", "", 1).isdecimal() and float(self.by) > 0
@@ -52,6 +61,8 @@ class PairingOptions:
             raise InputError(f"--pair-by {self.by}: choose {', '.join(RULES)}, or a step such as 2")
         if not np.isfinite(self.offset or 0):
             raise InputError(f"--offset {self.offset}: give a number of frames, such as 1 or -1")
+        if (self.given or 0) < 0:
+            raise InputError(f"--given-frames {self.given}: give a number of frames, such as 1")
 
 
 class PairingCandidate(NamedTuple):
@@ -62,7 +73,7 @@ class PairingCandidate(NamedTuple):
 
 def checked_pairing(pair: Pair, chosen: PairingOptions) -> Pairing:
     """Returns the usual pairing, with what the user has chosen. Raises InputError if another is clearly better."""
-    pairing = Pairing(chosen.by or pair.usual_rule, chosen.offset or 0.0, chosen.fit or "crop")
+    pairing = Pairing(chosen.by or pair.usual_rule, chosen.offset or 0.0, chosen.fit or "crop", chosen.given or 0)
     if min(np.subtract(pair.real.size, pair.real_size(pairing.fit))) < 0:
         raise InputError(f"--fit {pairing.fit}: the fake video {pair.name} is larger than the real one: choose another")
     pair.numbers(pairing)  # raises InputError if no frames belong together
@@ -91,6 +102,14 @@ def checked_pairing(pair: Pair, chosen: PairingOptions) -> Pairing:
             "crop both to the same view, say with --fit crop or --fit squeeze how it was made, or add --unpaired"
         )
     return pairing
+
+
+def count_copies(pair: Pair, pairing: Pairing) -> int:
+    """Returns how many fake frames at the start are the real ones, except for compression, while later ones are not."""
+    frames = islice(zip(pair.real_frames(pairing), pair.fake_frames(pairing), strict=True), FIRST_FRAMES)
+    errors = np.array([np.square(real.astype(np.float32) - fake).mean() for real, fake in frames])
+    jumps = [t for t in range(1, len(errors)) if COPY_JUMP * errors[:t].max() < errors[t:].min()]
+    return max((t for t in jumps if errors[:t].max() < COPY_ERROR), default=0)
 
 
 def describe_pairing(pair: Pair, pairing: Pairing) -> str:

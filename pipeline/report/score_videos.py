@@ -8,13 +8,17 @@ from collections.abc import Callable
 from dataclasses import asdict
 from fractions import Fraction
 from functools import partial
+from math import ceil
 from pathlib import Path
+from statistics import median_high
 from tempfile import TemporaryDirectory
 from typing import Any
 
+import numpy as np
+
 from pipeline import params
 from pipeline.clips.sources import short_name
-from pipeline.errors import InputError, did_you_mean, format_names
+from pipeline.errors import InputError, did_you_mean, format_names, with_unit
 from pipeline.evaluation.real_clips import RealClip
 from pipeline.evaluation.scoring import require_weights, score, score_sets
 from pipeline.evaluation.streamed_clips import StreamedClip, frame_reader
@@ -24,8 +28,8 @@ from pipeline.params.file import load_or_released
 from pipeline.params.metrics import BY_KEY, FAKE, METHOD_LABELS, METRICS, OPTIONAL, REAL
 from pipeline.progress import notice, track
 from pipeline.report import page, scored_files
-from pipeline.report.frame_pairing import Fit, Pair, Pairing
-from pipeline.report.pairing_check import PairingOptions, checked_pairing, describe_pairing
+from pipeline.report.frame_pairing import Fit, Pair, Pairing, frames_at
+from pipeline.report.pairing_check import PairingOptions, checked_pairing, count_copies, describe_pairing
 from pipeline.report.players import PlayerVideo, write_videos
 from pipeline.report.scored_files import ScoredVideo
 from pipeline.synthesis.standalone import prepare_torch
@@ -40,6 +44,8 @@ FOR_ONLY = [
 """The scores that --only may name. Only places have the Fréchet distance of single clips."""
 MANY_VIDEOS = 20
 """With more, opening them shows its progress."""
+SEARCHED_FOR_COPIES = 9
+"""In so many videos, the first frames are compared with the real ones."""
 
 Files = dict[str, list[Path]]
 """The files of each video, by its name."""
@@ -59,10 +65,11 @@ def run(
     pair_by: str | None = None,
     offset: float | None = None,
     fit: Fit | None = None,
+    given_frames: int | None = None,
 ) -> None:
     """Prints the scores. Also writes them into the new folder `out`, with a page unless `only` names scores."""
     all_params = load_or_released()
-    chosen = PairingOptions(pair_by, offset, fit)
+    chosen = PairingOptions(pair_by, offset, fit, given_frames)
     named, p = _named_scores(all_params.default_section(params.Evaluate), metrics, only, fid=fid)
     require_weights(p)
     if out:
@@ -78,7 +85,9 @@ def run(
         clips: list[RealClip] = []
         if not partners:
             _require_set_scores(named, real, fake, is_asked=unpaired)
-            scores = score_sets({FAKE: _open_set(fakes), REAL: _open_set(reals)}, named, p, device)
+            scores = score_sets(
+                {FAKE: _open_set(fakes, given_frames or 0), REAL: _open_set(reals, given_frames or 0)}, named, p, device
+            )
         else:
             paired = _pair_videos({name: (reals[name], fakes[other]) for name, other in partners.items()}, chosen)
             if only and "warping_error" not in named:  # it needs stored optical flow
@@ -90,6 +99,7 @@ def run(
                     clips.append(_store_pair(pair, pairing, folder, motion, device))
                 videos = partial(_stored_videos, folder / FAKE)
                 scores = score(videos, clips, p, device, with_fid=fid, only=named if only else ())
+            scores["test"]["given_frames"] = (given_frames or 0) * len(paired)
             scores["pairing"] = _summarize_pairings(paired)
         if out:
             with outputs.replacing(out) as new:
@@ -147,11 +157,14 @@ def _require_set_scores(named: list[str], real: Path, fake: Path, *, is_asked: b
     notice(f"{cause}, so they are compared as two sets. All other scores need partners")
 
 
-def _open_set(files: Files) -> list[RealClip]:
+def _open_set(files: Files, given: int) -> list[RealClip]:
     clips: list[RealClip] = []
     for name in track(files, "opening the videos" if len(files) > MANY_VIDEOS else "", len(files)):
         video = ScoredVideo.open(files[name])
-        clips.append(StreamedClip(name, range(video.num_frames), decode=video.frames, frame_size=video.size))
+        if given >= video.num_frames:
+            raise InputError(f"--given-frames {given}: {name} has only {video.num_frames} frames")
+        decode = partial(frames_at, video, np.arange(given, video.num_frames))
+        clips.append(StreamedClip(name, range(video.num_frames - given), decode=decode, frame_size=video.size))
     return clips
 
 
@@ -165,7 +178,17 @@ def _pair_videos(files: dict[str, tuple[list[Path], list[Path]]], chosen: Pairin
         others = f" and {record['videos'] - 1} more" if record["videos"] > 1 else ""
         by = record["by"] if record["by"].isalpha() else f"steps of {record['by']}"
         notice(f"paired by {by}: {record['example']}{others}: {record['frames']}")
+    if chosen.given is None:
+        _warn_of_copies(paired[:: ceil(len(paired) / SEARCHED_FOR_COPIES)])
     return paired
+
+
+def _warn_of_copies(paired: Paired) -> None:
+    if copies := median_high(count_copies(pair, pairing) for pair, pairing in paired):
+        notice(
+            f"warning: the fake videos begin with {with_unit(copies, 'frame')} of the real ones, as image-to-video "
+            f"models do, which flatters the scores: add --given-frames {copies} to leave that out, or --given-frames 0"
+        )
 
 
 def _summarize_pairings(paired: Paired) -> list[dict[str, Any]]:
@@ -242,6 +265,8 @@ def _write_page(
 
     asked = [key for key in OPTIONAL if key in scores[FAKE]]
     options = ["--metrics", ",".join(asked)] if asked else []
+    if given := scores["pairing"][0]["given"]:
+        options += ["--given-frames", str(given)]
     if len(pairings := scores["pairing"]) == 1:
         pairing = Pairing(pairings[0]["by"], pairings[0]["offset"], pairings[0]["fit"])
         options += [word for option in pairing.options().items() for word in option]

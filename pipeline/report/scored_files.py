@@ -1,6 +1,7 @@
 """Finds the videos that `vid2vid score` compares, in the layouts in which models save them, and their partners."""
 
 import re
+import unicodedata
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from fractions import Fraction
@@ -18,8 +19,8 @@ from pipeline.io.images.pixels import Picture
 from pipeline.io.video.files import VIDEOS
 from pipeline.progress import notice
 
-ANIMATIONS = (".webp", ".png", ".apng")
-"""Pillow reads these if they have several frames. FFmpeg reads GIF."""
+ANIMATIONS = (".gif", ".webp", ".png", ".apng")
+"""Pillow reads these if they have several frames."""
 MOST_COPIES = 1000
 ROUNDED_RATE = 0.02
 """Durations are whole milliseconds: 62 stands for 16 frames per second. That changes a rate by less than this share."""
@@ -78,7 +79,7 @@ def find_scored_videos(path: Path) -> dict[str, list[Path]]:
     if not path.is_dir():
         return {path.stem: [path]}
     files = folders.list_files(path)
-    endings = [".gif", *(ending for ending in ANIMATIONS if _are_animated(path, files, ending))]
+    endings = [ending for ending in ANIMATIONS if ending == ".gif" or _are_animated(path, files, ending)]
     animations = {file.rpartition(".")[0]: [path / file] for file in files if file.lower().endswith(tuple(endings))}
     others = [file for file in files if not file.lower().endswith(tuple(endings))]
     of_images, num_images = _folders_of_images(path, others)
@@ -109,7 +110,9 @@ def _evenly_timed_pages(file: Path) -> tuple[tuple[int, ...], Fraction | None]:
     durations = np.array(images.page_durations(file, pages))
     if not durations.all():
         return tuple(pages), None
-    copies = np.rint(durations / durations.min()).astype(int).clip(max=MOST_COPIES)
+    rounding = 10 if file.suffix.lower() == ".gif" else 1  # in milliseconds: at 30 frames/s, a GIF has 30, 40, 30, ...
+    one_frame = durations[durations <= durations.min() + rounding].mean()
+    copies = np.rint(durations / one_frame).astype(int).clip(max=MOST_COPIES)
     rate = 1000 * copies.sum() / durations.sum()
     if abs(rate - round(rate)) < ROUNDED_RATE * rate:
         rate = round(rate)
@@ -132,12 +135,13 @@ def _ways_to_shorten(names: Collection[str]) -> list[dict[str, str]]:
 
     A way has the full name of each shortened one.
     """
-    tokens = [TOKEN.findall(name) for name in names]
+    spelled = {unicodedata.normalize("NFC", name): name for name in names}  # Macs store an accent on its own
+    tokens = [TOKEN.findall(name) for name in spelled]
     before, after = _shared_lengths(tokens), _shared_lengths([of_name[::-1] for of_name in tokens])
-    shortest = min(map(len, names))
+    shortest = min(map(len, spelled))
     cuts = sorted((cut for cut in product(before, after) if sum(cut) < shortest), key=sum) or [(0, 0)]
-    ways = [{name[start : len(name) - end]: name for name in names} for start, end in cuts]
-    return [*ways, {LEADING_ZEROS.sub("", name): name for name in names}]
+    ways = [{name[start : len(name) - end]: spelled[name] for name in spelled} for start, end in cuts]
+    return [*ways, {LEADING_ZEROS.sub("", name): spelled[name] for name in spelled}]
 
 
 def _shared_lengths(tokens: list[list[str]]) -> list[int]:

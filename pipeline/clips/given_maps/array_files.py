@@ -1,15 +1,20 @@
-"""Reads the numbers in a .npy, .npz, PFM, EXR or image file."""
+"""Reads the numbers in a .npy, .npz, PFM, EXR or image file. Looks at their shape before it loads them."""
 
 import re
 from contextlib import suppress
+from math import prod
 from pathlib import Path
 from typing import Any
+from zipfile import ZipFile
 
-import av
 import cv2
 import numpy as np
+import OpenEXR
 
-from pipeline.errors import InputError, as_input_error, format_names
+from pipeline.errors import BadFootage, InputError, as_input_error, format_names, is_out_of_memory
+from pipeline.io import images
+from pipeline.io.images.headers import require_within_limit
+from pipeline.progress import as_bytes
 
 ARRAYS = (".npy", ".npz")
 """These hold one frame, or all."""
@@ -17,72 +22,128 @@ FLOAT_IMAGES = (".pfm", ".exr")
 
 CAMERA_SIDE = 4
 """The matrices of a camera, which are often saved with its maps, have at most this many rows and columns."""
-ONLY_CHANNEL = re.compile(rb"channels\0chlist\0.{4}([^\0]+)\0.{16}\0", re.DOTALL)
-"""Finds the name in the header of an EXR file with one channel."""
-DWA = re.compile(rb"compression\0compression\0.{4}[\x08\x09]", re.DOTALL)
-"""Finds the compressions DWAA and DWAB, of which FFmpeg decodes only colours. It returns zeros for depth."""
+LARGEST_NPZ = 32 * 10**9
+"""In bytes, unpacked. Such a file is loaded whole. This is 3,800 frames of 1920x1080 in float32."""
+PFM_HEADER = re.compile(rb"P([Ff])\s+(\d+)\s+(\d+)\s+(\S+)[ \t]*\r?\n")
+EXR_CHANNELS = ("XYZ", "Z", "Y", "RGB")
+"""What a layer shows, by the first of these that it has: a direction, depth, grey, or colours."""
+
+
+class NoMap(InputError):
+    """The file is whole, but has numbers of another kind."""
 
 
 def read(file: Path) -> np.ndarray:
     """Returns colours as RGB. In PFM and EXR, infinity means unknown, and becomes NaN."""
     ending = file.suffix.lower()
-    with as_input_error(f"{file}: is damaged, or not a map"):
-        if ending == ".npy":
-            return np.load(file, mmap_mode="r")
-        if ending == ".npz":
-            return _read_npz(file)
-        values = _read_exr(file) if ending == ".exr" else _read_image(file)
+    readers = {".npy": _read_npy, ".npz": _read_npz, ".pfm": _read_pfm, ".exr": _read_exr}
+    try:
+        with as_input_error(f"{file}: is damaged, or not a map"):
+            values = readers.get(ending, _read_image)(file)
+    except Exception as error:
+        if not is_out_of_memory(error):
+            raise
+        raise InputError(f"{file}: does not fit into the memory: save a file for each frame, or one .npy") from None
     return np.where(np.isinf(values), np.nan, values) if ending in FLOAT_IMAGES else values
 
 
 def _read_image(file: Path) -> np.ndarray:
+    with suppress(BadFootage):  # OpenCV reads some files that Pillow does not
+        images.read_size(file)  # refuses one with too many pixels
     image = cv2.imdecode(np.fromfile(file, np.uint8), cv2.IMREAD_ANYDEPTH | cv2.IMREAD_ANYCOLOR)
     if image is None:
         raise ValueError("OpenCV cannot read it")
     return image[..., ::-1] if image.ndim == 3 else image
 
 
+def _read_npy(file: Path) -> np.ndarray:
+    return np.load(file, mmap_mode="r")
+
+
 def _read_npz(file: Path) -> np.ndarray:
     """Returns the only array with a height and a width."""
-    maps = {}
-    with np.load(file) as archive:
-        for name in archive:
-            with suppress(ValueError):  # pickled objects are never loaded
-                values = archive[name]
-                if sum(side > CAMERA_SIDE for side in np.shape(values)) >= 2:
-                    maps[name] = values
-    if not maps:
-        raise InputError(f"{file}: has no array with a height and a width: save the map with numpy.savez")
-    if len(maps) > 1:
+    sizes = {}
+    with ZipFile(file) as archive:
+        for member in (name for name in archive.namelist() if name.endswith(".npy")):
+            with archive.open(member) as array:
+                is_first_format = np.lib.format.read_magic(array) == (1, 0)
+                read_header = (
+                    np.lib.format.read_array_header_1_0 if is_first_format else np.lib.format.read_array_header_2_0
+                )
+                shape, _, dtype = read_header(array)
+            if sum(side > CAMERA_SIDE for side in shape) >= 2 and not dtype.hasobject:  # a pickle is never loaded
+                sizes[member.removesuffix(".npy")] = prod(shape) * dtype.itemsize
+    if not sizes:
+        raise NoMap(f"{file}: has no array with a height and a width: save the map with numpy.savez")
+    name, size = next(iter(sizes.items()))
+    if len(sizes) > 1:
         raise InputError(
-            f"{file}: has several arrays that could be the map ({format_names([*maps])}): "
-            f"save the right one alone, as in numpy.savez(NEW_FILE, numpy.load(FILE)[{next(iter(maps))!r}])"
+            f"{file}: has several arrays that could be the map ({format_names([*sizes])}): "
+            f"save the right one alone, as in numpy.savez(NEW_FILE, numpy.load(FILE)[{name!r}])"
         )
-    return maps.popitem()[1]
+    if size > LARGEST_NPZ:
+        raise InputError(
+            f"{file}: needs {as_bytes(size)} of memory, more than {as_bytes(LARGEST_NPZ)}: save it as .npy"
+        )
+    with np.load(file) as arrays:
+        return arrays[name]
+
+
+def _read_pfm(file: Path) -> np.ndarray:
+    """Only the sign of the scale counts: it gives the order of the bytes. Rows begin at the bottom."""
+    with file.open("rb") as opened:
+        header = PFM_HEADER.match(opened.read(256))
+    if not header:
+        raise ValueError("it has no header of PFM")
+    width, height = int(header[2]), int(header[3])
+    shape = (height, width, 3) if header[1] == b"F" else (height, width)
+    if file.stat().st_size < header.end() + 4 * prod(shape):
+        raise ValueError(f"it is too short for the {width}x{height} pixels in its header")
+    require_within_limit(file, width, height)
+    values = np.fromfile(file, "<f4" if float(header[4]) < 0 else ">f4", prod(shape), offset=header.end())
+    return values.reshape(shape)[::-1].astype(np.float32)
 
 
 def _read_exr(file: Path) -> np.ndarray:
-    """Returns the only channel, or else R, G and B."""
-    content, decoder = bytearray(file.read_bytes()), av.CodecContext.create("exr", "r")
-    unsupported = InputError(
-        f"{file}: has channels or a compression that FFmpeg cannot read: "
-        "save the map alone, as EXR with ZIP compression or as .npy"
+    """Returns the channels of the map in the display window. Pixels outside of the data window are 0."""
+    with file.open("rb") as stream:
+        headers = [part.header for part in OpenEXR.File(stream, header_only=True).parts]
+        for first, last in (header[window] for header in headers for window in ("dataWindow", "displayWindow")):
+            require_within_limit(file, *(last.astype(int) - first + 1).tolist())
+        stream.seek(0)
+        parts = OpenEXR.File(stream, separate_channels=True).parts
+    if len(parts) < len(headers):  # the library leaves out what it cannot read
+        raise ValueError("some of its pixels are missing")
+    part_of = {name: part for part in parts for name in part.channels}
+    names = _map_channels(file, [*part_of])
+    return _in_display_window(
+        np.dstack([part_of[name].channels[name].pixels for name in names]), part_of[names[0]].header
     )
-    if DWA.search(content):
-        raise unsupported
-    if only := ONLY_CHANNEL.search(content):
-        # Depth is mostly named Z, but FFmpeg needs Y or LAYER.Y. The header must keep its length.
-        layer = "_" * (len(only[1]) - 2)
-        content[only.start(1) : only.end(1)] = f"{layer}.Y"[-len(only[1]) :].encode()
-        decoder.options = {"layer": layer}
-    try:
-        frame: Any = decoder.decode(av.Packet(bytes(content)))[0]
-    except av.error.PatchWelcomeError:
-        raise unsupported from None
-    if not (floats := re.search(r"f(16|32)", frame.format.name)):
-        raise InputError(f"{file}: has whole numbers, which FFmpeg would round: save the map as floats, or as .npy")
-    # PyAV cannot convert floats of 16 bits.
-    dtype = f"float{floats[1]}"
-    planes = [np.frombuffer(plane, dtype).reshape(frame.height, -1) for plane in frame.planes]
-    values = planes[0] if len(planes) < 3 else np.dstack([planes[2], planes[0], planes[1]])  # from G, B, R
-    return values[:, : frame.width]
+
+
+def _map_channels(file: Path, names: list[str]) -> list[str]:
+    """Chooses among channels such as R and ViewLayer.Depth.Z: the only one, or else depth, or else the only layer."""
+    if len(without_alpha := [name for name in names if name != "A"] or names) == 1:
+        return without_alpha
+    kinds = {}
+    for layer in {name[: name.rfind(".") + 1] for name in names}:
+        if kind := next((kind for kind in EXR_CHANNELS if all(layer + letter in names for letter in kind)), None):
+            kinds[layer] = kind
+    layers = [layer for layer in kinds if kinds[layer] == "Z"] or [*kinds]
+    if "" in layers:
+        layers = [""]
+    if len(layers) != 1:
+        raise InputError(
+            f"{file}: cannot tell which of the channels {format_names(names, 8)} are the map: save it alone"
+        )
+    return [layers[0] + letter for letter in kinds[layers[0]]]
+
+
+def _in_display_window(values: np.ndarray, header: dict[str, Any]) -> np.ndarray:
+    (data_first, _), (first, last) = header["dataWindow"], header["displayWindow"]
+    width, height = last - first + 1
+    left, top = data_first - first
+    shown = np.zeros((height, width, values.shape[2]), values.dtype)
+    inside = values[max(0, -top) : max(0, height - top), max(0, -left) : max(0, width - left)]
+    shown[max(0, top) :, max(0, left) :][: inside.shape[0], : inside.shape[1]] = inside
+    return shown

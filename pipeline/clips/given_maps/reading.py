@@ -81,7 +81,7 @@ def _as_map(values: np.ndarray, file: Path) -> Values:
     if values.ndim > 2 and len(values) == 1:  # a network's batch of one frame
         values = values[0]
     if values.ndim not in (2, 3) or values.dtype.kind not in "biuf" or np.atleast_3d(values).shape[2] > MOST_CHANNELS:
-        raise InputError(
+        raise array_files.NoMap(
             f"{file}: a frame is {values.dtype} {values.shape}, but must be numbers "
             f"with a height, a width, and up to {MOST_CHANNELS} channels in this order"
         )

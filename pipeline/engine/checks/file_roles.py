@@ -24,6 +24,7 @@ from pipeline.progress import notice_all
 FOOTAGE = "footage"
 LEFT_OUT = "footage that is left out"
 UNUSED = "not used"
+ALL_FILES = [f"{patterns.NAME}.*"]
 MOST_LINES = {FOOTAGE: 5, UNUSED: 6}
 """Other roles have up to three lines."""
 
@@ -56,7 +57,7 @@ def show(
         groups = path_forms.limit_groups(path_forms.group_by_pattern(role_files, names), MOST_LINES.get(role, 3))
         for pattern, group in groups.items():
             shows_file = len(group) == 1 and role in (LEFT_OUT, UNUSED)
-            rows.append((group[0] if shows_file else pattern, f"{len(group):,}", role))
+            rows.append((path_forms.as_pattern(group[0]) if shows_file else pattern, f"{len(group):,}", role))
     widths = [max((len(row[column]) for row in rows), default=0) for column in (0, 1)]
     print(f"The files in {source.path}:")
     for pattern, count, role in rows:
@@ -84,7 +85,7 @@ def warnings(source: params.Source, sequences: Sequence[SourceSequence], files: 
     if not isinstance(source, params.VideoFiles) or not source.footage:
         return
     footage = [sequence.files[0] for sequence in sequences]
-    if source.footage == [f"{patterns.NAME}.*"] and (twins := _twin_options(footage)):
+    if source.footage == ALL_FILES and (twins := _twin_options(footage)):
         yield (
             f"warning: {' and '.join(twins)} have the same names, and all are footage: "
             "list the right ones in source.footage, and maps in source.maps"
@@ -144,7 +145,7 @@ def _all_footage(source: Source, files: list[str]) -> Iterator[str]:
 def _names(source: Source, footage: list[str]) -> set[str]:
     """Returns what {name} stands for."""
     videos = {without_ending(file) for file in footage if file.lower().endswith(VIDEOS)}
-    if groups := path_forms.find_parallel_groups(videos):
+    if source.footage in ([], ALL_FILES) and (groups := path_forms.find_parallel_groups(videos)):
         return set(patterns.match_footage(videos, list(groups)).values())
     if source.footage:
         return set(patterns.match_footage(footage, source.footage).values())
@@ -160,7 +161,9 @@ def _twin_options(videos: Iterable[str]) -> dict[str, str]:
     if any(map(WORD.search, groups)):  # train/ and test/ may be numbered alike
         return {}
     example = {kind: file_of[next(iter(group))] for kind, group in groups.items()}
-    file_like = {kind + PurePosixPath(file).suffix.lower(): file for kind, file in example.items()}
+    file_like = {
+        path_forms.as_pattern(kind + PurePosixPath(file).suffix.lower()): file for kind, file in example.items()
+    }
     options = {}
     for pattern in file_like:
         matched = [other for other, file in file_like.items() if patterns.match_maps([file], [pattern])]

@@ -30,11 +30,13 @@ def open_image(path: Path) -> Iterator[ImageFile.ImageFile]:
     """Opens an image and reads its header. Converts all errors in the block to InputError."""
     heartbeat()
     with as_input_error(f"{path}: is not a readable image", BadFootage), _identify(path) as image:
-        if image.width * image.height > MOST_PIXELS:
-            raise InputError(
-                f"{path}: has {image.width}x{image.height} pixels, more than {MOST_PIXELS:,}: scale it down"
-            )
+        require_within_limit(path, image.width, image.height)
         yield image
+
+
+def require_within_limit(path: Path, width: int, height: int) -> None:
+    if width * height > MOST_PIXELS:
+        raise InputError(f"{path}: has {width}x{height} pixels, more than {MOST_PIXELS:,}: scale it down")
 
 
 def _identify(path: Path) -> ImageFile.ImageFile:

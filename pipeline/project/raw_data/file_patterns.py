@@ -14,13 +14,15 @@ from pipeline.clips.published_splits.names import WORD as SPLIT
 from pipeline.errors import InputError
 from pipeline.io import path_forms, patterns, video_tables
 from pipeline.io.images.files import DPX, subfolder
-from pipeline.io.path_forms import without_ending
-from pipeline.io.patterns import NAME
+from pipeline.io.path_forms import place_of, without_ending
+from pipeline.io.patterns import NAME, normalize
 from pipeline.io.video.files import VIDEOS
 from pipeline.progress import notice
 from pipeline.project.choices import Choices
 
 MOST_PATTERNS = 8
+MOST_STARS = 4
+"""With more in `source.frames`, matching would be slow."""
 
 Sequences = dict[str, list[str]]
 """The first file of each sequence -> its files, or those of one of its maps."""
@@ -61,7 +63,7 @@ def drop_named_maps(files: list[str], choices: Choices) -> list[str]:
 
 def _no_match_error(root: Path, option: str, kind: str, files: list[str], names: Iterable[str] = ()) -> InputError:
     """Returns the error for a pattern without files. It suggests patterns that have some."""
-    places = {without_ending(file) if file.lower().endswith(VIDEOS) else file.rpartition("/")[0] for file in files}
+    places = set(map(place_of, files))
     twin_names = [name for group in path_forms.find_parallel_groups(places).values() for name in group.values()]
     names = list(names) or twin_names or [place.rpartition("/")[2] for place in places]
     groups = path_forms.limit_groups(path_forms.group_by_pattern(files, names), MOST_PATTERNS)
@@ -76,19 +78,24 @@ def folder_of_frames(footage: Sequence[str], images: list[str]) -> str:
     fixed = "/".join(takewhile(lambda folder: "*" not in folder, folders))
     with_stars = re.sub(r"(^|/)\*$", "", "/".join(folders))
     parents = {image.rpartition("/")[0] for image in images}
-    fitting = (top for top in (with_stars, fixed) if top and all(subfolder(parent, top) for parent in parents))
+    fitting = (
+        top
+        for top in (with_stars, fixed)
+        if top and top.count("*") <= MOST_STARS and all(subfolder(parent, top) for parent in parents)
+    )
     return next(fitting, ".")
 
 
 def settings_for_videos(root: Path, files: list[str], videos: list[str], choices: Choices) -> dict[str, Any]:
     """Returns the patterns of the footage and its maps, as settings. `videos`: those that may be footage."""
     listed = video_tables.read(root, files)
-    videos = [video for video in videos if video not in listed.controls]
+    videos = [normalize(video) for video in videos if video not in listed.controls]
+    files, captioned = [*map(normalize, files)], set(map(normalize, listed.captions))
     footage, twin_maps = videos, dict[str, Sequences]()
     if not choices.footage:
-        controls = set(control_videos.find_controls(videos, (), listed.captions)[0])
+        controls = set(control_videos.find_controls(videos, (), captioned)[0])
         footage = [video for video in videos if video not in controls]
-        others, twin_maps = _find_twins_of_footage([video for video in footage if video not in listed.captions])
+        others, twin_maps = _find_twins_of_footage([video for video in footage if video not in captioned])
         footage = [video for video in footage if video not in others]
     sequences = {video: [video] for video in footage}
     return _as_pattern_settings(
@@ -101,7 +108,8 @@ def settings_for_images(files: list[str], sequences: Iterable[list[str]], choice
 
     Without maps, `source.frames` says all that is needed.
     """
-    footage = {images[0]: images for images in sequences}
+    footage = {normalize(images[0]): [*map(normalize, images)] for images in sequences}
+    files = [*map(normalize, files)]
     maps = _guess_maps(footage, files)
     if not (maps or choices.has_patterns):
         return {"skip_controls": len(finding.drop_map_folders(files)) < len(files)}
@@ -161,11 +169,16 @@ def _as_pattern_settings(
     elif choices.maps:
         names = set(patterns.match_maps(files, list(chain.from_iterable(choices.maps.values()))).values())
     else:
-        names = _shared_names(maps)
+        firsts = [
+            without_ending(own[0]) if len(own) == 1 else place_of(own[0])
+            for of_map in maps.values()
+            for own in of_map.values()
+        ]
+        names = set(path_forms.shared_names([*map(place_of, footage)], firsts).values()) - {""}
     map_patterns = choices.maps or {
-        word: _patterns_of_files(chain.from_iterable(own.values()), names) for word, own in maps.items()
+        word: [*path_forms.group_by_pattern(chain.from_iterable(own.values()), names)] for word, own in maps.items()
     }
-    footage_patterns = choices.footage or _patterns_of_footage(used, allowed, names, map_patterns)
+    footage_patterns = choices.footage or patterns_of_footage(used, allowed, names, map_patterns)
     name_of = patterns.match_footage(allowed, footage_patterns, map_patterns)
     are_paired = all(_are_paired(own, map_patterns[word], name_of) for word, own in maps.items())
     if (
@@ -182,27 +195,7 @@ def _as_pattern_settings(
     return {"skip_controls": True}
 
 
-def _shared_names(maps: dict[str, Sequences]) -> set[str]:
-    """Returns the parts of the paths of the footage that its maps have, too."""
-    shared: dict[str, set[str]] = {}
-    for first, own in chain.from_iterable(map_files.items() for map_files in maps.values()):
-        words = set(path_forms.WORD.findall(_sequence_path(own[0], is_whole=len(own) == 1)))
-        shared[first] = shared.get(first, words) & words
-    names = set()
-    for first, words in shared.items():
-        place = _sequence_path(first, is_whole=first.lower().endswith(VIDEOS))
-        for word in set(path_forms.WORD.findall(place)) - words:
-            place = re.sub(rf"(^|[-_. /]){re.escape(word)}($|[-_. /])", "/", place)
-        names.add(place.strip("/"))
-    return names
-
-
-def _sequence_path(file: str, *, is_whole: bool) -> str:
-    """Returns the part of a path that is the same for all frames of a sequence."""
-    return (without_ending(file) if is_whole else file.rpartition("/")[0]).lower()
-
-
-def _patterns_of_footage(
+def patterns_of_footage(
     used: list[str], allowed: list[str], names: set[str], map_patterns: dict[str, list[str]]
 ) -> list[str]:
     """Returns patterns that match the `used` files, but no others that are `allowed`.
@@ -222,11 +215,7 @@ def _patterns_of_footage(
     unwanted = patterns.match_footage(allowed, wanted, map_patterns).keys() - set(used)
     twins = path_forms.find_parallel_groups({without_ending(file) for file in allowed}) if unwanted else {}
     names = names | {name for group in twins.values() for name in group.values()}
-    return wanted + [f"!{form}" for form in _patterns_of_files(sorted(unwanted), names)]
-
-
-def _patterns_of_files(files: Iterable[str], names: Iterable[str]) -> list[str]:
-    return list(path_forms.group_by_pattern(files, names))
+    return wanted + [f"!{form}" for form in path_forms.group_by_pattern(sorted(unwanted), names)]
 
 
 def _are_paired(guessed: Sequences, map_patterns: list[str], name_of: dict[str, str]) -> bool:

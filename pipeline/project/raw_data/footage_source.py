@@ -27,6 +27,7 @@ from pipeline.project.raw_data import (
     folder_layout,
     frames_source,
     known_datasets,
+    overlooked_depth,
     sequence_table,
     shape_source,
 )
@@ -57,6 +58,7 @@ def find(
     Also returns what is wrong with each damaged sequence. Raises InputError if all are damaged.
     """
     source = _choose_source(name, path, files, task, all_params, choices or Choices())
+    overlooked_depth.check(source, files, task, choices or Choices())
     if not source.scene_threshold and isinstance(source, params.Frames):  # a published data set is used as it is
         return source, {}
     if choices and choices.for_diffusion and isinstance(source, params.Videos):  # the stage looks at the frames

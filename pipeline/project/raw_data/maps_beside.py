@@ -29,9 +29,9 @@ def settings(
 ) -> dict[str, dict[str, Any]]:
     """Returns `extra_maps` for the maps `beside` the footage. The generator sees only the map that is the task."""
     maps: dict[str, dict[str, Any]] = {}
-    if task == "depth" and choices.maps and "depth" not in choices.maps:
-        notice("warning: no --map is called depth, so a model computes the depth")
     for word, map_files in beside.items():
+        if choices.estimate_depth and word.startswith("depth"):
+            continue
         try:
             _require_usable(sequences, root, map_files)
             frames, is_picture = _sample_frames(sequences, root, map_files)

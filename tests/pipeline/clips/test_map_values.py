@@ -1,10 +1,13 @@
 """What the values of a given map mean, its file formats, and which map a frame gets."""
 
+import os
 import struct
 from pathlib import Path
+from zipfile import ZipFile
 
 import cv2
 import numpy as np
+import OpenEXR
 import pytest
 
 from pipeline import params
@@ -58,11 +61,58 @@ def test_exr_keeps_its_floats(names, dtype):
     np.testing.assert_array_equal(read("0.exr")[0], np.where(np.isinf(depth), np.nan, depth)[..., None])
 
 
-def test_exr_with_dwa_is_refused():
-    write_exr("0.exr", {"Z": METRES[..., 0]})
-    Path("0.exr").write_bytes(Path("0.exr").read_bytes().replace(b"ion\0\1\0\0\0\0", b"ion\0\1\0\0\0\x08"))
-    with pytest.raises(InputError, match="ZIP compression"):
+def save_exr(channels, compression="ZIP", **header):
+    header |= {"compression": getattr(OpenEXR, f"{compression}_COMPRESSION"), "type": OpenEXR.scanlineimage}
+    OpenEXR.File(header, {name: np.ascontiguousarray(values) for name, values in channels.items()}).write("0.exr")
+
+
+@pytest.mark.parametrize(
+    ("depth", "others"), [("Y", "A"), ("Z", "R G B A"), ("View.Depth.Z", "View.Combined.R View.Normal.X View.Normal.Y")]
+)
+def test_exr_gives_its_depth_among_other_channels(depth, others):
+    write_exr("0.exr", {depth: METRES[..., 0], **dict.fromkeys(others.split(), np.ones_like(METRES[..., 0]))})
+    np.testing.assert_array_equal(read("0.exr"), [METRES])
+
+
+def test_exr_with_a_direction_gives_all_three_channels_and_unknown_ones_are_refused():
+    write_exr("0.exr", {f"N.{name}": n * METRES[..., 0] for n, name in enumerate("XYZ")})
+    assert read("0.exr", grey=False)[0, 0, 0].tolist() == [0, 8, 16]
+    write_exr("0.exr", dict.fromkeys(["near", "far"], METRES[..., 0]))
+    with pytest.raises(InputError, match="cannot tell which of the channels far, near"):
         read("0.exr")
+
+
+@pytest.mark.parametrize("compression", ["NO", "RLE", "ZIPS", "ZIP", "PIZ", "DWAA"])
+def test_exr_is_read_whole_or_not_at_all(compression):
+    save_exr({"Z": METRES[..., 0]}, compression)
+    np.testing.assert_array_equal(read("0.exr"), [METRES])
+    os.truncate("0.exr", Path("0.exr").stat().st_size - 9)
+    with pytest.raises(InputError, match="0.exr: is damaged"):
+        read("0.exr")
+
+
+def test_exr_has_the_size_of_its_display_window():
+    windows = {"dataWindow": [(-2, 3), (45, 26)], "displayWindow": [(0, 0), (47, 23)]}
+    save_exr({"Z": METRES[..., 0]}, **{name: tuple(np.int32(corners)) for name, corners in windows.items()})
+    np.testing.assert_array_equal(read("0.exr")[0], np.pad(METRES[:21, 2:], ((3, 0), (0, 2), (0, 0))))
+
+
+def test_a_huge_shape_is_refused_by_its_header():
+    with ZipFile("0.npz", "w") as archive, archive.open("depth.npy", "w") as array:
+        np.lib.format.write_array_header_1_0(
+            array, {"descr": "<f4", "fortran_order": False, "shape": (6030, 1080, 1920)}
+        )
+    Path("0.pfm").write_bytes(b"PF\n32000 32000\n-1.0\n" + bytes(100))
+    write_exr("0.exr", {"Z": METRES[..., 0]})
+    small, huge = (struct.pack("<4i", 0, 0, *corner) for corner in ((47, 23), (1999999, 23 + 200)))
+    Path("0.exr").write_bytes(Path("0.exr").read_bytes().replace(small, huge))
+    for file, problem in {
+        "0.npz": "needs 50.0 GB.*as .npy",
+        "0.pfm": "is damaged.*too short",
+        "0.exr": "has 2000000x224",
+    }.items():
+        with pytest.raises(InputError, match=f"{file}: {problem}"):
+            read(file)
 
 
 def test_exr_has_red_first():
@@ -70,9 +120,9 @@ def test_exr_has_red_first():
     assert read("0.exr", grey=False)[0, 0, 0].tolist() == [0, 8, 16]
 
 
-@pytest.mark.parametrize(("scale", "dtype"), [("-1.0", "<f4"), ("1.0", ">f4")])
+@pytest.mark.parametrize(("scale", "dtype"), [("\n-1.0", "<f4"), ("\n1.0", ">f4"), (" \r\n-0.0039\r", "<f4")])
 def test_pfm_begins_at_the_bottom(scale, dtype):
-    Path("0.pfm").write_bytes(f"Pf\n48 24\n{scale}\n".encode() + METRES[::-1].astype(dtype).tobytes())
+    Path("0.pfm").write_bytes(f"Pf\n48 24{scale}\n".encode() + METRES[::-1].astype(dtype).tobytes())
     np.testing.assert_array_equal(read("0.pfm"), [METRES])
 
 

@@ -19,6 +19,7 @@ from pipeline.errors import InputError
 from pipeline.evaluation.image_scores import AS_WANG_ET_AL
 from pipeline.evaluation.video_fid import frechet_distance
 from pipeline.io import video
+from pipeline.progress import notice
 from pipeline.report import scored_files
 from pipeline.report.frame_pairing import Pair, Pairing
 from pipeline.report.pairing_check import PairingOptions, checked_pairing
@@ -191,3 +192,33 @@ def test_sets_without_partners_get_fvd_and_no_other_score(project, capsys, monke
     assert (scores["test"]["fvd_real_samples"], scores["test"]["fvd_fake_samples"]) == (3, 2)
     with pytest.raises(SystemExit, match="no videos with the same name, but ssim compares each video with its own"):
         main(["score", "real", "fake", "--only", "fvd,ssim"])
+
+
+@pytest.mark.parametrize("durations", [[60], [30, 40, 30], [20, 30]])
+def test_a_gif_holds_a_joined_frame_for_its_duration(tmp_path, durations):
+    frames = (shot(24) // 64 * 64)[[*range(4), *[4] * 12, *range(16, 24)]]
+    first, *others = map(Image.fromarray, frames)
+    first.save(tmp_path / "a.gif", save_all=True, append_images=others, duration=(durations * 24)[:24])
+    np.testing.assert_array_equal([*ScoredVideo.open([tmp_path / "a.gif"]).frames()], frames)
+
+
+def test_both_spellings_of_an_accent_are_partners():
+    assert scored_files.match_names(["caf\u00e9", "walk"], ["cafe\u0301", "walk"])["caf\u00e9"] == "cafe\u0301"
+
+
+@pytest.mark.parametrize(("copies", "ending"), [(1, ""), (3, ".mp4"), (0, ".mp4")])
+def test_copied_first_frames_are_named_and_can_be_left_out(project, capsys, copies, ending):
+    real = shot(10)
+    fake = np.concatenate([real[:copies], real[copies:] ^ 16])  # each value is 16 levels off
+    for name, frames in {"real": real, "fake": fake}.items():
+        video.write_mp4(Path(f"{name}.mp4"), frames, "16/1", crf=10) if ending else save(name, frames)
+    notice.cache_clear()
+    command = ["score", f"real{ending}", f"fake{ending}", "--only", "psnr"]
+    main(command)
+    assert re.findall(r"add --given-frames (\d)", capsys.readouterr().err) == [str(copies)] * bool(copies)
+    main([*command, "--given-frames", str(copies)])
+    scores = json.loads(capsys.readouterr().out)
+    assert (scores["test"]["frames"], scores["test"]["given_frames"]) == (10 - copies, copies)
+    assert ending or scores["fake"]["psnr"] == pytest.approx(20 * np.log10(255 / 16), abs=0.01)
+    with pytest.raises(SystemExit, match="has only 10 frames"):
+        main([*command, "--given-frames", "10"])
