@@ -106,12 +106,10 @@ def _read_pfm(file: Path) -> np.ndarray:
 
 def _read_exr(file: Path) -> np.ndarray:
     """Returns the channels of the map in the display window. Pixels outside of the data window are 0."""
-    with file.open("rb") as stream:
-        headers = [part.header for part in OpenEXR.File(stream, header_only=True).parts]
-        for first, last in (header[window] for header in headers for window in ("dataWindow", "displayWindow")):
-            require_within_limit(file, *(last.astype(int) - first + 1).tolist())
-        stream.seek(0)
-        parts = OpenEXR.File(stream, separate_channels=True).parts
+    headers = [dict(part.header) for part in OpenEXR.File(str(file), header_only=True).parts]
+    for first, last in (header[window] for header in headers for window in ("dataWindow", "displayWindow")):
+        require_within_limit(file, *(last.astype(int) - first + 1).tolist())
+    parts = OpenEXR.File(str(file), separate_channels=True).parts
     if len(parts) < len(headers):  # the library leaves out what it cannot read
         raise ValueError("some of its pixels are missing")
     part_of = {name: part for part in parts for name in part.channels}
