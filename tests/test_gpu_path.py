@@ -71,7 +71,7 @@ def test_gpu_check_asks_for_the_packages_that_the_stages_import():
                 imported.add(getattr(node, "module", node.names[0].name).partition(".")[0])
     asked, packages_of = set(map(missing_packages.normalize, missing_packages.needed())), packages_distributions()
     for name in imported - {*sys.stdlib_module_names, "pipeline", "models", "dask", "distributed"}:  # Dask is optional
-        assert asked & set(map(missing_packages.normalize, packages_of[name])), name
+        assert asked & set(map(missing_packages.normalize, packages_of.get(name, [name]))), name
     without_packages = subprocess.run([sys.executable, "-S", missing_packages.__file__], capture_output=True, text=True)
     assert without_packages.returncode == 1
     assert {"psutil", "transformers"} <= set(without_packages.stderr.split())

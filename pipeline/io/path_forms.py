@@ -144,7 +144,8 @@ def _group_by_kind(paths: Collection[str], kind: re.Pattern[str]) -> dict[str, d
 def _collapse_series(files: Iterable[str], names: set[str], innermost: set[str]) -> Iterator[tuple[str, list[str]]]:
     """Yields each series of numbered files as one path with {frame}, and each other file as it is.
 
-    1.txt and 2.txt beside 1.mp4 and 2.mp4 are no series, unless they lie in the folder of one sequence.
+    1.txt and 2.txt beside 1.mp4 and 2.mp4 are no series, unless they lie in the folder of one sequence, as in
+    depth/2/1.png. `innermost`: those of `names` that can only be such a folder.
     """
     series: dict[tuple[str, str], list[str]] = {}
     for file in files:

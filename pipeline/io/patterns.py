@@ -83,6 +83,7 @@ def _compile(pattern: str) -> re.Pattern[str]:
 
     So, read backwards, each takes as little as it can, and an atomic group never has to try again.
     A {frame} spans no folders, and may fail: it is inside the group of the next wildcard, which then takes more.
+    For example, `a*b{frame}` becomes `(?>[^/]+?b)(?>.*?a\\Z)`.
     """
     *pieces, last_text = WILDCARD.split(normalize(pattern.strip()).removeprefix("./"))
     groups, frames, check = "", "", r"\Z"

@@ -24,7 +24,9 @@ METADATA = re.compile(r"(^|/)(metadata[^/]*\.(csv|jsonl|json)|(train|val|validat
 VIDEO_LIST = re.compile(r"(^|/)videos?\.txt$", re.IGNORECASE)
 PROMPT_LIST = re.compile(r"(^|/)(prompt|caption)s?\.txt$", re.IGNORECASE)
 TABLE_ENDING = re.compile(r"\.(txt|csv|tsv|jsonl?|xlsx?|ods|parquet)$", re.IGNORECASE)
-LIKE_A_TABLE = re.compile(r"(^|/)(metadata|captions?|prompts?)\.(?!txt)\w+$", re.IGNORECASE)
+CAPTION_WORD = re.compile(r"caption|prompt", re.IGNORECASE)
+MOST_OPENED = 20
+"""So many other tables are searched for captions. There may be one for each video."""
 
 VIDEO_COLUMNS = ("video", "file_name", "file_path", "video_path", "media_path", "filename", "path", "file")
 CAPTION_COLUMNS = ("prompt", "caption", "text", "description")
@@ -92,7 +94,12 @@ def read(root: Path, files: Sequence[str]) -> VideoListing:
     videos = tuple(file for file in inside if file.lower().endswith(VIDEOS))
     texts = [file for file in inside if TABLE_ENDING.search(file)]
     found = tuple(_find_tables(texts))
-    others = tuple(file for file in texts if LIKE_A_TABLE.search(file) and not METADATA.search(file))
+    read_already = {video.rpartition(".")[0] + ".txt" for video in videos}.union(*found)
+    others = (
+        tuple(sorted(set(texts) - read_already, key=lambda file: (file.count("/"), file))[:MOST_OPENED])
+        if videos
+        else ()
+    )
     versions = tuple(_version(root / name) for names in found for name in names)
     return _read_once(root.absolute(), found, others, videos, versions)
 
@@ -105,7 +112,7 @@ def _version(path: Path) -> tuple[int, int] | None:
 def _read_once(
     root: Path, found: tuple[tuple[str, ...], ...], others: tuple[str, ...], files: tuple[str, ...], versions: object
 ) -> VideoListing:
-    """Reads the tables that were `found`; `others` only look like tables. With other `versions`, it reads again."""
+    """Reads the tables that were `found`, once for each of their `versions`. `others` have no usual name."""
     videos = VideoIndex()
     for file in files:
         name = tables.normalize_name(file)
@@ -118,12 +125,23 @@ def _read_once(
             _add_table(listed, rows, names, videos)
         except InputError as problem:
             listed.problems.append(str(problem))
-    if others and not listed.captions:
+    if not listed.captions and (unread := [file for file in others if _seems_to_have_captions(root / file)]):
         listed.problems.append(
-            f"no captions are read from {format_names(others, most=3)}: "
+            f"no captions are read from {format_names(unread, most=3)}: "
             "save the table as metadata.csv, with the columns video and caption"
         )
     return listed
+
+
+def _seems_to_have_captions(path: Path) -> bool:
+    """Returns whether its name says so, or its start has both such a word and the name of a video."""
+    start = ""
+    with suppress(OSError), path.open("rb") as file:
+        start = file.read(4096).replace(b"\0", b"").decode(errors="ignore").lower()  # UTF-16 has zero bytes
+    names_videos = any(ending in start for ending in VIDEOS) and not path.name.lower().startswith("readme")
+    return path.stem.lower() == "metadata" or bool(
+        CAPTION_WORD.search(f"{path.name} {start}" if names_videos else path.name)
+    )
 
 
 def _find_tables(texts: Sequence[str]) -> Iterator[tuple[str, ...]]:

@@ -22,7 +22,7 @@ from pipeline.progress import notice
 ANIMATIONS = (".gif", ".webp", ".png", ".apng")
 """Pillow reads these if they have several frames."""
 MOST_COPIES = 1000
-ROUNDED_RATE = 0.02
+ROUNDED_RATE = 0.018
 """Durations are whole milliseconds: 62 stands for 16 frames per second. That changes a rate by less than this share."""
 TOKEN = re.compile(r"\d+|[^\W\d_]+|.")
 LEADING_ZEROS = re.compile(r"(?<!\d)0+(?=\d)")

@@ -14,6 +14,7 @@ import OpenEXR
 from pipeline.errors import BadFootage, InputError, as_input_error, format_names, is_out_of_memory
 from pipeline.io import images
 from pipeline.io.images.headers import require_within_limit
+from pipeline.params import DEPTH_MAPS
 from pipeline.progress import as_bytes
 
 ARRAYS = (".npy", ".npz")
@@ -30,7 +31,7 @@ EXR_CHANNELS = ("XYZ", "Z", "Y", "RGB")
 
 
 class NoMap(InputError):
-    """The file is whole, but has numbers of another kind."""
+    """The file is whole, but nothing suggests that its numbers are a map."""
 
 
 def read(file: Path) -> np.ndarray:
@@ -77,7 +78,8 @@ def _read_npz(file: Path) -> np.ndarray:
         raise NoMap(f"{file}: has no array with a height and a width: save the map with numpy.savez")
     name, size = next(iter(sizes.items()))
     if len(sizes) > 1:
-        raise InputError(
+        has_depth = any(word in array.lower() for array in sizes for word in DEPTH_MAPS)
+        raise (InputError if has_depth else NoMap)(
             f"{file}: has several arrays that could be the map ({format_names([*sizes])}): "
             f"save the right one alone, as in numpy.savez(NEW_FILE, numpy.load(FILE)[{name!r}])"
         )
@@ -121,13 +123,14 @@ def _read_exr(file: Path) -> np.ndarray:
 
 def _map_channels(file: Path, names: list[str]) -> list[str]:
     """Chooses among channels such as R and ViewLayer.Depth.Z: the only one, or else depth, or else the only layer."""
+    names = [name for name in names if "depth" in name.lower()] or names
     if len(without_alpha := [name for name in names if name != "A"] or names) == 1:
         return without_alpha
     kinds = {}
     for layer in {name[: name.rfind(".") + 1] for name in names}:
         if kind := next((kind for kind in EXR_CHANNELS if all(layer + letter in names for letter in kind)), None):
             kinds[layer] = kind
-    layers = [layer for layer in kinds if kinds[layer] == "Z"] or [*kinds]
+    layers = [layer for layer in kinds if kinds[layer] in ("Z", "Y")] or [*kinds]
     if "" in layers:
         layers = [""]
     if len(layers) != 1:

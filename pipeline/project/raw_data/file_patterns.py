@@ -78,12 +78,8 @@ def folder_of_frames(footage: Sequence[str], images: list[str]) -> str:
     fixed = "/".join(takewhile(lambda folder: "*" not in folder, folders))
     with_stars = re.sub(r"(^|/)\*$", "", "/".join(folders))
     parents = {image.rpartition("/")[0] for image in images}
-    fitting = (
-        top
-        for top in (with_stars, fixed)
-        if top and top.count("*") <= MOST_STARS and all(subfolder(parent, top) for parent in parents)
-    )
-    return next(fitting, ".")
+    tops = [top for top in (with_stars, fixed) if top and top.count("*") <= MOST_STARS]
+    return next((top for top in tops if all(subfolder(parent, top) for parent in parents)), ".")
 
 
 def settings_for_videos(root: Path, files: list[str], videos: list[str], choices: Choices) -> dict[str, Any]:
@@ -169,12 +165,9 @@ def _as_pattern_settings(
     elif choices.maps:
         names = set(patterns.match_maps(files, list(chain.from_iterable(choices.maps.values()))).values())
     else:
-        firsts = [
-            without_ending(own[0]) if len(own) == 1 else place_of(own[0])
-            for of_map in maps.values()
-            for own in of_map.values()
-        ]
-        names = set(path_forms.shared_names([*map(place_of, footage)], firsts).values()) - {""}
+        groups = chain.from_iterable(own.values() for own in maps.values())
+        places = [without_ending(group[0]) if len(group) == 1 else place_of(group[0]) for group in groups]
+        names = set(path_forms.shared_names([*map(place_of, footage)], places).values()) if maps else set()
     map_patterns = choices.maps or {
         word: [*path_forms.group_by_pattern(chain.from_iterable(own.values()), names)] for word, own in maps.items()
     }

@@ -37,7 +37,8 @@ def settings(
             frames, is_picture = _sample_frames(sequences, root, map_files)
         except InputError as problem:
             if word in choices.maps or (word.startswith(task) and task == "depth"):
-                raise InputError(f"the {word} maps cannot be used: {problem}") from None
+                other = "" if word in choices.maps else "; with --estimate-depth, a model computes the depth"
+                raise InputError(f"the {word} maps cannot be used: {problem}{other}") from None
             notice(f"warning: the {word} maps are not used: {problem}")
             continue
         name = "depth" if word.startswith("depth") and "depth" not in maps else re.sub(r"\W", "_", word)

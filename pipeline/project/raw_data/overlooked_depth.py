@@ -1,69 +1,62 @@
 """Looks for files that seem to be depth, but would lie unused or be taken for footage."""
 
 import shlex
-from collections.abc import Iterable
+from collections.abc import Iterator
 from contextlib import suppress
 from functools import cache
-from itertools import chain
+from itertools import chain, product
 from pathlib import Path
 
 import numpy as np
 
 from pipeline import params
-from pipeline.clips import raw_files
 from pipeline.clips.given_maps.array_files import CAMERA_SIDE, NoMap
 from pipeline.clips.given_maps.files import CONTROL, EXACT_FILES, MAP_FILES, find_all_maps
 from pipeline.clips.given_maps.reading import MapFiles
 from pipeline.clips.sources import VIDEOS, find_sequences
-from pipeline.errors import InputError
-from pipeline.io import images, path_forms, patterns
+from pipeline.errors import InputError, format_names
+from pipeline.io import folders, images, path_forms, patterns
+from pipeline.io.path_forms import place_of, without_ending
+from pipeline.io.video_tables import TABLE_ENDING
 from pipeline.progress import notice
 from pipeline.project.choices import Choices
 from pipeline.project.raw_data.file_patterns import MOST_PATTERNS, patterns_of_footage
-from pipeline.project.raw_data.map_meaning import MOST_MASK_VALUES
+from pipeline.project.raw_data.folder_layout import FLAT
+
+Forms = dict[str, list[str]]
+"""A pattern -> its files."""
 
 
 def check(source: params.Videos | params.Frames, files: list[str], task: str, choices: Choices) -> None:
     """Raises InputError if a model would compute the depth although such files exist. Other tasks get a warning."""
     if choices.estimate_depth or (task != "depth" and (choices.footage or isinstance(source, params.Videos))):
         return
-    root, sequences = raw_files.root(Path(source.path)), find_sequences(source, files)
+    root, sequences = folders.root(Path(source.path)), find_sequences(source, files)
     maps = find_all_maps(source, sequences, root, files)
-    if any(name.startswith("depth") for name in maps):
+    used = [file for sequence in sequences for file in sequence.files]
+    if not used or any(name.startswith("depth") for name in maps):
         return
-    used = dict.fromkeys(file for sequence in sequences for file in sequence.files)
-    known = {file for name in (CONTROL, *choices.maps) for file in chain(*maps.get(name, {}).values())}
-    suspects = _suspects(root, [file for file in (files if task == "depth" else used) if file not in known], used)
-    footage = [file for file in used if file not in suspects]
-    name_of = patterns.match_footage(footage, choices.footage)
-    if not choices.footage:
-        shared = path_forms.shared_names({*map(path_forms.place_of, footage)}, map(path_forms.without_ending, suspects))
-        name_of = {file: shared[path_forms.place_of(file)] for file in footage}
-    names, is_single = set(name_of.values()), len({*map(path_forms.place_of, footage)}) == 1
-    forms = path_forms.group_by_pattern(suspects, names)
-    largest = sorted(forms, key=lambda form: -len(forms[form]))[:MOST_PATTERNS]
-    found = [form for form in largest if (patterns.NAME in form or is_single) and _is_depth(root, form, forms[form])]
-    if not (footage and found):
+    named = {file for name in (CONTROL, *choices.maps) for file in chain(*maps.get(name, {}).values())}
+    suspects = _suspects(root, [file for file in (files if task == "depth" else used) if file not in named], set(used))
+    footage = sorted(set(used) - set(suspects))
+    name_of = _names(footage, suspects, choices)
+    if not footage or not (depth := _depth_forms(root, suspects, name_of)):
         return
-
-    def footage_options(wanted: list[str], own_maps: dict[str, list[str]]) -> list[str]:
-        is_as_now = choices.footage or len(wanted) == len(used)
-        chosen = [] if is_as_now else patterns_of_footage(wanted, [*used], names, own_maps)
-        return [word for pattern in chosen for word in ("--footage", pattern)]
-
-    lines = [f"{root}: these files look like depth: {', '.join(found)}. To use them, add to the command:"]
-    for form in found:
-        with_map = set(patterns.match_maps(forms[form], [form]).values())
-        options = footage_options([file for file in footage if name_of[file] in with_map], {"depth": [form]})
-        lines.append(f"  {shlex.join([*options, '--map', f'depth={form}'])}")
+    lines = [f"{root}: these files look like depth: {format_names([*depth], 3)}. To use them, add to the command:"]
+    lines += list(_options_to_use(depth, name_of, files, choices)) or [
+        "  --footage PATTERN --map depth=PATTERN, for files and patterns as in docs/guide/maps.md"
+    ]
     if task != "depth":
         return notice("\n".join([f"warning: {lines[0]}", *lines[1:], "Now they are footage."]))
-    estimate = shlex.join([*footage_options(footage, {}), "--estimate-depth"])
-    raise InputError("\n".join([*lines, "To let a model compute the depth instead, add:", f"  {estimate}"]))
+    is_right = choices.footage or len(footage) == len(used)
+    chosen = [] if is_right else patterns_of_footage(footage, used, set(name_of.values()), {})
+    lines += ["To let a model compute the depth instead, add:", _as_options(chosen, "--estimate-depth")]
+    raise InputError("\n".join(lines))
 
 
-def _suspects(root: Path, files: Iterable[str], footage: dict[str, None]) -> dict[str, None]:
+def _suspects(root: Path, files: list[str], footage: set[str]) -> list[str]:
     """Returns arrays, grey images of 16 bits or more, videos that are no footage, and what is named like depth."""
+    in_every_path = min(map(_count_depth_words, footage))  # as in a folder called depth_dataset
     first_of_series: dict[str, str] = {}
 
     @cache
@@ -73,27 +66,71 @@ def _suspects(root: Path, files: Iterable[str], footage: dict[str, None]) -> dic
         return False
 
     def is_suspect(file: str) -> bool:
-        if file.lower().endswith(EXACT_FILES) or _names_depth(file):
-            return True
-        if file.lower().endswith(VIDEOS):
-            return file not in footage
+        if file.lower().endswith(EXACT_FILES) or _count_depth_words(file) > in_every_path:
+            return not TABLE_ENDING.search(file)
+        if file.lower().endswith(VIDEOS) or not file.lower().endswith(MAP_FILES):
+            return file.lower().endswith(VIDEOS) and file not in footage
         return is_deep_grey(first_of_series.setdefault(path_forms.NUMBER.sub("0", file), file))
 
-    return dict.fromkeys(file for file in files if file.lower().endswith(MAP_FILES) and is_suspect(file))
+    return [file for file in files if is_suspect(file)]
 
 
-def _names_depth(path: str) -> bool:
-    return any(word in path.lower() for word in params.DEPTH_MAPS)
+def _count_depth_words(path: str) -> int:
+    return sum(map(path.lower().count, params.DEPTH_MAPS))
 
 
-def _is_depth(root: Path, form: str, files: list[str]) -> bool:
-    """Returns whether the files of one pattern say so, or have one channel with many values of more than 8 bits."""
-    if patterns.NAME in form and _names_depth(form):
+def _names(footage: list[str], suspects: list[str], choices: Choices) -> dict[str, str]:
+    """Returns what {name} stands for in each file of the footage."""
+    if choices.footage:
+        return patterns.match_footage(footage, choices.footage)
+    shared = path_forms.shared_names(set(map(place_of, footage)), map(without_ending, suspects))
+    return {file: shared[place_of(file)] for file in footage}
+
+
+def _depth_forms(root: Path, suspects: list[str], name_of: dict[str, str]) -> Forms:
+    """Returns the suspects that are depth. Unless named after the footage, they must be half as many."""
+    forms = path_forms.group_by_pattern(suspects, set(name_of.values()))
+    are_many = 2 * len(suspects) >= len(set(map(place_of, name_of)))
+    largest = sorted(forms, key=lambda form: -len(forms[form]))[:MOST_PATTERNS]
+    related = [form for form in largest if patterns.NAME in form or are_many]
+    return {form: forms[form] for form in related if _has_depth(root, form, forms[form])}
+
+
+def _has_depth(root: Path, form: str, files: list[str]) -> bool:
+    """Returns whether these files have one channel, and either the name of depth, or its many values in 16 bits."""
+    has_its_name = _count_depth_words(form) > 0
+    if has_its_name and patterns.NAME in form:
         return True
     try:
         maps = MapFiles([root / file for file in (files if patterns.FRAME in form else files[:1])])
         values = next(maps.read([len(maps) // 2], grey=True))
     except InputError as problem:
-        return not isinstance(problem, NoMap)  # if the map is chosen, the user is told what is wrong with it
-    is_one_channel = values.shape[2] == 1 and min(values.shape[:2]) > CAMERA_SIDE
-    return is_one_channel and values.dtype != np.uint8 and len(np.unique(values)) > MOST_MASK_VALUES
+        return has_its_name or not isinstance(problem, NoMap)  # if it is chosen, the user is told what is wrong
+    if values.shape[2] > 1 or min(values.shape[:2]) <= CAMERA_SIDE:
+        return False
+    if has_its_name or values.dtype == np.uint8:
+        return has_its_name
+    inner = values[:-1, :-1]
+    is_flat = (inner == values[:-1, 1:]) & (inner == values[1:, :-1])
+    return bool(is_flat[inner != 0].sum() < FLAT * np.count_nonzero(inner))  # labels are flat; lidar has many 0
+
+
+def _options_to_use(depth: Forms, name_of: dict[str, str], files: list[str], choices: Choices) -> Iterator[str]:
+    """Yields a line for each form of depth, and for each group of videos such as X_input.mp4 and X_vis.mp4."""
+    is_video = next(iter(name_of)).lower().endswith(VIDEOS)
+    allowed = [file for file in files if file.lower().endswith(VIDEOS) == is_video and file.lower().endswith(MAP_FILES)]
+    allowed = [file for file in allowed if not file.lower().endswith(EXACT_FILES)]
+    for form in (form for form in depth if form.endswith(MAP_FILES)):
+        with_map = set(patterns.match_maps(depth[form], [form]).values())
+        wanted = [file for file in name_of if name_of[file] in with_map]
+        is_ambiguous = len(set(map(place_of, wanted))) > len(with_map)
+        for own in path_forms.group_by_pattern(wanted, with_map).values() if is_ambiguous else [wanted]:
+            if 0 < len(set(map(place_of, own))) <= len(with_map) and (
+                patterns.NAME in form or len(own) == len(name_of)
+            ):
+                chosen = [] if choices.footage else patterns_of_footage(own, allowed, with_map, {"depth": [form]})
+                yield _as_options(chosen, "--map", f"depth={form}")
+
+
+def _as_options(footage: list[str], *others: str) -> str:
+    return "  " + shlex.join([*chain.from_iterable(product(["--footage"], footage)), *others])

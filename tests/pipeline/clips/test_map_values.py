@@ -67,7 +67,14 @@ def save_exr(channels, compression="ZIP", **header):
 
 
 @pytest.mark.parametrize(
-    ("depth", "others"), [("Y", "A"), ("Z", "R G B A"), ("View.Depth.Z", "View.Combined.R View.Normal.X View.Normal.Y")]
+    ("depth", "others"),
+    [
+        ("Y", "A"),
+        ("Depth.V", "Image.R Image.G Image.B"),
+        ("far.Y", "R G B"),
+        ("Z", "R G B A"),
+        ("View.Depth.Z", "View.Combined.R View.Normal.X View.Normal.Y"),
+    ],
 )
 def test_exr_gives_its_depth_among_other_channels(depth, others):
     write_exr("0.exr", {depth: METRES[..., 0], **dict.fromkeys(others.split(), np.ones_like(METRES[..., 0]))})

@@ -51,6 +51,8 @@ def test_a_column_names_control_videos(tmp_path):
         ({"metadata.csv": "video,summary\nvideos/a.mp4,A dog runs."}, "its column summary is not read"),
         ({"metadata.csv": "video,prompt\nvideos/a.mp4,"}, "its column prompt has no text"),
         ({"captions.csv": "video,prompt\nvideos/a.mp4,text"}, "no captions are read from captions.csv"),
+        ({"train.csv": "video,caption\nvideos/a.mp4,text"}, "no captions are read from train.csv"),
+        ({"captions.txt": "text"}, "no captions are read from captions.txt"),
     ],
 )
 def test_no_caption_is_guessed(tmp_path, texts, problem):

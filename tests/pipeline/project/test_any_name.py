@@ -139,13 +139,49 @@ def test_the_depth_of_kitti_is_not_taken_for_footage(capsys):
     assert shlex.join(given) in capsys.readouterr().err
 
 
+@pytest.mark.parametrize("layout", [("rgb/#.png", "depth/#.png"), ("rgb.mp4", "depth/#.npz"), ("rgb/#.png", "z/#.npy")])
+def test_a_single_recording_needs_no_name(layout):
+    footage, depth = (write_files(form, "", 0, is_depth=form == layout[1]) for form in layout)
+    options = [] if "depth" in depth else offered_options(f"--task depth {OPTIONS}")[0]
+    entry = add("x", options)
+    assert paired(entry) == {footage: {"depth": depth}} and entry.source.maps
+
+
+@pytest.mark.parametrize(
+    ("footage", "depth"),
+    [(["depth_set/%/rgb/#.png"], "depth_set/%/gt/#.png"), (["%_input.mp4", "%_vis.mp4"], "%.npz")],
+)
+def test_each_offered_line_pairs_one_kind_of_footage(footage, depth):
+    maps = {name: {"depth": write_files(depth, name, 0, is_depth=True)} for name in ("walk", "ride")}
+    expected = [
+        {write_files(form, name, 2 * kind + n, is_depth=False): maps[name] for n, name in enumerate(maps)}
+        for kind, form in enumerate(footage)
+    ]
+    *lines, _ = offered_options(f"--task depth {OPTIONS}")
+    assert [paired(add(f"x{n}", line)) for n, line in enumerate(lines)] == expected
+
+
+@pytest.mark.parametrize("files", [["depth1.npy", "depth2.npy"], ["depth/video1/0.dpt", "depth/video1/1.dpt"]])
+def test_depth_that_cannot_be_paired_or_read_stops_new_too(files):
+    videos("video1", "video2")
+    for file in (Path("raw", file) for file in files):
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.touch()
+    general, estimate = offered_options(f"--task depth {OPTIONS}")
+    assert general[:2] == ["--footage", "PATTERN"] and estimate == ["--estimate-depth"]
+
+
 def test_other_arrays_do_not_stop_new_and_usual_depth_may_be_declined():
     videos("a", "b")
     for name in "ab":
         np.savez(f"raw/{name}_cameras.npz", np.zeros((5, 4, 4)))
         np.save(f"raw/{name}_ids.npy", (METRES > 4).astype(np.uint16))
+        np.savez(f"raw/{name}_smpl.npz", poses=np.ones((5, 72)), betas=np.ones((5, 10)))
         np.save(f"raw/{name}_embedding.npy", np.random.default_rng(0).random((77, 768)))
     assert add("x", []).extra_maps["depth"].backend == "transformers"
+    videos("a", "b", "depth_of_field")
+    assert len(paired(add("w", []))) == 3
+    Path("raw/depth_of_field.mp4").unlink()
     for name in "ab":
         np.save(f"raw/{name}_depth.npy", METRES)
     assert add("y", []).extra_maps["depth"].backend == "given"
