@@ -48,6 +48,8 @@ MAP_NAMES = (
     r"(?:open|dw|dense)?pose|skeleton|seg|segmentation|mask|flow)s?"
 )
 CONTROL_COLUMN = re.compile(rf"(^|_)({MAP_NAMES}|vace|reference)($|_)")
+PROSE = re.compile(r"\S+ \S+ .*(?<!\.\w{3})(?<!\.\w{4})", re.DOTALL)
+"""Three words or more, which are not the name of a file."""
 LIST_OF_TIMES = re.compile(r"time|span|segment|scene|frame")
 SPLIT_COLUMN = re.compile(r"(^|_)(split|subset|set|fold|partition|train|val|test)($|_)")
 
@@ -95,13 +97,9 @@ def read(root: Path, files: Sequence[str]) -> VideoListing:
     texts = [file for file in inside if TABLE_ENDING.search(file)]
     found = tuple(_find_tables(texts))
     read_already = {video.rpartition(".")[0] + ".txt" for video in videos}.union(*found)
-    others = (
-        tuple(sorted(set(texts) - read_already, key=lambda file: (file.count("/"), file))[:MOST_OPENED])
-        if videos
-        else ()
-    )
+    others = sorted(set(texts) - read_already, key=lambda file: (file.count("/"), file))[:MOST_OPENED]
     versions = tuple(_version(root / name) for names in found for name in names)
-    return _read_once(root.absolute(), found, others, videos, versions)
+    return _read_once(root.absolute(), found, tuple(others), videos, versions)
 
 
 def _version(path: Path) -> tuple[int, int] | None:
@@ -139,9 +137,8 @@ def _seems_to_have_captions(path: Path) -> bool:
     with suppress(OSError), path.open("rb") as file:
         start = file.read(4096).replace(b"\0", b"").decode(errors="ignore").lower()  # UTF-16 has zero bytes
     names_videos = any(ending in start for ending in VIDEOS) and not path.name.lower().startswith("readme")
-    return path.stem.lower() == "metadata" or bool(
-        CAPTION_WORD.search(f"{path.name} {start}" if names_videos else path.name)
-    )
+    searched = f"{path.name} {start}" if names_videos else path.name
+    return path.stem.lower() == "metadata" or bool(CAPTION_WORD.search(searched))
 
 
 def _find_tables(texts: Sequence[str]) -> Iterator[tuple[str, ...]]:
@@ -221,18 +218,15 @@ def _describe_problems(
 
 def _describe_unread_captions(table: str, rows: list[Row], entries: list[str]) -> Iterator[str]:
     """Yields a sentence if captions have no video, or if the table seems to be for captions, but has none."""
-    if orphans := [
-        caption for row, entry in zip(rows, entries, strict=True) if not entry and (caption := _caption(row))
-    ]:
+    without_video = (row for row, entry in zip(rows, entries, strict=True) if not entry)
+    if orphans := [*filter(None, map(_caption, without_video))]:
         yield (
             f"{table} has {with_unit(len(orphans), 'caption')} without a video, such as {short_repr(orphans[0])}: "
             "name the video in each row, in the column video"
         )
     if not rows or any(map(_caption, rows)):
         return
-    if prose := [
-        column for column, text in rows[0].items() if text.count(" ") >= 2 and not re.search(r"\.\w{3,4}$", text)
-    ]:
+    if prose := [column for column, text in rows[0].items() if PROSE.fullmatch(text)]:
         yield f"{table} gives no caption, because its column {prose[0]} is not read: if it has them, call it caption"
     elif empty := [column for column in rows[0] if column in CAPTION_COLUMNS]:
         yield f"{table} gives no caption, because its column {empty[0]} has no text"

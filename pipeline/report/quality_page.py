@@ -232,7 +232,7 @@ def _card(row: Row, flaws: list[Flaw], limits: dict[str, float | None]) -> dict[
         leak = "Repeats a training clip" if row["split"] == "test" else "Looks like a test clip"
         problems[leak if row["copy_of_split"] != row["split"] else "Looks like another video"] = row["copy_of"]
     if row["other_shot_at"]:
-        problems["May show two shots"] = f"near frame {row['other_shot_at']}"
+        problems["May show two shots"] = f"near frame {row['other_shot_at']}, unless the motion is fast there"
     return {
         "name": row["clip"],
         "sequence": row["sequence"],

@@ -10,6 +10,7 @@ from zipfile import ZipFile
 import cv2
 import numpy as np
 import OpenEXR
+from numpy.lib.format import read_array_header_1_0, read_array_header_2_0, read_magic
 
 from pipeline.errors import BadFootage, InputError, as_input_error, format_names, is_out_of_memory
 from pipeline.io import images
@@ -67,10 +68,7 @@ def _read_npz(file: Path) -> np.ndarray:
     with ZipFile(file) as archive:
         for member in (name for name in archive.namelist() if name.endswith(".npy")):
             with archive.open(member) as array:
-                is_first_format = np.lib.format.read_magic(array) == (1, 0)
-                read_header = (
-                    np.lib.format.read_array_header_1_0 if is_first_format else np.lib.format.read_array_header_2_0
-                )
+                read_header = read_array_header_1_0 if read_magic(array) == (1, 0) else read_array_header_2_0
                 shape, _, dtype = read_header(array)
             if sum(side > CAMERA_SIDE for side in shape) >= 2 and not dtype.hasobject:  # a pickle is never loaded
                 sizes[member.removesuffix(".npy")] = prod(shape) * dtype.itemsize
@@ -116,9 +114,8 @@ def _read_exr(file: Path) -> np.ndarray:
         raise ValueError("some of its pixels are missing")
     part_of = {name: part for part in parts for name in part.channels}
     names = _map_channels(file, [*part_of])
-    return _in_display_window(
-        np.dstack([part_of[name].channels[name].pixels for name in names]), part_of[names[0]].header
-    )
+    values = np.dstack([part_of[name].channels[name].pixels for name in names])
+    return _in_display_window(values, part_of[names[0]].header)
 
 
 def _map_channels(file: Path, names: list[str]) -> list[str]:
