@@ -16,13 +16,15 @@ from pathlib import Path
 from typing import Any
 
 from pipeline.errors import InputError, as_input_error, short_repr
+from pipeline.progress import notice
 
 DELIMITERS = ",;\t"
 """Excel separates values by semicolons where numbers have a decimal comma."""
 
 NOT_WESTERN = re.compile(
     rb"[\x80-\xff]{4,}|(?<![a-zA-Z\x80-\xff])[\xc0-\xff]{2,3}(?![a-zA-Z])|\x83"  # words of other scripts
-    rb"|(?<=[a-z])[\x86-\x8c\x8e\x91\x9f]"  # accents of old Macs, which would be capitals or signs inside a word
+    rb"|(?<=[a-z])(?:[\x86-\x8c\x8e\x9f]|\x91(?![st]\b))"  # accents of old Macs, which would be capitals or signs
+    rb"|(?<=[a-zA-Z\xc0-\xff])[\x82\x84\xa1\xa5\xaf\xb9\xbf]+"  # letters of DOS and Central Europe: signs such as ¿
     rb"|[\xc2\xc3][\x80-\xbf]|\xe2\x80[\x80-\xbf]"  # UTF-8, in a file that is damaged elsewhere
 )
 """Matches bytes that are rare in code page 1252 of Windows, but frequent in other encodings."""
@@ -37,9 +39,13 @@ def read_text(path: Path) -> str:
     """Decodes UTF-8, UTF-16 and code page 1252. All line ends become a newline."""
     with as_input_error(f"{path}: cannot be read as text; save it as UTF-8"):
         raw = path.read_bytes()
-        text = raw.decode(_guess_encoding(raw))
+        encoding = _guess_encoding(raw)
+        text = raw.decode(encoding)
         if "\0" in text:
             raise ValueError("it has zero bytes")
+    if encoding == "cp1252":  # it cannot be told from the code pages for Turkish or Czech
+        name = "some .txt files" if path.suffix.lower() == ".txt" else path.name  # there may be one for each video
+        notice(f"Reading {name} as Western European text (code page 1252). Other languages need UTF-8.")
     return text.replace("\r\n", "\n").replace("\r", "\n")
 
 
