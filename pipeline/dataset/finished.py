@@ -81,7 +81,7 @@ class FinishedDataset:
             is_same = all(stored.get(column) == row[column] for column in ("split", "width", "height"))
             if not is_same or row["start"] + row["num_frames"] > stored["num_frames"]:
                 raise self._outdated_error(row["clip"])
-        found = captions.for_clips(self.folder, rows)
+        found = list(captions.for_clips(self.folder, rows))
         return table.assign(caption=[text for text, _ in found], caption_model=[model for _, model in found])
 
     def has(self, stage: str) -> bool:

@@ -254,12 +254,9 @@ class CaptionJobs(ClipJobs):
         clips = {row["clip"]: row for row in self.clips if "sequence" in row}  # the placeholders of a dry run have none
         if len(clips) == len(self.clips) and (unknown := sorted(corrections.keys() - clips.keys())):
             where = f"datasets.{self.dataset}.captions.corrections"
-            raise InputError(f"{where}: there is no clip {unknown[0]}{did_you_mean(unknown[0], clips)}")
+            raise InputError(f"{where}: remove {unknown[0]}, which is not a clip{did_you_mean(unknown[0], clips)}")
         done = {*corrections, *(name for name, row in clips.items() if captions.clip_caption(given, row))}
         return {name: inputs[name] for name in inputs if name not in done}
-
-    def result(self, name: str, key: str) -> Row:
-        return {"clip": name, "key": key, "use": key_of({"prefix": self.entry.captions.prefix})[:8]}
 
     def add_files(self, output: Path) -> None:
         captions.write_stage_table(output, self.entry.captions)

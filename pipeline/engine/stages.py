@@ -59,7 +59,7 @@ class Stage:
     """The function that does the work, as `module:function`."""
     per: Literal["sequence", "clip", "caption", "map", "split", "method", "dataset"]
     """What one call works on. A sequence is a video or a folder of images. A map is one extra map of one clip.
-    A caption is a clip that has none of the user's. job_kinds.py has a class for each."""
+    `caption` is like `clip`, but skips clips with the user's own caption. job_kinds.py has a class for each."""
     version: int = 1
     """Raise it when a change of the code changes results, so that they are computed again. It is part of their keys."""
     only_for: tuple[tuple[int, Application], ...] = ()

@@ -12,10 +12,12 @@ from pipeline.io.tables import as_one_line
 
 FOOTAGE = r"(?:the|this|these) (?:video clip|video|clip|footage|image|frame|picture|photo)s?(?: frames)?"
 VERBS = r"(?:show|depict|feature|capture|showcase|display|present|portray)s?|(?:is|are) (?:of|about)"
-PREAMBLE = re.compile(rf"^(?:in {FOOTAGE},? (?:we (?:can )?see )?|{FOOTAGE} (?:{VERBS}):? )", re.IGNORECASE)
-"""Matches beginnings such as `The video shows`. They are in no prompt that a trained model gets."""
+PREAMBLE = re.compile(rf"(?:^|(?<=[.!?] ))(?:in {FOOTAGE}(?:,? we (?:can )?see|,)|{FOOTAGE} (?:{VERBS}):?) (.)", re.I)
+"""Matches beginnings such as `The video shows`, and the next letter. Nobody prompts a trained model in that way."""
 
-WHOLE_SENTENCES = re.compile(r""".*(?:(?<!\.)[.!?]["”')]?(?= |$)|[。！？])""")
+NO_ABBREVIATION = r"(?<!\b[A-Z])(?<!\b[A-Z][a-z])"  # such as U.S. and St.
+WHOLE_SENTENCES = re.compile(rf""".*(?:(?<!\.)(?:[.!?]$|{NO_ABBREVIATION}[.!?]["”')]?(?= |$))|[。！？])""")
+WHOLE_CLAUSES = re.compile(r".*(?=, (?:while|with|which|\w+ing)\b)")
 CUT_OFF = "..."
 
 
@@ -30,17 +32,11 @@ def run_clip(clips: Path, out: Path, p: params.Captions, device: str) -> None:
 
 
 def tidy(answer: str) -> str:
-    """Returns the answer of a model on one line, without its preamble, and without an unfinished last sentence.
-
-    If its only sentence is cut off, that ends at its last comma.
-    """
-    text = as_one_line(answer)
-    if preamble := PREAMBLE.match(text):
-        text = text[preamble.end() :]
-        text = text[:1].upper() + text[1:]
+    """Returns the answer of a model on one line, without preambles, and without an unfinished end."""
+    text = PREAMBLE.sub(lambda preamble: preamble[1].upper(), as_one_line(answer))
     if sentences := WHOLE_SENTENCES.match(text.removesuffix(CUT_OFF)):
         return sentences[0]
-    if text.endswith(CUT_OFF):
-        clauses, comma, _ = text.rpartition(", ")
-        return f"{clauses}." if comma else ""
-    return text
+    if not text.endswith(CUT_OFF):
+        return text
+    clauses = WHOLE_CLAUSES.match(text)
+    return f"{clauses[0]}." if clauses else ""

@@ -8,10 +8,9 @@ of a model for the other clips.
 
 import json
 from bisect import bisect_left
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from fractions import Fraction
 from pathlib import Path
-from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -28,7 +27,7 @@ FILE = "captions.json"
 """In the outputs of the stages `clips` and `captions`."""
 OF_CLIP = "caption.txt"
 """In the folder of a clip: what a model has written."""
-HOW_TO_ADD = "`captions: {backend: transformers}` in the entry in params.yaml lets a model write them"
+HOW_TO_ADD = "let a model write them: in params.yaml, set the entry's `captions` to {backend: transformers}"
 
 Caption = str | list[tuple[int, int, str]]
 """The text for a whole sequence, or for each scene its first frame, the frame after its last, and its text.
@@ -90,25 +89,23 @@ def warn_of_gaps(clips_folder: Path) -> None:
 
 
 def write_stage_table(output: Path, p: params.Captions) -> None:
-    """Gathers the results and the settings of the stage `captions` in one file."""
+    """Gathers the settings and the results of the stage `captions` in one file."""
     written = {clip: (output / clip / OF_CLIP).read_text(encoding="utf-8").strip() for clip in manifest.keys(output)}
-    _save(output, {**_settings(p), "written": written})
+    if empty := format_names([clip for clip in written if not written[clip]]):
+        notice(f"warning: the model wrote no whole sentence for {empty}: allow more tokens, or add corrections")
+    _save(output, {"settings": p.model_dump(mode="json", exclude_defaults=True), "written": written})
 
 
-def are_up_to_date(dataset_folder: Path, p: params.Captions) -> bool:
-    """Returns whether the stage `captions` has last run with this model, prefix and corrections."""
-    return _settings(p).items() <= _read_stage_table(dataset_folder).items()
+def is_outdated(dataset_folder: Path, p: params.Captions) -> bool:
+    """Returns whether the stage `captions` has last run with other settings."""
+    return p != _read_stage_table(dataset_folder)[0]
 
 
-def _settings(p: params.Captions) -> dict[str, Any]:
-    corrections = {clip: as_one_line(text) for clip, text in p.corrections.items()}
-    return {"model": p.model_name, "prefix": as_one_line(p.prefix), "corrections": corrections}
-
-
-def _read_stage_table(dataset_folder: Path) -> dict[str, Any]:
+def _read_stage_table(dataset_folder: Path) -> tuple[params.Captions, dict[str, str]]:
     path = dataset_folder / "captions" / FILE
-    with as_input_error(f"{path}: is damaged; run the stage captions again"):
-        return json.loads(path.read_bytes()) if path.is_file() else {**_settings(params.Captions()), "written": {}}
+    with as_input_error(f"{path}: is damaged; delete it, and run the stage captions again"):
+        table = json.loads(path.read_bytes()) if path.is_file() else {"settings": {}, "written": {}}
+        return params.Captions(**table["settings"]), table["written"]
 
 
 def _save(folder: Path, content: object) -> None:
@@ -116,25 +113,16 @@ def _save(folder: Path, content: object) -> None:
         new.write_text(json.dumps(content, ensure_ascii=False, indent=1), encoding="utf-8")
 
 
-class ClipCaption(NamedTuple):
-    text: str
-    model: str
-    """What has written it. Empty if it is the user's."""
-
-
-def for_clips(dataset_folder: Path, clips: Sequence[Row]) -> list[ClipCaption]:
-    """Returns the caption of each clip with its prefix: a correction, or else that of its video, or else a model's."""
-    given, table = read(dataset_folder / "clips"), _read_stage_table(dataset_folder)
-
-    def choose(clip: Row) -> ClipCaption:
-        own = table["corrections"].get(clip["clip"]) or clip_caption(given, clip)
-        written = "" if own else table["written"].get(clip["clip"], "")
-        text, prefix = own or written, table["prefix"]
-        if text and prefix and not text.startswith(f"{prefix} "):
-            text = f"{prefix} {text}"
-        return ClipCaption(text, table["model"] if written else "")
-
-    return [choose(clip) for clip in clips]
+def for_clips(dataset_folder: Path, clips: Iterable[Row]) -> Iterator[tuple[str, str]]:
+    """Yields the caption of each clip with its prefix, and the name of its model, which is empty for the user's own."""
+    given = read(dataset_folder / "clips")
+    p, written = _read_stage_table(dataset_folder)
+    for clip in clips:
+        own = p.corrections.get(clip["clip"]) or clip_caption(given, clip)
+        text = own or written.get(clip["clip"], "")
+        if text and not text.startswith(f"{p.prefix.strip()} "):
+            text = f"{p.prefix} {text}"
+        yield as_one_line(text), p.model_name if text and not own else ""
 
 
 def read(clips_folder: Path) -> dict[str, Caption]:
@@ -171,7 +159,7 @@ def _read_caption_file(path: Path) -> str:
 def _ends_before_a_scene(path: Path, scenes: Iterable[VideoSegment], clips: list[Row]) -> bool:
     """Returns whether a scene begins after the end of the video. Opens that only if its clips cannot tell."""
     seconds = max(clip["first_frame"] + clip["num_frames"] for clip in clips) / Fraction(clips[0]["frames_per_second"])
-    doubtful = [scene for scene in scenes if scene.start > seconds]
+    doubtful = [scene for scene in scenes if scene.start > seconds]  # most starts in frames are, too
     if not doubtful:
         return False
     whole = video.properties(path)

@@ -69,7 +69,7 @@ def run(
     if not is_fetched:
         excluded = set(all_params.entry(dataset).dataset.exclude)
         command = f"vid2vid run {dataset} --stage dataset"
-        if not captions.are_up_to_date(finished.folder, all_params.entry(dataset).captions):
+        if captions.is_outdated(finished.folder, all_params.entry(dataset).captions):
             print(f"warning: the section captions has changed, but the export has the old ones: run `{command}` first.")
         if stale := [clip.name for clip in clips if clip.name in excluded]:
             print(f"warning: dataset.exclude has {format_names(stale)}, but they were exported: run `{command}` first.")

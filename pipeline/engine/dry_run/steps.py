@@ -19,7 +19,7 @@ from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target, input_folders
 from pipeline.engine.unused_stages import is_unused
 from pipeline.errors import InputError
-from pipeline.io import dvc_lock, manifest
+from pipeline.io import captions, dvc_lock, manifest
 from pipeline.io.manifest import Row
 from pipeline.io.store import Store
 from pipeline.params import yaml_file
@@ -147,6 +147,8 @@ class DryRun:
         """Compares the plan with the output, whose manifest is `before`."""
         stage, rows, now = plan.keys.stage, self._future_manifest(plan), RunRecord.from_plan(plan)
         changes = before is None or _results(rows) != _results(before)
+        if stage.name == "captions":  # its prefix and corrections are in no key
+            changes |= captions.is_outdated(target.folder.parent, plan.keys.entry.captions)
         has_all_keys = not changes and plan.keys.in_use.issuperset(plan.chosen.values())
         if has_all_keys and stage_outputs.is_whole(stage, target.dataset):
             remark = causes.kept_version(plan.keys, self._inputs_before(target, plan))

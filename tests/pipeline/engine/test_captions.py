@@ -98,11 +98,21 @@ def test_only_missing_captions_are_computed_and_nothing_else(two_videos, capsys)
     assert captions() == {"a": ("ohwx, 3 frames.", "count.py v1"), "b": ("ohwx, a bird", "")}
     assert run(backend=None) == {} and captions() == {"a": ("", ""), "b": ("ohwx, a bird", "")}
     assert manifest.keys(paths.stage("x", "dataset")) == keys
+    assert not any(step.is_outdated for step in dry_run([Target("dataset", "x")]))
+    change_params(paths.PARAMS, {"datasets": {"x": {"captions": {"corrections": {"b_000000": "a fish"}}}}})
+    assert [step.target.stage for step in dry_run([Target("dataset", "x")]) if step.is_outdated] == ["captions"]
 
     write("c.mp4")
     assert run(**OWN) == {"clips": 1, "edges": 1, "captions": 1, "dataset": 1}
-    with pytest.raises(InputError, match="there is no clip d_00000; did you mean"):
+    with pytest.raises(InputError, match="remove d_00000, which is not a clip; did you mean"):
         run(corrections={"d_00000": "text"})
+
+
+def test_an_answer_without_a_whole_sentence_gets_a_warning(two_videos, capsys):
+    new(OPTIONS)
+    Path("count.py").write_text("def build(model: str): return lambda rgb: 'A dog runs along the...'")
+    run(**OWN)
+    assert captions()["b"] == ("", "") and "no whole sentence for b_000000" in capsys.readouterr().err
 
 
 @pytest.mark.slow
