@@ -7,7 +7,6 @@ import re
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator
 from functools import cache
-from itertools import product, starmap
 from os.path import commonprefix
 from posixpath import splitext
 
@@ -51,14 +50,20 @@ def as_pattern(path: str) -> str:
 def shared_names(paths: Collection[str], others: Iterable[str]) -> dict[str, str]:
     """Returns the part of each path that the others have, too: `walk` for rgb/walk_left beside depth/walk."""
     own, theirs = _components(paths), _components(others)
-    names = _longest_shared(own, theirs) & _longest_shared(theirs, own)
+    names = _telling_runs(own, theirs) & _telling_runs(theirs, own)
     name_in = {component: component[_name_span(names, component)] for component in own}
     return {path: "/".join(filter(None, map(name_in.get, _split(path)))) for path in paths}
 
 
-def _longest_shared(components: set[str], others: set[str]) -> set[str]:
-    runs = {other[span] for other in others for span in _spans(other)}
-    return {component[_name_span(runs, component)] for component in components}
+def _telling_runs(components: set[str], others: set[str]) -> set[str]:
+    """Returns a run of words of each component that the others have, too: the rarest, and of these the longest.
+
+    So dog_depth gives `dog`, even beside a video called in_depth_review.
+    """
+    known = {other[span] for other in others for span in _spans(other)}
+    shared = [[own[span] for span in _spans(own) if own[span] in known] for own in components]
+    counts = Counter(run for runs in shared for run in set(runs))
+    return {min(runs, key=lambda run: (counts[run], -len(run))) for runs in shared if runs}
 
 
 def _components(paths: Iterable[str]) -> set[str]:
@@ -97,8 +102,12 @@ def find_parallel_groups(paths: Collection[str]) -> dict[str, dict[str, str]]:
     candidates = [_complete_groups(paths, kind, least_names=1) for kind in FOLDERS]
     # With one name, my_dog and your_dog, or any two files in a folder, would be groups.
     candidates += [_complete_groups(paths, kind, least_names=2) for kind in OTHER_PLACES]
-    # Of the ways to group scene1/left, scene1/right, ..., the true one covers all paths with few kinds without numbers.
-    return max(candidates, key=lambda way: (sum(map(len, way.values())), not any(map(NUMBER.search, way)), -len(way)))
+    return max(candidates, key=_likelihood)
+
+
+def _likelihood(groups: dict[str, dict[str, str]]) -> tuple[int, bool, int]:
+    """Ranks a way to group scene1/left, scene1/right, ... True kinds cover all paths, have no numbers, and are few."""
+    return sum(map(len, groups.values())), not any(map(NUMBER.search, groups)), -len(groups)
 
 
 def _complete_groups(paths: Collection[str], kind: str, *, least_names: int) -> dict[str, dict[str, str]]:
@@ -152,8 +161,9 @@ def _collapse_series(files: Iterable[str], names: set[str], innermost: set[str])
         folder, _, base = file.rpartition("/")
         series.setdefault((folder, NUMBER.sub("0", base)), []).append(file)
     for (folder, base), group in series.items():
-        ends = {_replace_name(names, without_ending(_split(file)[-1])) for file in (group[0], group[-1])}
-        are_named_apart = len(ends) == 1 and not any(name[_name_span(innermost, name)] for name in _split(folder))
+        first, last = (_replace_name(names, without_ending(_split(file)[-1])) for file in (group[0], group[-1]))
+        are_in_one_sequence = any(NAME in _replace_name(innermost, component) for component in _split(folder))
+        are_named_apart = first == last and not are_in_one_sequence
         if len(group) == 1 or base.lower().endswith(VIDEOS) or are_named_apart:
             yield from ((file, [file]) for file in group)
         else:
@@ -162,8 +172,9 @@ def _collapse_series(files: Iterable[str], names: set[str], innermost: set[str])
 
 def _spans(component: str) -> Iterator[slice]:
     """Yields each run of words in the name of one folder or file. It may have further separators at its ends."""
-    cuts = [match.start() for match in re.finditer(SEPARATOR + "|{", component)]
-    return starmap(slice, product([0, *(cut + 1 for cut in cuts)], [*cuts, len(component)]))
+    cuts = [match.start() for match in re.finditer(SEPARATOR + "|{", component)]  # a name may end at {frame}
+    starts = [0, *(cut + 1 for cut in cuts)]
+    return (slice(start, stop) for start in starts for stop in (*cuts, len(component)) if start < stop)
 
 
 def _name_span(names: set[str], component: str) -> slice:

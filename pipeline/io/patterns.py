@@ -86,9 +86,15 @@ def _compile(pattern: str) -> re.Pattern[str]:
     For example, `a*b{frame}` becomes `(?>[^/]+?b)(?>.*?a\\Z)`.
     """
     *pieces, last_text = WILDCARD.split(normalize(pattern.strip()).removeprefix("./"))
-    groups, frames, check = "", "", r"\Z"
+    groups = ""
+    open_frames = ""  # the groups of each {frame} since the last other wildcard
+    boundary = r"\Z"  # what must hold at the start of the next fixed text
     for text, wildcard in zip(pieces[::2], pieces[1::2], strict=True):
-        step = SHORTEST[wildcard] + re.escape(text[::-1]) + check
-        groups, frames = (groups, f"(?>{step}){frames}") if wildcard == FRAME else (f"(?>{step}{frames}){groups}", "")
-        check = NOT_IN_A_NUMBER if wildcard == NAME else ""
-    return re.compile(re.escape(last_text[::-1]) + check + frames + groups, re.IGNORECASE | re.DOTALL)
+        step = SHORTEST[wildcard] + re.escape(text[::-1]) + boundary
+        if wildcard == FRAME:
+            open_frames = f"(?>{step}){open_frames}"
+        else:
+            groups = f"(?>{step}{open_frames}){groups}"
+            open_frames = ""
+        boundary = NOT_IN_A_NUMBER if wildcard == NAME else ""
+    return re.compile(re.escape(last_text[::-1]) + boundary + open_frames + groups, re.IGNORECASE | re.DOTALL)

@@ -53,7 +53,7 @@ def _find(given: Path, name: str, *, is_alone: bool) -> list[Path]:
 
 
 def _read(files: MapFiles, kind: ExtraMapCondition, size: Size, full_size: Size) -> Iterator[Values]:
-    for values in files.read(range(len(files)), grey=kind.channels == 1):
+    for values in files.read(range(len(files)), grey=kind.channels == 1, colours=kind.channels == 3):
         if values.dtype == np.uint8 and kind.dtype != "uint8":  # a control video, as exports draw it
             values = kind.values(values[..., : max(kind.channels, 2)] / 255)
         elif values.dtype.kind != np.dtype(kind.dtype).kind:

@@ -15,6 +15,7 @@ from numpy.lib.format import read_array_header_1_0, read_array_header_2_0, read_
 from pipeline.errors import BadFootage, InputError, as_input_error, format_names, is_out_of_memory
 from pipeline.io import images
 from pipeline.io.images.headers import require_within_limit
+from pipeline.io.video_tables import MAP_NAMES
 from pipeline.params import DEPTH_MAPS
 from pipeline.progress import as_bytes
 
@@ -26,22 +27,30 @@ CAMERA_SIDE = 4
 """The matrices of a camera, which are often saved with its maps, have at most this many rows and columns."""
 LARGEST_NPZ = 32 * 10**9
 """In bytes, unpacked. Such a file is loaded whole. This is 3,800 frames of 1920x1080 in float32."""
-PFM_HEADER = re.compile(rb"P([Ff])\s+(\d+)\s+(\d+)\s+(\S+)[ \t]*\r?\n")
-EXR_CHANNELS = ("XYZ", "Z", "Y", "RGB")
-"""What a layer shows, by the first of these that it has: a direction, depth, grey, or colours."""
+PFM_HEADER = re.compile(rb"P([Ff])\s+(\d+)\s+(\d+)\s+(\S+)(?:[ \t]*\r?\n| )")
+EXR_CHANNELS = ("XYZ", "XY", "Z", "Y", "RGB")
+"""What a layer shows, by the first of these that it has: a direction, motion, depth, grey, or colours."""
 
 
 class NoMap(InputError):
-    """The file is whole, but nothing suggests that its numbers are a map."""
+    """The file is whole, but its numbers have no height and width."""
 
 
-def read(file: Path) -> np.ndarray:
-    """Returns colours as RGB. In PFM and EXR, infinity means unknown, and becomes NaN."""
+def is_in_colours(map_name: str) -> bool:
+    """Returns whether this is the usual name of a map other than depth, such as `normals`."""
+    return bool(re.search(MAP_NAMES, map_name)) and not any(word in map_name for word in DEPTH_MAPS)
+
+
+def read(file: Path, *, colours: bool = False) -> np.ndarray:
+    """Returns colours as RGB. In PFM and EXR, infinity means unknown, and becomes NaN.
+
+    `colours`: of an EXR file that has both, take the colours and not the depth.
+    """
     ending = file.suffix.lower()
-    readers = {".npy": _read_npy, ".npz": _read_npz, ".pfm": _read_pfm, ".exr": _read_exr}
+    readers = {".npy": _read_npy, ".npz": _read_npz, ".pfm": _read_pfm}
     try:
         with as_input_error(f"{file}: is damaged, or not a map"):
-            values = readers.get(ending, _read_image)(file)
+            values = _read_exr(file, colours=colours) if ending == ".exr" else readers.get(ending, _read_image)(file)
     except Exception as error:
         if not is_out_of_memory(error):
             raise
@@ -76,8 +85,7 @@ def _read_npz(file: Path) -> np.ndarray:
         raise NoMap(f"{file}: has no array with a height and a width: save the map with numpy.savez")
     name, size = next(iter(sizes.items()))
     if len(sizes) > 1:
-        has_depth = any(word in array.lower() for array in sizes for word in DEPTH_MAPS)
-        raise (InputError if has_depth else NoMap)(
+        raise InputError(
             f"{file}: has several arrays that could be the map ({format_names([*sizes])}): "
             f"save the right one alone, as in numpy.savez(NEW_FILE, numpy.load(FILE)[{name!r}])"
         )
@@ -104,7 +112,7 @@ def _read_pfm(file: Path) -> np.ndarray:
     return values.reshape(shape)[::-1].astype(np.float32)
 
 
-def _read_exr(file: Path) -> np.ndarray:
+def _read_exr(file: Path, *, colours: bool) -> np.ndarray:
     """Returns the channels of the map in the display window. Pixels outside of the data window are 0."""
     headers = [dict(part.header) for part in OpenEXR.File(str(file), header_only=True).parts]
     for first, last in (header[window] for header in headers for window in ("dataWindow", "displayWindow")):
@@ -113,7 +121,7 @@ def _read_exr(file: Path) -> np.ndarray:
     if len(parts) < len(headers):  # the library leaves out what it cannot read
         raise ValueError("some of its pixels are missing")
     part_of = {name: part for part in parts for name in part.channels}
-    names = _map_channels(file, [*part_of])
+    names = [*"RGB"] if colours and part_of.keys() >= {*"RGB"} else _map_channels(file, [*part_of])
     values = np.dstack([part_of[name].channels[name].pixels for name in names])
     return _in_display_window(values, part_of[names[0]].header)
 

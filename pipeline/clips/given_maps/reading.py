@@ -48,10 +48,13 @@ class MapFiles:
     def __len__(self) -> int:
         return len(self.video or self.files) if self._array is None else len(self._array)
 
-    def read(self, frames: Sequence[int], *, grey: bool) -> Iterator[Values]:
-        """Yields the maps with these ascending numbers. With `grey`, three equal channels become one."""
+    def read(self, frames: Sequence[int], *, grey: bool, colours: bool = False) -> Iterator[Values]:
+        """Yields the maps with these ascending numbers. With `grey`, three equal channels become one.
+
+        `colours`: see `array_files.read`.
+        """
         first = None
-        for t, raw in zip(frames, self._read(frames), strict=True):
+        for t, raw in zip(frames, self._read(frames, colours=colours), strict=True):
             file = self.files[min(t, len(self.files) - 1)]
             values = _as_map(raw, file)
             if first is None:
@@ -65,13 +68,13 @@ class MapFiles:
                 )
             yield values[..., 1:2] if grey else values
 
-    def _read(self, frames: Sequence[int]) -> Iterator[np.ndarray]:
+    def _read(self, frames: Sequence[int], *, colours: bool) -> Iterator[np.ndarray]:
         if self.video:
             counts = np.bincount(np.subtract(frames, frames[0]))
             for values, count in zip(self.video.read(range(frames[0], frames[-1] + 1)), counts, strict=True):
                 yield from repeat(values, count)
         elif self._array is None:
-            yield from (array_files.read(self.files[t]) for t in frames)
+            yield from (array_files.read(self.files[t], colours=colours) for t in frames)
         else:
             yield from (np.asarray(self._array[t]) for t in frames)
 
@@ -81,7 +84,8 @@ def _as_map(values: np.ndarray, file: Path) -> Values:
     if values.ndim > 2 and len(values) == 1:  # a network's batch of one frame
         values = values[0]
     if values.ndim not in (2, 3) or values.dtype.kind not in "biuf" or np.atleast_3d(values).shape[2] > MOST_CHANNELS:
-        raise array_files.NoMap(
+        error = array_files.NoMap if values.ndim < 2 else InputError
+        raise error(
             f"{file}: a frame is {values.dtype} {values.shape}, but must be numbers "
             f"with a height, a width, and up to {MOST_CHANNELS} channels in this order"
         )

@@ -29,15 +29,18 @@ Forms = dict[str, list[str]]
 
 def check(source: params.Videos | params.Frames, files: list[str], task: str, choices: Choices) -> None:
     """Raises InputError if a model would compute the depth although such files exist. Other tasks get a warning."""
-    if choices.estimate_depth or (task != "depth" and (choices.footage or isinstance(source, params.Videos))):
+    guesses_among_images = isinstance(source, params.Frames) and not choices.footage
+    if choices.estimate_depth or not (task == "depth" or guesses_among_images):
         return
     root, sequences = folders.root(Path(source.path)), find_sequences(source, files)
     maps = find_all_maps(source, sequences, root, files)
     used = [file for sequence in sequences for file in sequence.files]
     if not used or any(name.startswith("depth") for name in maps):
         return
-    named = {file for name in (CONTROL, *choices.maps) for file in chain(*maps.get(name, {}).values())}
+    other_maps = [name for name in (CONTROL, *choices.maps) if not _count_depth_words(name)]
+    named = {file for name in other_maps for file in chain(*maps.get(name, {}).values())}
     suspects = _suspects(root, [file for file in (files if task == "depth" else used) if file not in named], set(used))
+    suspects = _without_true_footage(root, suspects, set(used), choices)
     footage = sorted(set(used) - set(suspects))
     name_of = _names(footage, suspects, choices)
     if not footage or not (depth := _depth_forms(root, suspects, name_of)):
@@ -48,8 +51,8 @@ def check(source: params.Videos | params.Frames, files: list[str], task: str, ch
     ]
     if task != "depth":
         return notice("\n".join([f"warning: {lines[0]}", *lines[1:], "Now they are footage."]))
-    is_right = choices.footage or len(footage) == len(used)
-    chosen = [] if is_right else patterns_of_footage(footage, used, set(name_of.values()), {})
+    keeps_footage = choices.footage or len(footage) == len(used)
+    chosen = [] if keeps_footage else patterns_of_footage(footage, used, set(name_of.values()), {})
     lines += ["To let a model compute the depth instead, add:", _as_options(chosen, "--estimate-depth")]
     raise InputError("\n".join(lines))
 
@@ -68,11 +71,23 @@ def _suspects(root: Path, files: list[str], footage: set[str]) -> list[str]:
     def is_suspect(file: str) -> bool:
         if file.lower().endswith(EXACT_FILES) or _count_depth_words(file) > in_every_path:
             return not TABLE_ENDING.search(file)
-        if file.lower().endswith(VIDEOS) or not file.lower().endswith(MAP_FILES):
-            return file.lower().endswith(VIDEOS) and file not in footage
-        return is_deep_grey(first_of_series.setdefault(path_forms.NUMBER.sub("0", file), file))
+        if file.lower().endswith(VIDEOS):
+            return file not in footage
+        first = first_of_series.setdefault(path_forms.NUMBER.sub("0", file), file)
+        return file.lower().endswith(MAP_FILES) and is_deep_grey(first)
 
     return [file for file in files if is_suspect(file)]
+
+
+def _without_true_footage(root: Path, suspects: list[str], used: set[str], choices: Choices) -> list[str]:
+    """Leaves out footage such as in_depth_review.mp4, which is in colours, and is not named after other footage."""
+    doubtful = [file for file in suspects if file in used and _count_depth_words(file)]
+    if not doubtful:
+        return suspects
+    names = set(_names(sorted(used.difference(doubtful)), doubtful, choices).values())
+    forms = path_forms.group_by_pattern(doubtful, names)
+    footage = {file for form, own in forms.items() if not _has_depth(root, form, own) for file in own}
+    return [file for file in suspects if file not in footage]
 
 
 def _count_depth_words(path: str) -> int:
@@ -88,7 +103,7 @@ def _names(footage: list[str], suspects: list[str], choices: Choices) -> dict[st
 
 
 def _depth_forms(root: Path, suspects: list[str], name_of: dict[str, str]) -> Forms:
-    """Returns the suspects that are depth. Unless named after the footage, they must be half as many."""
+    """Returns the suspects that are depth: named after the footage, or at least one for every two sequences."""
     forms = path_forms.group_by_pattern(suspects, set(name_of.values()))
     are_many = 2 * len(suspects) >= len(set(map(place_of, name_of)))
     largest = sorted(forms, key=lambda form: -len(forms[form]))[:MOST_PATTERNS]
@@ -108,11 +123,15 @@ def _has_depth(root: Path, form: str, files: list[str]) -> bool:
         return has_its_name or not isinstance(problem, NoMap)  # if it is chosen, the user is told what is wrong
     if values.shape[2] > 1 or min(values.shape[:2]) <= CAMERA_SIDE:
         return False
-    if has_its_name or values.dtype == np.uint8:
-        return has_its_name
+    return has_its_name or (values.dtype != np.uint8 and not _are_labels(np.nan_to_num(values)))
+
+
+def _are_labels(values: np.ndarray) -> bool:
+    """Returns whether this is a mask, or has flat areas. Depth has such areas only where it is unknown or farthest."""
     inner = values[:-1, :-1]
     is_flat = (inner == values[:-1, 1:]) & (inner == values[1:, :-1])
-    return bool(is_flat[inner != 0].sum() < FLAT * np.count_nonzero(inner))  # labels are flat; lidar has many 0
+    is_between = (inner > values.min()) & (inner < values.max())
+    return bool(is_flat[is_between].mean() > FLAT if is_between.any() else values.max() <= 1)
 
 
 def _options_to_use(depth: Forms, name_of: dict[str, str], files: list[str], choices: Choices) -> Iterator[str]:
@@ -125,9 +144,8 @@ def _options_to_use(depth: Forms, name_of: dict[str, str], files: list[str], cho
         wanted = [file for file in name_of if name_of[file] in with_map]
         is_ambiguous = len(set(map(place_of, wanted))) > len(with_map)
         for own in path_forms.group_by_pattern(wanted, with_map).values() if is_ambiguous else [wanted]:
-            if 0 < len(set(map(place_of, own))) <= len(with_map) and (
-                patterns.NAME in form or len(own) == len(name_of)
-            ):
+            has_one_for_each = 0 < len(set(map(place_of, own))) <= len(with_map)
+            if has_one_for_each and (patterns.NAME in form or len(own) == len(name_of)):
                 chosen = [] if choices.footage else patterns_of_footage(own, allowed, with_map, {"depth": [form]})
                 yield _as_options(chosen, "--map", f"depth={form}")
 

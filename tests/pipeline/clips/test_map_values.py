@@ -12,6 +12,7 @@ import pytest
 
 from pipeline import params
 from pipeline.__main__ import main
+from pipeline.clips.given_maps.array_files import is_in_colours
 from pipeline.clips.given_maps.frame_names import numbers_of_maps
 from pipeline.clips.given_maps.reading import MapFiles
 from pipeline.conditions.extra import ExtraMapCondition
@@ -79,6 +80,21 @@ def save_exr(channels, compression="ZIP", **header):
 def test_exr_gives_its_depth_among_other_channels(depth, others):
     write_exr("0.exr", {depth: METRES[..., 0], **dict.fromkeys(others.split(), np.ones_like(METRES[..., 0]))})
     np.testing.assert_array_equal(read("0.exr"), [METRES])
+
+
+@pytest.mark.parametrize(
+    ("name", "channels", "expected"),
+    [
+        ("normals", "R G B Z", [0, 8, 16]),
+        ("lidar_depth", "R G B Z", [24]),
+        ("flow", "X Y", [0, 8]),
+        ("light", "R G B motion.X motion.Y", [0, 8, 16]),
+    ],
+)
+def test_exr_gives_other_maps_their_own_channels(name, channels, expected):
+    write_exr("0.exr", {channel: n * METRES[..., 0] for n, channel in enumerate(channels.split())})
+    (values,) = MapFiles([Path("0.exr")]).read([0], grey=False, colours=is_in_colours(name))
+    assert values[0, 0].tolist() == expected
 
 
 def test_exr_with_a_direction_gives_all_three_channels_and_unknown_ones_are_refused():

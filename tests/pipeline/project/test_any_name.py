@@ -171,12 +171,40 @@ def test_depth_that_cannot_be_paired_or_read_stops_new_too(files):
     assert general[:2] == ["--footage", "PATTERN"] and estimate == ["--estimate-depth"]
 
 
+@pytest.mark.parametrize("depth", ["%_depth.npz", "%_z.npz"])
+def test_a_name_may_have_the_word_depth(depth):
+    expected = {
+        write_files("%.mp4", name, seed, is_depth=False): {"depth": write_files(depth, name, 0, is_depth=True)}
+        for seed, name in enumerate(["in_depth_review", "dog", "cat"])
+    }
+    options = [] if "depth" in depth else offered_options(f"--task depth {OPTIONS}")[0]
+    assert paired(add("x", options)) == expected
+
+
+@pytest.mark.parametrize(
+    ("arrays", "options"),
+    [
+        ([METRES, METRES / 10], ""),
+        ([METRES[None]], ""),
+        ([np.minimum(MILLIMETRES, np.percentile(MILLIMETRES[2], 15))], ""),
+        ([METRES], "--map disparity={name}.npz"),
+    ],
+    ids=["with confidence", "in a batch", "mostly sky", "called disparity"],
+)
+def test_unusual_depth_stops_new(arrays, options):
+    videos("a", "b")
+    for name in "ab":
+        np.savez(f"raw/{name}.npz", *arrays)
+    assert offered_options(f"--task depth {OPTIONS} {options}")[0][-1] == "depth={name}.npz"
+
+
 def test_other_arrays_do_not_stop_new_and_usual_depth_may_be_declined():
     videos("a", "b")
     for name in "ab":
         np.savez(f"raw/{name}_cameras.npz", np.zeros((5, 4, 4)))
         np.save(f"raw/{name}_ids.npy", (METRES > 4).astype(np.uint16))
-        np.savez(f"raw/{name}_smpl.npz", poses=np.ones((5, 72)), betas=np.ones((5, 10)))
+        np.savez(f"raw/{name}_smpl.npz", poses=np.ones((5, 72)), shift=np.ones((5, 3)))
+        np.save(f"raw/{name}_objects.npy", (METRES // 3).astype(np.int32))
         np.save(f"raw/{name}_embedding.npy", np.random.default_rng(0).random((77, 768)))
     assert add("x", []).extra_maps["depth"].backend == "transformers"
     videos("a", "b", "depth_of_field")
