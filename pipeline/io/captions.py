@@ -27,7 +27,7 @@ FILE = "captions.json"
 """In the outputs of the stages `clips` and `captions`."""
 OF_CLIP = "caption.txt"
 """In the folder of a clip: what a model has written."""
-HOW_TO_ADD = "let a model write them: in params.yaml, set the entry's `captions` to {backend: transformers}"
+HOW_TO_ADD = "set `captions: {backend: transformers}` in the entry in params.yaml, and a model writes them"
 
 Caption = str | list[tuple[int, int, str]]
 """The text for a whole sequence, or for each scene its first frame, the frame after its last, and its text.

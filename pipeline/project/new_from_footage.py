@@ -14,7 +14,7 @@ from pipeline.clips.clips import plan_clips
 from pipeline.clips.given_maps.files import find_all_maps
 from pipeline.clips.sources import Footage, SourceSequence, find_sequences, open_sequence
 from pipeline.engine.checks import duplicates, preflight
-from pipeline.errors import BadFootage, InputError, format_names
+from pipeline.errors import BadFootage, InputError
 from pipeline.io import captions, video
 from pipeline.io.file_order import frames_after_gaps
 from pipeline.params.captions import SMOLVLM2
@@ -199,10 +199,7 @@ def add(draft: Draft) -> None:
             left_out[name] = _why_no_room(name, footage, clips.frames, test_frames)
     used = {name: footage for name, footage in draft.footage.items() if name not in left_out}
     if not used.keys() - draft.tested:
-        shortest = min(footage.num_frames for footage in draft.footage.values())
-        rate = f" at {draft.choices.frames_per_second:g} frames per second" if draft.choices.frames_per_second else ""
-        advice = f"choose fewer with --clip-frames; the shortest has {shortest}{rate}"
-        raise InputError(f"{format_names([*left_out.values()], most=3)}: {advice}")
+        raise _too_short_error(draft, [*left_out.values()])
     if Path(draft.source.path).is_dir():
         share = len(left_out) / (len(left_out) + len(used))
         clips = clips.model_copy(update={"max_left_out": min(1.0, round(share + new_dataset.MAX_LEFT_OUT, 2))})
@@ -221,6 +218,14 @@ def add(draft: Draft) -> None:
     sizes = {name: draft.sizes[name] for name in used}
     about: dict[str, Any] = {"planned": planned, "sizes": sizes, "captioned": draft.captioned, "left_out": left_out}
     summary.show(draft.name, used, results=draft.results, **about)
+
+
+def _too_short_error(draft: Draft, reasons: list[str]) -> InputError:
+    shortest = min(footage.num_frames for footage in draft.footage.values())
+    rate = f" at {draft.choices.frames_per_second:g} frames per second" if draft.choices.frames_per_second else ""
+    lengths = ", and diffusion trainers take 4n + 1" if draft.choices.for_diffusion else ""
+    advice = f"choose fewer frames with --clip-frames; the shortest has {shortest}{rate}{lengths}"
+    return InputError("\n".join([f"no sequence gives a training clip: {advice}", *reasons[:3]]))
 
 
 def _why_no_room(name: str, footage: Footage, clip_frames: int, test_frames: int) -> str:

@@ -80,7 +80,7 @@ def _footage_lines(entry: params.Entry, footage: Mapping[str, Footage]) -> Lines
         rate = f", {source.frames_per_second:g} frames per second"
     frames = sum(sequence.num_frames for sequence in footage.values())
     if isinstance(source, params.VideoFiles) and source.single_pass:
-        yield "footage", f"{frames} frames{rate}, as the headers say"
+        yield "footage", f"about {frames} frames are used{rate}"
         yield "", "the run looks for cuts, bars, fades and damage, which may change the numbers below"
     else:
         yield "footage", f"{frames} frames, {sum(len(sequence.shots) for sequence in footage.values())} cuts{rate}"

@@ -1,6 +1,7 @@
 """Looks for files that seem to be depth, but would lie unused or be taken for footage."""
 
 import shlex
+from collections import Counter
 from collections.abc import Iterator
 from contextlib import suppress
 from functools import cache
@@ -40,7 +41,7 @@ def check(source: params.Videos | params.Frames, files: list[str], task: str, ch
     other_maps = [name for name in (CONTROL, *choices.maps) if not _count_depth_words(name)]
     named = {file for name in other_maps for file in chain(*maps.get(name, {}).values())}
     suspects = _suspects(root, [file for file in (files if task == "depth" else used) if file not in named], set(used))
-    suspects = _without_true_footage(root, suspects, set(used), choices)
+    suspects = _without_true_footage(root, suspects, set(used))
     footage = sorted(set(used) - set(suspects))
     name_of = _names(footage, suspects, choices)
     if not footage or not (depth := _depth_forms(root, suspects, name_of)):
@@ -79,12 +80,13 @@ def _suspects(root: Path, files: list[str], footage: set[str]) -> list[str]:
     return [file for file in files if is_suspect(file)]
 
 
-def _without_true_footage(root: Path, suspects: list[str], used: set[str], choices: Choices) -> list[str]:
+def _without_true_footage(root: Path, suspects: list[str], used: set[str]) -> list[str]:
     """Leaves out footage such as in_depth_review.mp4, which is in colours, and is not named after other footage."""
     doubtful = [file for file in suspects if file in used and _count_depth_words(file)]
     if not doubtful:
         return suspects
-    names = set(_names(sorted(used.difference(doubtful)), doubtful, choices).values())
+    shared = path_forms.shared_names(set(map(place_of, used.difference(doubtful))), map(place_of, doubtful))
+    names = [name for name, count in Counter(shared.values()).items() if count == 1]  # not an `rgb` that all have
     forms = path_forms.group_by_pattern(doubtful, names)
     footage = {file for form, own in forms.items() if not _has_depth(root, form, own) for file in own}
     return [file for file in suspects if file not in footage]

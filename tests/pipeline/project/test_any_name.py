@@ -171,10 +171,10 @@ def test_depth_that_cannot_be_paired_or_read_stops_new_too(files):
     assert general[:2] == ["--footage", "PATTERN"] and estimate == ["--estimate-depth"]
 
 
-@pytest.mark.parametrize("depth", ["%_depth.npz", "%_z.npz"])
-def test_a_name_may_have_the_word_depth(depth):
+@pytest.mark.parametrize(("footage", "depth"), [LAYOUTS[0], *LAYOUTS[-3:]])
+def test_a_name_may_have_the_word_depth(footage, depth):
     expected = {
-        write_files("%.mp4", name, seed, is_depth=False): {"depth": write_files(depth, name, 0, is_depth=True)}
+        write_files(footage, name, seed, is_depth=False): {"depth": write_files(depth, name, 0, is_depth=True)}
         for seed, name in enumerate(["in_depth_review", "dog", "cat"])
     }
     options = [] if "depth" in depth else offered_options(f"--task depth {OPTIONS}")[0]
