@@ -13,7 +13,7 @@ from pipeline.io.tables import as_one_line
 FOOTAGE = r"(?:the|this|these) (?:video clip|video|clip|footage|image|frame|picture|photo)s?(?: frames)?"
 VERBS = r"(?:show|depict|feature|capture|showcase|display|present|portray)s?|(?:is|are) (?:of|about)"
 PREAMBLE = re.compile(rf"(?:^|(?<=[.!?] ))(?:in {FOOTAGE}(?:,? we (?:can )?see|,)|{FOOTAGE} (?:{VERBS}):?) (.)", re.I)
-"""Matches beginnings such as `The video shows`, and the next letter. Nobody prompts a trained model in that way."""
+"""Matches beginnings such as `The video shows`, and the next letter. Real prompts do not begin like that."""
 
 NO_ABBREVIATION = r"(?<!\b[A-Z])(?<!\b[A-Z][a-z])"  # such as U.S. and St.
 WHOLE_SENTENCES = re.compile(rf""".*(?:(?<!\.)(?:[.!?]$|{NO_ABBREVIATION}[.!?]["”')]?(?= |$))|[。！？])""")

@@ -159,7 +159,8 @@ def _read_caption_file(path: Path) -> str:
 def _ends_before_a_scene(path: Path, scenes: Iterable[VideoSegment], clips: list[Row]) -> bool:
     """Returns whether a scene begins after the end of the video. Opens that only if its clips cannot tell."""
     seconds = max(clip["first_frame"] + clip["num_frames"] for clip in clips) / Fraction(clips[0]["frames_per_second"])
-    doubtful = [scene for scene in scenes if scene.start > seconds]  # most starts in frames are, too
+    # A start in frames is a larger number than in seconds, so this test misses none.
+    doubtful = [scene for scene in scenes if scene.start > seconds]
     if not doubtful:
         return False
     whole = video.properties(path)

@@ -50,12 +50,12 @@ def as_pattern(path: str) -> str:
 def shared_names(paths: Collection[str], others: Iterable[str]) -> dict[str, str]:
     """Returns the part of each path that the others have, too: `walk` for rgb/walk_left beside depth/walk."""
     own, theirs = _components(paths), _components(others)
-    names = _telling_runs(own, theirs) & _telling_runs(theirs, own)
+    names = _rarest_shared(own, theirs) & _rarest_shared(theirs, own)
     name_in = {component: component[_name_span(names, component)] for component in own}
     return {path: "/".join(filter(None, map(name_in.get, _split(path)))) for path in paths}
 
 
-def _telling_runs(components: set[str], others: set[str]) -> set[str]:
+def _rarest_shared(components: set[str], others: set[str]) -> set[str]:
     """Returns a run of words of each component that the others have, too: the rarest, and of these the longest.
 
     So dog_depth gives `dog`, even beside a video called in_depth_review.

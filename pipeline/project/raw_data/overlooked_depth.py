@@ -86,7 +86,7 @@ def _without_true_footage(root: Path, suspects: list[str], used: set[str]) -> li
     if not doubtful:
         return suspects
     shared = path_forms.shared_names(set(map(place_of, used.difference(doubtful))), map(place_of, doubtful))
-    names = [name for name, count in Counter(shared.values()).items() if count == 1]  # not an `rgb` that all have
+    names = [name for name, count in Counter(shared.values()).items() if count == 1]  # a name has only one sequence
     forms = path_forms.group_by_pattern(doubtful, names)
     footage = {file for form, own in forms.items() if not _has_depth(root, form, own) for file in own}
     return [file for file in suspects if file not in footage]
