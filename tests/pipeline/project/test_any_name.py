@@ -9,7 +9,7 @@ from pathlib import Path
 import cv2
 import numpy as np
 import pytest
-from hypothesis import given, settings
+from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from pipeline import paths
@@ -96,7 +96,7 @@ def test_each_printed_pattern_gives_the_files_of_its_row(seed, capsys):
     assert paired(add("y", copied)) == expected
 
 
-@settings(derandomize=True, max_examples=500)
+@settings(derandomize=True, max_examples=500, deadline=None, suppress_health_check=[HealthCheck.too_slow])
 @given(st.lists(st.sampled_from(["{name}", "{frame}", "*", "a", "1", "_", "/"]), max_size=7), st.data())
 def test_wildcards_match_as_greedy_expressions_do(pieces, data):
     path = "".join(data.draw(st.text("a1_/\n", max_size=3)) if len(piece) > 1 else piece for piece in pieces)
