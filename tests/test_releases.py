@@ -90,6 +90,7 @@ def versions_in(project: Path) -> dict[str, int]:
 STREETS, EDIT = Stored("0.1.0", "small"), Stored("0.2.0", "edit", "edit")
 PLACE, DRIVE = Stored("0.4.0", "street", "place"), Stored("0.5.0", "drive")
 LABELLED, FILM = Stored("0.6.0", "labelled"), Stored("0.7.0", "film")
+BASE, TUNED = Stored("0.8.0", "base"), Stored("0.8.0", "tuned", last_stage="dataset")
 STORED = [
     STREETS,
     EDIT,
@@ -105,6 +106,8 @@ STORED = [
     Stored("0.6.0", "paired", last_stage="train"),
     Stored("0.6.0", "diffusion", last_stage="dataset"),
     FILM,
+    BASE,
+    TUNED,
 ]
 
 
@@ -261,6 +264,9 @@ def assert_close(new: Any, old: Any, name: str, *, slack: float = 1.0) -> None:
             assert_close(new[key], old[key], f"{name}: {key}", slack=slack)
     elif isinstance(old, list | np.ndarray) and np.asarray(old).dtype.kind in "fiub" and np.size(old):
         assert np.shape(new) == np.shape(old), name
+        if np.isnan(old).all():  # an empty column
+            assert np.isnan(new).all(), name
+            return
         difference = np.nanmean(np.abs(np.asarray(new, dtype=float) - np.asarray(old, dtype=float)))
         assert difference < slack * tolerance(np.asarray(old), name), name
     elif isinstance(old, list):

@@ -1,0 +1,22 @@
+captions:
+  backends/brightness.py: f7a93f6e8543b3f19a18ef64e8aa8afdd7fc9f84d734f60f755d2d4a88f491ce
+clips: {}
+dataset: {}
+edges: {}
+edited_code: {}
+evaluate: {}
+extra_maps: {}
+instances: {}
+methods: {}
+optical_flow: {}
+pose: {}
+quality: {}
+quality_page: {}
+report: {}
+segmentation: {}
+segmentation_model: {}
+segmentation_scores: {}
+synthesize: {}
+tables: {}
+train: {}
+train_image_generator: {}
