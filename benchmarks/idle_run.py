@@ -34,7 +34,7 @@ def main() -> None:
     tiny_snippets(project, other)
 
     def without_shortcut() -> None:
-        (paths.store() / "scans/dataset@tiny.run").unlink()
+        (paths.store() / "scans/dataset@tiny+0.run").unlink()
         python(paths.CHECKOUT, project, *RUN)
 
     with chdir(project):

@@ -36,8 +36,8 @@ from pipeline.engine.dry_run import StageForecast, table
 from pipeline.engine.plan import job_maker
 from pipeline.engine.runner import StageSummary
 from pipeline.engine.stages import STAGES
-from pipeline.engine.targets import Target, with_upstream
-from pipeline.engine.unused_stages import has_own_model, is_unused
+from pipeline.engine.targets import Target, all_up_to, with_upstream
+from pipeline.engine.unused_stages import is_unused
 from pipeline.errors import InputError, with_unit
 from pipeline.graphs import reachable
 from pipeline.io.manifest import WHOLE, Row
@@ -89,7 +89,7 @@ def preprocess(dataset: str, path: str | None = None, trial: bool = False) -> St
         path: Folder of the raw files. Needed once, to add a data set of the catalog to params.yaml.
         trial: Only rehearse the run on a few clips, to find faults, and its time, memory and disk space.
     """
-    return run_up_to(["dataset", "quality_page", "segmentation_scores"], dataset, path, trial)
+    return run_up_to(all_up_to("dataset"), dataset, path, trial)
 
 
 @flow(flow_run_name="train {dataset}", task_runner=IN_PARALLEL)
@@ -135,8 +135,6 @@ def _run(stages: list[str], dataset: str, path: Path | None, display: RunDisplay
         if trial:
             driver.require_added(dataset, path, "a trial")
         driver.add_missing(dataset, path)
-        if not has_own_model(dataset, load(paths.PARAMS)):
-            stages = [stage for stage in stages if stage != "segmentation_scores"]
         subprocesses.terminate_when(display.cancelled.is_set)
         with _waiting_for_earlier_run(f"{flow_run.flow_name}/{dataset}"):
             return _rehearse(stages, dataset, display) if trial else _run_stages(stages, dataset, display)

@@ -105,8 +105,7 @@ class PreparedRun:
             return None
         try:
             with self._recorder.recording(target):
-                # without its weights, a stage cannot be planned, but its output may be right
-                if skip_if_unused(*target) or (step.problem and stage_command.is_still_right(target)):
+                if skip_if_unused(*target) or (step.is_kept and stage_command.forecast(target).is_kept):
                     return None
                 summary = stage_command.run_and_report(target, server, parent=parent, is_checked=True)
                 if summary.failed:
@@ -136,7 +135,7 @@ def prepare(targets: list[Target]) -> PreparedRun:
     if needs_tables and not paths.TABLES_DVC_YAML.exists():
         stage_files.write(paths.TABLES_DVC_YAML)
     files = {dataset: raw_scan.list_raw_files(dataset) for dataset in datasets}
-    last_run = LastRun("+".join(map(str, targets)), datasets)
+    last_run = LastRun(f"{targets[0]}+{len(targets) - 1}", datasets)
     if last_run.is_current():
         return PreparedRun(targets, all_params, last_run)
 
@@ -174,6 +173,8 @@ def _preflight_in_worker(steps: list[StageForecast], all_params: Params) -> Iter
 def require_runnable(steps: list[StageForecast], all_params: Params) -> None:
     """Raises InputError if one of the stages that are out of date would stop. It imports their back-ends."""
     outdated = [step for step in steps if step.is_used and step.is_outdated]
+    if problem := next((step.problem for step in outdated if step.needs_footage), None):
+        raise InputError(problem)
     for dataset in sorted({step.target.dataset for step in outdated}):
         stages = [step.target.stage for step in outdated if step.target.dataset == dataset]
         preflight.require(stages, dataset, all_params)
@@ -181,9 +182,11 @@ def require_runnable(steps: list[StageForecast], all_params: Params) -> None:
         raise InputError(problem)
 
 
-def dry_run(targets: list[Target], *, count_clips: bool = False) -> list[StageForecast]:
-    """Returns the steps that `prepare` would find. Changes no result and no setting."""
-    all_params = load(paths.PARAMS)
+def dry_run(
+    targets: list[Target], all_params: Params | None = None, *, count_clips: bool = False
+) -> list[StageForecast]:
+    """Returns the steps that `prepare` would find, by default with params.yaml. Changes no result and no setting."""
+    all_params = all_params or load(paths.PARAMS)
     stages = with_upstream(targets, all_params)
     datasets = {stage.dataset for stage in stages}
     files = {dataset: raw_scan.list_raw_files(dataset, dry=True) for dataset in datasets}

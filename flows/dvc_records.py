@@ -46,6 +46,8 @@ class Recorder:
         self._stages_in = cache(lambda file: load_file(self._repo, str(file.absolute())).stages)
         self._unwritten: list[Any] = []
         self._one_thread = Lock()
+        with self._guarding_rwlock():
+            stage_locks.mend_rwlock()
 
     def is_recorded(self, target: Target) -> bool:
         """Returns whether dvc.lock has the present command, settings, inputs and outputs of the stage."""

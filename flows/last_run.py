@@ -53,7 +53,7 @@ class LastRun:
 
 def _named_files(entry: params.Entry) -> Iterator[Path]:
     """Returns the files that count in keys, but that only a scan tells DVC of: weights, own back-ends and a palette."""
-    return (file for section in params.Entry.model_fields for _, file in named_files(entry, section))
+    return (file for section in params.SECTION_NAMES for _, file in named_files(entry, section))
 
 
 def _hash_of_states(watched: Iterable[str]) -> str:

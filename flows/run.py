@@ -4,47 +4,64 @@ import logging
 import sys
 from pathlib import Path
 
-from flows import driver, environment
+from flows import driver, environment, recomputing
 from flows.logged_run import logged
 from pipeline import log, paths, progress
 from pipeline.dataset.page_address import quality_page_hint
 from pipeline.engine.dry_run import table
 from pipeline.engine.runner import StageSummary
 from pipeline.engine.stages import STAGES, require_stage
-from pipeline.engine.targets import Target
+from pipeline.engine.targets import Target, all_up_to
 from pipeline.engine.unused_stages import is_unused
+from pipeline.errors import InputError
 from pipeline.io import outputs
 from pipeline.older_releases.projects import warn_of_older_blur
-from pipeline.params.file import load
+from pipeline.params.file import Params, load
 
 
-def run(dataset: str, stage: str = "report", path: Path | None = None, dry: bool = False, trial: bool = False) -> int:
+def run(
+    dataset: str,
+    stage: str | None = None,
+    path: Path | None = None,
+    dry: bool = False,
+    trial: bool = False,
+    recompute: str | None = None,
+) -> int:
     """Runs a stage after all stages that it depends on, if they are out of date. Returns the exit status.
 
+    Without `stage`, it runs all stages of dvc.yaml.
     A data set that is an example of the catalog is added to params.yaml first.
     """
-    require_stage(stage)
-    target = Target(stage, dataset)
+    for name in filter(None, (stage, recompute)):
+        require_stage(name)
+    stages = [stage] if stage else all_up_to("report")
+    targets = [Target(name, dataset) for name in stages]
     if dry or trial:
         driver.require_added(dataset, path, "--dry" if dry else "--trial")
     if dry:
-        return _show_dry_run(target)
+        return _show_dry_run(targets, recomputing.with_request(recompute, targets) if recompute else load(paths.PARAMS))
     if trial:
+        if recompute:
+            raise InputError("--trial computes its sample anew anyway: leave out --recompute")
         from pipeline.engine.trial import command  # a run with nothing to do must not wait for its imports
 
-        return command.run(dataset, [stage]).show()
+        return command.run(dataset, stages).show()
     with logged(dataset) as ending:
-        status = _run_up_to(target, path)
-        if status:
+        driver.add_missing(dataset, path)
+        if recompute:
+            recomputing.save_request(recompute, targets)
+        plain_run = f"`vid2vid run {dataset}{f' --stage {stage}' if stage else ''}`, without --recompute"
+        if status := _run_up_to(targets, to_continue=plain_run if recompute else "the same command again"):
             ending.result = "Failed"
     return status
 
 
-def _run_up_to(target: Target, path: Path | None) -> int:
+def _run_up_to(targets: list[Target], to_continue: str) -> int:
+    """Runs the targets, and shows the result of the first. `to_continue`: what to run after an interruption."""
+    target = targets[0]
     stage, dataset = target
-    driver.add_missing(dataset, path)
-    prepared = driver.prepare([target])
-    summaries = _run_stages(prepared) if prepared.steps else []
+    prepared = driver.prepare(targets)
+    summaries = _run_stages(prepared, to_continue) if prepared.steps else []
     status = 1 if any(summary.failed for summary in summaries) else 0
     if is_unused(*target, prepared.all_params):
         print(f"{target} is not used: see {paths.PARAMS}")
@@ -57,11 +74,10 @@ def _run_up_to(target: Target, path: Path | None) -> int:
     return status
 
 
-def _show_dry_run(target: Target) -> int:
-    all_params = load(paths.PARAMS)
-    steps = driver.dry_run([target], count_clips=True)
+def _show_dry_run(targets: list[Target], all_params: Params) -> int:
+    target, steps = targets[0], driver.dry_run(targets, all_params, count_clips=True)
     print(*table.lines(steps), sep="\n")
-    if not steps[-1].is_used:
+    if is_unused(*target, all_params):
         print(f"{target} is not used: see {paths.PARAMS}")
     listed = {step.target.stage for step in steps}
     others = [name for name, stage in STAGES.items() if name not in listed and stage.dvc_file == paths.DVC_YAML]
@@ -72,7 +88,7 @@ def _show_dry_run(target: Target) -> int:
     return 0
 
 
-def _run_stages(prepared: driver.PreparedRun) -> list[StageSummary]:
+def _run_stages(prepared: driver.PreparedRun, to_continue: str) -> list[StageSummary]:
     """Runs one stage after the other, until one fails. Returns the summaries of those that were not up to date.
 
     After Ctrl-C or SIGTERM, a training first saves its state.
@@ -88,9 +104,7 @@ def _run_stages(prepared: driver.PreparedRun) -> list[StageSummary]:
                     if summary.failed:
                         return summaries
     except (KeyboardInterrupt, SystemExit):
-        log.write(
-            logging.INFO, "Interrupted; finished work is kept. To continue, run the same command again.", "stderr"
-        )
+        log.write(logging.INFO, f"Interrupted; finished work is kept. To continue, run {to_continue}.", "stderr")
         raise
     prepared.remember_success()
     return summaries

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 import psutil  # type: ignore[import-untyped]
 
 from flows import environment, stage_locks
-from pipeline import log, params, paths
+from pipeline import log, paths
 from pipeline.engine.stages import SCAN, STAGES, require_stage
 from pipeline.engine.targets import Target, with_upstream
 from pipeline.engine.unused_stages import skip_if_unused
@@ -28,6 +28,7 @@ from pipeline.runtime import allocator, subprocesses, torchrun
 
 if TYPE_CHECKING:
     from flows.run_display import RunDisplay
+    from pipeline.engine.dry_run import StageForecast
     from pipeline.engine.runner import StageSummary
     from pipeline.engine.workers.dispatch import Observer
 
@@ -82,6 +83,8 @@ def _run_stage(target: Target, abandoned: Callable[[], bool], *, is_under_dvc: b
             torchrun.failing_together(paths.store() / "tmp"),
             stage_locks.file_lock(target.folder, WAIT_SECONDS) if is_under_dvc else nullcontext(),
         ):
+            if _is_kept_without_footage(target, is_under_dvc=is_under_dvc):
+                return 0
             if not run_and_report(target, environment.url_for_display(), abandoned=abandoned).failed:
                 return 0
             torchrun.report_failure(paths.store() / "tmp", f"{target} has failed")
@@ -91,7 +94,7 @@ def _run_stage(target: Target, abandoned: Callable[[], bool], *, is_under_dvc: b
         restore = f"; `dvc checkout {_dvc_name(target)}` brings the earlier output back" if is_under_dvc else ""
         log.write(logging.INFO, f"{target}: interrupted; finished work is kept{restore}", "stderr")
         raise
-    if is_under_dvc and _restore_output(target) and problem and is_still_right(target):
+    if is_under_dvc and _restore_output(target) and problem and forecast(target).is_kept:
         log.warn(f"{target} keeps its output, which cannot be checked here: {one_line(problem)}")
         return 0
     if problem:
@@ -150,21 +153,28 @@ def _run_and_report(target: Target, observer: "Observer | None", *, is_checked: 
     return summary
 
 
-def _scan(dataset: str) -> int:
-    """Lists what DVC cannot see by itself. Without the footage, the list of raw files stays as it is."""
-    with allocator.fast_imports():
-        from pipeline.engine import file_hashes, raw_scan, stage_outputs
+def _is_kept_without_footage(target: Target, *, is_under_dvc: bool) -> bool:
+    """Returns whether the stage lacks its footage, and its output stays. Raises InputError if that is out of date."""
+    from pipeline.engine import absent_footage
 
-    all_params = load(paths.PARAMS)
-    all_params.require(dataset)
-    path = params.raw_path(all_params.entry(dataset).source)
-    lacks_footage = path is not None and not (path.is_file() or (path.is_dir() and any(path.iterdir())))
-    stage_outputs.adopt_outputs(dataset)  # before DVC removes any that was pulled
-    if lacks_footage and paths.files_table(dataset).is_file():
-        print(f"{path} has no footage, so {paths.files_table(dataset)} stays as it is", file=sys.stderr)
-    else:
-        raw_scan.list_raw_files(dataset)
-    file_hashes.write(dataset, all_params.entry(dataset))
+    entry = load(paths.PARAMS).entry(target.dataset)
+    if not (absent_footage.is_read_by(STAGES[target.stage], entry) and absent_footage.is_absent(target.dataset, entry)):
+        return False
+    if is_under_dvc:
+        _restore_output(target)
+    step = forecast(target)
+    if step.needs_footage:
+        raise InputError(step.problem)
+    return step.is_kept
+
+
+def _scan(dataset: str) -> int:
+    """Lists what DVC cannot see by itself."""
+    with allocator.fast_imports():
+        from pipeline.engine import file_hashes, raw_scan
+
+    raw_scan.scan(dataset)  # it also stores pulled results, before DVC removes any
+    file_hashes.write(dataset, load(paths.PARAMS).entry(dataset))
     return 0
 
 
@@ -184,19 +194,18 @@ def _restore_output(target: Target) -> bool:
     return has_output
 
 
-def is_still_right(target: Target) -> bool:
-    """Returns whether the stage only lacks weights or a back-end, and has an output for these settings and inputs."""
+def forecast(target: Target) -> "StageForecast":
+    """Returns what a run would do at this stage, with the raw files of the last scan."""
     from pipeline.clips import raw_files
-    from pipeline.engine.dry_run import DryRun
+    from pipeline.engine.dry_run import DryRun, StageForecast
 
     try:
         all_params = load(paths.PARAMS)
         stages = with_upstream([target], all_params)
         files = {stage.dataset: raw_files.last_scan(stage.dataset) for stage in stages}
-        step = DryRun(all_params, files).steps(stages)[-1]
-    except InputError:
-        return False
-    return bool(step.problem) and not step.is_outdated
+        return DryRun(all_params, files).steps(stages)[-1]
+    except InputError as error:
+        return StageForecast(target, rows=None, is_outdated=True, problem=str(error))
 
 
 def _dvc_name(target: Target) -> str:

@@ -142,6 +142,12 @@ def _is_locked(folder: Path) -> bool:
     return True
 
 
+def mend_rwlock() -> None:
+    """Replaces a damaged file, at which DVC would stop. The caller must hold DVC's locks."""
+    if RWLOCK.exists() and not _read_claims():
+        _write_claims([])
+
+
 def _read_claims() -> list[Claim]:
     """Returns none if the file is damaged. DVC empties it before it writes it, so a kill may leave it so."""
     with suppress(FileNotFoundError, ValueError, TypeError, AttributeError):

@@ -21,7 +21,7 @@ BROWSER = "browser"
 """The part of all tests with this marker."""
 SLOW_MARKERS = ("slow", "server", BROWSER)
 GROUPS = (
-    r"flows/test_(artifacts|deployments|server|drivers.*deployment)",  # they share a Prefect server
+    r"flows/test_(artifacts|deployments|server|handing_over|drivers.*deployment)",  # they share a Prefect server
     r"test_gpu_path\.py::test_on_shapes",  # they share a process, and the rest of that file another
 )
 

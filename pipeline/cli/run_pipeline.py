@@ -30,7 +30,10 @@ def _add_run(commands: Commands) -> None:
         "--trial", action="store_true", help="only rehearse the run on a few clips: find faults, time, memory and disk"
     )
     run.add_argument(
-        "--stage", default="report", help="the last stage to run, such as train or tables; default: report"
+        "--stage", help="the last stage to run, such as train or tables; default: all stages up to the report"
+    )
+    run.add_argument(
+        "--recompute", metavar="STAGE", help="compute this stage and the later ones again; it deletes nothing"
     )
     run.add_argument(
         "--path",

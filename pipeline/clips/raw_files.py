@@ -9,7 +9,7 @@ a file that they edit, but no program can set the time of the last change (ctime
 import csv
 import json
 import os
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import cache
 from pathlib import Path
@@ -51,6 +51,8 @@ def run(
         known = json.loads(cache_file.read_text())
     files: dict[str, list[Any]] = {}  # path -> [bytes, [modification time, time of the last change], sha256]
     path_of = _paths_by_name(path) if path else {}
+    if path and path.is_dir():
+        _require_no_emptied_folder(dataset, path, path_of)
     for setting, other in (others or {}).items():
         if not other.exists():
             raise InputError(f"datasets.{dataset}.source.{setting}: there is no folder or file {other}")
@@ -86,11 +88,43 @@ def run(
 
 def _missing_footage_error(dataset: str, path: Path | None) -> InputError:
     advice = f": get it with `dvc pull {path}.dvc`" if Path(f"{path}.dvc").is_file() else ""
-    if paths.manifest(paths.stage(dataset, "clips")).is_file():
-        advice += (
-            f"; to continue with the clips that are there, run `dvc repro STAGE@{dataset}`, as in report@{dataset}"
-        )
     return InputError(f"datasets.{dataset}.source.path: {path} is not a folder or file with footage{advice}")
+
+
+def _require_no_emptied_folder(dataset: str, path: Path, present: Iterable[str]) -> None:
+    """Raises InputError if a subfolder had files at the last scan, and is empty now. Its drive may not be mounted."""
+    scanned = []
+    with suppress(InputError):  # the scan replaces a damaged table
+        scanned = [row["path"] for row in last_scan(dataset) if is_in_source(row["path"])]
+    for folder in sorted(_folders(scanned) - _folders(present)):
+        if (path / folder).is_dir():
+            raise InputError(
+                f"{path / folder} is empty, but had files of {dataset}: "
+                "mount its drive, or remove the folder to go on without these files"
+            )
+
+
+def _folders(names: Iterable[str]) -> set[Path]:
+    """Returns the subfolders that have one of these files, at any depth."""
+    parents = map(Path, {name.rpartition("/")[0] for name in names})
+    return {folder for parent in parents for folder in (parent, *parent.parents)} - {Path()}
+
+
+def is_in_source(name: str) -> bool:
+    """Returns whether a path in the table is that of a file in `source.path`."""
+    return not name.startswith("/")
+
+
+def changed_beside_source(dataset: str, others: Mapping[str, Path]) -> list[Path]:
+    """Returns those of `others` and data/NAME.labels that are there, but not as the table has them."""
+    hashes = {row["path"]: row["sha256"] for row in last_scan(dataset)}
+    changed = []
+    for setting, path in {**others, OWN_LABELS.strip("/"): paths.own_labels(dataset)}.items():
+        scanned = {name: sha256 for name, sha256 in hashes.items() if name.startswith(f"/{setting}/")}
+        now = {f"/{setting}/{name}": file_sha256(Path(file)) for name, file in _paths_by_name(path).items()}
+        if now and now != scanned:
+            changed.append(path)
+    return changed
 
 
 def read_cached(read: Callable[[], dict[str, Any]], files: Sequence[Path], settings: object = None) -> dict[str, Any]:
@@ -181,4 +215,7 @@ def _read(path: Path) -> list[dict[str, Any]]:
     if not path.is_file():
         raise InputError(f"{path} is missing: {command}")
     with as_input_error(f"{path}: is damaged, {command}"), path.open(newline="", encoding="utf-8") as file:
-        return [{"path": tables.unescape_formula(row["path"]), "sha256": row["sha256"]} for row in csv.DictReader(file)]
+        return [
+            {"path": tables.unescape_formula(row["path"]), "bytes": int(row["bytes"]), "sha256": row["sha256"]}
+            for row in csv.DictReader(file)
+        ]

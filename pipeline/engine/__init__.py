@@ -4,6 +4,7 @@ stages.py          the table of stages; targets.py and unused_stages.py apply it
 runner.py          runs one stage: begin here
 plan.py            its jobs; job_kinds.py has what differs between stages
 keys.py            the key of each job, which decides whether it is computed again
+absent_footage.py  lets a machine without the footage go on from the clips
 workers/           computes the jobs
 publish.py         makes the output folder; stage_outputs.py reads such folders
 records.py         saves what an output was made from

@@ -1,6 +1,7 @@
 """Writes data/NAME.hashes.yaml, by which DVC notices edited weights, back-ends, palettes and code.
 
 It has a section for each stage, with the sha256 of each file that the stage's settings name.
+That also has the stage's number in the entry's `recompute`: DVC refuses to watch a setting that may be missing.
 """
 
 from collections.abc import Iterator
@@ -18,6 +19,8 @@ from pipeline.params import yaml_file
 
 CODE = "edited_code"
 """The section with the modules that differ from the released ones. In a clone, dvc.yaml lists the code itself."""
+RECOMPUTE = "--recompute"
+"""The name of that number. No file is called so."""
 
 
 def write(dataset: str, entry: params.Entry) -> None:
@@ -36,6 +39,8 @@ def write(dataset: str, entry: params.Entry) -> None:
         hashes[stage.name] = {
             name: sha256 for name, sha256 in current.items() if sha256 and name not in weights.table()
         }
+        if entry.recompute.get(stage.name):
+            hashes[stage.name][RECOMPUTE] = str(entry.recompute[stage.name])
     if Path.cwd() != paths.CHECKOUT:
         hashes[CODE] = fingerprint.edited_modules(source_code.all_modules())
     if hashes != before:

@@ -87,6 +87,8 @@ class StageKeys:
             self.shared["edited"] = edited
         if own_file:
             self.shared["own_file"] = own_file
+        if entry.recompute.get(stage.name):
+            self.shared["recompute"] = entry.recompute[stage.name]
 
     def for_job(self, inputs: Inputs) -> "StageKeys":
         """Returns the keys that apply to a job: each extra map has its own."""

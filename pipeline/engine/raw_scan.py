@@ -1,15 +1,21 @@
 """Lists and hashes the raw files of a data set. Every run begins with that, and so does `vid2vid scan`."""
 
+from contextlib import suppress
 from functools import partial
+from pathlib import Path
 
 from pipeline import params, paths
 from pipeline.clips import raw_files, splits
 from pipeline.clips.sources import VIDEOS, find_sequences
-from pipeline.engine import extra_maps
+from pipeline.engine import absent_footage, extra_maps
 from pipeline.engine.stage_outputs import adopt_outputs
+from pipeline.errors import InputError, format_names
 from pipeline.io.images.files import IMAGES
 from pipeline.io.manifest import Row
+from pipeline.io.store import walk_files
+from pipeline.params import yaml_file
 from pipeline.params.file import load
+from pipeline.progress import notice
 
 
 def scan(dataset: str, *, hashes_later: bool = False) -> list[Row]:
@@ -23,15 +29,37 @@ def scan(dataset: str, *, hashes_later: bool = False) -> list[Row]:
 
 
 def list_raw_files(dataset: str, *, dry: bool = False, hashes_later: bool = False) -> list[Row]:
-    """Writes data/NAME.files.csv, unless `dry`, and returns its rows."""
+    """Writes data/NAME.files.csv, unless `dry`, and returns its rows. Without the footage, the table stays as it is."""
     all_params = load(paths.PARAMS)
     all_params.require(dataset)
-    source = all_params.entry(dataset).source
-    path, others = params.raw_path(source), params.other_paths(source)
-    if isinstance(source, params.VideoFiles) and path and path.is_file() and (caption := paths.caption(path)):
+    entry = all_params.entry(dataset)
+    path, others = params.raw_path(entry.source), params.other_paths(entry.source)
+    if absent_footage.is_absent(dataset, entry):
+        if changed := raw_files.changed_beside_source(dataset, others):
+            cause = f"{format_names([*map(str, changed)])} changed"
+            raise InputError(absent_footage.refusal("clips", dataset, entry, [cause]))
+        if paths.stage(dataset, "clips").is_dir():
+            notice(f"{path} has no footage on this machine, so the clips of {dataset} stay as they are")
+        return raw_files.last_scan(dataset)
+    if isinstance(entry.source, params.VideoFiles) and path and path.is_file() and (caption := paths.caption(path)):
         others["caption"] = caption
-    not_to_hash = set if hashes_later else partial(_unused_media, all_params.entry(dataset))
-    return raw_files.run(dataset, path, others, not_to_hash, dry=dry)
+    not_to_hash = set if hashes_later else partial(_unused_media, entry)
+    rows = raw_files.run(dataset, path, others, not_to_hash, dry=dry)
+    if path:
+        _warn_if_dvc_lacks_files(path, [row["bytes"] for row in rows if raw_files.is_in_source(row["path"])])
+    return rows
+
+
+def _warn_if_dvc_lacks_files(path: Path, sizes: list[int]) -> None:
+    """Warns if the footage is in DVC, but with another number or size of files."""
+    with suppress(InputError, OSError, LookupError, TypeError):
+        (tracked,) = yaml_file.read(Path(f"{path}.dvc"))["outs"]
+        in_dvc = tracked.get("nfiles", 1), tracked["size"]
+        if in_dvc == (len(sizes), sum(sizes)):
+            return
+        with_hidden = [file.stat().st_size for file in walk_files(path)]
+        if in_dvc != (len(with_hidden), sum(with_hidden)):
+            notice(f"warning: {path} has changed since it was added to DVC: run `dvc add {path}` before you push")
 
 
 def _unused_media(entry: params.Entry, files: list[str]) -> set[str]:

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from pipeline import params, paths
-from pipeline.engine import stage_outputs
+from pipeline.engine import file_hashes, stage_outputs
 from pipeline.engine.job_kinds import Inputs
 from pipeline.engine.keys import StageKeys
 from pipeline.engine.plan import StagePlan
@@ -31,6 +31,7 @@ class RunRecord:
     """The hashes of weights, a palette and a user's back-end."""
     edited: dict[str, str] = field(default_factory=dict)
     """The hashes of edited modules."""
+    recompute: int = 0
 
     @classmethod
     def from_plan(cls, plan: StagePlan) -> "RunRecord":
@@ -41,7 +42,8 @@ class RunRecord:
         for own in (keys, *keys.map_keys.values()):
             edited |= own.shared.get("edited", {})
             files |= _file_hashes(own)
-        return cls(sorted(plan.chosen.values()), settings, _input_hashes(keys.stage, plan.inputs), files, edited)
+        inputs = _input_hashes(keys.stage, plan.inputs)
+        return cls(sorted(plan.chosen.values()), settings, inputs, files, edited, keys.shared.get("recompute", 0))
 
     @classmethod
     def last(cls, stage: Stage, dataset: str, store: Store) -> "RunRecord | None":
@@ -55,7 +57,9 @@ class RunRecord:
             if record.keys == in_use:
                 return record
         settings = _settings_in_lock(stage, dataset)
-        return cls(in_use, settings) if in_use or settings else None
+        hashes = stage_outputs.lock_entry(stage, dataset).get("params", {}).get(paths.file_hashes(dataset).as_posix())
+        recompute = int((hashes or {}).get(stage.name, {}).get(file_hashes.RECOMPUTE, 0))
+        return cls(in_use, settings, recompute=recompute) if in_use or settings else None
 
     def save(self, stage: Stage, dataset: str, store: Store) -> None:
         file, text = store.record(stage.name, dataset), json.dumps(vars(self))

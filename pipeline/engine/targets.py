@@ -38,6 +38,15 @@ def with_upstream(targets: Iterable[Target], all_params: Params) -> list[Target]
     return sorted(needed, key=lambda target: ([*STAGES].index(target.stage), target.dataset))
 
 
+def all_up_to(last: str) -> list[str]:
+    """Returns this stage, and all that are above it in the table, even if it does not read them.
+
+    DVC's commands fail at a stage that has never run, even if the data set does not use it.
+    """
+    names = [*STAGES]
+    return [name for name in names[names.index(last) :: -1] if project_has_stage(name)]
+
+
 def input_folders(stage: Stage, dataset: str, all_params: Params) -> dict[str, Path]:
     """Returns the output folder of each stage that this one reads, except for maps that the data set lacks."""
     sections = (section for _, section in all_params.entry(dataset) if isinstance(section, params.OptionalBackend))

@@ -5,15 +5,15 @@ import math
 from pathlib import Path
 from typing import Any
 
-from pipeline.errors import InputError
 from pipeline.extraction.segmenter.iou import confusion, iou, mean_iou
 from pipeline.extraction.segmenter.labelled_frames import LabelledFrame, labelled_frames
 from pipeline.io import arrays
 from pipeline.io.palettes import Palette
+from pipeline.progress import notice
 
 
 def run(clips: Path, segmentation: Path, out: Path) -> None:
-    """Writes `metrics.json`. It is empty if no test frame has a true label."""
+    """Writes `metrics.json`. It is empty if no test frame has a true label of the same palette."""
     labelled = labelled_frames(clips, "test")
     (out / "metrics.json").write_text(json.dumps(_scores(segmentation, labelled) if labelled else {}, indent=1) + "\n")
 
@@ -26,11 +26,11 @@ def _scores(segmentation: Path, labelled: list[LabelledFrame]) -> dict[str, Any]
         predicted = segmentation / frame.folder.name / "predicted.zip"
         labels = arrays.reading(predicted if predicted.is_file() else predicted.with_name("segmentation.zip"))
         if (predicted_palette := Palette(**labels.attributes["palette"])) != palette:
-            raise InputError(
-                f"{segmentation / frame.folder.name}: "
-                f"the labels have palette {predicted_palette.name}, but the true labels have {palette.name}: "
-                "use the same one (source.palette, segmentation.weights_from)"
+            notice(
+                f"warning: the labels have no scores, because they have the palette {predicted_palette.name}, "
+                f"but the true labels have {palette.name}: see source.palette and segmentation.weights_from"
             )
+            return {}
         counts += confusion(palette.learned_labels(frame.label()), labels["label"][frame.t], palette.num_labels)
     names = palette.names()
     by_class = {names[id_]: round(value, 6) for id_, value in enumerate(iou(counts).tolist()) if not math.isnan(value)}

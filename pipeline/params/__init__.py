@@ -8,7 +8,7 @@ Import each name from the file that defines it, without an alias: pipeline/finge
 
 from pipeline.params.captions import Captions
 from pipeline.params.edits import Carry, Edit, PaintLimit, Thing
-from pipeline.params.entry import MAPS, OPTIONAL_SECTIONS, SECTIONS, SHARED_SECTIONS, Entry, section_name
+from pipeline.params.entry import MAPS, OPTIONAL_SECTIONS, SECTION_NAMES, SECTIONS, SHARED_SECTIONS, Entry, section_name
 from pipeline.params.extra_maps import DEPTH_MAPS, TAKEN_NAMES, ExtraMap, checked_map_name
 from pipeline.params.networks import Discriminator, FaceDiscriminator, Generator, ImageGenerator
 from pipeline.params.preprocessing import (
@@ -71,6 +71,7 @@ __all__ = [
     "OPTIONAL_SECTIONS",
     "READING",
     "SECTIONS",
+    "SECTION_NAMES",
     "SHARED_SECTIONS",
     "SOURCE_KINDS",
     "TAKEN_NAMES",

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from math import ceil
 from typing import Annotated, Any, cast
 
-from pydantic import Field, field_validator, model_validator
+from pydantic import Field, NonNegativeInt, field_validator, model_validator
 
 from pipeline.params import preprocessing, results
 from pipeline.params.captions import Captions
@@ -50,6 +50,8 @@ class Entry(Section):
     evaluate: results.Evaluate
     report: results.Report
     tables: results.Tables
+    recompute: dict[str, NonNegativeInt] = Field(default={})
+    """A number for each stage that `vid2vid run --recompute` has named. It counts in the keys, unless it is 0."""
 
     @property
     def task(self) -> Task:
@@ -118,14 +120,15 @@ class Entry(Section):
         return self
 
 
+SECTION_NAMES = tuple(name for name in Entry.model_fields if name != "recompute")
 SECTIONS: dict[str, type[Section]] = {
-    name: cast("type[Section]", field.annotation)
-    for name, field in Entry.model_fields.items()
+    name: cast("type[Section]", Entry.model_fields[name].annotation)
+    for name in SECTION_NAMES
     if name not in ("source", "extra_maps")
 }
 """Name -> type."""
 
-OPTIONAL_SECTIONS = tuple(name for name, field in Entry.model_fields.items() if not field.is_required())
+OPTIONAL_SECTIONS = tuple(name for name in SECTION_NAMES if not Entry.model_fields[name].is_required())
 """Only a data set has these. Each has a stage of its name, which older projects lack."""
 SHARED_SECTIONS = tuple(name for name in SECTIONS if name not in OPTIONAL_SECTIONS)
 """The sections that have defaults at the top of params.yaml."""
@@ -140,7 +143,7 @@ def section_name(cls: type[Section]) -> str:
 
 def _problems_of_extra_maps(e: Entry) -> Iterator[str]:
     for name, p in e.extra_maps.items():
-        if name in Entry.model_fields:
+        if name in SECTION_NAMES:
             yield f"extra_maps.{name} has the name of a section: choose another"
         if e.task == "edit":
             yield "extra_maps must be empty for an edit, whose clips do not store the footage"

@@ -10,6 +10,7 @@ from pipeline.clips.sources import find_sequences
 from pipeline.engine import raw_scan
 from pipeline.engine.checks import duplicates, file_roles, preflight, sequence_checks, split_leaks
 from pipeline.engine.stages import STAGES
+from pipeline.engine.targets import all_up_to
 from pipeline.errors import InputError
 from pipeline.params.file import load
 from pipeline.progress import notice_all
@@ -90,7 +91,7 @@ def print_next_steps(name: str, choices: Choices, *, is_copy: bool = False) -> N
     command = f"vid2vid run {name} --stage dataset" if only_dataset else f"vid2vid run {name}"
     try:
         sequence_checks.check_sequences(sequences, name, all_params)
-        preflight.check(STAGES["clips"], name, all_params, ["dataset"] if only_dataset else STAGES)
+        preflight.check(STAGES["clips"], name, all_params, ["dataset"] if only_dataset else all_up_to("report"))
         print(f"Next: {command}")
         if choices.for_diffusion:
             print(f"Then: vid2vid export-dataset {name} FOLDER --for diffusion")

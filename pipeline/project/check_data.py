@@ -8,9 +8,10 @@ from pipeline import params, paths
 from pipeline.clips import given_maps, raw_files
 from pipeline.clips.clip_count import plan_sequences
 from pipeline.clips.sources import SourceSequence, cityscapes, find_sequences
-from pipeline.engine import extra_maps, raw_scan
+from pipeline.engine import absent_footage, extra_maps, raw_scan
 from pipeline.engine.checks import duplicates, file_roles, preflight, sequence_checks, split_leaks
 from pipeline.engine.stages import STAGES
+from pipeline.engine.targets import all_up_to
 from pipeline.engine.trial import check_backends
 from pipeline.errors import BadFootage, InputError, prefix_name, with_unit
 from pipeline.params.file import load
@@ -25,9 +26,11 @@ def run(dataset: str, backends: bool = False) -> int:
     With `backends`, it then tries each back-end on a few frames.
     """
     scanned = raw_scan.scan(dataset)
-    sizes = {row["path"]: row["bytes"] for row in scanned}
     all_params = load(paths.PARAMS)
     entry = all_params.entry(dataset)
+    if absent_footage.is_absent(dataset, entry):
+        raise InputError(f"`check` looks at the footage: without it, try `vid2vid run {dataset} --dry` or `--trial`")
+    sizes = {row["path"]: row["bytes"] for row in scanned}
     hashes = {row["path"]: row["sha256"] for row in scanned}
     with_copies = find_sequences(entry.source, sorted(sizes))
     sequences = duplicates.find(dataset, entry.source, with_copies, hashes).used
@@ -57,7 +60,7 @@ def run(dataset: str, backends: bool = False) -> int:
     if backends and usable and check_backends.run(dataset, all_params, list(sizes), usable).show():
         return 1
     is_only_data = entry.task == "maps" and not entry.optical_flow.backend
-    preflight.check(STAGES["clips"], dataset, all_params, ["dataset"] if is_only_data else STAGES)
+    preflight.check(STAGES["clips"], dataset, all_params, ["dataset"] if is_only_data else all_up_to("report"))
     return 1 if problems else 0
 
 

@@ -153,7 +153,7 @@ def _read_export_settings(root: Path) -> Changes:
     file = root / paired.SETTINGS
     settings = yaml_file.read(file)
     if not isinstance(settings, dict) or not all(
-        name in params.Entry.model_fields and isinstance(settings[name], dict) for name in settings
+        name in params.SECTION_NAMES and isinstance(settings[name], dict) for name in settings
     ):
         raise InputError(
             f"{file} does not have sections of a data set, as `vid2vid export-dataset` writes them: remove or rename it"

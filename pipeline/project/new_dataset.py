@@ -220,7 +220,7 @@ def _insert(name: str, entry: CommentedMap) -> None:
 
     All sections are written, because `dvc exp run -S` cannot change missing ones.
     """
-    for section in params.Entry.model_fields:
+    for section in params.SECTION_NAMES:
         if section not in entry:
             entry[section] = {}
         entry.move_to_end(section)

@@ -152,3 +152,27 @@ def test_a_refused_run_leaves_a_log_and_one_line(project: Project, monkeypatch: 
         run("other")
     (text,) = project.logs()
     assert re.search(r"ERROR .*there is no data set other.*\n.* ERROR +Failed after 00:0\d.\n$", text)
+
+
+@pytest.mark.slow
+def test_an_empty_lock_file_of_dvc_blocks_no_run_whose_first_stage_is_up_to_date(project: Project) -> None:
+    assert project.run_up_to("clips").returncode == 0
+    (project.root / ".dvc/tmp/rwlock").write_text("")
+    done = project.run_up_to("segmentation")
+    assert done.returncode == 0 and f"{SEGMENTATION}: 1 computed" in done.stdout, done.stderr
+
+
+@pytest.mark.slow
+def test_an_interrupted_recomputation_goes_on_with_a_plain_run(project: Project) -> None:
+    project.raw(one="slow")
+    (project.root / "go").touch()
+    assert project.run_up_to("segmentation").returncode == 0
+    for file in ("go", "slow"):
+        (project.root / file).unlink()
+    process = project.start("tests.flows.tiny_pipeline", "run", DATASET, "--stage=segmentation", "--recompute=clips")
+    wait_for((project.root / "slow").exists, 60)
+    process.send_signal(signal.SIGINT)
+    assert f"run `vid2vid run {DATASET} --stage segmentation`, without --recompute." in process.communicate()[1]
+    (project.root / "go").touch()
+    assert project.run_up_to("segmentation").stdout.count(": 1 computed") == 2
+    assert len(list(project.root.glob(".store/??/*"))) == 4, "the earlier results are still there"

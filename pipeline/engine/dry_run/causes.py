@@ -16,6 +16,7 @@ from pipeline.errors import format_names
 from pipeline.io.manifest import Row
 
 LOST = "a file of its output is lost or changed"
+NOT_PULLED = "its output is missing, but `dvc pull` may have it"
 
 
 def list_changes(keys: StageKeys, last: RunRecord, now: RunRecord, inputs_before: dict[str, Inputs]) -> list[str]:
@@ -87,6 +88,10 @@ def changed_settings(stage: Stage, entry: params.Entry, last: RunRecord) -> list
     if stage.name == "train_image_generator":  # it uses only a part of the section `train`
         used = _differences({"train": stage_sections(stage, before)["p"]}, {"train": stage_sections(stage, entry)["p"]})
         changes = {name: cause for name, cause in changes.items() if name in used or not name.startswith("train.")}
+    if (kind := last.settings.get("source", {}).get("kind", entry.source.kind)) != entry.source.kind:
+        changes["source.kind"] = f"source.kind is {entry.source.kind} (was {kind})"
+    if entry.recompute.get(stage.name, 0) != last.recompute:
+        changes["recompute"] = "--recompute has asked for it" if stage.name in entry.recompute else "recompute is unset"
     return list(changes.values())
 
 

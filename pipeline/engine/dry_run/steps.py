@@ -9,7 +9,7 @@ from pathlib import Path
 
 from pipeline import paths
 from pipeline.clips import raw_files
-from pipeline.engine import stage_outputs
+from pipeline.engine import absent_footage, stage_outputs
 from pipeline.engine.dry_run import causes, placeholders
 from pipeline.engine.job_kinds import Inputs, SequenceJobs, Upstream
 from pipeline.engine.keys import StageKeys
@@ -47,7 +47,11 @@ class StageForecast:
     causes: list[str] = field(default_factory=list)
     remark: str = ""
     problem: str = ""
-    """Why the stage cannot be planned."""
+    """Why the stage cannot be planned, or cannot run."""
+    is_kept: bool = False
+    """Whether it lacks its weights or footage, but has an output for the present settings and inputs."""
+    needs_footage: bool = False
+    """Whether the problem is that the footage is absent."""
     keys: StageKeys | None = None
     record: RunRecord | None = None
     """Of the present output. None if the stage has never finished."""
@@ -81,6 +85,7 @@ class DryRun:
         """
         self._params = all_params
         self._hashes = {dataset: raw_files.raw_and_label_hashes(rows) for dataset, rows in files.items()}
+        self._without_footage = {name for name in files if absent_footage.is_absent(name, all_params.entry(name))}
         self._count_clips = count_clips
         self._store = _StoreAfterScan(paths.store())
         self._steps: dict[Path, StageForecast] = {}
@@ -89,8 +94,27 @@ class DryRun:
     def steps(self, targets: list[Target]) -> list[StageForecast]:
         """Returns a forecast for each target. `targets` must be in topological order."""
         for target in targets:
-            self._steps[target.folder] = self._forecast_stage(target)
+            stage, entry = STAGES[target.stage], self._params.entry(target.dataset)
+            lacks_footage = target.dataset in self._without_footage and absent_footage.is_read_by(stage, entry)
+            forecast = self._forecast_without_footage if lacks_footage else self._forecast_stage
+            self._steps[target.folder] = forecast(target)
         return list(self._steps.values())
+
+    def _forecast_without_footage(self, target: Target) -> StageForecast:
+        """Keeps the output of a stage that reads the footage, or refuses it if it has to read that again."""
+        stage, before = STAGES[target.stage], stage_outputs.read_rows(target.folder)
+        if stage.per != "sequence":  # the keys of clips depend on what the files contain
+            step = self._forecast_stage(target)
+            reads_footage = any("given" in inputs or stage.per != "map" for inputs in step.missing.values())
+            if not (step.problem or reads_footage):
+                return step
+        changing = [name for name, step in self._upstream_forecasts(target).items() if step.changes]
+        if changes := self._changes_since_recorded(target) + causes.new_results(changing):
+            problem = absent_footage.refusal(*target, self._params.entry(target.dataset), changes)
+            return StageForecast(
+                target, rows=None, is_outdated=True, changes=True, causes=changes, problem=problem, needs_footage=True
+            )
+        return StageForecast(target, before, is_kept=True)
 
     def _forecast_stage(self, target: Target) -> StageForecast:
         stage, before = STAGES[target.stage], stage_outputs.read_rows(target.folder)
@@ -105,8 +129,9 @@ class DryRun:
         try:
             keys = StageKeys(stage, target.dataset, self._params, self._store)
         except InputError as error:  # results from `dvc pull` are of use without the weights that have made them
-            is_kept = not any(step.changes for step in earlier.values()) and self._is_as_recorded(target)
-            return replace(StageForecast(target, before) if is_kept else unknown, problem=str(error))
+            if any(step.changes for step in earlier.values()) or self._changes_since_recorded(target):
+                return replace(unknown, problem=str(error))
+            return StageForecast(target, before, problem=str(error), is_kept=True)
         folders = {name: step.target.folder for name, step in earlier.items()}
         manifests = {name: step.rows or [] for name, step in earlier.items()}
         try:
@@ -122,20 +147,30 @@ class DryRun:
     def _clips_forecast(self, dataset: str) -> StageForecast:
         return self._steps[paths.stage(dataset, "clips")]
 
-    def _is_as_recorded(self, target: Target) -> bool:
-        """Returns whether the output is whole, and dvc.lock shows that it has the present settings and inputs."""
+    def _changes_since_recorded(self, target: Target) -> list[str]:
+        """Compares the output, the settings and the inputs with dvc.lock, and returns what has changed."""
         stage, dataset = STAGES[target.stage], target.dataset
         locked, last = stage_outputs.lock_entry(stage, dataset), RunRecord.last(stage, dataset, self._store)
-        if not (locked and last and stage_outputs.is_whole(stage, dataset)) or dvc_lock.has_other_inputs(locked):
-            return False
-        hashes = paths.file_hashes(dataset)  # a colleague may have committed other weights
-        recorded = locked.get("params", {}).get(hashes.as_posix())
+        if stage_outputs.read_rows(target.folder) is None:
+            return [causes.NOT_PULLED]
+        if not (locked and last):
+            return ["dvc.lock has no record of it"]
+        if changes := causes.changed_settings(stage, self._params.entry(dataset), last):
+            return changes
+        if not stage_outputs.is_whole(stage, dataset):
+            return [causes.LOST]
+        locked_values, hashes = locked.get("params", {}), paths.file_hashes(dataset)
+        version = self._params.version(stage.name, stage.version)
+        if (old := locked_values.get(str(paths.PARAMS), {}).get(f"versions.{stage.name}", version)) != version:
+            return [f"its version is {version} (was {old})"]
+        recorded = locked_values.get(hashes.as_posix())  # a colleague may have committed other weights
         if recorded and hashes.is_file() and recorded.get(stage.name) != yaml_file.read(hashes).get(stage.name):
-            return False
+            return [f"{hashes} has changed"]
         reads_table = paths.files_table(dataset) in dvc_lock.input_hashes(locked)  # a dry run does not write it
-        if reads_table and raw_files.raw_and_label_hashes(raw_files.last_scan(dataset)) != self._hashes[dataset]:
-            return False
-        return not causes.changed_settings(stage, self._params.entry(dataset), last)
+        has_new_scan = raw_files.raw_and_label_hashes(raw_files.last_scan(dataset)) != self._hashes[dataset]
+        if dvc_lock.has_other_inputs(locked) or (reads_table and has_new_scan):
+            return ["its inputs are not those in dvc.lock"]
+        return []
 
     def _future_manifest(self, plan: StagePlan) -> list[Row]:
         """Returns the manifest after the run."""
@@ -186,7 +221,7 @@ class DryRun:
         if changes:
             return changes
         if before is None:
-            return ["its output is missing, but `dvc pull` may have it"]
+            return [causes.NOT_PULLED]
         if not stage_outputs.is_whole(plan.keys.stage, step.target.dataset):
             return [causes.LOST, *causes.raised_version(plan.keys, inputs_before, kept=True)]
         return [causes.possible_causes(plan.keys, now, list(step.missing))]

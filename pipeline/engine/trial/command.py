@@ -9,8 +9,11 @@ from pipeline.clips import raw_files
 from pipeline.clips.clip_count import PlannedSequence, plan_sequences
 from pipeline.clips.sources import find_sequences
 from pipeline.costs import CostEstimate
+from pipeline.engine import absent_footage, raw_scan
 from pipeline.engine.checks import duplicates, preflight, sequence_checks
-from pipeline.engine.targets import Target, with_upstream
+from pipeline.engine.dry_run import DryRun
+from pipeline.engine.targets import Target, all_up_to, with_upstream
+from pipeline.engine.trial import stored_sample
 from pipeline.engine.trial.sample import GROWTH, samples
 from pipeline.engine.trial.trial import Trial, workspace
 from pipeline.engine.unused_stages import is_unused
@@ -29,10 +32,13 @@ def run(dataset: str, stages: list[str], say: Callable[[str], None] = lambda lin
     if entry.application:
         has_backends = "" if entry.task == "edit" else f": `vid2vid check {dataset} --backends` tries its back-ends"
         raise InputError(f"--trial is not for the application {entry.application}, which {dataset} uses{has_backends}")
+    targets = with_upstream([Target(stage, dataset) for stage in stages], all_params)
+    subject = f"a run up to {stages[0]}"
+    if absent_footage.is_absent(dataset, entry):
+        return _run_on_stored_clips(dataset, all_params, targets, subject, say)
     path = params.raw_path(entry.source)
     files = raw_files.names(path) if path else []
     plans, bad_footage = _plan_usable_sequences(dataset, all_params, files)
-    targets = with_upstream([Target(stage, dataset) for stage in stages], all_params)
     in_order = [target.stage for target in targets if target.dataset == dataset]
 
     for attempt, sequences in enumerate(samples(plans, entry), start=1):
@@ -52,8 +58,33 @@ def run(dataset: str, stages: list[str], say: Callable[[str], None] = lambda lin
                     only_sample = "this holds only for the first frames, which a trial takes: the run may succeed"
                     results[-1] = replace(results[-1], problem=f"{results[-1].problem}; {only_sample}")
             else:
-                return trial.write_page(results, f"a run up to {', '.join(stages)}")
+                return trial.write_page(results, subject)
     raise AssertionError("the last attempt does not end early")
+
+
+def _run_on_stored_clips(
+    dataset: str, all_params: Params, targets: list[Target], subject: str, say: Callable[[str], None]
+) -> Findings:
+    """Takes a few clips and their maps from the outputs, and tries the other stages on them."""
+    files = {target.dataset: raw_scan.list_raw_files(target.dataset, dry=True) for target in targets}
+    steps = [step for step in DryRun(all_params, files).steps(targets) if step.target.dataset == dataset]
+    if problem := next((step.problem for step in steps if step.needs_footage), None):
+        raise InputError(problem)
+    plans, clips = stored_sample.plans(dataset), stored_sample.choose(dataset, all_params.entry(dataset))
+    with workspace(all_params.machine) as folder:
+        trial = Trial(dataset, all_params, files=[], plans=plans, sample=[], folder=folder)
+        _fit_settings_to_sample(trial, plans)
+        results = []
+        for step in steps:
+            stage = step.target.stage
+            if step.is_used and not step.is_outdated and stage in all_up_to("dataset")[1:]:
+                trial.outputs[stage] = stored_sample.link(step.target, clips, folder / stage)
+                results.append(StageResult(CostEstimate(stage), note="not tried, because it is up to date"))
+                continue
+            if step.is_used:
+                say(f"trying {stage}")
+            results += trial.run(stage)
+        return trial.write_page(results, subject)
 
 
 def _plan_usable_sequences(

@@ -17,7 +17,7 @@ times the frames of the first."""
 def samples(plans: list[PlannedSequence], entry: params.Entry) -> Iterator[list[SourceSequence]]:
     """Yields the sequences of each attempt. Later ones are longer, and take other sequences if there are any."""
     for_training = sorted((plan for plan in plans if plan.clips_in_split("train")), key=_end_of_first_clip)
-    window, test_frames = _test_lengths(entry)
+    window, test_frames = needed_test_frames(entry)
     for_testing = sorted(
         (plan for plan in plans if plan.clips_in_split("test")),
         key=lambda plan: (_longest_test_clip(plan) < window, not _labelled_frames(plan)),
@@ -44,7 +44,7 @@ def samples(plans: list[PlannedSequence], entry: params.Entry) -> Iterator[list[
         yield [*(_first_frames(sequence, train[sequence.name], test[sequence.name]) for sequence in chosen), *images]
 
 
-def _test_lengths(entry: params.Entry) -> tuple[int, int]:
+def needed_test_frames(entry: params.Entry) -> tuple[int, int]:
     """Returns the frames that a test clip needs for one window of each score, and those that a sample should have."""
     lengths = [metric.recorded.get("window", 1) for metric in entry.evaluate.asked_metrics()]
     windows = [(length, length) for length in lengths]  # with their strides

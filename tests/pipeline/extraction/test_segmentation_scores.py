@@ -2,10 +2,8 @@ import json
 from dataclasses import replace
 
 import numpy as np
-import pytest
 
 from pipeline import params
-from pipeline.errors import InputError
 from pipeline.extraction import segmentation
 from pipeline.extraction.backends.segmentation import Labels
 from pipeline.extraction.segmentation_scores import run
@@ -40,9 +38,9 @@ def test_classes_that_are_not_learned_are_ignored(tmp_path):
     assert scores(tmp_path, [label] * 2, palette, palette)["iou"] == {"a": 0.75}
 
 
-def test_labels_of_another_palette_are_refused(tmp_path):
-    with pytest.raises(InputError, match="the labels have palette other, but the true labels have toy"):
-        scores(tmp_path, [HALF] * 2, replace(PALETTE, name="other"))
+def test_labels_of_another_palette_have_no_scores_and_stop_no_run(tmp_path, capsys):
+    assert scores(tmp_path, [HALF] * 2, replace(PALETTE, name="other")) == {}
+    assert "they have the palette other, but the true labels have toy" in capsys.readouterr().err
 
 
 def test_true_labels_are_kept_but_not_scored_against_themselves(tmp_path, monkeypatch):

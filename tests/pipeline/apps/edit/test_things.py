@@ -212,7 +212,7 @@ def test_masks_of_nearly_all_get_a_notice_and_those_of_all_are_refused(project, 
 @pytest.mark.slow
 def test_a_blur_of_an_older_release_gets_a_warning_until_the_update(project, monkeypatch, capsys):
     new("--blur")
-    monkeypatch.setattr("flows.run._run_stages", lambda prepared: [])
+    monkeypatch.setattr("flows.run._run_stages", lambda *_: [])
     paths.stage("shot", "report").mkdir(parents=True)
     (paths.stage("shot", "report") / "index.html").touch()
     change_params(paths.PARAMS, {"versions": {"report": 2}})

@@ -1,0 +1,40 @@
+"""`vid2vid run --recompute STAGE`: gives the stage a new number in its entry, and so new keys. Nothing is deleted.
+
+The number is the time. A counter would come back after `git checkout`, or in another entry, and find stored results.
+"""
+
+import os
+from datetime import UTC, datetime
+
+from flows import driver
+from pipeline import paths
+from pipeline.engine.targets import Target, with_upstream
+from pipeline.engine.unused_stages import is_unused
+from pipeline.errors import InputError
+from pipeline.params.file import Params, load
+from pipeline.progress import notice
+from pipeline.project import edit_params
+
+
+def with_request(stage: str, targets: list[Target]) -> Params:
+    """Returns the settings with which a run of these targets computes the stage again."""
+    all_params, dataset = load(paths.PARAMS), targets[0].dataset
+    if is_unused(stage, dataset, all_params):
+        raise InputError(f"--recompute {stage}: {dataset} does not use this stage")
+    if Target(stage, dataset) not in with_upstream(targets, all_params):
+        raise InputError(f"--recompute {stage}: this stage is not part of the run: add --stage {stage}")
+    entry = all_params.entry(dataset)
+    now = int(datetime.now(UTC).strftime("%Y%m%d%H%M%S"))
+    numbers = entry.recompute | {stage: max(now, entry.recompute.get(stage, 0) + 1)}
+    return all_params.with_entry(dataset, entry.model_copy(update={"recompute": numbers}))
+
+
+def save_request(stage: str, targets: list[Target]) -> None:
+    """Writes the number to params.yaml. Raises InputError first if the run would be refused."""
+    if int(os.environ.get("SLURM_RESTART_COUNT") or 0):
+        notice("Slurm has requeued this job, so it goes on with the stages that --recompute has begun")
+        return
+    requested, dataset = with_request(stage, targets), targets[0].dataset
+    driver.require_runnable(driver.dry_run(targets, requested), requested)
+    numbers = requested.entry(dataset).recompute
+    edit_params.edit(lambda text: edit_params.put_nested(text, ["datasets", dataset], "recompute", numbers))

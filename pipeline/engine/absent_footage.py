@@ -1,0 +1,57 @@
+"""Lets a machine without the footage go on from the clips, as after `dvc pull`, or if a drive is not mounted."""
+
+import os
+from collections.abc import Iterable
+from pathlib import Path
+
+from pipeline import params, paths
+from pipeline.clips import raw_files
+from pipeline.clips.sources import VIDEOS
+from pipeline.engine.stages import Stage
+from pipeline.errors import format_names
+from pipeline.io.folders import is_hidden
+from pipeline.io.images.files import IMAGES
+
+
+def is_absent(dataset: str, entry: params.Entry) -> bool:
+    """Returns whether the last scan has listed footage, but none is here.
+
+    A folder without videos and images counts as absent: git may have brought its captions or tables.
+    """
+    path = params.raw_path(entry.source)
+    if path is None or path.is_file():
+        return False
+    if _has_media(name for _, _, names in os.walk(path) for name in names):  # it stops at the first
+        return False
+    scanned = [row["path"] for row in raw_files.last_scan(dataset) if raw_files.is_in_source(row["path"])]
+    names = raw_files.names(path)  # this also follows links
+    if not names:
+        return bool(scanned)
+    return _has_media(scanned) and not _has_media(names)
+
+
+def _has_media(names: Iterable[str]) -> bool:
+    return any(name.lower().endswith((*IMAGES, *VIDEOS)) and not is_hidden(name) for name in names)
+
+
+def is_read_by(stage: Stage, entry: params.Entry) -> bool:
+    """Returns whether a job of the stage opens the footage."""
+    if stage.per == "map":
+        return any(p.backend == "given" for p in entry.extra_maps.values())
+    return stage.per == "sequence" or (entry.task == "edit" and stage.for_application(entry.application).takes("root"))
+
+
+def refusal(stage: str, dataset: str, entry: params.Entry, causes: list[str]) -> str:
+    """Returns the error for a stage that has to run, but lacks the footage."""
+    path = params.raw_path(entry.source)
+    is_in_dvc = Path(f"{path}.dvc").is_file()
+    get_footage = f"get it with `dvc pull {path}.dvc`" if is_in_dvc else "run this on a machine that has it"
+    if not paths.manifest(paths.stage(dataset, stage)).is_file():
+        return (
+            f"datasets.{dataset}.source.path: {path} is not a folder or file with footage: {get_footage}, "
+            "or get what a colleague has pushed with `dvc pull --allow-missing`"
+        )
+    return (
+        f"{stage}@{dataset} needs the footage, because {format_names(causes)}, "
+        f"but {path} has none here: undo that change, or {get_footage}"
+    )

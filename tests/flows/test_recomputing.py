@@ -1,0 +1,64 @@
+"""`vid2vid run --recompute`. test_run.py interrupts it, and test_handing_over.py pulls its results."""
+
+import re
+
+import pytest
+
+from flows import recomputing
+from flows.run import run
+from pipeline import paths
+from pipeline.engine.targets import Target
+from pipeline.errors import InputError
+from pipeline.params.file import load
+from tests.test_releases import BASE, as_released, open_copy  # noqa: F401
+
+
+@pytest.fixture(autouse=True)
+def base(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    open_copy(BASE)
+
+
+def outdated(capsys, dataset, **options):
+    assert run(dataset, dry=True, **options) == 0
+    lines = re.findall(r"^(\w+)@\w+  +(\S.*?)  +(.*)$", capsys.readouterr().out, re.MULTILINE)
+    return {stage: (work, why) for stage, work, why in lines}
+
+
+def test_a_dry_run_names_the_stage_and_the_later_ones(capsys):
+    table = outdated(capsys, "base", recompute="edges")
+    assert [*table] == ["edges", "quality", "quality_page", "dataset", "train", "synthesize", "evaluate", "report"]
+    assert table["edges"] == ("7 of 7 clips", "--recompute has asked for it")
+    assert not outdated(capsys, "base")
+
+
+def test_a_training_takes_no_saved_state(capsys, monkeypatch):
+    monkeypatch.setenv("V2V_STORE", "unfinished")
+    assert outdated(capsys, "tuned", stage="train")["train"][0] == "goes on after step 8 of 22"
+    assert outdated(capsys, "tuned", stage="train", recompute="train")["train"][0] == "trained from step 1 of 22"
+
+
+def test_each_request_gets_a_new_number_unless_slurm_repeats_it(monkeypatch):
+    def request():
+        recomputing.save_request("edges", [Target("dataset", "base")])
+        return load(paths.PARAMS).entry("base").recompute["edges"]
+
+    first, second = request(), request()
+    monkeypatch.setenv("SLURM_RESTART_COUNT", "1")
+    assert first < second == request()
+    assert not load(paths.PARAMS).entry("tuned").recompute
+
+
+@pytest.mark.parametrize(
+    ("options", "error"),
+    [
+        ({"recompute": "edge"}, "did you mean edges"),
+        ({"recompute": "pose"}, "base does not use this stage"),
+        ({"recompute": "train", "stage": "dataset"}, "not part of the run: add --stage train"),
+        ({"recompute": "train", "trial": True}, "leave out --recompute"),
+    ],
+)
+def test_a_stage_that_would_not_run_is_refused(options, error):
+    with pytest.raises(InputError, match=error):
+        run("base", **options)
+    assert not load(paths.PARAMS).entry("base").recompute
