@@ -150,4 +150,7 @@ def _deployment(flow: Flow[..., Any], dataset: str, name: str) -> RunnerDeployme
     tags, parameters = [environment.TAG, f"dataset:{dataset}"], {"dataset": freeze(dataset)}
     description = f"{flow.description}\n\n{_owner()}"
     created = flow.to_deployment(name, parameters=parameters, tags=tags, description=description)
-    return cast(RunnerDeployment, created)
+    deployment = cast(RunnerDeployment, created)
+    # Prefect updates only the fields that are set. These two belong to the user, and must survive a restart.
+    deployment.model_fields_set.difference_update({"schedules", "paused"})
+    return deployment

@@ -1,23 +1,27 @@
 """A Prefect server that somebody else has started, with a password."""
 
+import logging
 import shutil
 import signal
+from functools import partial
 from pathlib import Path
 from unittest.mock import Mock
 from uuid import uuid4
 
 import httpx
 import pytest
+from prefect.client.orchestration import SyncPrefectClient, get_client
+from prefect.client.schemas.filters import DeploymentFilter
 from prefect.settings import Settings
-from prefect.states import Completed
+from prefect.states import Completed, Scheduled
 
 from flows import environment
 from flows.run_display import RunDisplay
 from flows.stage_flow import StageDisplay
 from tests.clone import free_port
-from tests.flows.deployment_run import wait_for_slow_clip, write_slow_clip
+from tests.flows.deployment_run import Run, wait_for_slow_clip, write_slow_clip
 from tests.flows.processes import wait_for
-from tests.flows.tiny_project import DATASET, Project
+from tests.flows.tiny_project import DATASET, IN_CATALOG, Project
 
 FILES = {
     ".env": "export PREFECT_API_URL='http://127.0.0.1:1/api'",
@@ -94,6 +98,37 @@ def test_deployments_are_served_there_and_its_end_costs_only_the_display(project
     (project.root / "go").touch()
     assert stage.wait(60) == 0 and "2 computed" in printed()
     assert printed().count("runs without it") == 1 and "Traceback" not in printed()
+
+
+@pytest.mark.server
+def test_schedules_survive_a_restart_and_start_runs(server, project, start):
+    project.variables = server.project.variables
+    client = get_client(sync_client=True)
+    name = f"preprocess/nightly-{IN_CATALOG}"  # its runs end at once
+
+    def serve():
+        command = ["flows.server", "--existing", "--prefix", "nightly-", "--port", str(free_port())]
+        serving, printed = start(project, *command)
+        wait_for(lambda: "Ready" in printed(), 300, printed)
+        return serving
+
+    serving = serve()
+    created = project.run("prefect", "deployment", "schedule", "create", name, "--interval", "86400")
+    assert created.returncode == 0, created.stdout
+    deployment = client.read_deployment_by_name(name).id
+    paused = {"schedule": {"cron": "0 2 * * *"}, "active": False, "parameters": {"trial": True}}
+    client.request("POST", f"/deployments/{deployment}/schedules", json=[paused])
+    before = client.read_deployment_schedules(deployment)
+    serving.terminate()
+    serving.wait()
+
+    serve()
+    assert len(before) == 2 and client.read_deployment_schedules(deployment) == before
+    planned_runs = partial(client.read_flow_runs, deployment_filter=DeploymentFilter(id={"any_": [deployment]}))
+    wait_for(planned_runs, 120)
+    run = Run(planned_runs()[0].id)
+    client.set_flow_run_state(run.id, Scheduled(), force=True)  # now, instead of tomorrow
+    assert "needs the folder of its files" in run.final_state().message
 
 
 def show_whole_stage(url: str) -> None:
