@@ -17,7 +17,7 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext, suppress
 from pathlib import Path
-from threading import Thread
+from threading import Event, Thread
 
 import uvicorn
 from starlette.applications import Starlette
@@ -34,6 +34,8 @@ from pipeline.params.file import load
 HOST = "127.0.0.1"
 MAX_START_SECONDS = 300.0
 """How long to wait until the Prefect server answers."""
+WATCHDOG_SECONDS = 2.0
+"""How often to check that the Prefect server is still running."""
 
 
 def serve(port: int, host: str, existing: bool = False, prefix: str = "") -> None:
@@ -84,22 +86,56 @@ def _prefect_server(port: int, host: str) -> Iterator[None]:
     print(f"Starting Prefect, which takes a minute or two. Its UI: http://{HOST}:{port}", flush=True)
     home = Path(os.environ.get("PREFECT_HOME", ".prefect")).resolve()
     os.environ["PREFECT_HOME"] = str(home)
+    # This service only labels runs as "Late". With SQLite, it can fail with "database is locked".
+    os.environ.setdefault("PREFECT_SERVER_SERVICES_LATE_RUNS_ENABLED", "false")
     home.mkdir(parents=True, exist_ok=True)
     command = [sys.executable, "-m", "prefect", "server", "start", "--host", host, "--port", str(port)]
-    with (home / "server.log").open("a") as log:
-        # In its own session, Ctrl-C does not reach the server.
-        # It must run until the deployments have reported their end.
-        server = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
+    server = _ServerProcess(command, home / "server.log")
     try:
         deadline = time.monotonic() + MAX_START_SECONDS
         while not environment.server_answers(os.environ[environment.API_URL]):
-            if server.poll() is not None or time.monotonic() > deadline:
-                raise InputError(f"the Prefect server did not start: see {log.name}")
+            if server.has_ended() or time.monotonic() > deadline:
+                raise InputError(f"the Prefect server did not start: see {server.log}")
             time.sleep(0.5)
+        server.watchdog.start()
         yield
     finally:
-        server.terminate()
-        server.wait()
+        server.stop()
+
+
+class _ServerProcess:
+    """The process of the Prefect server. Once `watchdog` runs, it starts the process again if it dies."""
+
+    def __init__(self, command: list[str], log: Path) -> None:
+        self._command = command
+        self.log = log
+        self.watchdog = Thread(target=self._restart_until_stopped, daemon=True)
+        self._stopping = Event()
+        self._process = self._start()
+
+    def has_ended(self) -> bool:
+        return self._process.poll() is not None
+
+    def stop(self) -> None:
+        self._stopping.set()
+        if self.watchdog.is_alive():
+            self.watchdog.join()
+        self._process.terminate()
+        self._process.wait()
+
+    def _start(self) -> subprocess.Popen[bytes]:
+        with self.log.open("a") as log:
+            # In its own session, Ctrl-C does not reach the server.
+            # It must run until the deployments have reported their end.
+            return subprocess.Popen(
+                self._command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True
+            )
+
+    def _restart_until_stopped(self) -> None:
+        while not self._stopping.wait(WATCHDOG_SECONDS):
+            if self.has_ended():
+                print(f"The Prefect server has died: see {self.log}. Starting it again.", file=sys.stderr, flush=True)
+                self._process = self._start()
 
 
 def _reports() -> Starlette:

@@ -33,6 +33,7 @@ class Server:
     """Address of the Prefect UI."""
     project: Project
     printed: Path
+    process: psutil.Process
 
 
 @pytest.fixture(scope="package")
@@ -47,8 +48,10 @@ def server(template: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator
     url = f"http://127.0.0.1:{port}"
     project.variables[environment.API_URL] = f"{url}/api"
     with temporary_settings({PREFECT_API_URL: f"{url}/api", PREFECT_LOGGING_TO_API_ENABLED: False}):
-        yield Server(url, project, printed)
+        yield Server(url, project, printed, psutil.Process(process.pid))
     tree = psutil.Process(process.pid).children(recursive=True)
     process.send_signal(signal.SIGINT)
     assert process.wait(timeout=120) == 0
     assert_ended(tree, 60)
+    log = (home / "prefect" / "server.log").read_text()
+    assert "Traceback" not in log, log  # the server goes on after an error in a service, such as its scheduler

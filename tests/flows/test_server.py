@@ -6,6 +6,7 @@ from unittest.mock import AsyncMock
 
 import httpx
 import pytest
+from prefect.deployments import run_deployment
 from prefect.deployments.runner import DeploymentApplyError
 from prefect.runner import Runner
 from ruamel.yaml import YAML
@@ -15,7 +16,8 @@ from pipeline.__main__ import main
 from pipeline.errors import InputError
 from tests.clone import free_port
 from tests.flows.conftest import Server
-from tests.flows.processes import wait_for
+from tests.flows.deployment_run import Run
+from tests.flows.processes import assert_ended, wait_for
 from tests.flows.tiny_project import DATASET, IN_CATALOG
 
 
@@ -99,3 +101,14 @@ def test_each_data_set_has_its_own_deployments_even_if_it_is_added_later(server:
         wait_for(lambda: found("evaluate/late-street").is_success, 120, server.printed.read_text)
     finally:
         params.write_text(before)
+
+
+@pytest.mark.server
+def test_prefect_is_started_again_if_it_dies(server: Server) -> None:
+    (prefect,) = (child for child in server.process.children() if "--port" in child.cmdline())
+    prefect.kill()
+    assert_ended([prefect])
+    wait_for(lambda: environment.server_answers(f"{server.url}/api"), 300, server.printed.read_text)
+    assert server.printed.read_text().count("Starting it again") == 1
+    run = run_deployment(f"preprocess/{IN_CATALOG}", timeout=0)  # it ends at once
+    assert "needs the folder of its files" in Run(run.id).final_state().message
