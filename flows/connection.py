@@ -54,7 +54,11 @@ def is_busy(error: BaseException, attempt: int) -> bool:
     A server with SQLite answers 503 while another request writes.
 
     So does a proxy whose server is gone, but without Prefect's message. That counts only at the first attempt.
+
+    Prefect Cloud answers 429 at its rate limit.
     """
+    if isinstance(error, httpx.HTTPStatusError) and error.response.status_code == httpx.codes.TOO_MANY_REQUESTS:
+        return True
     if isinstance(error, httpx.HTTPStatusError) and error.response.status_code == httpx.codes.SERVICE_UNAVAILABLE:
         return attempt == 0 or "exception_message" in error.response.text
     return isinstance(error, httpx.ReadTimeout)
@@ -62,6 +66,6 @@ def is_busy(error: BaseException, attempt: int) -> bool:
 
 def is_temporary(error: BaseException) -> bool:
     """Returns whether the same request may succeed later."""
-    return isinstance(error, httpx.TransportError) or (
-        isinstance(error, httpx.HTTPStatusError) and error.response.is_server_error
-    )
+    if isinstance(error, httpx.HTTPStatusError):
+        return error.response.is_server_error or error.response.status_code == httpx.codes.TOO_MANY_REQUESTS
+    return isinstance(error, httpx.TransportError)

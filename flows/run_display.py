@@ -37,6 +37,8 @@ LAST_UPDATES_SECONDS = 60.0
 RECORDS_AT_ONCE = 100
 MAX_WAITING_RECORDS = 100_000
 """Older records are dropped during an outage. They are still in the log file."""
+MAX_RECORD_BYTES = 24_000
+"""Prefect Cloud refuses a record of more than 25 kB, including its other fields."""
 
 
 class RunDisplay(logging.Handler):
@@ -58,8 +60,8 @@ class RunDisplay(logging.Handler):
         self._updates: deque[Callable[[], None]] = deque()
         self._records: deque[logging.LogRecord] = deque(maxlen=MAX_WAITING_RECORDS)
         self._next_poll = self._next_heartbeat = 0.0
-        self._closed, self._is_unreachable = Event(), Event()
-        self._thread = Thread(target=self._send_until_closed, daemon=True)
+        self._finished, self._is_unreachable = Event(), Event()
+        self._thread = Thread(target=self._send_until_finished, daemon=True)
 
     def start(self) -> None:
         log.LOGGER.addHandler(self)
@@ -84,7 +86,7 @@ class RunDisplay(logging.Handler):
             self.end_training(name)
         if state and not self.cancelled.is_set():
             self._updates.append(partial(self._set_state, state))
-        self._closed.set()
+        self._finished.set()
         deadline = time.monotonic() + LAST_UPDATES_SECONDS
         while not self.wait_until_sent(0.05) and not self._is_unreachable.is_set():
             if time.monotonic() > deadline:
@@ -96,7 +98,7 @@ class RunDisplay(logging.Handler):
         self._thread.join(seconds)
         return not self._thread.is_alive()
 
-    def _send_until_closed(self) -> None:
+    def _send_until_finished(self) -> None:
         with connection.client(self._url) as self._client:
             for attempt in count():
                 try:
@@ -113,7 +115,7 @@ class RunDisplay(logging.Handler):
                     time.sleep(POLL_SECONDS)
 
     def _send(self) -> None:
-        while not self._closed.is_set() or self._updates or self._records:
+        while not self._finished.is_set() or self._updates or self._records:
             if self._records and self.flow_run:  # first, so that the log is whole when the last state is set
                 self._send_records()
             elif self._updates:
@@ -121,8 +123,8 @@ class RunDisplay(logging.Handler):
                     self._updates[0]()
                 self._updates.popleft()
             else:
-                self._closed.wait(0.1)
-            if time.monotonic() > self._next_poll and not self._closed.is_set() and self.flow_run:
+                self._finished.wait(0.1)
+            if time.monotonic() > self._next_poll and not self._finished.is_set() and self.flow_run:
                 with self._skipping_refused():
                     self._poll()
                 self._next_poll = time.monotonic() + POLL_SECONDS
@@ -130,7 +132,7 @@ class RunDisplay(logging.Handler):
 
     @contextmanager
     def _skipping_refused(self) -> Iterator[None]:
-        """Goes on after an update that can never succeed, such as one of an artifact that somebody has deleted."""
+        """Goes on after an update that can never succeed, such as one of a run that somebody has deleted."""
         try:
             yield
         except Exception as error:
@@ -147,7 +149,10 @@ class RunDisplay(logging.Handler):
 
     def _as_log(self, level: int, message: str, created: float, task_run: UUID | None = None) -> LogCreate:
         when: Any = datetime.fromtimestamp(created, UTC)
-        text = message.strip().encode(errors="backslashreplace").decode()  # a file's name may not be UTF-8
+        encoded = message.strip().encode(errors="backslashreplace")  # a file's name may not be UTF-8
+        text = encoded[:MAX_RECORD_BYTES].decode(errors="ignore")  # the cut may split a character
+        if len(encoded) > MAX_RECORD_BYTES:
+            text += " [truncated]"
         runs = {"flow_run_id": self.flow_run, "task_run_id": task_run}
         return LogCreate(name=log.LOGGER.name, level=level, message=text, timestamp=when, **runs)
 

@@ -137,11 +137,12 @@ def show_whole_stage(url: str) -> None:
     display.finish(Completed())
 
 
-def test_a_busy_server_still_learns_how_a_stage_has_ended(monkeypatch, capsys):
+@pytest.mark.parametrize(
+    "response", [httpx.Response(503, json={"exception_message": "Service Unavailable"}), httpx.Response(429)]
+)
+def test_a_busy_server_still_learns_how_a_stage_has_ended(monkeypatch, capsys, response):
     request = httpx.Request("POST", "http://127.0.0.1:1/api")
-    busy = httpx.HTTPStatusError(
-        "", request=request, response=httpx.Response(503, json={"exception_message": "Service Unavailable"})
-    )
+    busy = httpx.HTTPStatusError("", request=request, response=response)
     monkeypatch.setattr(StageDisplay, "_create", Mock(side_effect=[busy, busy, None]))
     monkeypatch.setattr(StageDisplay, "_set_state", set_state := Mock())
     show_whole_stage(str(request.url))
@@ -171,3 +172,30 @@ def test_a_refused_update_does_not_keep_the_end_from_being_shown(monkeypatch):
     display.start()
     display.finish(Completed())
     assert set_state.call_args.args[0].is_completed()
+
+
+@pytest.fixture
+def send_log(monkeypatch):
+    """Returns a function that logs a message in a display, and returns the record that the server gets."""
+    monkeypatch.setattr(RunDisplay, "_poll", Mock())
+    monkeypatch.setattr(SyncPrefectClient, "create_logs", create_logs := Mock())
+
+    def send(display, message):
+        display.emit(logging.makeLogRecord({"msg": message, "levelno": logging.INFO}))
+        display.start()
+        display.finish()
+        (sent,) = create_logs.call_args.args[0]
+        return sent
+
+    return send
+
+
+def test_a_long_log_record_is_truncated(send_log):
+    sent = send_log(RunDisplay("train a", "http://127.0.0.1:1/api", uuid4()), "a" + "ä" * 1_000_000)
+    assert len(sent.model_dump_json().encode()) < 25_000 and sent.message.endswith("ää [truncated]")
+
+
+def test_a_display_survives_a_new_logging_configuration(send_log):
+    display = RunDisplay("train a", "http://127.0.0.1:1/api", uuid4())
+    display.close()  # logging.config.dictConfig, which Dask calls, closes all handlers
+    assert send_log(display, "hello").message == "hello"
