@@ -8,12 +8,15 @@ from pathlib import Path
 from typing import NamedTuple
 from uuid import UUID
 
+import httpx
+import numpy as np
 from prefect.client.orchestration import SyncPrefectClient
 from prefect.client.schemas.actions import ArtifactCreate
 
 from flows import environment
 from flows.training_view import TrainingView
 from pipeline import paths
+from pipeline.params.metrics import METHOD_LABELS, METRICS
 
 PAGES = {"quality_page": "Data quality", "report": "Report", "tables": "Comparison with other methods"}
 """Stages that make a web page, with the text of the link."""
@@ -38,6 +41,18 @@ class Artifacts:
     def show_table(self, *name: str, rows: list[dict[str, object]], description: str) -> None:
         """Shows a table. Each of `rows` has the same keys, the columns."""
         self._create("table", name, json.dumps(rows), description)
+
+    def show_scores(self, dataset: str) -> None:
+        """Shows the report's table of scores, with a column for each method."""
+        scores = json.loads((paths.stage(dataset, "evaluate") / "metrics.json").read_text())
+        methods = {label: scores[method] for method, label in METHOD_LABELS.items() if method in scores}
+        rows: list[dict[str, object]] = []
+        for metric in METRICS:
+            values = {label: of_method.get(metric.key) for label, of_method in methods.items()}
+            if any(value is not None for value in values.values()):
+                cells = {label: _format_score(value) for label, value in values.items()}
+                rows.append({"score": metric.label_and_arrow, **cells})
+        self.show_table("scores", dataset, rows=rows, description="Scores. An arrow points to the better values.")
 
     def show_label_scores(self, dataset: str) -> None:
         """Shows the IoU of the predicted labels, if test frames have true ones."""
@@ -72,14 +87,22 @@ class Artifacts:
         if shown and not at_once and time.monotonic() < shown.time + TRAINING_SECONDS:
             return
         description, data = training.as_markdown()
-        if not shown:
-            artifact = self._create("markdown", ("progress", name), data, description)
-        else:
+        if shown and (data == shown.data or self._update(shown.artifact, data, description)):
             artifact = shown.artifact
-            if data != shown.data:
-                update = {"data": data, "description": description}
-                self._client.request("PATCH", "/artifacts/{id}", path_params={"id": artifact}, json=update)
+        else:
+            artifact = self._create("markdown", ("progress", name), data, description)
         self._trainings[name] = _ShownTraining(artifact, data, time.monotonic())
+
+    def _update(self, artifact: UUID, data: str, description: str) -> bool:
+        """Returns False if the artifact has expired, or somebody has deleted it."""
+        update = {"data": data, "description": description}
+        try:
+            self._client.request("PATCH", "/artifacts/{id}", path_params={"id": artifact}, json=update)
+        except httpx.HTTPStatusError as error:
+            if error.response.status_code == httpx.codes.NOT_FOUND:
+                return False
+            raise
+        return True
 
     def _create(self, kind: str, name: tuple[str, ...], data: str, description: str | None = None) -> UUID:
         key = re.sub("[^a-z0-9]+", "-", "-".join(name).lower())  # Prefect allows only these characters
@@ -88,3 +111,8 @@ class Artifacts:
         # server has stopped.
         body = artifact.model_dump(mode="json", exclude_unset=True)
         return UUID(self._client.request("POST", "/artifacts/", json=body).json()["id"])
+
+
+def _format_score(value: float | None) -> str:
+    """Returns three significant digits, as in the report."""
+    return "–" if value is None else np.format_float_positional(value, precision=3, fractional=False, trim="-")

@@ -199,6 +199,8 @@ def _show_artifacts(rows: dict[Target, Row], last: Target, display: RunDisplay) 
             display.show(Artifacts.show_page, *target)
         if target.stage == "segmentation_scores":
             display.show(Artifacts.show_label_scores, target.dataset)
+        if target.stage == "evaluate":
+            display.show(Artifacts.show_scores, target.dataset)
 
 
 def _run_all(prepared: driver.PreparedRun, display: RunDisplay) -> dict[Target, StageEnding]:

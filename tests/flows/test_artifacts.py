@@ -1,4 +1,5 @@
 import base64
+import json
 import logging
 import re
 from io import BytesIO
@@ -15,10 +16,12 @@ from prefect.client.orchestration import get_client
 from prefect.client.schemas.filters import ArtifactFilter
 from prefect.client.schemas.objects import Artifact
 
-from flows import artifacts, environment
+from flows import artifacts, deployments, environment
+from flows.run_display import RunDisplay
 from flows.training_view import TrainingView
 from pipeline import paths
 from pipeline.engine.plan import Job
+from pipeline.engine.targets import Target
 from pipeline.io.store import Store
 from pipeline.training.monitor import monitoring
 from pipeline.training.schedule import Schedule
@@ -78,3 +81,33 @@ def test_a_page_is_a_link_to_the_reports_server_or_to_the_file(
     of_run.show_page("report", "a_street")
     (artifact,) = artifacts_of(run)
     assert artifact.key == "report-a-street" and str(artifact.data).endswith(link)
+
+
+def test_an_expired_artifact_of_a_training_is_created_again(server: Server) -> None:
+    run, of_run = new_run()
+    view = Mock(TrainingView, as_markdown=Mock(side_effect=[("", "step 1"), ("", "step 2")]))
+    of_run.show_training("train@a", view)
+    get_client(sync_client=True).delete_artifact(artifacts_of(run)[0].id)
+    of_run.show_training("train@a", view, at_once=True)
+    assert [artifact.data for artifact in artifacts_of(run)] == ["step 2"]
+
+
+def test_scores_are_shown_even_if_they_are_up_to_date(
+    server: Server, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    evaluate = Target("evaluate", "a")
+    evaluate.folder.mkdir(parents=True)
+    scores = {"vid2vid": {"psnr": 14.0763, "fvd": 1234.5}, "real": {"psnr": None, "fvd": 0.0}, "test": {"clips": 2}}
+    (evaluate.folder / "metrics.json").write_text(json.dumps(scores))
+    run, _ = new_run()
+    display = RunDisplay("evaluate a", f"{server.url}/api", run)
+    display.start()
+    deployments._show_artifacts({evaluate: {"result": "unchanged"}}, evaluate, display)
+    display.finish()
+    (table,) = (artifact for artifact in artifacts_of(run) if artifact.key == "scores-a")
+    assert table.type == "table"
+    assert json.loads(table.data) == [
+        {"score": "PSNR ↑", "vid2vid": "14.1", "real video": "–"},
+        {"score": "FVD ↓", "vid2vid": "1230", "real video": "0"},
+    ]
