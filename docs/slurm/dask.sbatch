@@ -1,8 +1,9 @@
 #!/bin/bash
 # Makes a data set on several machines, with a Dask worker for each GPU. Needs `machine.task_runner: dask`.
 # In the project: sbatch dask.sbatch NAME [LAST STAGE]
-#SBATCH --nodes=2 --ntasks-per-node=8 --cpus-per-task=4 --gpus-per-task=1 --time=24:00:00
-#SBATCH --signal=B:TERM@120
+#SBATCH --nodes=2 --ntasks-per-node=8 --cpus-per-task=4 --mem=128G --gpus-per-task=1 --time=24:00:00
+# Two minutes before the time limit, the run stops, and the job is requeued.
+#SBATCH --signal=B:USR1@120
 #SBATCH --requeue --open-mode=append
 
 # Dask runs the code of anyone who connects. On a single machine, only that machine can.
@@ -12,9 +13,21 @@ if [ "$SLURM_JOB_NUM_NODES" = 1 ]; then
     only_local=(--host "$host")
 fi
 export DASK_SCHEDULER_ADDRESS=tcp://$host:8786
+export SRUN_CPUS_PER_TASK=$SLURM_CPUS_PER_TASK  # srun does not inherit --cpus-per-task
 
 mkdir -p runs
 dask_log=runs/dask-$SLURM_JOB_ID.txt
 dask scheduler --host "$host" --dashboard-address 127.0.0.1:0 >>"$dask_log" 2>&1 &
 srun dask worker "$DASK_SCHEDULER_ADDRESS" --nthreads 2 "${only_local[@]}" --dashboard-address 127.0.0.1:0 >>"$dask_log" 2>&1 &
-exec vid2vid run "$1" --stage "${2:-dataset}"
+
+vid2vid run "$1" --stage "${2:-dataset}" &
+run=$!
+trap 'at_time_limit=1; kill $run' USR1
+trap 'at_time_limit=; kill $run' TERM  # scancel
+while kill -0 $run 2>/dev/null; do wait $run; done  # a signal interrupts wait
+wait $run
+status=$?
+if [ "$at_time_limit" ] && [ $status = 143 ]; then  # 143: ended by SIGTERM
+    scontrol requeue "$SLURM_JOB_ID"
+fi
+exit $status
