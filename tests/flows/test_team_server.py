@@ -1,23 +1,27 @@
 """A Prefect server that somebody else has started, with a password."""
 
+import logging
 import shutil
 import signal
+from functools import partial
 from pathlib import Path
 from unittest.mock import Mock
 from uuid import uuid4
 
 import httpx
 import pytest
+from prefect.client.orchestration import SyncPrefectClient, get_client
+from prefect.client.schemas.filters import DeploymentFilter
 from prefect.settings import Settings
-from prefect.states import Completed
+from prefect.states import Completed, Scheduled
 
 from flows import environment
 from flows.run_display import RunDisplay
 from flows.stage_flow import StageDisplay
 from tests.clone import free_port
-from tests.flows.deployment_run import wait_for_slow_clip, write_slow_clip
+from tests.flows.deployment_run import Run, wait_for_slow_clip, write_slow_clip
 from tests.flows.processes import wait_for
-from tests.flows.tiny_project import DATASET, Project
+from tests.flows.tiny_project import DATASET, IN_CATALOG, Project
 
 FILES = {
     ".env": "export PREFECT_API_URL='http://127.0.0.1:1/api'",
@@ -96,17 +100,49 @@ def test_deployments_are_served_there_and_its_end_costs_only_the_display(project
     assert printed().count("runs without it") == 1 and "Traceback" not in printed()
 
 
+@pytest.mark.server
+def test_schedules_survive_a_restart_and_start_runs(server, project, start):
+    project.variables = server.project.variables
+    client = get_client(sync_client=True)
+    name = f"preprocess/nightly-{IN_CATALOG}"  # its runs end at once
+
+    def serve():
+        command = ["flows.server", "--existing", "--prefix", "nightly-", "--port", str(free_port())]
+        serving, printed = start(project, *command)
+        wait_for(lambda: "Ready" in printed(), 300, printed)
+        return serving
+
+    serving = serve()
+    created = project.run("prefect", "deployment", "schedule", "create", name, "--interval", "86400")
+    assert created.returncode == 0, created.stdout
+    deployment = client.read_deployment_by_name(name).id
+    paused = {"schedule": {"cron": "0 2 * * *"}, "active": False, "parameters": {"trial": True}}
+    client.request("POST", f"/deployments/{deployment}/schedules", json=[paused])
+    before = client.read_deployment_schedules(deployment)
+    serving.terminate()
+    serving.wait()
+
+    serve()
+    assert len(before) == 2 and client.read_deployment_schedules(deployment) == before
+    planned_runs = partial(client.read_flow_runs, deployment_filter=DeploymentFilter(id={"any_": [deployment]}))
+    wait_for(planned_runs, 120)
+    run = Run(planned_runs()[0].id)
+    client.set_flow_run_state(run.id, Scheduled(), force=True)  # now, instead of tomorrow
+    assert "needs the folder of its files" in run.final_state().message
+
+
 def show_whole_stage(url: str) -> None:
     display = StageDisplay("clips", "a", url)
     display.start()
     display.finish(Completed())
 
 
-def test_a_busy_server_still_learns_how_a_stage_has_ended(monkeypatch, capsys):
+@pytest.mark.parametrize(
+    "response", [httpx.Response(503, json={"exception_message": "Service Unavailable"}), httpx.Response(429)]
+)
+def test_a_busy_server_still_learns_how_a_stage_has_ended(monkeypatch, capsys, response):
     request = httpx.Request("POST", "http://127.0.0.1:1/api")
-    busy = httpx.HTTPStatusError(
-        "", request=request, response=httpx.Response(503, json={"exception_message": "Service Unavailable"})
-    )
+    busy = httpx.HTTPStatusError("", request=request, response=response)
     monkeypatch.setattr(StageDisplay, "_create", Mock(side_effect=[busy, busy, None]))
     monkeypatch.setattr(StageDisplay, "_set_state", set_state := Mock())
     show_whole_stage(str(request.url))
@@ -136,3 +172,30 @@ def test_a_refused_update_does_not_keep_the_end_from_being_shown(monkeypatch):
     display.start()
     display.finish(Completed())
     assert set_state.call_args.args[0].is_completed()
+
+
+@pytest.fixture
+def send_log(monkeypatch):
+    """Returns a function that logs a message in a display, and returns the record that the server gets."""
+    monkeypatch.setattr(RunDisplay, "_poll", Mock())
+    monkeypatch.setattr(SyncPrefectClient, "create_logs", create_logs := Mock())
+
+    def send(display, message):
+        display.emit(logging.makeLogRecord({"msg": message, "levelno": logging.INFO}))
+        display.start()
+        display.finish()
+        (sent,) = create_logs.call_args.args[0]
+        return sent
+
+    return send
+
+
+def test_a_long_log_record_is_truncated(send_log):
+    sent = send_log(RunDisplay("train a", "http://127.0.0.1:1/api", uuid4()), "a" + "ä" * 1_000_000)
+    assert len(sent.model_dump_json().encode()) < 25_000 and sent.message.endswith("ää [truncated]")
+
+
+def test_a_display_survives_a_new_logging_configuration(send_log):
+    display = RunDisplay("train a", "http://127.0.0.1:1/api", uuid4())
+    display.close()  # logging.config.dictConfig, which Dask calls, closes all handlers
+    assert send_log(display, "hello").message == "hello"
