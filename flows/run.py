@@ -76,7 +76,7 @@ def _run_up_to(targets: list[Target], to_continue: str) -> int:
 
 def _show_dry_run(targets: list[Target], all_params: Params) -> int:
     target, steps = targets[0], driver.dry_run(targets, all_params, count_clips=True)
-    print(*table.lines(steps), sep="\n")
+    print(*table.lines(steps), *table.lost_steps(steps), sep="\n")
     if is_unused(*target, all_params):
         print(f"{target} is not used: see {paths.PARAMS}")
     listed = {step.target.stage for step in steps}

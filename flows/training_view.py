@@ -43,14 +43,18 @@ class TrainingView:
     def as_markdown(self) -> tuple[str, str]:
         """Returns one line on the progress, and the whole page."""
         headline, parts = "Last lines of the log", []
+        preview = self._newest_preview()
         if status := self._read_status():
-            step, steps = status["step"], status["steps"]
+            step, steps = (
+                max(status["step"], _step(preview) if preview else 0),
+                status["steps"],
+            )  # it is written less often
             headline = f"Step {step:,} of {steps:,}, {status['left']} left"
             done = BAR_WIDTH * step // steps
             parts.append(f"`{'█' * done}{'░' * (BAR_WIDTH - done)}` {step / steps:.0%}")
         pictures, is_tall = {}, False
         with suppress(OSError):  # the training has just ended, and has moved the image
-            if preview := self._newest_preview():
+            if preview:
                 pictures[f"Preview of step {_step(preview):,}"], is_tall = _read_preview(preview)
         if status:
             pictures["Loss terms"] = _data_url("svg+xml", status["curves"].encode())

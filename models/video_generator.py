@@ -6,6 +6,7 @@ from functools import partial
 from typing import Any
 
 import torch
+import torch.nn.functional as F
 from einops import rearrange, repeat
 from jaxtyping import Float
 from torch import Tensor, nn
@@ -103,21 +104,23 @@ class VideoGenerator(nn.Module):
         each_alone: bool = False,
         appearance: dict[str, int] | None = None,
         checkpointing: bool = False,
+        halvings: int = 0,
     ) -> None:
         """`width` is the number of channels at the coarsest scale; each finer scale has half as many.
 
         `blocks` and `fine_blocks`: numbers of residual blocks of the coarsest scale and of each finer one.
         `each_alone`: generate every frame as if it were a video's first. `checkpointing`: use gradient checkpointing.
         `appearance`: arguments of the encoder, whose features follow the channels of the maps; None = no encoder.
+        `halvings`: generate frames that are halved this often, and enlarge them. It is for early checkpoints.
         See `GeneratorScale` for the other arguments.
         """
         super().__init__()
-        assert not (each_alone and warping), "without past frames there is nothing to warp"
         self.past_frames = past_frames
         self.foreground = foreground
         self.each_alone = each_alone
         self.checkpointing = checkpointing
-        self.multiple = 2 ** (downsamplings + scales - 1)
+        self.halvings = halvings
+        self.multiple = 2 ** (downsamplings + scales + halvings - 1)
         """Frames are padded so that height and width are multiples of this number."""
         self.scales = nn.ModuleList(
             GeneratorScale(
@@ -235,7 +238,7 @@ class VideoGenerator(nn.Module):
                 )
             images.insert(0, frame.image)
         latest = (torch.cat([frames[:, 1:], image[:, None]], dim=1) for frames, image in zip(past, images, strict=True))
-        return frame, State(tuple(latest))
+        return _enlarge(frame, 2**self.halvings) if self.halvings else frame, State(tuple(latest))
 
     def _check_foreground(self, foreground: Tensor | None) -> None:
         if self.foreground != (foreground is not None):
@@ -244,9 +247,15 @@ class VideoGenerator(nn.Module):
 
     def _levels(self, x: Float[Tensor, "b t c h w"] | None, scales: int) -> list[Tensor]:
         """Returns `x`, padded, and its smaller versions for the coarser scales. Level 0 is the finest."""
-        return (
-            [] if x is None else pyramid(pad_to_multiple(x, self.multiple // 2 ** (len(self.scales) - scales)), scales)
-        )
+        if x is None:
+            return []
+        padded = pad_to_multiple(x, self.multiple // 2 ** (len(self.scales) - scales))
+        return pyramid(padded, self.halvings + scales)[self.halvings :]
+
+
+def _enlarge(frame: GeneratedFrame, factor: int) -> GeneratedFrame:
+    larger = {name: F.interpolate(x, scale_factor=factor, mode="bilinear") for name, x in vars(frame).items()}
+    return GeneratedFrame(**larger | {"optical_flow": larger["optical_flow"] * factor})
 
 
 def _crop_padding(frame: GeneratedFrame, size: Sequence[int]) -> GeneratedFrame:

@@ -195,6 +195,10 @@ def checkpoints(train_folder: Path) -> Path:
     return networks(train_folder) / "checkpoints"
 
 
+def checkpoint(train_folder: Path, step: int) -> Path:
+    return checkpoints(train_folder) / f"{step:07d}"
+
+
 def best_generator(work_folder: Path) -> Path:
     """Returns the folder of the generator with the best validation so far."""
     return work_folder / "best"

@@ -80,7 +80,7 @@ def _add_describe(commands: Commands) -> None:
         commands,
         "describe",
         "pipeline.cli.run_pipeline:describe",
-        "show the number of clips, frames and seconds of a data set",
+        "show the clips, frames and seconds of a data set, and the saved steps of its training",
     )
     describe.add_argument("dataset")
 
@@ -104,10 +104,11 @@ def _add_label(commands: Commands) -> None:
 
 def describe(dataset: str) -> None:
     from pipeline.clips import clip_table
+    from pipeline.engine import saved_models
     from pipeline.params.file import load
 
     load(paths.PARAMS).require(dataset)
-    print(clip_table.describe(dataset))
+    print(*filter(None, [clip_table.describe(dataset), saved_models.describe(dataset)]), sep="\n\n")
 
 
 def catalog() -> None:

@@ -22,7 +22,7 @@ def _add_synthesize(commands: Commands) -> None:
     video.add_argument(
         "--model",
         required=True,
-        help="name of a data set, folder of a trained model, or hf:OWNER/MODEL on the Hugging Face hub",
+        help="NAME of a data set, NAME@latest, NAME@STEP, folder of a model, or hf:OWNER/MODEL on the Hugging Face hub",
     )
     what = video.add_mutually_exclusive_group(required=True)
     what.add_argument(
@@ -107,7 +107,7 @@ def _add_export(commands: Commands) -> None:
         "pipeline.web.export_model:export",
         "copy a trained model, to share it or to run it elsewhere",
     )
-    export.add_argument("model", help="data/NAME/train, or NAME")
+    export.add_argument("model", help="NAME of a data set, NAME@latest, NAME@STEP, or the folder of a model")
     export.add_argument("folder", type=Path)
     export.add_argument(
         "--onnx", action="store_true", help="write ONNX files, and a web page that runs the model in the browser"

@@ -1,5 +1,6 @@
 """The conditions of a model together, and their stored maps. tensors.py turns them into the networks' input."""
 
+import re
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
@@ -20,6 +21,9 @@ from pipeline.io.palettes import Palette
 
 ABSENT = {"palette": None, "instances": False, "edges": 0, "pose": 0}
 """Every generator.json has these keys, which earlier releases need."""
+
+ChannelName = tuple[str, int]
+"""A class or a map, and the number of the channel among those with this name."""
 
 
 @dataclass(frozen=True, init=False)
@@ -77,6 +81,17 @@ class MapKind:
     def names(self) -> list[str]:
         """Returns the titles of the conditions, for captions and messages."""
         return [condition.title for condition in self if condition.title]
+
+    def channel_names(self) -> list[ChannelName]:
+        """Returns a name for each channel of the networks' input. `Traffic_Light` and `traffic light` are one class."""
+        names: list[str] = []
+        for condition in self:
+            if isinstance(condition, LabelCondition):
+                classes = (condition.palette.names().get(id_, "no class") for id_ in range(condition.channels))
+                names += (re.sub(r"[\s_-]+", " ", name).strip().casefold() for name in classes)
+            else:
+                names += [str(condition)] * condition.channels
+        return [(name, names[:number].count(name)) for number, name in enumerate(names)]
 
     def __str__(self) -> str:
         return " and ".join(map(str, self))

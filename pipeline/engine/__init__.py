@@ -8,6 +8,7 @@ absent_footage.py  lets a machine without the footage go on from the clips
 workers/           computes the jobs
 publish.py         makes the output folder; stage_outputs.py reads such folders
 records.py         saves what an output was made from
+saved_models.py    the models NAME@STEP and NAME@latest
 run_log.py         writes the log of a run
 dry_run/           `vid2vid run --dry`: what would be computed, and why
 trial/             `vid2vid run --trial`: a rehearsal on a few clips

@@ -132,13 +132,33 @@ class StageKeys:
         candidates = chain([key_of(fields)], self._keys_on_other_machines(fields)) if saved else ()
         return next((key for key in candidates if key in saved), None)
 
+    def training_folders(self, inputs: Inputs) -> list[Path]:
+        """Returns where the work and the result of a training are, if there are any."""
+        key = self.choose(inputs)
+        folders = [self.store.work_path(self.unfinished_key(inputs) or key), self.store.path(key)]
+        if self.stage.per == "dataset" and self.version_in_use(inputs):  # after `dvc pull`, it is not in the store
+            folders.append(paths.stage(self.dataset, self.stage.name).absolute())
+        return folders
+
+    def unstopped(self, inputs: Inputs) -> list[Path]:
+        """Returns the folders of the same training without `stop_at`. Empty if it does not stop early."""
+        p = self.sections.get("p")
+        if not isinstance(p, params.Train) or p.last_step == p.total_steps:
+            return []
+        entry = self.entry.model_copy(update={"train": p.model_copy(update={"stop_at": None})})
+        all_params = self.all_params.with_entry(self.dataset, entry)
+        return StageKeys(self.stage, self.dataset, all_params, self.store).training_folders(inputs)
+
     def phases(self, inputs: Inputs) -> Path:
         """Returns the folder for the states of phases. Its name leaves out what the phase cache compares."""
         fields = self.key_fields(inputs)
         sections = {**fields["parameters"], "p": None}
-        if "earlier_phases" in sections.get("image", ()):  # all its other settings are also in `p`
-            sections["image"] = sections["image"]["generator"]
         left_out = {"parameters": sections, "device": None, "threads": None}
+        with_all_settings = self.store.phases / key_of(fields | left_out)
+        # Releases before 0.9 used that name for pix2pixHD in one phase.
+        if "image" not in sections or with_all_settings.is_dir():
+            return with_all_settings
+        sections["image"] = sections["image"]["generator"]  # all its other settings are also in `p`
         return self.store.phases / key_of(fields | left_out)
 
     def _version_fields(self, version: CodeVersion) -> dict[str, Any]:

@@ -156,6 +156,8 @@ def _job_maker(keys: StageKeys) -> Callable[[str, str, Inputs, dict[str, Any]], 
             offered["watch"] = paths.watch(dataset, stage.name, key)
         if "phases" in passed:
             offered["phases"] = keys.phases(inputs)
+        if "unstopped" in passed:
+            offered["unstopped"] = keys.unstopped(inputs)
         arguments = {name: value for name, value in offered.items() if name in passed}
         key_fields = keys.key_fields(inputs) if "for_clips" in passed else None
         job = Job(stage, name, key, store, called, arguments, keys.libraries, device, keys.threads, key_fields)

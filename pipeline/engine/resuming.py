@@ -9,6 +9,7 @@ from pipeline.engine.keys import StageKeys
 from pipeline.io.store import InUse
 from pipeline.progress import notice
 from pipeline.training.phase_cache import OTHER_MACHINE, PhaseCache, saved_step
+from pipeline.training.saved_steps import find_saved_steps
 
 
 def adopt_checkpoint(keys: StageKeys, inputs: Inputs, key: str) -> None:
@@ -29,7 +30,24 @@ def steps_done(keys: StageKeys, inputs: Inputs) -> int:
     """Returns the step after which a training would go on, or 0."""
     key = keys.unfinished_key(inputs)
     own_step = saved_step(keys.store.work_path(key)) if key else 0
-    p = keys.sections.get("p")
-    if not (keys.stage.takes("phases") and isinstance(p, params.Train)):
+    p, cache = keys.sections.get("p"), _phase_cache(keys, inputs)
+    if not isinstance(p, params.Train):
         return own_step
-    return max(own_step, PhaseCache(keys.phases(inputs), p, machine={}).latest_step())
+    saved = find_saved_steps(cache, keys.unstopped(inputs))
+    usable = [step for step in saved if step == p.stop_at or (step <= p.last_step and not saved[step].generator)]
+    return max([own_step, *usable])
+
+
+def lost_steps(keys: StageKeys, inputs: Inputs) -> str:
+    """Returns how many steps of an earlier training cannot be reused, and why. Empty if there are none."""
+    cache = _phase_cache(keys, inputs)
+    if not cache or keys.unfinished_key(inputs) or steps_done(keys, inputs) > cache.latest_step():
+        return ""
+    return cache.explain_lost_steps(keys.stage.name)
+
+
+def _phase_cache(keys: StageKeys, inputs: Inputs) -> PhaseCache | None:
+    p = keys.sections.get("p")
+    if keys.stage.takes("phases") and isinstance(p, params.Train):
+        return PhaseCache(keys.phases(inputs), p, machine={})
+    return None

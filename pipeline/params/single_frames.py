@@ -71,6 +71,8 @@ class TrainImageGenerator(Section):
             "face_discriminator": None,
             "weights": train.weights.model_copy(update=dict.fromkeys(FACE_WEIGHTS, 0.0)),
             "initial_weights": None,
+            "initial_channels": "by_position",
+            "stop_at": None,
             "earlier_phases": [],
             "steps": self.steps,
             "learning_rate": self.learning_rate,

@@ -157,7 +157,7 @@ class TrainingValidation(Section):
 
 
 class Checkpoints(Section):
-    """Copies of the generator at earlier steps, kept in the result."""
+    """Copies of the generator at earlier steps, kept in the result. Each is a model: NAME@STEP."""
 
     every: Count
     """Steps between two copies."""
@@ -206,12 +206,18 @@ class Train(PhaseSettings):
     initial_weights: str | None
     """Another model to start from: its folder or generator.safetensors, or hf:OWNER/MODEL@COMMIT; null = random
     weights."""
+    initial_channels: Literal["by_position", "by_name"] = "by_position"
+    """How the inputs get their initial weights. `by_name` matches classes and maps, whatever their order, and starts
+    new ones at random. `by_position` needs the same number of channels."""
     earlier_phases: list[Phase]
     """Phases before the last one. Each lists only the settings that differ from the last phase, which is described
     by this section and trains all scales."""
     step_share: Annotated[float, Field(gt=0, le=1)] = 1.0
     """Every phase takes only this share of its steps, also in `train_image_generator` and the tables.
     It is for short runs, and for larger batches."""
+    stop_at: Count | None = None
+    """End after this step, counted over all phases, and make its generator the result. The steps up to it stay as they
+    are, and the methods of the tables stop there, too. null = after the last step."""
     gradient_frames: Count
     """Backpropagate through this many successive generated frames."""
     start_from_nothing: Fraction
@@ -255,6 +261,20 @@ class Train(PhaseSettings):
     @property
     def total_steps(self) -> int:
         return sum(phase.steps for phase in self.phases())
+
+    @property
+    def last_step(self) -> int:
+        """The step with which the training ends."""
+        return min(self.stop_at or self.total_steps, self.total_steps)
+
+    def key_fields(self) -> dict[str, Any]:
+        """Also leaves out settings that have no effect."""
+        fields = super().key_fields()
+        if not self.initial_weights:
+            fields.pop("initial_channels", None)
+        if self.last_step == self.total_steps:
+            fields.pop("stop_at", None)
+        return fields
 
     def for_comparison(self) -> "Train":
         """Turns off the settings that only some methods of the tables support."""
@@ -319,6 +339,8 @@ class Train(PhaseSettings):
             and self.weights.perceptual == 0
         ):
             raise ValueError("validation.measure is perceptual, so weights.perceptual must be above 0")
+        if self.stop_at and self.stop_at > self.total_steps:
+            raise ValueError(f"stop_at is {self.stop_at}, but the training has {self.total_steps} steps: remove it")
         if self.checkpointing and self.generator.norm == "batch":
             raise ValueError(
                 "checkpointing needs generator.norm instance or paper: batch would count every frame twice"

@@ -25,6 +25,9 @@ from pipeline.weights import hub
 MAX_LEFT_OUT = 0.05
 """`clips.max_left_out` of a new data set, above the share that is known to be bad. More suggests a wrong setting."""
 
+CHECKPOINTS = 4
+"""A new data set keeps this many, spread over its training."""
+
 VideoSource = params.Videos | params.FaceForensics
 
 
@@ -57,7 +60,7 @@ def run(
         machine.fit_training(entry, all_params.example(like), gpus)
     if gpus and in_catalog and all_params.example(like).train.precision == "bfloat16":
         entry["train"]["precision"] = gpu_checks.half_precision()
-    _insert(name, entry)
+    _insert(name, entry, is_copy=not in_catalog)
 
 
 def _replace_missing_backends(name: str, entry: CommentedMap, copied: params.Entry) -> None:
@@ -215,10 +218,11 @@ def require_new(name: str, all_params: Params) -> None:
         raise InputError(f"{paths.PARAMS} already has a data set {name}: edit it there, or choose another name")
 
 
-def _insert(name: str, entry: CommentedMap) -> None:
+def _insert(name: str, entry: CommentedMap, *, is_copy: bool = False) -> None:
     """Adds an entry to `datasets`, unless it is wrong.
 
     All sections are written, because `dvc exp run -S` cannot change missing ones.
+    `is_copy`: it is one of another data set, whose training settings stay, so that both share their results.
     """
     for section in params.SECTION_NAMES:
         if section not in entry:
@@ -230,8 +234,19 @@ def _insert(name: str, entry: CommentedMap) -> None:
         added = parse(edit_params.put(text, "datasets", name, entry), paths.PARAMS).entry(name)
         if has_ability(added.task, "tables") and "from_train" not in entry["tables"]:
             entry["tables"].update(from_train=True, seeds=added.tables.with_first_seed(added.train.seed).seeds)
+        if not (is_copy or added.application):
+            _add_training_defaults(entry, added.train)
         changed = edit_params.put(text, "datasets", name, entry)
         parse(changed, paths.PARAMS).require(name)
         return changed
 
     edit_params.edit(change)
+
+
+def _add_training_defaults(entry: CommentedMap, train: params.Train) -> None:
+    """Adds the settings that only new data sets get, because they would train stored ones again."""
+    entry["train"].setdefault("initial_channels", "by_name")
+    if not train.checkpoints.keep:
+        checkpoints = CommentedMap(every=max(1, int(float(f"{train.total_steps / CHECKPOINTS:.2g}"))), keep=CHECKPOINTS)
+        checkpoints.fa.set_flow_style()
+        entry["train"].setdefault("checkpoints", checkpoints)

@@ -29,10 +29,10 @@ COLUMNS = 4
 """Number of frames in the picture."""
 
 
-def write(dataset: str, folder: Path, licence: str | None) -> None:
+def write(dataset: str, folder: Path, licence: str | None, step: int | None = None) -> None:
     """Adds the files to `folder`, which has the model of this data set.
 
-    Without test videos, the card has no picture and no scores.
+    Without test videos, or for a saved `step` of the training, the card has no picture and no scores.
     """
     if not paths.stage(dataset, "clips").is_dir():
         return
@@ -41,18 +41,21 @@ def write(dataset: str, folder: Path, licence: str | None) -> None:
     example = examples.from_dataset(dataset, kind)
     if not kind.has(Landmarks):  # these are among the references
         example.save(folder)
-    if (generated := paths.stage(dataset, "synthesize")).is_dir():
+    generated = paths.stage(dataset, "synthesize")
+    has_results = generated.is_dir() and not step
+    (folder / "picture.jpg").unlink(missing_ok=True)
+    if has_results:
         with outputs.replacing(folder / "picture.jpg") as file:
             Image.fromarray(_picture(dataset, generated, model)).save(file, quality=90)
     metrics = paths.stage(dataset, "evaluate") / "metrics.json"
-    scores = json.loads(metrics.read_text()) if metrics.is_file() else {"vid2vid": {}}
+    scores = json.loads(metrics.read_text()) if metrics.is_file() and not step else {"vid2vid": {}}
     seen = manifest.clips(paths.stage(dataset, "clips"), "train")
     width, height = model.full_size or example.size
     values = {
-        "name": dataset,
+        "name": f"{dataset}@{step}" if step else dataset,
         "licence": licence,
         "licence_id": licence_id(licence) if licence else licence,
-        "picture": "picture.jpg" if generated.is_dir() else None,
+        "picture": "picture.jpg" if has_results else None,
         "maps": " and ".join(kind.names()),
         "frames": sum(row["num_frames"] for row in seen),
         "seconds": sum(row["num_frames"] / float(Fraction(row["frames_per_second"])) for row in seen),

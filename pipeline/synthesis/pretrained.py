@@ -35,14 +35,14 @@ def synthesize(
 
 
 @outputs.clean_up_on_signals()
-def export(train: str | Path, folder: Path) -> None:
+def export(train: str | Path | ModelFolder, folder: Path) -> None:
     """Copies the generator from `train`, the output folder of a training, to `folder`, with weights as float16.
 
     It adds what is needed to compute the generator's input maps from a new video, such as the segmentation model.
 
     The generator of the stage train_image_generator makes single frames, and has files with other names.
     """
-    model = ModelFolder.find(train)
+    model = train if isinstance(train, ModelFolder) else ModelFolder.find(train)
     networks = model.networks
     makes_single_frames = (networks / "image_generator.json").is_file()
     stem = "image_generator" if makes_single_frames else "generator"

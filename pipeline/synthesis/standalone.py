@@ -60,8 +60,6 @@ def run(
 
     The arguments are the options of the command; `seen` is --video. All other settings are from params.yaml, or the
     defaults.
-
-    All other settings are from params.yaml, or the defaults.
     """
     all_params = load_or_released()
     name = str(seen or clip or maps)
@@ -111,7 +109,9 @@ def run(
         if original is not None:
             stored = trained.find_maps(original, Path(temporary), face)
         elif maps:
-            size = (entry.clips.width, entry.clips.height) if entry and model == trained.name else None
+            size = (
+                (entry.clips.width, entry.clips.height) if entry and model.partition("@")[0] == trained.name else None
+            )
             size = trained.map_size or size
             instances = entry.instances if entry else all_params.default_section(params.Instances)
             palette = palette or _mislabelled_palette(trained)
@@ -132,8 +132,19 @@ def run(
         elif image_generator:
             single_frames = TrainedImageGenerator(find_networks(image_generator), trained.device)
             given = generate_first_frames(single_frames, stored, first, trained.device)
+        elif clip and _lacks_first_frames(trained):
+            notice(f"pix2pixHD is not trained yet, so the video begins with {len(first)} real frames of the clip")
+            given = arrays.reading(paths.stage(trained.name, "clips") / clip / "frames.zip")["rgb"][: len(first)]
         for look, result in enumerate(results, start=seed):
             write(trained.generate_from_stored(stored, name, seed=look, first_frames=given), *result)
+
+
+def _lacks_first_frames(model: MapModel) -> bool:
+    """Returns whether it is a saved step that cannot begin a video, and has no image generator to do that."""
+    entry = model.folder.entry
+    if not (entry and model.folder.step) or entry.train.start_from_nothing:
+        return False
+    return not paths.networks(paths.stage(model.name, "train_image_generator")).is_dir()
 
 
 def _mislabelled_palette(model: MapModel) -> str:

@@ -1,6 +1,6 @@
 """Trains one method of the paper's tables with one random seed, and generates the videos of the test clips."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -134,6 +134,7 @@ def run(
     task: Task = "maps",
     models: dict[str, Path] | None = None,
     trial: Path | None = None,
+    unstopped: Sequence[Path] = (),
 ) -> None:
     """Writes the trained networks, and a folder with the video of each test clip unless the method predicts frames.
 
@@ -165,6 +166,7 @@ def run(
             stage=method,
             network=chosen.network,
             trial=trial,
+            unstopped=unstopped,
         )
     elif is_main:
         _link_generator(taken["train"], out)

@@ -15,7 +15,12 @@ The rest is gathered from params.yaml and the other stages.
 
 import json
 import shutil
-from dataclasses import dataclass
+import uuid
+import weakref
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from importlib import import_module
+from math import ceil
 from pathlib import Path
 from typing import Any, cast
 
@@ -31,7 +36,7 @@ from pipeline.extraction.segmenter import lines
 from pipeline.extraction.segmenter.metadata import read_palette
 from pipeline.io import manifest, outputs
 from pipeline.params.file import load
-from pipeline.params.sources import cuts_out
+from pipeline.params.sources import cuts_out, has_real_person
 from pipeline.params.tasks import Application, Task, application_of
 from pipeline.progress import notice
 from pipeline.weights import hub
@@ -53,23 +58,64 @@ class ModelFolder:
     """The folder with the weights."""
     entry: params.Entry | None
     """The settings of the data set, if the model has one in this project."""
+    step: int | None = None
+    """If it is a saved step of that data set's training, and not its result."""
 
     @classmethod
     def find(cls, model: str | Path) -> "ModelFolder":
-        """Finds the files of `model`, which is a data set, `data/NAME/train`, another folder, or hf:OWNER/MODEL."""
+        """Finds the files of `model`: a data set, NAME@STEP, NAME@latest, a folder, or hf:OWNER/MODEL."""
         model = Path(model).expanduser() if str(model).startswith("~") else model
         path = Path(model)
         dataset = path.parent.name if path.resolve() == paths.stage(path.parent.name, "train").resolve() else str(model)
         datasets = _datasets(required=not (path.is_dir() or str(model).startswith(hub.SHARED)))
+        name, _, step = str(model).partition("@")
+        if step and name in datasets and not path.exists():
+            return cls._of_saved_step(name, step)
+        for name in datasets:
+            if path.is_dir() and path.resolve().parent == paths.checkpoints(paths.stage(name, "train")).resolve():
+                return cls(name, path, _stored_settings(name, load(paths.PARAMS).entry(name)), int(path.resolve().name))
         if dataset in datasets:
             networks = find_networks(paths.stage(dataset, "train"))
             if not (networks / "generator.json").is_file():
-                raise InputError(f"{dataset} has no trained model yet: `vid2vid run {dataset}` trains one")
+                raise InputError(
+                    f"{dataset} has no trained model yet: `vid2vid run {dataset}` trains one, "
+                    f"and {dataset}@latest is the newest state of a training that has begun"
+                )
             return cls(dataset, networks, _stored_settings(dataset, load(paths.PARAMS).entry(dataset)))
         networks = find_networks(model)
         if not networks.is_dir():
             raise InputError(f"{model} is neither a data set nor the folder of a model{did_you_mean(model, datasets)}")
         return cls(path.name, networks, None)
+
+    @classmethod
+    def _of_saved_step(cls, dataset: str, name: str) -> "ModelFolder":
+        """Copies the generator to a temporary folder, because a running training deletes its older states."""
+        # The engine knows the keys of the states. It is imported by name, because it is no part of a stage's code.
+        write_model = import_module("pipeline.engine.saved_models").write_model
+        folder = paths.store() / "tmp" / uuid.uuid4().hex
+        model = cls(dataset, folder, _stored_settings(dataset, load(paths.PARAMS).entry(dataset)))
+        model = replace(model, step=write_model(dataset, name, folder))
+        weakref.finalize(model, shutil.rmtree, folder, ignore_errors=True)
+        return model
+
+    def limits(self) -> Iterator[str]:
+        """Yields what a model lacks if its training had not ended."""
+        file = self.networks / "generator.json"
+        description = json.loads(file.read_text()) if file.is_file() else {}
+        if not (step := description.get("step", self.step)):
+            return
+        yield f"{self.name}: the model of step {step}"
+        arguments = description["generator"]
+        if (factor := 2 ** arguments.get("halvings", 0)) > 1:
+            size = f"1/{factor} of the width and height"
+            if self.entry:
+                size = f"{ceil(self.entry.clips.width / factor)}x{ceil(self.entry.clips.height / factor)} pixels"
+            yield f"It has learned only its coarse scales, so it generates frames of {size}, and enlarges them"
+        if arguments.get("each_alone") and arguments.get("warping"):
+            yield "It has learned only single frames, so its video flickers"
+        needs_references = self.entry and (self.entry.clips.full_size or has_real_person(self.entry.source))
+        if needs_references and not (self.networks / REFERENCES).is_file():
+            yield "It lacks the real frames, which are added when a training ends: see train.stop_at"
 
     def task(self) -> Task:
         """Returns the task that the model was trained for.
@@ -154,8 +200,13 @@ class ModelFolder:
             return None
         folder = paths.networks(paths.stage(self.name, "train_image_generator"))
         if folder.is_dir():
+            if self.step:
+                notice("Its video begins with frames of pix2pixHD")
             return folder
-        notice(f"warning: {self.name} lacks its model for the first frames: `vid2vid run {self.name}` trains it")
+        notice(
+            f"warning: {self.name} lacks its model for the first frames, which `vid2vid run {self.name}` trains. "
+            "So its video begins from nothing, which it has not learned: `synthesize --first-frames` gives it real ones"
+        )
         return None
 
     def require_same_classes(self, kind: MapKind) -> None:

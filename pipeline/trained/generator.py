@@ -21,8 +21,12 @@ from models.nvidia_checkpoint import RUNNING_STATISTICS
 from models.slim import slim_weights
 from models.video_generator import VideoGenerator
 from pipeline import applications
-from pipeline.conditions.maps import MapKind
+from pipeline.conditions.maps import ChannelName, MapKind
 from pipeline.errors import InputError, as_input_error
+from pipeline.progress import notice
+from pipeline.trained import channel_matching
+
+MATCH_BY_NAME = "set train.initial_channels to by_name"
 
 
 class SingleFrameNetwork(nn.Module):
@@ -84,7 +88,10 @@ def _load(folder: Path, name: str, device: str) -> tuple[Any, MapKind]:
         own_class = applications.load_hook(applications.OF_NETWORK.get(values["class"]), "network")
         network = (own_class or CLASSES[values["class"]])(**values["generator"])
         if not values.get("untrained"):
-            network.load_state_dict(load_file(folder / f"{name}.safetensors"))
+            weights = load_file(folder / f"{name}.safetensors")
+            if values["generator"].get("halvings"):  # the file also has the finer scales, which are not trained yet
+                weights = {key: weights[key] for key in network.state_dict()}
+            network.load_state_dict(weights)
         kind = MapKind.from_attributes(values["maps"])
     # Without eval(): batch norms use the statistics of each frame, as in NVIDIA's published models.
     network.to(device, memory_format=torch.channels_last)  # type: ignore[call-overload]
@@ -100,18 +107,28 @@ def with_more_channels(weight: Tensor, num_frames: int, added: int) -> Tensor:
     return F.pad(by_frame, (0, 0, 0, 0, 0, added)).flatten(1, 2)  # pads the axis c
 
 
-def load_generator_weights(generator: VideoGenerator, path: Path, parameter: str) -> None:
+def read_kind(path: Path) -> MapKind | None:
+    """Returns the maps of a model, from its folder or its file of weights. None if it has no description."""
+    file = path / "generator.json" if path.is_dir() else path.with_suffix(".json")
+    with as_input_error(f"{file} is damaged"):
+        return MapKind.from_attributes(json.loads(file.read_text())["maps"]) if file.is_file() else None
+
+
+def load_generator_weights(
+    generator: VideoGenerator, path: Path, parameter: str, *, kind: MapKind | None = None, by_name: bool = False
+) -> None:
     """Initializes `generator` with the trained weights in `path`, which is a file or the folder of a model.
 
     `parameter` is the setting with this path, for error messages.
     The weights may lack finer scales, which then keep their random weights.
     They may also include the branch that predicts optical flow, even if `generator` has none.
+    `kind`: the maps of `generator`. Their channels get the weights of the same position, or `by_name`.
     """
     own = generator.state_dict()
     num_frames = generator.past_frames + 1
     path = path / "generator.safetensors" if path.is_dir() else path
     with as_input_error(f"{parameter}: {path} is not a file with weights"):
-        weights = load_file(path)
+        weights = {name: weight.to(next(generator.parameters()).device) for name, weight in load_file(path).items()}
     is_slim = any(".narrow." in name for name in own)
     predicts_flow = any(".motion." in name for name in own)
     if is_slim and not any(".narrow." in name for name in weights):
@@ -120,6 +137,17 @@ def load_generator_weights(generator: VideoGenerator, path: Path, parameter: str
         weights = {name: weight for name, weight in weights.items() if ".motion." not in name}
     if not any(name.endswith(RUNNING_STATISTICS) for name in own):  # so `norm: paper` takes NVIDIA's weights
         weights = {name: weight for name, weight in weights.items() if not name.endswith(RUNNING_STATISTICS)}
+    hint = ""
+    if kind and (old_kind := read_kind(path)):
+        old_names, names = old_kind.channel_names(), kind.channel_names()
+        if by_name and old_names != names:
+            weights |= _matched_by_name(weights, own, old_names, names, num_frames=num_frames)
+            if differences := channel_matching.describe_matching(old_names, names):
+                notice(f"{parameter}: {differences}")
+        elif len(old_names) != len(names):
+            hint = f": its maps have {len(old_names)} channels, not {len(names)}, so {MATCH_BY_NAME}"
+        elif differences := channel_matching.describe_positions(old_names, names):
+            notice(f"warning: {parameter}: {differences}: {MATCH_BY_NAME}")
     for name, weight in weights.items():
         expected = own[name].shape if name in own else weight.shape
         lacks_encoder_channels = len(expected) == 4 and expected[1] == weight.shape[1] + num_frames * FEATURES
@@ -128,7 +156,7 @@ def load_generator_weights(generator: VideoGenerator, path: Path, parameter: str
         elif weight.shape != expected:
             shapes = f"{name} has the shape {tuple(weight.shape)} instead of {tuple(expected)}"
             raise InputError(
-                f"{parameter}: {path} does not fit train.generator, or the maps of this data set ({shapes})"
+                f"{parameter}: {path} does not fit train.generator, or the maps of this data set ({shapes}){hint}"
             )
     missing, unexpected = generator.load_state_dict(weights, strict=False)
     # Names begin with `scales.NUMBER`. Whole scales may be missing, but not all, and not a part of one.
@@ -137,3 +165,27 @@ def load_generator_weights(generator: VideoGenerator, path: Path, parameter: str
     if unexpected or wrongly_missing:
         difference = f"it also has {unexpected[0]}" if unexpected else f"it lacks {wrongly_missing[0]}"
         raise InputError(f"{parameter}: {path} does not fit train.generator ({difference})")
+
+
+def _matched_by_name(
+    weights: dict[str, Tensor],
+    own: dict[str, Tensor],
+    old_names: list[ChannelName],
+    names: list[ChannelName],
+    *,
+    num_frames: int,
+) -> dict[str, Tensor]:
+    """Returns the first layers with the channels of `own`. Those that differ in more than that are left out."""
+    features = [("appearance", number) for number in range(FEATURES)]  # they follow the maps, if there is an encoder
+    old_counts = [len(old_names), len(old_names) + FEATURES]
+    matched = {}
+    for name in channel_matching.first_layers(own):
+        old, fresh = weights.get(name), own[name]
+        if old is None or (len(old), *old.shape[2:]) != (len(fresh), *fresh.shape[2:]):
+            continue
+        sees_body = ".foreground." in name and old.shape[1] % num_frames == 0
+        if sees_body or old.shape[1] / num_frames in old_counts:
+            matched[name] = channel_matching.matched_layer(
+                old, fresh, old_names=old_names + features, names=names + features, num_frames=num_frames
+            )
+    return matched

@@ -5,6 +5,7 @@ from pathlib import Path
 from pipeline import applications
 from pipeline.errors import InputError
 from pipeline.params.tasks import Task
+from pipeline.progress import notice
 from pipeline.runtime import gpu_checks
 from pipeline.trained.folder import ModelFolder
 from pipeline.trained.model import Model
@@ -14,6 +15,7 @@ def load(model: str | Path, device: str = "cpu") -> Model:
     """Opens a trained model.
 
     `model` is a data set of the project in this folder, the folder of a model, or hf:OWNER/MODEL.
+    NAME@latest and NAME@STEP are saved steps of a data set's training, also while it runs.
 
     `device`: cpu or cuda.
     """
@@ -24,6 +26,8 @@ def load(model: str | Path, device: str = "cpu") -> Model:
     folder = ModelFolder.find(model)
     loaded = _create_model(folder, folder.task(), device)
     _ = loaded.generator  # report damaged weights now, and not at the first frame
+    if limits := ". ".join(folder.limits()):
+        notice(limits)
     return loaded
 
 

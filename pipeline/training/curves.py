@@ -32,10 +32,16 @@ def loss_curves(losses: pd.DataFrame) -> list[dict[str, Any]]:
 
 
 def as_svg(losses: pd.DataFrame) -> str:
-    """Returns a picture with a panel for each loss term, the totals first. A point is the mean of successive rows."""
+    """Returns a picture with a panel for each loss term. The test loss comes first, and then the totals.
+
+    A point is the mean of successive rows.
+    """
     rows_per_point = ceil(len(losses) / MAX_POINTS)
     means = losses.groupby(np.arange(len(losses)) // rows_per_point).mean()
-    curves = sorted(loss_curves(means), key=lambda curve: not curve["term"].endswith("_total"))
+    curves = sorted(
+        loss_curves(means),
+        key=lambda curve: (not curve["term"].startswith("test_"), not curve["term"].endswith("_total")),
+    )
     width, height = COLUMNS * PANEL_WIDTH, ceil(len(curves) / COLUMNS) * PANEL_HEIGHT
     panels = "".join(_panel(curve, number) for number, curve in enumerate(curves))
     return (

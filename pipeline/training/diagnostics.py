@@ -10,8 +10,10 @@ mask_decided      1 if the mask chooses between the new and the warped frame, 0 
 blend_sharpness   the sharpness of the blended frames, relative to the new ones before blending
 """
 
+from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
+from itertools import accumulate
 
 import pandas as pd
 import torch
@@ -40,6 +42,11 @@ MEASURE_EVERY = 20
 
 TEST_WINDOWS = 8
 """The test loss is measured on these windows in turn, always the same ones, so that it can be compared."""
+TEST_CYCLE = MEASURE_EVERY * TEST_WINDOWS
+"""The steps in which each window is measured once."""
+
+LARGE_RISE = 1.5
+"""The factor by which the test loss must rise for a warning. Each phase has other windows, so less can be chance."""
 
 
 def is_due(step: TrainingStep) -> bool:
@@ -164,7 +171,36 @@ def remarks(losses: pd.DataFrame, p: params.Train) -> list[str]:
             f"Blending with the warped frame leaves only {sharpness:.0%} of the sharpness: "
             f"the mask averages frames that do not fit; {to_fit}."
         )
-    return [*sentences, *_plateau_remarks(losses, p)]
+    return sentences if rise_remarks(losses, p) else [*sentences, *_plateau_remarks(losses, p)]
+
+
+def rise_remarks(losses: pd.DataFrame, p: params.Train) -> list[str]:
+    """Returns a sentence if the test loss is now LARGE_RISE times its lowest level, at the same size of the frames.
+
+    A level is the mean of the last TEST_WINDOWS measurements of a phase.
+    """
+    if TEST_LOSS not in losses or losses[TEST_LOSS].isna().all():
+        return []
+    phases, measured = p.phases(), losses[["step", TEST_LOSS]].dropna()
+    ends = list(accumulate(phase.steps for phase in phases))
+    phase_of_row = measured["step"].map(lambda step: bisect_left(ends, step))
+    scales = phase_of_row.map(lambda number: phases[number].scales)
+    by_phase = measured[TEST_LOSS][scales == scales.iloc[-1]].groupby(phase_of_row)
+    levels = by_phase.transform(_levels).dropna()
+    is_low = levels <= LARGE_RISE * levels.cummin()
+    if is_low.iloc[-1]:
+        return []
+    first_high = levels.index[levels.index > is_low[is_low].index[-1]][0]
+    phase = phase_of_row[first_high]
+    return [
+        f"The model got worse in phase {phase + 1} of {len(phases)}, which ends with step {ends[phase]}: "
+        "its test loss rose by more than half. Try a lower learning_rate there. "
+        "To keep the best model, set train.validation, because test clips must not choose one."
+    ]
+
+
+def _levels(values: pd.Series) -> pd.Series:
+    return values.rolling(TEST_WINDOWS, min_periods=min(TEST_WINDOWS, len(values))).mean()
 
 
 def _plateau_remarks(losses: pd.DataFrame, p: params.Train) -> list[str]:
@@ -172,11 +208,11 @@ def _plateau_remarks(losses: pd.DataFrame, p: params.Train) -> list[str]:
     phases = p.phases()
     longest = max(range(len(phases)), key=lambda number: phases[number].steps)
     before, steps = sum(phase.steps for phase in phases[:longest]), phases[longest].steps
-    if TEST_LOSS not in losses or steps < 3 * MEASURE_EVERY * TEST_WINDOWS:  # each third must have all windows
+    if (
+        p.last_step < before + steps or TEST_LOSS not in losses or steps < 3 * TEST_CYCLE
+    ):  # each third must have all windows
         return []
-    whole = (
-        steps // 3 // (MEASURE_EVERY * TEST_WINDOWS) * MEASURE_EVERY * TEST_WINDOWS
-    )  # so that each window counts equally
+    whole = steps // 3 // TEST_CYCLE * TEST_CYCLE  # so that each window counts equally
     ends = (before + steps * 2 // 3, before + steps)
     middle, last = (losses[TEST_LOSS][losses["step"].between(end - whole + 1, end)].mean() for end in ends)
     if not last > (1 - MIN_IMPROVEMENT) * middle:  # also if there is no value: NaN

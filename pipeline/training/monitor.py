@@ -59,7 +59,7 @@ class Monitor:
         `work_after`: what is left after a step. `status`: the file that `write_status` writes.
         """
         self._status, self._next_status = status, 0.0
-        self._name, self._bar, self._writer, self._work_after = name, bar, writer, work_after
+        self.name, self._bar, self._writer, self._work_after = name, bar, writer, work_after
         self._last = deque[tuple[float, float, float]](maxlen=LAST_STEPS)
         """At the end of each step: the time, the CPU time of this process, and the work that was left."""
         self._test_losses = deque[float](maxlen=diagnostics.TEST_WINDOWS)
@@ -96,13 +96,15 @@ class Monitor:
         self._next_status = monotonic() + max(STATUS_SECONDS, (monotonic() - start) / STATUS_SHARE)
 
     def stopped(self, step: int) -> None:
-        self._bar.say(f"{self._name}: stopped, and saved after step {step}")
+        self._bar.say(f"{self.name}: stopped, and saved after step {step}")
+        if self.name == "train":
+            self._bar.say(f"Run it again to go on. To make this step the result, first set train.stop_at: {step}")
 
     def _warn_if_threads_wait(self, threads: int) -> None:
         (then, cpu_then, _), (now, cpu_now, _) = self._last[-BUSY_STEPS], self._last[-1]
         if threads > 1 and cpu_now - cpu_then < (now - then) * threads * BUSY_SHARE:
             progress.notice(
-                f"{self._name}: the {threads} threads wait for each other most of the time, "
+                f"{self.name}: the {threads} threads wait for each other most of the time, "
                 "because they have too few cores, or share them with other programs. "
                 f"Fewer threads (machine.threads in {paths.PARAMS}) can be faster. The training keeps its steps.",
                 logging.WARNING,
@@ -110,12 +112,11 @@ class Monitor:
 
     def validation(self, step: int, terms: dict[str, float]) -> None:
         self._add_scalars("validation", terms, step)
-        self._bar.say(f"{self._name}: step {step}, validation: {_format_terms(terms)}")
+        self._bar.say(f"{self.name}: step {step}, validation: {_format_terms(terms)}")
 
     def preview(self, picture: UInt8[np.ndarray, "h w 3"], path: Path, step: int) -> None:
         """Saves the picture to `path` and adds it to TensorBoard."""
-        with outputs.replacing(path) as unfinished:  # the Prefect UI may read the file at any time
-            Image.fromarray(picture).save(unfinished)
+        save_preview(picture, path)
         self._writer.add_image("preview", picture, step, dataformats="HWC")
 
     def _add_scalars(self, group: str, values: dict[str, float], step: int) -> None:
@@ -139,6 +140,11 @@ def monitoring(
             bar.say(f"{name}: continues after step {done} of {schedule.steps}")
         status = paths.training_status(folder) if with_bar else None
         yield Monitor(name, bar, writer, lambda number: schedule.work_after(number, p.work), status)
+
+
+def save_preview(picture: UInt8[np.ndarray, "h w 3"], path: Path) -> None:
+    with outputs.replacing(path) as unfinished:  # the Prefect UI may read the file at any time
+        Image.fromarray(picture).save(unfinished)
 
 
 def _format_terms(terms: dict[str, float]) -> str:

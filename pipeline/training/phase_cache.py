@@ -1,26 +1,36 @@
-"""Keeps the newest state of each phase, so that a training with other later phases goes on from there.
+"""Keeps states of each phase, so that a training whose first steps are the same goes on from there.
 
 FOLDER/<key>/settings.json    all settings that the weights depend on up to the end of the phase; the key is their hash
 FOLDER/<key>/<step>/          hard links to the training's work folder after this step
+
+A phase keeps its newest state, and the one at which its learning rate begins to decay.
 """
 
 import json
 import shutil
 from bisect import bisect_left
 from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import dataclass
 from itertools import accumulate
+from math import floor
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
+from pydantic import ValidationError
+
 from pipeline import params, paths
+from pipeline.errors import with_unit
 from pipeline.hashing import key_of
 from pipeline.io import outputs
+from pipeline.params import yaml_file
 from pipeline.params.training import PhaseSettings
 from pipeline.progress import notice
+from pipeline.training.schedule import decay_starts, same_steps
 
-DISPLAY_SETTINGS = {"log_every", "preview_every"}
-"""Settings that count in the key of the result, but change no weight."""
+NOT_COMPARED = {"log_every", "preview_every", "checkpoints", "stop_at", "step_share"}
+"""Settings that count in the key of the result, but change no step. `step_share` is part of the phases."""
 SETTINGS = "settings.json"
 MACHINE = "machine."
 OTHER_MACHINE = (
@@ -32,100 +42,143 @@ Settings = dict[str, Any]
 """By their whole name, such as train.generator.width."""
 
 
+@dataclass(frozen=True)
+class CachedState:
+    """A state of any training on the same clips."""
+
+    folder: Path
+    shared: Settings
+    machine: Settings
+    phases: list[params.Phase]
+    """Up to that of the state."""
+    same: int
+    """The number of first steps that this training and the present one have in common."""
+
+    @property
+    def step(self) -> int:
+        return int(self.folder.name)
+
+
 class PhaseCache:
     """The saved states of all trainings on the same clips, as seen by the training with the settings `p`."""
 
     def __init__(self, folder: Path, p: params.Train, machine: Settings) -> None:
         """`folder` is for one set of training clips and one version of the code."""
-        self._folder = folder
-        self._ends = list(accumulate(phase.steps for phase in p.phases()))
+        self._folder, self._p, self._phases = folder, p, p.phases()
+        self._ends = list(accumulate(phase.steps for phase in self._phases))
         phase_fields = {*PhaseSettings.model_fields, "earlier_phases"}
-        shared = {name: value for name, value in p.key_fields().items() if name not in DISPLAY_SETTINGS | phase_fields}
+        shared = {name: value for name, value in p.key_fields().items() if name not in NOT_COMPARED | phase_fields}
         if p.validation.every:  # it uses the window of the last phase in all phases
             shared["window_frames"] = p.window_frames
+        self._shared: Settings = json.loads(json.dumps(_flatten({"train": shared})))
         self._machine = _flatten(machine, MACHINE)
-        self._settings = json.loads(
-            json.dumps([_flatten({"train": shared}), *(phase.key_fields() for phase in p.phases())])
-        )
-        """First those that all phases share, then those of each phase."""
 
     def phase_folder(self, phase: int) -> Path:
-        """Returns where this machine keeps its state. Phases are counted from 1."""
+        """Returns where this machine keeps its states. Phases are counted from 1."""
         return self._folder / key_of({"settings": self._phase_settings(phase)})[:16]
 
     def _phase_settings(self, phase: int) -> list[Settings]:
-        return [self._settings[0] | self._machine, *self._settings[1 : phase + 1]]
+        return [self._shared | self._machine, *(one.key_fields() for one in self._phases[:phase])]
 
     def keep(self, work: Path, step: int) -> None:
-        """Replaces the state of the step's phase by the one that has just been saved."""
+        """Adds the state that has just been saved, and removes those of its phase that are no longer needed."""
         phase = bisect_left(self._ends, step) + 1
         folder = self.phase_folder(phase)
         with outputs.replacing(folder / SETTINGS) as new:
             new.write_text(json.dumps(self._phase_settings(phase)))
-        _link_folder(work, folder / f"{step:010d}")
-        for older in _saved_states(folder)[:-1]:
-            shutil.rmtree(older, ignore_errors=True)
+        link_folder(work, folder / f"{step:010d}")
+        for older in _state_folders(folder)[:-1]:
+            if int(older.name) not in (step, *decay_starts(self._phases)):
+                shutil.rmtree(older, ignore_errors=True)
 
     def restore(self, work: Path, stage: str) -> None:
         """Puts the latest state that these settings lead to into `work`, unless that has one as late.
 
         Says where the training goes on.
         """
-        own_step, step = saved_step(work), self.latest_step()
-        if step > own_step:
-            phase = bisect_left(self._ends, step) + 1
-            states = [state for state in self._usable_states() if int(state.name) == step]
-            state = max(states, key=lambda state: state.parent == self.phase_folder(phase))
+        own_step, state = saved_step(work), self._latest_state()
+        if state and state.step > own_step:
             shutil.rmtree(work, ignore_errors=True)
-            _link_folder(state, work)
-            where = "after" if step in self._ends else "in"
+            link_folder(state.folder, work)
+            where, phase = "after" if state.step in self._ends else "in", bisect_left(self._ends, state.step) + 1
             notice(f"{stage}: goes on from an earlier training, {where} phase {phase} of {len(self._ends)}")
-            if state.parent != self.phase_folder(phase):
+            if state.machine != self._machine:
                 notice(f"{stage}: {OTHER_MACHINE}")
-        if not own_step and (reason := self._explain_restart(step)):
+        if not own_step and (reason := self.explain_lost_steps(stage)):
             notice(f"{stage}: {reason}")
 
     def latest_step(self) -> int:
         """Returns the step of the latest state that these settings lead to, on any machine. 0 if there is none."""
-        return max((int(state.name) for state in self._usable_states()), default=0)
+        state = self._latest_state()
+        return state.step if state else 0
 
-    def _usable_states(self) -> list[Path]:
-        """Returns the states that these settings lead to, on any machine."""
-        same = (folder for folder, settings in self._cached_phases() if settings == self._settings[: len(settings)])
-        return [state for folder in same for state in _saved_states(folder)]
+    def _latest_state(self) -> CachedState | None:
+        usable = (state for state in self.states() if state.step <= min(state.same, self._p.last_step))
+        return max(usable, key=lambda state: (state.step, state.machine == self._machine), default=None)
 
-    def _cached_phases(self) -> Iterator[tuple[Path, list[Settings]]]:
-        """Yields the folder of each phase of all trainings, with its settings, except those of the machine."""
-        for file in self._folder.glob(f"*/{SETTINGS}"):
-            shared, *phases = json.loads(file.read_text())
-            yield file.parent, [{name: shared[name] for name in shared if not name.startswith(MACHINE)}, *phases]
+    def states(self) -> Iterator[CachedState]:
+        for file in sorted(self._folder.glob(f"*/{SETTINGS}")):
+            first, *others = json.loads(file.read_text())
+            machine = {name: value for name, value in first.items() if name.startswith(MACHINE)}
+            # Releases before 0.9 have also written some of NOT_COMPARED.
+            shared = {name: first[name] for name in first.keys() - machine if name.split(".")[1] not in NOT_COMPARED}
+            with suppress(ValidationError):  # a newer release may share the store
+                phases = list(map(params.Phase.model_validate, others))
+                same = same_steps(phases, self._phases) if shared == self._shared else 0
+                yield from (
+                    CachedState(folder, shared, machine, phases, same) for folder in _state_folders(file.parent)
+                )
 
-    def _explain_restart(self, step: int) -> str:
-        """Returns why the training cannot go on from a state after this step, or empty text.
-
-        It compares the settings with those of the most similar training that has got beyond this step.
-        """
-        differences = []
-        for folder, settings in self._cached_phases():
-            if any(int(state.name) > step for state in _saved_states(folder)):
-                pairs = enumerate(zip(self._settings, settings, strict=False))
-                changed = [(phase, self._describe_changes(phase, old)) for phase, (new, old) in pairs if new != old]
-                if changed:
-                    differences.append(changed[0])
-        if not differences:
+    def explain_lost_steps(self, stage: str) -> str:
+        """Returns how many steps of the most similar training cannot be reused, and why. Empty if there are none."""
+        begin = self.latest_step()
+        lost = [
+            state for state in self.states() if state.step > begin and state.same < min(state.step, self._p.last_step)
+        ]
+        if not lost:
             return ""
-        phase, changes = max(differences, key=lambda difference: (difference[0], -len(difference[1])))
-        return f"phase {max(phase, 1)} is trained anew, because {'; '.join(changes)}"
+        state = max(lost, key=lambda state: (state.same, -len(self._describe_changes(state)), state.step))
+        phase = self._first_changed_phase(state)
+        since = f" from step {begin + 1}" if begin > [0, *self._ends][phase] else ""
+        advice = self._advice_to_keep(state, phase) if stage == "train" and state.shared == self._shared else ""
+        return (
+            f"phase {phase + 1} is trained anew{since}, because {'; '.join(self._describe_changes(state))}. "
+            f"This loses {with_unit(state.step - begin, 'step')} of the earlier training{advice}"
+        )
 
-    def _describe_changes(self, phase: int, old: Settings) -> list[str]:
-        new, changes = self._settings[phase], []
+    def _first_changed_phase(self, state: CachedState) -> int:
+        """Counts from 0."""
+        pairs = enumerate(zip(state.phases, self._phases, strict=False))
+        return next(number for number, (old, new) in pairs if old != new) if state.shared == self._shared else 0
+
+    def _describe_changes(self, state: CachedState) -> list[str]:
+        phase, is_shared = self._first_changed_phase(state), state.shared != self._shared
+        new = self._shared if is_shared else self._phases[phase].key_fields()
+        old = state.shared if is_shared else state.phases[phase].key_fields()
+        inherited = {} if is_shared or phase == len(self._phases) - 1 else self._phases[-1].key_fields()
+        changes = []
         for name in sorted(name for name in new | old if new.get(name) != old.get(name)):
             now, before = (json.dumps(settings[name]) if name in settings else "the default" for settings in (new, old))
-            may_be_inherited = 0 < phase < len(self._ends) and new.get(name) == self._settings[-1].get(name)
+            may_be_inherited = inherited and new.get(name) == inherited.get(name)
             hint = " (a phase that does not list it has the value of the last phase)" if may_be_inherited else ""
-            subject = f"its {name}" if phase > 0 else name
-            changes.append(f"{subject} is {now}, and was {before}{hint}")
+            changes.append(f"{name if is_shared else f'its {name}'} is {now}, and was {before}{hint}")
         return changes
+
+    def _advice_to_keep(self, state: CachedState, phase: int) -> str:
+        """Returns the settings that keep the state, if only the steps of the last phase have changed."""
+        p, old, new = self._p, state.phases[phase], self._phases[phase]
+        if phase < len(self._phases) - 1 or old.model_copy(update={"steps": new.steps}) != new:
+            return ""
+        old_steps = floor(round(old.steps / p.step_share, 6))
+        if old.steps > new.steps:
+            return f". To end with them instead, set train.steps back to {old_steps}, and stop_at to {state.step}"
+        last = p.model_dump() | {"scales": p.generator.scales, "only_finest": False}
+        own = [
+            {name: value for name, value in one if name == "steps" or value != last[name]} for one in p.earlier_phases
+        ]
+        lines = [f"        - {yaml_file.in_one_line(values)}" for values in (*own, {"steps": old_steps})]
+        intro = ". To keep them, append a phase instead, with these lines in the section train:"
+        return "\n".join([intro, "      earlier_phases:", *lines, f"      steps: {p.steps - old_steps}"])
 
 
 def saved_step(work: Path) -> int:
@@ -137,11 +190,11 @@ def saved_step(work: Path) -> int:
     return read_state(paths.training_state(work), lazily=True)["step"]
 
 
-def _saved_states(folder: Path) -> list[Path]:
+def _state_folders(folder: Path) -> list[Path]:
     return sorted(folder.glob("[0-9]*"))
 
 
-def _link_folder(source: Path, destination: Path) -> None:
+def link_folder(source: Path, destination: Path) -> None:
     """Copies a folder by hard links. The destination appears whole or not at all."""
     with TemporaryDirectory(prefix=".", dir=destination.parent) as temporary:
         new = Path(temporary) / "new"

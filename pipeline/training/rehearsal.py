@@ -3,6 +3,7 @@
 import time
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, replace
+from itertools import accumulate
 from math import ceil
 from pathlib import Path
 
@@ -13,7 +14,7 @@ from pipeline.costs import Cost, cost_since, logging_part
 from pipeline.progress import track
 from pipeline.training.batch import Batch, batches
 from pipeline.training.diagnostics import MEASURE_EVERY
-from pipeline.training.schedule import Schedule, TrainingStep
+from pipeline.training.schedule import Schedule, TrainingStep, decay_starts
 from pipeline.training.training_state import TrainingState
 from pipeline.training.windows import Windows
 
@@ -40,6 +41,7 @@ def trial_settings(p: params.Train, clip_frames: int) -> params.Train:
         "sequence_frames": longest[-1],
         "earlier_phases": earlier,
         "step_share": 1.0,
+        "stop_at": None,
         "discriminators_ahead": 0 if p.discriminators_ahead == 0 else 1,
         "save_every": NEVER,
         "preview_every": MEASURE_EVERY,
@@ -85,8 +87,10 @@ class Rehearsal:
             settings = f"{section}.earlier_phases[{number}]" if number < len(phases) - 1 else section
             with logging_part(own_log, f"phase {number + 1}", settings) as measurement:
                 measurement.cost, measurement.unit = self._cost_of_step(number), "step"
-                measurement.total_seconds = phase.steps * measurement.cost.seconds
-                measurement.disk = self._bytes_of_previews(phase.steps) if is_main else 0
+                before = sum(earlier.steps for earlier in phases[:number])
+                steps = min(phase.steps, max(0, self.p.last_step - before))
+                measurement.total_seconds = steps * measurement.cost.seconds
+                measurement.disk = self._bytes_of_previews(steps) if is_main else 0
         with logging_part(own_log, "checkpoints", section) as measurement:
             start = time.perf_counter()
             self.state.save()
@@ -94,11 +98,11 @@ class Rehearsal:
             self.state.devices.wait()
             self.state.resume()
             self._time_steps([self.state.step + 1])
-            measurement.total_seconds = (
-                self.p.total_steps // self.p.save_every + len(phases)
-            ) * measurement.cost.seconds
-            states = len(phases) if self.state.cache else 1
-            measurement.disk = states * paths.training_state(self.state.work).stat().st_size
+            measurement.total_seconds = (self.p.last_step // self.p.save_every + len(phases)) * measurement.cost.seconds
+            states = len({*accumulate(phase.steps for phase in phases), *decay_starts(phases)} - {0})
+            measurement.disk = (states if self.state.cache else 1) * paths.training_state(
+                self.state.work
+            ).stat().st_size
 
     def _cost_of_step(self, phase: int) -> Cost:
         """Takes the chosen steps of the phase. Then times others, because the first of each shape are slower."""

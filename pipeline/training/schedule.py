@@ -1,6 +1,6 @@
 """Determines from a step's number what the step does, so that a training can resume at any step."""
 
-from bisect import bisect_right
+from bisect import bisect_left, bisect_right
 from collections.abc import Callable
 from dataclasses import dataclass
 from itertools import accumulate
@@ -41,16 +41,16 @@ class Schedule:
     See PhaseSettings for the settings of a phase.
     """
 
-    def __init__(self, phases: list[Phase], max_frames: int) -> None:
-        """Lays the phases end to end. `max_frames` limits the length of sequences."""
+    def __init__(self, phases: list[Phase], max_frames: int, stop_at: int | None = None) -> None:
+        """Lays the phases end to end. `max_frames` limits the length of sequences, and `stop_at` the steps."""
         self._phases, self._max_frames = phases, max_frames
         self.ends = list(accumulate(phase.steps for phase in phases))
-        self.steps = self.ends[-1]
+        self.steps = min(stop_at or self.ends[-1], self.ends[-1])
 
     def work_after(self, number: int, work: Callable[[Phase], float]) -> float:
         """Returns the sum of `work` for all steps after this one."""
         return sum(
-            max(0, min(phase.steps, end - number)) * work(phase)
+            max(0, min(end, self.steps) - max(end - phase.steps, number)) * work(phase)
             for phase, end in zip(self._phases, self.ends, strict=True)
         )
 
@@ -62,7 +62,7 @@ class Schedule:
         frames = min(phase.sequence_frames * 2 ** min(doublings, 32), self._max_frames)  # 32 avoids huge numbers
         windows = max(frames // phase.window_frames, 1)  # in each sequence
         sequence_start = number - done_since_doubling % windows
-        rate = phase.learning_rate * learning_rate_factor(done + 1, phase.steps, phase.decay_from, phase.decay_stairs)
+        rate = phase.learning_rate * _rate_factor(phase, done + 1)
         before = self._phases[index - 1] if index else None
         return TrainingStep(number, sequence_start, windows * phase.window_frames, rate, phase, done, before)
 
@@ -78,3 +78,41 @@ def learning_rate_factor(step: int, steps: int, decay_from: float, stairs: int |
         stairs_left = stairs * (steps - step + 1) / (steps * (1 - decay_from))
         return min(1.0, ceil(round(stairs_left, 10)) / stairs)
     return min(1.0, (steps - step + 1) / (1 + steps * (1 - decay_from)))
+
+
+def _rate_factor(phase: Phase, step: int) -> float:
+    return learning_rate_factor(step, phase.steps, phase.decay_from, phase.decay_stairs)
+
+
+def _steps_at_full_rate(phase: Phase) -> int:
+    return bisect_left(range(1, phase.steps + 1), True, key=lambda step: _rate_factor(phase, step) < 1)
+
+
+def decay_starts(phases: list[Phase]) -> list[int]:
+    """Returns the last step of each phase that has the full learning rate. A longer phase can go on from there."""
+    starts = accumulate((phase.steps for phase in phases), initial=0)
+    return [start + _steps_at_full_rate(phase) for phase, start in zip(phases, starts, strict=False)]
+
+
+def same_steps(phases: list[Phase], others: list[Phase]) -> int:
+    """Returns how many first steps two schedules have in common."""
+    count = 0
+    for phase, other in zip(phases, others, strict=False):
+        same = phase.steps if phase == other else _same_steps_of_phases(phase, other)
+        count += same
+        if same < max(phase.steps, other.steps):  # a new phase also resets the optimizers
+            break
+    return count
+
+
+def _same_steps_of_phases(phase: Phase, other: Phase) -> int:
+    over_time = {"steps", "decay_from", "decay_stairs", "double_every"}
+    if phase.model_dump(exclude=over_time) != other.model_dump(exclude=over_time):
+        return 0
+    most = min(phase.steps, other.steps)
+    if phase.double_every != other.double_every:
+        most = min(most, phase.double_every or most, other.double_every or most)
+    same = min(most, _steps_at_full_rate(phase), _steps_at_full_rate(other))
+    while same < most and _rate_factor(phase, same + 1) == _rate_factor(other, same + 1):
+        same += 1
+    return same

@@ -1,5 +1,6 @@
 """Builds the networks and optimizers of a training from its settings."""
 
+from pathlib import Path
 from typing import Any
 
 import torch
@@ -16,9 +17,9 @@ from models.video_generator import VideoGenerator
 from pipeline import params
 from pipeline.conditions.maps import MapKind
 from pipeline.errors import InputError
-from pipeline.io.torch_files import load_weights
+from pipeline.io.torch_files import load_weights, read_state
 from pipeline.progress import notice
-from pipeline.trained.generator import Network, load_generator_weights
+from pipeline.trained.generator import Network, load_generator_weights, save_generator
 from pipeline.training.devices import Devices
 from pipeline.training.discriminator_scores import FACE, IMAGE, VIDEO
 from pipeline.training.muon import Muon
@@ -47,6 +48,16 @@ def vid2vid_trainer(
             f"train.generator.foreground needs labels with foreground classes, or only poses, but the maps are {maps}"
         )
     torch.manual_seed(p.seed)
+    arguments = generator_arguments(p, maps)
+    generator = network(**arguments, checkpointing=p.checkpointing)
+    if network is VideoGenerator:  # other methods keep their own
+        _initialize(generator, p)
+    if p.initial_weights and isinstance(generator, VideoGenerator):
+        load_initial_weights(generator, p, maps)
+    return _build_trainer(generator, arguments, p, maps, devices)
+
+
+def generator_arguments(p: params.Train, maps: MapKind) -> dict[str, Any]:
     arguments = {
         **p.generator.model_dump(),
         "map_channels": maps.channels,
@@ -55,12 +66,26 @@ def vid2vid_trainer(
     }
     if p.appearance:
         arguments["appearance"] = p.appearance.model_dump()
-    generator = network(**arguments, checkpointing=p.checkpointing)
-    if network is VideoGenerator:  # other methods keep their own
-        _initialize(generator, p)
-    if p.initial_weights and isinstance(generator, VideoGenerator):
-        load_generator_weights(generator, path_of(p.initial_weights), "train.initial_weights")
-    return _build_trainer(generator, arguments, p, maps, devices)
+    return arguments
+
+
+def load_initial_weights(generator: VideoGenerator, p: params.Train, maps: MapKind) -> None:
+    assert p.initial_weights
+    by_name = p.initial_channels == "by_name"
+    load_generator_weights(generator, path_of(p.initial_weights), "train.initial_weights", kind=maps, by_name=by_name)
+
+
+def write_generator_of_state(state: Path, p: params.Train, maps: MapKind, folder: Path) -> int:
+    """Saves the generator that a training would give if it ended at this state. Returns the step."""
+    saved, arguments = read_state(state, lazily=True), generator_arguments(p, maps)
+    weights = saved["parts"]["generator"]
+    if average := saved["parts"].get("average"):
+        weights = {name: average[f"module.{name}"] for name in weights}
+    with torch.device("meta"):
+        generator = VideoGenerator(**arguments)
+    generator.load_state_dict(weights, assign=True)
+    save_generator(folder, generator, arguments, maps)
+    return int(saved["step"])
 
 
 def pix2pix_hd_trainer(p: params.Train, generator: params.ImageGenerator, maps: MapKind, devices: Devices) -> Trainer:
@@ -95,7 +120,7 @@ def _build_trainer(
     devices.average_gradients([*generator.parameters(), *discriminators.parameters()])
     if p.compile:
         _compile(generator, discriminators, perceptual)
-    steps = p.total_steps
+    steps = p.last_step
     if (share := p.ema_decay**steps) > MAX_FIRST_STEP_SHARE:
         notice(
             f"train.ema_decay is {p.ema_decay}, too high for {steps} steps: "

@@ -1,14 +1,14 @@
 """Trains vid2vid, pix2pixHD, or a method that vid2vid is compared with. Writes the networks, losses.csv and previews.
 
 An interrupted training continues from its last saved state, and gives exactly the same result.
-So does one whose later phases have changed: see phase_cache.py.
+So does one whose later steps have changed: see phase_cache.py.
 """
 
 import math
 import shutil
 import signal
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from dataclasses import dataclass
 from functools import partial
@@ -21,17 +21,18 @@ from pipeline import log, params, paths
 from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError, exceeds_cuda_index, is_out_of_memory
 from pipeline.io.split_table import read_index
-from pipeline.progress import notice
+from pipeline.progress import notice, notice_all
 from pipeline.runtime import gpu_checks
 from pipeline.runtime.stop_signals import delayed_signals
 from pipeline.trained.generator import Network
-from pipeline.training import appearance, diagnostics, memory_probe, setup
+from pipeline.training import appearance, diagnostics, memory_probe, saved_steps, setup
 from pipeline.training.batch import Batch, StepInput, batches, carry_over, start_of_sequence
 from pipeline.training.devices import Devices
-from pipeline.training.monitor import Monitor, monitoring, preview
+from pipeline.training.losses import generate
+from pipeline.training.monitor import Monitor, monitoring, preview, save_preview
 from pipeline.training.phase_cache import PhaseCache
 from pipeline.training.rehearsal import Rehearsal, trial_settings
-from pipeline.training.schedule import TrainingStep
+from pipeline.training.schedule import TrainingStep, decay_starts
 from pipeline.training.trainer import Trainer
 from pipeline.training.training_state import Row, TrainingState
 from pipeline.training.validation import Validation, hold_out
@@ -64,6 +65,7 @@ def run(
     network: type[Network] = VideoGenerator,
     reader: type[Windows] = Windows,
     trial: Path | None = None,
+    unstopped: Sequence[Path] = (),
 ) -> Windows:
     """Trains a generator, and returns the training data.
 
@@ -72,6 +74,7 @@ def run(
     `image` is given only for the stage train_image_generator.
     Another `network`, such as a baseline, may need another `reader`.
     `trial`: the log of a trial, which takes only a few steps: see rehearsal.py.
+    `unstopped`: with `stop_at`, the folders of the same training without it, whose steps are reused.
     """
     # Build the networks, and find the clips.
     devices = Devices(device)
@@ -101,11 +104,14 @@ def run(
     # Train, or continue an interrupted training.
     machine = {"device": device, "threads": torch.get_num_threads() if device == "cpu" else None}
     cache = PhaseCache(phases, p, machine) if phases and reader is Windows and devices.is_main else None
-    if cache:
-        cache.restore(work, stage)
+    checkpoint = saved_steps.restore(work, p, cache, unstopped=unstopped, stage=stage) if devices.is_main else None
     devices.wait()
     state = TrainingState(work, trainer.stateful(), devices, cache)
     state.resume()
+    if devices.any(checkpoint is not None):  # no step follows, so the other networks and the optimizers do not matter
+        state.step = p.last_step
+    if checkpoint:
+        state.take_checkpoint(checkpoint, trainer.result())
     main_monitor = monitoring(watch, stage, windows.schedule, p, state.step, with_bar=not trial)
     # A signal waits until the state is saved. A trial has nothing to save.
     signal_delay: AbstractContextManager[list[int]] = nullcontext([]) if trial else delayed_signals()
@@ -124,6 +130,8 @@ def run(
     # Write the trained generator.
     if devices.is_main:
         _write_result(out, trainer, state, p)
+        if not trial and not paths.preview(out, state.step).is_file():
+            _write_last_preview(out, trainer, windows, state)
         if not trial:
             _write_remarks(out, state, p, stage)
         if p.appearance:
@@ -148,6 +156,7 @@ def _train(
     Only the main process has a `monitor`.
     """
     p, devices = windows.p, state.devices
+    saved_anyway = {*windows.schedule.ends, *decay_starts(p.phases()), windows.schedule.steps}
     unlogged = deque[Callable[[], None]]()
     for step, batch in steps:
         # Generate frames, and update all networks.
@@ -169,10 +178,10 @@ def _train(
             if p.validation.every and has_all_scales and step.number % p.validation.every == 0:
                 _validate(held_out.validation, trainer, state, monitor, p.validation.measure)
             if p.checkpoints.keep and step.number % p.checkpoints.every == 0:
-                _keep_checkpoint(trainer, state, p.checkpoints.keep)
+                _keep_checkpoint(trainer, state, p)
 
         # Log and save.
-        should_save = step.number in windows.schedule.ends or is_stopping or step.number % p.save_every == 0
+        should_save = step.number in saved_anyway or is_stopping or step.number % p.save_every == 0
         # On a GPU, log each step one step later, because reading its terms waits for the GPU. Before saving, log all.
         delay = 0 if should_save or devices.device.type == "cpu" else 1
         while len(unlogged) > delay:
@@ -191,7 +200,7 @@ def _train(
 
     # The last validation is not in the saved state, because a longer training would not have it.
     is_validated = any(row["step"] == state.step for row in state.validation)
-    if monitor and p.validation.every and state.step == windows.schedule.steps and not is_validated:
+    if monitor and p.validation.every and state.step == p.total_steps and not is_validated:
         _validate(held_out.validation, trainer, state, monitor, p.validation.measure)
 
 
@@ -221,6 +230,8 @@ def _log(
     if monitor:
         monitor.step(step, terms)
         monitor.write_status(step.number, state.loss_table)
+        if test_terms and step.number % diagnostics.TEST_CYCLE == 0:
+            _warn(diagnostics.rise_remarks(state.loss_table(), p), monitor.name)
 
 
 def _validate(validation: Validation, trainer: Trainer, state: TrainingState, monitor: Monitor, measure: str) -> None:
@@ -237,31 +248,53 @@ def _replace_saved_generator(trainer: Trainer, folder: Path) -> None:
     trainer.save(folder)
 
 
-def _keep_checkpoint(trainer: Trainer, state: TrainingState, count: int) -> None:
-    """Saves a copy of the generator, and deletes all but the last `count` copies."""
-    _replace_saved_generator(trainer, paths.checkpoints(state.work) / f"{state.step:07d}")
-    for old in sorted(paths.checkpoints(state.work).iterdir())[:-count]:
+def _keep_checkpoint(trainer: Trainer, state: TrainingState, p: params.Train) -> None:
+    """Saves a copy of the generator, and deletes all but the last copies."""
+    folder = paths.checkpoint(state.work, state.step)
+    _replace_saved_generator(trainer, folder)
+    saved_steps.mark_unfinished(folder, p, state.step)
+    for old in sorted(paths.checkpoints(state.work).iterdir())[: -p.checkpoints.keep]:
         shutil.rmtree(old)
 
 
 def _write_result(out: Path, trainer: Trainer, state: TrainingState, p: params.Train) -> None:
     trainer.save(paths.networks(out))
-    if p.validation.take == "best":
-        shutil.copytree(
-            paths.best_generator(state.work), paths.networks(out), dirs_exist_ok=True
-        )  # replaces the last generator
-    for folder in (paths.previews, paths.checkpoints):
-        if folder(state.work).is_dir():
-            shutil.copytree(folder(state.work), folder(out))
+    if state.step < p.total_steps:
+        saved_steps.mark_unfinished(paths.networks(out), p, state.step)
+    elif p.validation.take == "best":  # it replaces the last generator
+        shutil.copytree(paths.best_generator(state.work), paths.networks(out), dirs_exist_ok=True)
+    if paths.previews(state.work).is_dir():
+        shutil.copytree(paths.previews(state.work), paths.previews(out))
+    # The state may be that of a training with more checkpoints.
+    for checkpoint in sorted(paths.checkpoints(state.work).glob("*"), reverse=True)[: p.checkpoints.keep]:
+        shutil.copytree(checkpoint, paths.checkpoints(out) / checkpoint.name)
     state.write_tables(out)
+
+
+@torch.no_grad()
+def _write_last_preview(out: Path, trainer: Trainer, windows: Windows, state: TrainingState) -> None:
+    """Adds a preview to a training that ends with a step that was saved before."""
+    p, step_input = windows.p, start_of_sequence(windows, state.step, state.devices)
+    picture = preview(
+        step_input.batch, generate(trainer.result(), step_input, p), windows.kind, warping=p.generator.warping
+    )
+    save_preview(picture, paths.preview(out, state.step))
 
 
 def _write_remarks(out: Path, state: TrainingState, p: params.Train, stage: str) -> None:
     """Writes and prints what the training's diagnostics have found."""
-    remarks = diagnostics.remarks(state.loss_table(), p)
-    (out / "remarks.txt").write_text("".join(f"{remark}\n" for remark in remarks))
+    losses = state.loss_table()
+    warnings, remarks = diagnostics.rise_remarks(losses, p), diagnostics.remarks(losses, p)
+    if state.step < p.total_steps:
+        remarks.insert(0, f"This is the model of step {state.step} of {p.total_steps}, as train.stop_at says.")
+    (out / "remarks.txt").write_text("".join(f"{remark}\n" for remark in (*warnings, *remarks)))
+    _warn(warnings, stage)
     for remark in remarks:
         log.say(f"{stage}: {remark}")
+
+
+def _warn(warnings: list[str], stage: str) -> None:
+    notice_all(f"warning: {stage}: {warning}" for warning in warnings)
 
 
 @contextmanager

@@ -1,20 +1,24 @@
 """Saves and loads the state of a training, so that a resumed training gives exactly the same result."""
 
+import shutil
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
 import pandas as pd
 import torch
+from safetensors.torch import load_file
 
 from models.video_generator import State
 from pipeline import paths
 from pipeline.errors import InputError
+from pipeline.io.outputs import link_or_copy
 from pipeline.io.torch_files import read_state, save_state
 from pipeline.older_releases.checkpoints import match_memory_layouts
 from pipeline.training.batch import CarriedState
 from pipeline.training.devices import Devices
 from pipeline.training.phase_cache import PhaseCache
+from pipeline.training.saved_steps import SavedStep
 
 Row = dict[str, int | float]
 """Loss terms and other values by name, for a row of losses.csv or validation.csv."""
@@ -60,6 +64,27 @@ class TrainingState:
                 f"processes resume from different steps ({steps.tolist()}): all need access to {self.work}"
             )
 
+    def take_checkpoint(self, saved: SavedStep, generator: torch.nn.Module) -> None:
+        """Loads the generator of the present step, and the logs up to it, from a training that has gone further.
+
+        The result is no state to go on from, so `save` must not follow.
+        """
+        assert saved.generator
+        generator.load_state_dict(load_file(saved.generator / "generator.safetensors"))
+        if paths.training_state(saved.folder).is_file():
+            later = read_state(paths.training_state(saved.folder), lazily=True)
+            losses, validation = later["losses"], later["validation"]
+        else:
+            losses, validation = map(_read_rows, (paths.losses(saved.folder), paths.training_validation(saved.folder)))
+        self.losses = [row for row in losses if row["step"] <= self.step] or [{"step": self.step}]
+        self.validation, self.recent = [row for row in validation if row["step"] <= self.step], []
+        for folder in (paths.previews, paths.checkpoints):
+            shutil.rmtree(folder(self.work), ignore_errors=True)
+            for path in folder(saved.folder).glob("[0-9]*"):
+                if int(path.stem) <= self.step:
+                    for file in path.iterdir() if path.is_dir() else [path]:
+                        link_or_copy(file, self.work / file.relative_to(saved.folder))
+
     def save(self) -> None:
         """Writes the state to the folder `work`, and adds it to the cache.
 
@@ -97,6 +122,10 @@ class TrainingState:
         ):
             if len(table):
                 table.to_csv(path, index=False, float_format="%.6g", lineterminator="\n")
+
+
+def _read_rows(table: Path) -> list[Any]:
+    return pd.read_csv(table).to_dict("records") if table.is_file() else []
 
 
 def mean_terms(rows: list[Row]) -> Row:

@@ -119,7 +119,8 @@ class Windows(Dataset[Window]):
                 f"clips: the shortest has {self.num_frames.min() if len(index) else 0} frames"
             )
         self.median_frames = int(np.sort(self.num_frames)[len(index) // 2])
-        self.schedule = Schedule(p.phases(), max_frames=(self.median_frames - 1) // spacing + 1 - past_frames)
+        max_frames = (self.median_frames - 1) // spacing + 1 - past_frames
+        self.schedule = Schedule(p.phases(), max_frames, p.stop_at)
         self.kind = maps.for_clip(index["clip"].iloc[0]).kind
 
     def with_clips(self, index: pd.DataFrame, p: params.Train) -> "Windows":

@@ -20,8 +20,10 @@ def export(model: str, folder: Path, onnx: bool, size: str | None, licence: str 
     if size:
         raise InputError("--size needs --onnx")
     source = ModelFolder.find(model)
-    pretrained.export(model, folder)
-    if source.entry:
+    pretrained.export(source, folder)
+    if source.step:  # the scores and the picture are those of the finished model
+        model_card.write(source.name, folder, licence, step=source.step)
+    elif source.entry:
         write_card = applications.load_hook(source.application(source.task()), "card") or model_card.write
         write_card(source.name, folder, licence)
 

@@ -1,6 +1,7 @@
 """Checks of footage, settings and machine, so that a fault shows before hours of work.
 
 preflight.py           missing files, weights and libraries
+initial_weights.py     whether the weights of a fine-tuning fit
 parallel_training.py   how many GPUs the settings can use
 sequence_checks.py     names and splits of the sequences
 duplicates.py          copies of the same footage

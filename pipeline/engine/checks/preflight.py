@@ -10,6 +10,7 @@ from importlib.util import find_spec
 from pipeline import params, paths, weights
 from pipeline.clips import raw_files
 from pipeline.clips.sources import cityscapes, find_sequences
+from pipeline.engine.checks import initial_weights
 from pipeline.engine.checks.parallel_training import training_processes, why_not_parallel
 from pipeline.engine.needed_weights import names_of_weights, section_names, weight_settings
 from pipeline.engine.replacements import replacement_for
@@ -99,6 +100,8 @@ def list_missing(stages: set[str], dataset: str, all_params: Params) -> list[str
     """Returns what these stages lack."""
     entry, machine = all_params.entry(dataset), all_params.machine
     lines = [line for name in section_names(stages, entry) for line in missing_for_section(dataset, entry, name)]
+    if "train" in stages and entry.train.initial_weights:
+        lines += initial_weights.problems(dataset, all_params, stages)
     if stages & TRAININGS and entry.train.precision == "float16" and machine.device == "cpu":
         lines.append(f"datasets.{dataset}.train.precision: float16 needs a GPU, but machine.device is cpu: use float32")
     if stages & TRAININGS and entry.task in ("maps", "cut_out") and not entry.optical_flow.backend:

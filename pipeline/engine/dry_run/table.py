@@ -18,6 +18,17 @@ def lines(steps: list[StageForecast]) -> list[str]:
     return [f"{name:{first}}  {work:{second}}  {cause}".rstrip() for name, work, cause in rows]
 
 
+def lost_steps(steps: list[StageForecast]) -> list[str]:
+    """Returns a text for each training that cannot reuse some steps of an earlier one."""
+    texts = []
+    for step in steps:
+        if step.keys and step.missing and step.keys.stage.takes("phases"):
+            (inputs,) = step.missing.values()
+            if text := resuming.lost_steps(step.keys, inputs):
+                texts.append(f"{step.target}: {text}")
+    return texts
+
+
 def rerun_message(step: StageForecast) -> str:
     """Returns a sentence if the stage has had results before and computes new ones, or else an empty string.
 
@@ -76,7 +87,9 @@ def _describe_training(step: StageForecast) -> str:
     assert step.keys
     (inputs,) = step.missing.values()
     done, p = resuming.steps_done(step.keys, inputs), step.keys.sections.get("p")
-    of_all = f" of {sum(phase.steps for phase in p.phases())}" if isinstance(p, params.Train) else ""
+    of_all = f" of {p.last_step}" if isinstance(p, params.Train) else ""
+    if isinstance(p, params.Train) and done == p.stop_at:
+        return f"takes the saved step {done}"
     if done:
         return f"goes on after step {done}{of_all}"
     return f"trained from step 1{of_all}" if of_all else "computed"

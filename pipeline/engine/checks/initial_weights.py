@@ -1,0 +1,71 @@
+"""Checks before any stage runs that `train.initial_weights` fit the generator and the maps."""
+
+from collections.abc import Collection, Iterator
+from contextlib import suppress
+from pathlib import Path
+
+from pipeline import params, paths, weights
+from pipeline.conditions.edges import EdgeCondition
+from pipeline.conditions.instances import InstanceCondition
+from pipeline.conditions.labels import LabelCondition
+from pipeline.conditions.maps import MapKind, Maps
+from pipeline.errors import InputError
+from pipeline.io import manifest, palettes
+from pipeline.params.file import Params
+
+
+def problems(dataset: str, all_params: Params, stages: Collection[str]) -> Iterator[str]:
+    """Yields why the training cannot start from its initial weights. `stages`: those that will run."""
+    p = all_params.entry(dataset).train
+    assert p.initial_weights
+    if Path(p.initial_weights).expanduser().resolve().is_relative_to(paths.stage(dataset, "train").resolve()):
+        yield (
+            f"other initial weights than its own output, with which each run would train again. To go on from this "
+            f"model, run `vid2vid export {dataset} {dataset}-start`, "
+            f"and set datasets.{dataset}.train.initial_weights to {dataset}-start"
+        )
+        return
+    try:
+        path = weights.path_of(p.initial_weights)
+    except InputError:  # the check for missing weights reports it
+        return
+    import torch  # it takes seconds
+
+    from models.video_generator import VideoGenerator
+    from pipeline.trained.generator import read_kind
+    from pipeline.training import setup
+
+    # If the maps are not known yet, those of the initial model stand in, so that the rest is checked.
+    if kind := _kind_of_settings(dataset, all_params) or _kind_of_outputs(dataset, stages) or read_kind(path):
+        with torch.device("meta"):
+            generator = VideoGenerator(**setup.generator_arguments(p, kind))
+        try:
+            setup.load_initial_weights(generator, p, kind)
+        except InputError as error:
+            yield f"datasets.{dataset}.{error}"
+
+
+def _kind_of_settings(dataset: str, all_params: Params) -> MapKind | None:
+    """Returns the maps, if they are known labels, instances and edges. Others only show when they are computed."""
+    entry = all_params.entry(dataset)
+    if entry.pose.backend or entry.extra_inputs or entry.edges.backend not in (None, "canny", "hed"):
+        return None
+    labels, section = None, entry.segmentation
+    if section.backend:
+        source = entry.source if section.backend == "given" else all_params.entry(section.weights_from).source
+        if section.backend not in ("given", "trained") or section.options.get("light_lines"):
+            return None
+        if not params.has_labels(source):
+            return None
+        labels = LabelCondition(palettes.load(getattr(source, "palette", source.kind)))
+    instances = InstanceCondition() if entry.instances.backend else None
+    return MapKind(labels, instances, EdgeCondition() if entry.edges.backend else None)
+
+
+def _kind_of_outputs(dataset: str, stages: Collection[str]) -> MapKind | None:
+    """Returns the stored maps, unless they are missing or will be computed again."""
+    if {"clips", "extra_maps", *params.MAPS}.isdisjoint(stages):
+        with suppress(InputError, IndexError):
+            kind = Maps.of_clip(dataset, manifest.clips(paths.stage(dataset, "clips"))[0]["clip"]).kind
+            return kind if kind.channels else None
+    return None

@@ -1,0 +1,132 @@
+"""The models NAME@STEP and NAME@latest: generators from the states and checkpoints of a data set's training.
+
+It only reads and links files, and takes no lock, so a running training is not disturbed.
+"""
+
+import csv
+import json
+import shutil
+from contextlib import suppress
+from pathlib import Path
+
+from pipeline import paths
+from pipeline.engine.plan import StagePlan, plan
+from pipeline.engine.stages import STAGES
+from pipeline.errors import InputError, format_names
+from pipeline.io import outputs
+from pipeline.io.manifest import WHOLE
+from pipeline.io.store import Store
+from pipeline.params.file import load
+from pipeline.training.phase_cache import PhaseCache
+from pipeline.training.saved_steps import SavedStep, checkpoints_in, find_saved_steps, mark_unfinished
+
+LATEST = "latest"
+ATTEMPTS = 3
+"""A running training may delete a state between its listing and its reading."""
+
+
+class SavedModels:
+    """The steps that the present settings lead to, and those in data/NAME/train, which may be of earlier settings."""
+
+    def __init__(self, dataset: str) -> None:
+        all_params, output = load(paths.PARAMS), paths.stage(dataset, "train")
+        self.dataset, self.entry = dataset, all_params.entry(dataset)
+        self.planned: StagePlan | None = None
+        self.of_settings: dict[int, SavedStep] = {}
+        self.of_output = checkpoints_in(output)
+        self._is_output_current = False
+        if last := _step_of_result(output):
+            self.of_output[last] = SavedStep(output, paths.networks(output))
+        if self.entry.task in ("edit", "portrait"):  # their states are no whole models
+            return
+        with suppress(InputError):  # an earlier stage has not run
+            self.planned = plan(STAGES["train"], dataset, all_params, Store(paths.store()))
+            keys, inputs = self.planned.keys, self.planned.inputs[WHOLE]
+            cache = PhaseCache(keys.phases(inputs), self.entry.train, machine={})
+            self.of_settings = find_saved_steps(cache, [*keys.training_folders(inputs), *keys.unstopped(inputs)])
+            self._is_output_current = keys.version_in_use(inputs) is not None
+
+    @property
+    def steps(self) -> dict[int, SavedStep]:
+        """The finished model goes before its state, because an application adds files to it."""
+        is_same = self._is_output_current and self.entry.train.validation.take == "last"
+        both = self.of_settings | self.of_output if is_same else self.of_output | self.of_settings
+        return dict(sorted(both.items()))
+
+    def latest(self) -> int:
+        """Returns the step of the newest state, or of the finished model if that is newer."""
+        if self._is_output_current or not (self.of_settings and self.of_output):
+            return max(self.steps)
+        last_steps = max(self.of_settings), max(self.of_output)
+        return max(last_steps, key=lambda step: _weights_file(self.steps[step]).stat().st_mtime)
+
+    def names(self) -> list[str]:
+        return [f"{self.dataset}@{step}" for step in self.steps]
+
+    def write(self, name: str, folder: Path) -> int:
+        """Writes the generator of `latest`, or of a number, to the folder. Returns its step."""
+        if not self.steps:
+            raise InputError(f"{self.dataset} has no saved step yet: `vid2vid run {self.dataset}` trains a model")
+        step = self.latest() if name == LATEST else int(name) if name.isdecimal() else 0
+        if step not in self.steps:
+            choices = format_names([f"{self.dataset}@{LATEST}", *self.names()], most=20)
+            raise InputError(f"{self.dataset}@{name} is not saved: choose from {choices}")
+        saved = self.steps[step]
+        if saved.generator:
+            _link_generator(saved.generator, folder)
+        if saved is self.of_settings.get(step):
+            step = self._complete(saved, step, folder)
+        return step
+
+    def _complete(self, saved: SavedStep, step: int, folder: Path) -> int:
+        """Adds what the training writes only at its end. Returns the step, which a running training may have raised."""
+        from pipeline.io.split_table import read_index  # these import pandas and torch
+        from pipeline.training import appearance, setup, validation
+
+        assert self.planned
+        p, folders = self.entry.train, self.planned.kind.arguments(WHOLE, self.planned.inputs[WHOLE])
+        clips, _ = validation.hold_out(read_index(folders["dataset"], "train"), p.validation)
+        if not saved.generator:
+            kind = folders["maps"].for_clip(clips["clip"].iloc[0]).kind
+            step = setup.write_generator_of_state(paths.training_state(saved.folder), p, kind, folder)
+        mark_unfinished(folder, p, step)
+        if p.appearance:
+            appearance.fit_mixtures(folder, folders["clips"], folders["maps"], clips, "cpu")
+        return step
+
+
+def write_model(dataset: str, name: str, folder: Path) -> int:
+    """Writes the model DATASET@NAME to the folder, and returns its step."""
+    for _ in range(ATTEMPTS - 1):
+        with suppress(FileNotFoundError, InputError):
+            return SavedModels(dataset).write(name, folder)
+        shutil.rmtree(folder, ignore_errors=True)
+    return SavedModels(dataset).write(name, folder)
+
+
+def describe(dataset: str) -> str:
+    """Returns the lines for `vid2vid describe`. Empty if no step is saved."""
+    models = SavedModels(dataset)
+    if not models.steps:
+        return ""
+    return f"Saved steps of the training, for --model: {' '.join(models.names())}\n{dataset}@{LATEST} is step {models.latest()}."
+
+
+def _step_of_result(output: Path) -> int:
+    """Returns the last step of a finished training, or 0."""
+    with suppress(FileNotFoundError, IndexError), paths.losses(output).open(newline="") as losses:
+        description = json.loads((paths.networks(output) / "generator.json").read_text())
+        return int(description.get("step") or [*csv.DictReader(losses)][-1]["step"])
+    return 0
+
+
+def _weights_file(saved: SavedStep) -> Path:
+    return saved.generator / "generator.safetensors" if saved.generator else paths.training_state(saved.folder)
+
+
+def _link_generator(source: Path, folder: Path) -> None:
+    """Copies the description, because it is changed."""
+    for file in filter(Path.is_file, source.iterdir()):
+        if file.name != "generator.json":
+            outputs.link_or_copy(file, folder / file.name)
+    shutil.copyfile(source / "generator.json", folder / "generator.json")
