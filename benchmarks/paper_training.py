@@ -163,7 +163,7 @@ def after_each_phase(scales: int, clip: str) -> Iterator[tuple[str, VideoGenerat
     caches = [PhaseCache(folder, p, {"device": machine.device, "threads": machine.threads}) for folder in newest_first]
     for number, phase in enumerate(p.phases(), start=1):
         if phase.scales == scales:
-            state = next(state for cache in caches for state in cache.phase_folder(number).glob("[0-9]*"))
+            state = next(max(states) for cache in caches if (states := [*cache.phase_folder(number).glob("[0-9]*")]))
             generator.load_state_dict(read_state(paths.training_state(state))["parts"]["generator"])
             yield f"phase {number}: {phase.steps} steps{', new scale alone' * phase.only_finest}", generator
 

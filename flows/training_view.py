@@ -45,10 +45,8 @@ class TrainingView:
         headline, parts = "Last lines of the log", []
         preview = self._newest_preview()
         if status := self._read_status():
-            step, steps = (
-                max(status["step"], _step(preview) if preview else 0),
-                status["steps"],
-            )  # it is written less often
+            steps = status["steps"]
+            step = max(status["step"], _step(preview) if preview else 0)  # the status is written less often
             headline = f"Step {step:,} of {steps:,}, {status['left']} left"
             done = BAR_WIDTH * step // steps
             parts.append(f"`{'█' * done}{'░' * (BAR_WIDTH - done)}` {step / steps:.0%}")

@@ -165,6 +165,7 @@ CASES = {
                 "generator": {"width": 4, "downsamplings": 1, "blocks": 2, "scales": 2, "norm": "paper"},
                 "earlier_phases": [{"scales": 1}],
                 "steps": 1,
+                "checkpoints": {"every": 1, "keep": 2},
                 "norm_groups": 2,
                 "checkpointing": True,
                 "batch_size": 2,
@@ -180,7 +181,7 @@ CASES = {
             },
             "synthesize": {"first_frame": "image_generator"},
         },
-        ["synthesize --model paper --clip test-0000_000000 --out paper.mp4"],
+        [f"synthesize --model {name} --clip test-0000_000000 --out paper.mp4" for name in ("paper", "paper@1")],
     ),
     "segformer": Case(
         ["segmentation_model", "segmentation"],

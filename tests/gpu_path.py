@@ -66,7 +66,7 @@ def stages(*datasets: str) -> Iterator[dict[str, Any]]:
 
 
 def resumed() -> Iterator[dict[str, Any]]:
-    """Release 0.5.0 has trained three of five steps on a CPU."""
+    """Release 0.5.0 has trained three of five steps on a CPU. Another training then ends at a checkpoint."""
     os.environ["V2V_STORE"] = "unfinished"
     with TemporaryDirectory() as project, chdir(project), CpuAsGpu().installed() as gpu:
         shutil.copytree(Path(__file__).parent / "releases/0.5.0", project, dirs_exist_ok=True)
@@ -76,6 +76,10 @@ def resumed() -> Iterator[dict[str, Any]]:
         paths.PARAMS.write_text(json.dumps(settings))
         with redirect_stdout(sys.stderr), redirect_stderr(StringIO()) as printed:
             gpu_cases.run("drive", "train")
+            for changes in ({"checkpoints": {"every": 1, "keep": 5}, "seed": 2}, {"stop_at": 4}):
+                settings["datasets"]["drive"]["train"] |= changes
+                paths.PARAMS.write_text(json.dumps(settings))
+                gpu_cases.run("drive", "train")
         yield {"operations": gpu.operations, "printed": printed.getvalue()}
 
 

@@ -60,7 +60,7 @@ def describe(dataset: str) -> str:
     ]
     class_tables = {split: paths.stage(dataset, "dataset") / f"{split}_classes.csv" for split in ("train", "test")}
     if class_tables["train"].is_file():
-        shares = pd.DataFrame({split: _class_shares(table) for split, table in class_tables.items() if table.is_file()})
+        shares = pd.DataFrame({split: class_shares(table) for split, table in class_tables.items() if table.is_file()})
         shares = shares[shares.max(axis="columns") > 0].sort_values("train", ascending=False)
         lines += [
             "",
@@ -73,7 +73,7 @@ def describe(dataset: str) -> str:
     return "\n".join(lines)
 
 
-def _class_shares(class_table: Path) -> "pd.Series":
+def class_shares(class_table: Path) -> "pd.Series":
     """Returns the share of each class. Names such as NA or 007 stay as they are."""
     import pandas as pd
 

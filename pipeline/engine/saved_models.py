@@ -109,7 +109,8 @@ def describe(dataset: str) -> str:
     models = SavedModels(dataset)
     if not models.steps:
         return ""
-    return f"Saved steps of the training, for --model: {' '.join(models.names())}\n{dataset}@{LATEST} is step {models.latest()}."
+    lines = [f"Saved steps, for --model: {' '.join(models.names())}", f"{dataset}@{LATEST} is step {models.latest()}."]
+    return "\n".join(lines)
 
 
 def _step_of_result(output: Path) -> int:

@@ -5,6 +5,7 @@ from contextlib import nullcontext
 from fractions import Fraction
 from functools import partial
 from itertools import islice
+from math import ceil
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -12,10 +13,10 @@ import numpy as np
 from jaxtyping import UInt8
 
 from pipeline import params, paths
-from pipeline.clips import raw_files
+from pipeline.clips import clip_table, raw_files
 from pipeline.clips.sources import image_files
 from pipeline.conditions.maps import Maps
-from pipeline.errors import InputError
+from pipeline.errors import InputError, format_names
 from pipeline.io import arrays, manifest, outputs
 from pipeline.io.annotations.label_files import SAMPLE_SIZE
 from pipeline.io.annotations.street_palettes import STREETS, looks_like_street
@@ -109,15 +110,15 @@ def run(
         if original is not None:
             stored = trained.find_maps(original, Path(temporary), face)
         elif maps:
-            size = (
-                (entry.clips.width, entry.clips.height) if entry and model.partition("@")[0] == trained.name else None
-            )
+            is_named = model == trained.name or trained.folder.step
+            size = (entry.clips.width, entry.clips.height) if entry and is_named else None
             size = trained.map_size or size
             instances = entry.instances if entry else all_params.default_section(params.Instances)
             palette = palette or _mislabelled_palette(trained)
             stored = map_files.store(
                 maps, Path(temporary), trained.kind, size, instances.min_pixels, palette, trained.full_size
             )
+            _warn_of_unseen_classes(trained, stored)
             if not frames_per_second and maps.is_file():
                 frames_per_second = map_files.STILL_RATE
             if not frames_per_second:
@@ -137,6 +138,17 @@ def run(
             given = arrays.reading(paths.stage(trained.name, "clips") / clip / "frames.zip")["rgb"][: len(first)]
         for look, result in enumerate(results, start=seed):
             write(trained.generate_from_stored(stored, name, seed=look, first_frames=given), *result)
+
+
+def _warn_of_unseen_classes(model: MapModel, maps: Maps) -> None:
+    """Names the classes in some frames of the maps that no training frame has."""
+    table = paths.stage(model.name, "dataset") / "train_classes.csv"
+    if not (model.folder.entry and model.kind.palette and table.is_file()):
+        return
+    shares, names = clip_table.class_shares(table), model.kind.palette.names()
+    ids = np.unique(maps.read(range(0, len(maps), ceil(len(maps) / SAMPLE_SIZE)))["label"]).tolist()
+    if unseen := [names[id_] for id_ in ids if id_ in names and not shares.get(names[id_], 0)]:
+        notice(f"warning: no training frame of {model.name} has these classes of the maps: {format_names(unseen)}")
 
 
 def _lacks_first_frames(model: MapModel) -> bool:

@@ -57,10 +57,8 @@ def describe_matching(old_names: Sequence[ChannelName], names: Sequence[ChannelN
 
 def describe_positions(old_names: Sequence[ChannelName], names: Sequence[ChannelName]) -> str:
     """Returns the channels that get the weights of another name if they are loaded by position."""
-    pairs = (
-        f"{new} gets the weights of {old}" for (old, _), (new, _) in zip(old_names, names, strict=True) if old != new
-    )
-    return format_names([*dict.fromkeys(pairs)], most=3)
+    pairs = dict.fromkeys((old, new) for (old, _), (new, _) in zip(old_names, names, strict=True) if old != new)
+    return format_names([f"{new} gets the weights of {old}" for old, new in pairs], most=3)
 
 
 def _only_in(names: Sequence[ChannelName], others: Sequence[ChannelName]) -> str:

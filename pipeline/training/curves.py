@@ -38,10 +38,8 @@ def as_svg(losses: pd.DataFrame) -> str:
     """
     rows_per_point = ceil(len(losses) / MAX_POINTS)
     means = losses.groupby(np.arange(len(losses)) // rows_per_point).mean()
-    curves = sorted(
-        loss_curves(means),
-        key=lambda curve: (not curve["term"].startswith("test_"), not curve["term"].endswith("_total")),
-    )
+    curves = sorted(loss_curves(means), key=lambda curve: not curve["term"].endswith("_total"))
+    curves.sort(key=lambda curve: not curve["term"].startswith("test_"))
     width, height = COLUMNS * PANEL_WIDTH, ceil(len(curves) / COLUMNS) * PANEL_HEIGHT
     panels = "".join(_panel(curve, number) for number, curve in enumerate(curves))
     return (

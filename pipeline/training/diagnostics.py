@@ -183,7 +183,7 @@ def rise_remarks(losses: pd.DataFrame, p: params.Train) -> list[str]:
         return []
     phases, measured = p.phases(), losses[["step", TEST_LOSS]].dropna()
     ends = list(accumulate(phase.steps for phase in phases))
-    phase_of_row = measured["step"].map(lambda step: bisect_left(ends, step))
+    phase_of_row = measured["step"].map(lambda step: bisect_left(ends[:-1], step))
     scales = phase_of_row.map(lambda number: phases[number].scales)
     by_phase = measured[TEST_LOSS][scales == scales.iloc[-1]].groupby(phase_of_row)
     levels = by_phase.transform(_levels).dropna()
@@ -208,9 +208,8 @@ def _plateau_remarks(losses: pd.DataFrame, p: params.Train) -> list[str]:
     phases = p.phases()
     longest = max(range(len(phases)), key=lambda number: phases[number].steps)
     before, steps = sum(phase.steps for phase in phases[:longest]), phases[longest].steps
-    if (
-        p.last_step < before + steps or TEST_LOSS not in losses or steps < 3 * TEST_CYCLE
-    ):  # each third must have all windows
+    is_too_short = steps < 3 * TEST_CYCLE  # each third must have all windows
+    if is_too_short or p.last_step < before + steps or TEST_LOSS not in losses:
         return []
     whole = steps // 3 // TEST_CYCLE * TEST_CYCLE  # so that each window counts equally
     ends = (before + steps * 2 // 3, before + steps)

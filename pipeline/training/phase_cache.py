@@ -125,16 +125,14 @@ class PhaseCache:
             with suppress(ValidationError):  # a newer release may share the store
                 phases = list(map(params.Phase.model_validate, others))
                 same = same_steps(phases, self._phases) if shared == self._shared else 0
-                yield from (
-                    CachedState(folder, shared, machine, phases, same) for folder in _state_folders(file.parent)
-                )
+                for folder in _state_folders(file.parent):
+                    yield CachedState(folder, shared, machine, phases, same)
 
     def explain_lost_steps(self, stage: str) -> str:
         """Returns how many steps of the most similar training cannot be reused, and why. Empty if there are none."""
         begin = self.latest_step()
-        lost = [
-            state for state in self.states() if state.step > begin and state.same < min(state.step, self._p.last_step)
-        ]
+        later = (state for state in self.states() if state.step > begin)
+        lost = [state for state in later if state.same < min(state.step, self._p.last_step)]
         if not lost:
             return ""
         state = max(lost, key=lambda state: (state.same, -len(self._describe_changes(state)), state.step))
@@ -171,12 +169,12 @@ class PhaseCache:
             return ""
         old_steps = floor(round(old.steps / p.step_share, 6))
         if old.steps > new.steps:
-            return f". To end with them instead, set train.steps back to {old_steps}, and stop_at to {state.step}"
-        last = p.model_dump() | {"scales": p.generator.scales, "only_finest": False}
-        own = [
-            {name: value for name, value in one if name == "steps" or value != last[name]} for one in p.earlier_phases
-        ]
-        lines = [f"        - {yaml_file.in_one_line(values)}" for values in (*own, {"steps": old_steps})]
+            is_finished = state.step >= sum(one.steps for one in state.phases)
+            settings = f"train.steps back to {old_steps}, and train.stop_at to {state.step}"
+            return "" if is_finished else f". To end with them instead, set {settings}"
+        last = p.model_dump() | {"steps": None, "scales": p.generator.scales, "only_finest": False}
+        listed = [{name: value for name, value in one if value != last[name]} for one in p.earlier_phases]
+        lines = [f"        - {yaml_file.in_one_line(values)}" for values in (*listed, {"steps": old_steps})]
         intro = ". To keep them, append a phase instead, with these lines in the section train:"
         return "\n".join([intro, "      earlier_phases:", *lines, f"      steps: {p.steps - old_steps}"])
 

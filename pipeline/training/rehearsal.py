@@ -99,10 +99,9 @@ class Rehearsal:
             self.state.resume()
             self._time_steps([self.state.step + 1])
             measurement.total_seconds = (self.p.last_step // self.p.save_every + len(phases)) * measurement.cost.seconds
-            states = len({*accumulate(phase.steps for phase in phases), *decay_starts(phases)} - {0})
-            measurement.disk = (states if self.state.cache else 1) * paths.training_state(
-                self.state.work
-            ).stat().st_size
+            kept_steps = {*accumulate(phase.steps for phase in phases), *decay_starts(phases)} - {0}
+            states = len(kept_steps) if self.state.cache else 1
+            measurement.disk = states * paths.training_state(self.state.work).stat().st_size
 
     def _cost_of_step(self, phase: int) -> Cost:
         """Takes the chosen steps of the phase. Then times others, because the first of each shape are slower."""

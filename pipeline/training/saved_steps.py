@@ -33,7 +33,8 @@ def find_saved_steps(cache: PhaseCache | None, folders: Iterable[Path]) -> dict[
 
     `folders`: its work folders and results.
     """
-    checkpoints, states = {}, {}
+    checkpoints: dict[int, SavedStep] = {}
+    states: dict[int, SavedStep] = {}
     for folder in folders:
         checkpoints |= checkpoints_in(folder)
         if step := saved_step(folder):

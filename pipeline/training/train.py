@@ -275,9 +275,8 @@ def _write_result(out: Path, trainer: Trainer, state: TrainingState, p: params.T
 def _write_last_preview(out: Path, trainer: Trainer, windows: Windows, state: TrainingState) -> None:
     """Adds a preview to a training that ends with a step that was saved before."""
     p, step_input = windows.p, start_of_sequence(windows, state.step, state.devices)
-    picture = preview(
-        step_input.batch, generate(trainer.result(), step_input, p), windows.kind, warping=p.generator.warping
-    )
+    fake = generate(trainer.result(), step_input, p)
+    picture = preview(step_input.batch, fake, windows.kind, warping=p.generator.warping)
     save_preview(picture, paths.preview(out, state.step))
 
 

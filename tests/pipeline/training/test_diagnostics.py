@@ -7,7 +7,7 @@ from models.video_generator import Generated, State
 from pipeline import paths
 from pipeline.training import diagnostics
 from pipeline.training.schedule import Schedule
-from tests.pipeline.training.tiny_trainings import section
+from tests.pipeline.training.tiny_trainings import PHASES, section
 
 LEARNING = {
     "discriminators_see": "features",
@@ -103,3 +103,26 @@ def test_at_first_the_generator_does_not_listen(folder):
     )
     assert losses["image_real"].notna().all()
     assert losses["image_gan"].notna().tolist() == [False] * 4 + [True] * 2
+
+
+@pytest.mark.parametrize(
+    ("levels", "phase"),
+    [
+        ((0.6, 0.4, 1.1), "phase 3 of 3"),
+        ((0.4, 1.1, 1.0), "phase 2 of 3"),
+        ((0.4, 1.1, 0.4), None),  # it has recovered
+        ((0.6, 0.4, 0.5), None),
+    ],
+)
+def test_a_large_rise_of_the_test_loss_is_named_with_its_phase(levels, phase):
+    p = section(earlier_phases=[{"steps": 200}, {"steps": 200}], steps=40)
+    steps = range(20, 441, 20)
+    windows = [0.7, 1.3]  # an easy and a hard one
+    values = [levels[(step - 1) // 200] * windows[step // 20 % 2] for step in steps]
+    remarks = diagnostics.rise_remarks(pd.DataFrame({"step": steps, "test_perceptual": values}), p)
+    assert [phase in remark and "train.validation" in remark for remark in remarks] == ([True] if phase else [])
+
+
+def test_frames_of_another_size_are_not_compared():
+    p = section(generator=PHASES["generator"], earlier_phases=[{"scales": 1, "steps": 20}], steps=20)
+    assert not diagnostics.rise_remarks(pd.DataFrame({"step": [20, 40], "test_perceptual": [0.2, 0.9]}), p)

@@ -33,11 +33,11 @@ def train(tmp_path, capsys):
     return networks
 
 
-def test_a_changed_training_goes_on_from_the_last_unchanged_phase(train):
+def test_a_changed_training_goes_on_from_the_last_unchanged_step(train):
     first, _ = train("first")
     one_more = {"earlier_phases": [*PHASES["earlier_phases"], {"steps": 4}], "steps": 2}
     for name, changes, said in (
-        ("longer", {"steps": 5}, "after step 5 of 10"),
+        ("longer", {"steps": 5}, "after step 7 of 10"),
         ("one more", one_more, "after step 9 of 11"),
     ):
         networks, printed = train(name, **changes)
@@ -60,6 +60,25 @@ def test_an_interrupted_phase_loses_no_step(train, monkeypatch, cached, again):
         train("killed", cached)
     networks, printed = train(again, log_every=5)
     assert "after step 6 of 9" in printed and networks == train("fresh", cached=False)[0]
+
+
+@pytest.mark.parametrize(("step", "saved_as"), [(5, "after step 5 of 5"), (8, "takes the checkpoint of step 8")])
+def test_a_saved_step_becomes_the_result_without_a_step(train, monkeypatch, step, saved_as):
+    whole, _ = train("whole")
+    fresh, _ = train("fresh", cached=False, stop_at=step)
+    monkeypatch.setattr("pipeline.training.trainer.Trainer.step", None)
+    stopped, printed = train("stopped", stop_at=step)
+    assert saved_as in printed and f'"step": {step}'.encode() in stopped["generator.json"]
+    assert stopped["generator.safetensors"] == fresh["generator.safetensors"] != whole["generator.safetensors"]
+    assert max(name for name in stopped if "checkpoints" in name) <= f"checkpoints/{step:07d}/z"
+    assert train("again")[0] == whole, "the later states are still there"
+
+
+def test_a_training_goes_on_after_its_stop_and_with_other_checkpoints(train):
+    train("stopped", stop_at=4)
+    networks, printed = train("on", checkpoints={"every": 3, "keep": 2})
+    assert "after step 4 of 9" in printed and "not equal" not in printed
+    assert networks == train("fresh", cached=False, checkpoints={"every": 3, "keep": 2})[0]
 
 
 def test_the_stage_keeps_the_states_until_they_are_pruned(project, capsys):
