@@ -6,6 +6,7 @@ dvc_records.py           records finished stages in dvc.lock; stage_locks.py kee
 logged_run.py            gives a run its log in runs/
 last_run.py              skips a run if no file has changed
 server.py                `vid2vid server`; run_deployments.py creates its deployments
+prefect_cli.py           the process of its Prefect server
 run_display.py           shows a flow run in the Prefect UI, with artifacts.py, training_view.py and connection.py
 stage_flow.py            the same for a stage, with its clips
 """

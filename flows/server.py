@@ -86,10 +86,8 @@ def _prefect_server(port: int, host: str) -> Iterator[None]:
     print(f"Starting Prefect, which takes a minute or two. Its UI: http://{HOST}:{port}", flush=True)
     home = Path(os.environ.get("PREFECT_HOME", ".prefect")).resolve()
     os.environ["PREFECT_HOME"] = str(home)
-    # This service only labels runs as "Late". With SQLite, it can fail with "database is locked".
-    os.environ.setdefault("PREFECT_SERVER_SERVICES_LATE_RUNS_ENABLED", "false")
     home.mkdir(parents=True, exist_ok=True)
-    command = [sys.executable, "-m", "prefect", "server", "start", "--host", host, "--port", str(port)]
+    command = [sys.executable, "-m", "flows.prefect_cli", "server", "start", "--host", host, "--port", str(port)]
     server = _ServerProcess(command, home / "server.log")
     try:
         deadline = time.monotonic() + MAX_START_SECONDS
