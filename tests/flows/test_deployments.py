@@ -194,7 +194,8 @@ def test_sigterm_of_vid2vid_run_is_shown_as_cancelled(served: Project) -> None:
     process.terminate()
     process.communicate()
     with get_client(sync_client=True) as client:
-        state = client.read_flow_runs(sort=FlowRunSort.EXPECTED_START_TIME_DESC, limit=1)[0].state
+        newest_first = client.read_flow_runs(sort=FlowRunSort.EXPECTED_START_TIME_DESC)
+    state = next(run.state for run in newest_first if run.name == CLIPS)
     assert (state.name, state.message) == ("Cancelled", "Interrupted by SIGTERM; finished work is kept")
 
 

@@ -129,7 +129,6 @@ def test_schedules_survive_a_restart_and_start_runs(server, project, start):
     run = Run(planned_runs()[0].id)
     client.set_flow_run_state(run.id, Scheduled(), force=True)  # now, instead of tomorrow
     assert "needs the folder of its files" in run.final_state().message
-    client.delete_deployment(deployment)  # its planned runs would disturb other tests
 
 
 def show_whole_stage(url: str) -> None:
