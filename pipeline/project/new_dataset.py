@@ -234,7 +234,7 @@ def _insert(name: str, entry: CommentedMap, *, is_copy: bool = False) -> None:
         added = parse(edit_params.put(text, "datasets", name, entry), paths.PARAMS).entry(name)
         if has_ability(added.task, "tables") and "from_train" not in entry["tables"]:
             entry["tables"].update(from_train=True, seeds=added.tables.with_first_seed(added.train.seed).seeds)
-        if not (is_copy or added.application):
+        if not is_copy and added.task not in ("edit", "portrait"):
             _add_training_defaults(entry, added.train)
         changed = edit_params.put(text, "datasets", name, entry)
         parse(changed, paths.PARAMS).require(name)

@@ -137,7 +137,6 @@ def load_generator_weights(
         weights = {name: weight for name, weight in weights.items() if ".motion." not in name}
     if not any(name.endswith(RUNNING_STATISTICS) for name in own):  # so `norm: paper` takes NVIDIA's weights
         weights = {name: weight for name, weight in weights.items() if not name.endswith(RUNNING_STATISTICS)}
-    hint = ""
     if kind and (old_kind := read_kind(path)):
         old_names, names = old_kind.channel_names(), kind.channel_names()
         if by_name and old_names != names:
@@ -145,7 +144,10 @@ def load_generator_weights(
             if differences := channel_matching.describe_matching(old_names, names):
                 notice(f"{parameter}: {differences}")
         elif len(old_names) != len(names):
-            hint = f": its maps have {len(old_names)} channels, not {len(names)}, so {MATCH_BY_NAME}"
+            raise InputError(
+                f"{parameter}: {path} does not fit the maps of this data set: "
+                f"it has {len(old_names)} channels, not {len(names)}, so {MATCH_BY_NAME}"
+            )
         elif differences := channel_matching.describe_positions(old_names, names):
             notice(f"warning: {parameter}: {differences}: {MATCH_BY_NAME}")
     for name, weight in weights.items():
@@ -156,7 +158,7 @@ def load_generator_weights(
         elif weight.shape != expected:
             shapes = f"{name} has the shape {tuple(weight.shape)} instead of {tuple(expected)}"
             raise InputError(
-                f"{parameter}: {path} does not fit train.generator, or the maps of this data set ({shapes}){hint}"
+                f"{parameter}: {path} does not fit train.generator, or the maps of this data set ({shapes})"
             )
     missing, unexpected = generator.load_state_dict(weights, strict=False)
     # Names begin with `scales.NUMBER`. Whole scales may be missing, but not all, and not a part of one.
