@@ -4,6 +4,7 @@ run.py, deployments.py   `vid2vid run` and the Prefect flows. Both use driver.py
 stage.py                 one stage as a command, which `dvc repro` calls
 dvc_records.py           records finished stages in dvc.lock; stage_locks.py keeps other runs from their files
 logged_run.py            gives a run its log in runs/
+experiments.py           `vid2vid compare`
 recomputing.py           `vid2vid run --recompute`
 last_run.py              skips a run if no file has changed
 server.py                `vid2vid server`; run_deployments.py creates its deployments

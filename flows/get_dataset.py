@@ -38,7 +38,7 @@ def run(repository: str, dataset: str, rev: str, out: Path | None, remote: str |
     _require_replaceable(out)
     logging.getLogger("dvc").setLevel(logging.CRITICAL)
     shown = re.sub(r"(?<=://)[^/@]*@", "", repository)  # without a password
-    with _as_input_errors(f"{shown} cannot be opened at {rev}: check its address, and that this revision is pushed"):
+    with as_input_errors(f"{shown} cannot be opened at {rev}: check its address, and that this revision is pushed"):
         projects = _projects(repository, rev, remote, subfolder)
         finished = {folder: _datasets(project) for folder, project in projects.items()}
     having = [folder for folder in finished if dataset in finished[folder]]
@@ -52,7 +52,7 @@ def run(repository: str, dataset: str, rev: str, out: Path | None, remote: str |
     commit = project.get_rev()
     with outputs.replacing(out) as new:
         advice = "run `dvc push` there, or give the address of its remote with --remote"
-        with _as_input_errors(f"{shown}: the files of {dataset} cannot be fetched: {advice}"):
+        with as_input_errors(f"{shown}: the files of {dataset} cannot be fetched: {advice}"):
             _download(DVCFileSystem(repo=project), dataset, new)
         counts = [f"{len(FinishedDataset(new).clips(split))} {split}" for split in SPLITS]
         origin = {"repository": shown, "subfolder": having[0], "dataset": dataset, "rev": rev, "commit": commit}
@@ -147,7 +147,7 @@ def _replace_link(path: Path) -> None:
 
 
 @contextmanager
-def _as_input_errors(problem: str) -> Iterator[None]:
+def as_input_errors(problem: str) -> Iterator[None]:
     """Converts errors of DVC, git and remotes to an InputError that names their root cause."""
     try:
         yield

@@ -18,9 +18,9 @@ from pathlib import Path
 
 import psutil  # type: ignore[import-untyped]
 
-from pipeline import log, paths, progress
+from pipeline import fingerprint, log, paths, progress, source_code
 from pipeline.engine.run_log import RunLog
-from pipeline.errors import InputError, storage_problem
+from pipeline.errors import InputError, format_names, storage_problem
 from pipeline.params.file import load
 
 MAX_NAME = 100
@@ -90,6 +90,8 @@ def _header(command: str) -> list[str]:
         f"Host: {socket.gethostname()}, in {Path.cwd()}",
         f"Devices: {', '.join(f'{name} {value}' for name, value in machine)}",
     ]
+    if edited := fingerprint.edited_modules(source_code.all_modules()):
+        lines[1] += f"; edited: {format_names(sorted(edited), most=20)}"
     if machine.device == "cuda":
         lines.append(f"CUDA_VISIBLE_DEVICES: {os.environ.get('CUDA_VISIBLE_DEVICES', 'not set')}")
         with suppress(OSError, subprocess.SubprocessError):  # torch would take seconds, and memory on the GPU

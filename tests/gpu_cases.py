@@ -59,6 +59,15 @@ def segformer() -> None:
     transformers.SegformerImageProcessor(size={"height": 64, "width": 64}).save_pretrained("segformer")
 
 
+def own_loss() -> None:
+    Path("loss.py").write_text(
+        "import torch\n"
+        "def build(device):\n"
+        "    network = torch.nn.Conv2d(3, 2, 1).to(device)\n"
+        "    return lambda fake, real, maps, flow: (network((fake - real)[0]) * flow[0] * maps[0, :, :1]).mean()\n"
+    )
+
+
 def street_video() -> None:
     street = sample_world.render(city=2, seed=1, num_frames=2, width=128, height=64)
     video.write_mp4(Path("street.mp4"), [frame.rgb for frame in street], "15/1", 18)
@@ -182,6 +191,11 @@ CASES = {
             "synthesize": {"first_frame": "image_generator"},
         },
         [f"synthesize --model {name} --clip test-0000_000000 --out paper.mp4" for name in ("paper", "paper@1")],
+    ),
+    "own_loss": Case(
+        ["train"],
+        {**GIVEN, "train": {**SHORT, "steps": 1, "losses": {"own": {"file": "loss.py", "weight": 1.0}}}},
+        prepare=own_loss,
     ),
     "segformer": Case(
         ["segmentation_model", "segmentation"],

@@ -31,6 +31,7 @@ from pipeline.io.images.pixels import decode_jpeg
 from pipeline.io.store import Store
 from pipeline.params.file import Params, load
 from pipeline.params.tasks import Application
+from pipeline.trained import provenance
 from tests.conftest import REPOSITORY
 
 PIXELS = 0.1
@@ -169,7 +170,7 @@ def test_results_are_those_of_the_same_version(project, stored, stage):
         slack = FOLLOWED_OUTLINE
     written_by_runner = (paths.manifest(folder), folder / captions.FILE, *folder.glob(f"*/{extra.FILE}"))
     for file in sorted(folder.rglob("*")):
-        if file.suffix in READERS and file not in written_by_runner:
+        if file.suffix in READERS and file not in written_by_runner and file.name != provenance.FILE:
             assert file in computed, f"{file} is no longer written"
             assert_close(READERS[file.suffix](computed[file]), READERS[file.suffix](file), file.as_posix(), slack=slack)
 

@@ -8,9 +8,18 @@ TITLE = "Compare videos"
 
 
 def add_commands(commands: Commands) -> None:
+    _add_compare(commands)
     _add_score(commands)
     _add_grid(commands)
     _add_study(commands)
+
+
+def _add_compare(commands: Commands) -> None:
+    compare = add_command(commands, "compare", "flows.experiments:compare", "show experiments side by side on one page")
+    compare.add_argument(
+        "names", nargs="+", metavar="NAME", help="a data set, a DVC experiment or git revision, or both: REVISION:NAME"
+    )
+    compare.add_argument("--out", type=Path, metavar="FOLDER", help="default: reports/NAME.compare")
 
 
 def _add_score(commands: Commands) -> None:

@@ -23,7 +23,11 @@ def add_new(commands: Commands) -> None:
         help="`edit`: carry edited frames through a video. The others say what the videos show; "
         "`street`: a drive, or any place that the camera shows for a while; `edges`, `depth`: anything",
     )
-    what.add_argument("--like", metavar="ENTRY", help="copy the settings of this entry of params.yaml: see `catalog`")
+    what.add_argument(
+        "--like",
+        metavar="ENTRY",
+        help="copy the settings of a data set, of an exported model, or of an entry of the `catalog`",
+    )
     new.add_argument(
         "--edited", type=Path, metavar="PATH", help="for an edit: a folder of edited frames, or the whole edited video"
     )

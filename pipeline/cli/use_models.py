@@ -104,7 +104,7 @@ def _add_export(commands: Commands) -> None:
     export = add_command(
         commands,
         "export",
-        "pipeline.web.export_model:export",
+        "pipeline.project.export_model:export",
         "copy a trained model, to share it or to run it elsewhere",
     )
     export.add_argument("model", help="NAME of a data set, NAME@latest, NAME@STEP, or the folder of a model")

@@ -52,7 +52,7 @@ def write(dataset: str, entry: params.Entry) -> None:
 
 
 def named_files(entry: params.Entry, section: str) -> Iterator[tuple[str, Path]]:
-    """Yields the weights, own back-ends and palette that a section names: as they are written, and where they are."""
+    """Yields the weights, own code and palette that a section names: as they are written, and where they are."""
     sections = entry.extra_maps.values() if section == "extra_maps" else [getattr(entry, section)]
     for settings in sections:
         for _, name in weight_settings(section, settings.model_dump()):
@@ -60,6 +60,8 @@ def named_files(entry: params.Entry, section: str) -> Iterator[tuple[str, Path]]
             yield name, known.file if known else paths.here_or_included(name).expanduser()
         if isinstance(settings, params.Backend) and settings.own_file:
             yield settings.backend, settings.own_file
+    if section == "train":
+        yield from ((loss.file, loss.path) for loss in entry.train.own_terms().values())
     if section == "source" and (palette := params.palette_file(entry.source)):
         yield "palette", palette
 

@@ -18,8 +18,9 @@ from pipeline.clips import sources
 from pipeline.engine import needed_weights, stage_outputs
 from pipeline.engine.job_kinds import Inputs
 from pipeline.engine.stages import Stage
+from pipeline.errors import InputError
 from pipeline.extraction import backends
-from pipeline.hashing import key_of, keys_with
+from pipeline.hashing import file_sha256, key_of, keys_with
 from pipeline.io.store import Store
 from pipeline.older_releases.keys import version_in_key
 from pipeline.params.file import Params
@@ -87,6 +88,8 @@ class StageKeys:
             self.shared["edited"] = edited
         if own_file:
             self.shared["own_file"] = own_file
+        if isinstance(p := self.sections.get("p"), params.Train) and p.own_terms():
+            self.shared["own_losses"] = {loss.file: _sha256_of_loss(loss.path) for loss in p.own_terms().values()}
         if entry.recompute.get(stage.name):
             self.shared["recompute"] = entry.recompute[stage.name]
 
@@ -180,6 +183,12 @@ class StageKeys:
     @cached_property
     def in_use(self) -> set[str]:
         return stage_outputs.keys_in_use(self.stage.name, self.dataset, self.store)
+
+
+def _sha256_of_loss(file: Path) -> str:
+    if not file.is_file():
+        raise InputError(f"train.losses: there is no file {file}: give its path from the folder of {paths.PARAMS}")
+    return file_sha256(file)
 
 
 def _versions(

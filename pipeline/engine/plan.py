@@ -12,7 +12,8 @@ from pipeline.engine import raw_scan
 from pipeline.engine.checks import parallel_training, sequence_checks
 from pipeline.engine.job_kinds import Inputs, Upstream, job_kind
 from pipeline.engine.keys import StageKeys
-from pipeline.engine.stages import STAGES, Stage
+from pipeline.engine.model_records import ModelRecord
+from pipeline.engine.stages import STAGES, VIDEO_MODEL, Stage
 from pipeline.engine.targets import input_folders
 from pipeline.errors import InputError
 from pipeline.io import manifest
@@ -50,6 +51,8 @@ class Job:
     """With more, torchrun computes it in one process for each device."""
     is_trial: bool = False
     """Such a job has only one attempt."""
+    record: ModelRecord | None = None
+    """Of the stage `train`. It is written beside the weights."""
 
     def is_stored(self) -> bool:
         return self.store.has(self.key, self.stage.files)
@@ -79,10 +82,14 @@ class StagePlan:
     @cached_property
     def jobs(self) -> list[Job]:
         make_job = _job_maker(self.keys)
-        return [
+        jobs = [
             make_job(name, self.chosen[name], inputs, self.kind.arguments(name, inputs))
             for name, inputs in self.inputs.items()
         ]
+        return [replace(job, record=self.model_record()) if job.stage.files == VIDEO_MODEL else job for job in jobs]
+
+    def model_record(self) -> ModelRecord:
+        return ModelRecord.of_training(self.keys, self.inputs[manifest.WHOLE], self.kind.upstream.folders["dataset"])
 
 
 def plan(stage: Stage, dataset: str, all_params: Params, store: Store) -> StagePlan:

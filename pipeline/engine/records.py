@@ -88,6 +88,7 @@ def _input_hashes(stage: Stage, inputs: dict[str, Inputs]) -> dict[str, str]:
 
 def _file_hashes(keys: StageKeys) -> dict[str, str]:
     hashes = {keys.weights()[setting]: sha256 for setting, sha256 in keys.shared["weights"].items()}
+    hashes |= keys.shared.get("own_losses", {})
     if "own_file" in keys.shared:
         hashes[keys.backend] = keys.shared["own_file"]
     if "source" in keys.stage.settings() and (palette := params.palette_file(keys.entry.source)):

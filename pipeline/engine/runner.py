@@ -116,7 +116,7 @@ def _plan_and_check(target: Target, store: Store, *, is_checked: bool) -> tuple[
     missing = [job for job in planned.jobs if not job.is_stored()]
     if missing or not planned.jobs:
         check()
-    notice_all(planned.kind.warnings())
+    notice_all([*planned.kind.warnings(), *causes.overruled_defaults(stage, target.dataset, all_params)])
     return planned, missing
 
 

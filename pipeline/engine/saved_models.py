@@ -7,6 +7,7 @@ import csv
 import json
 import shutil
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 
 from pipeline import paths
@@ -17,6 +18,7 @@ from pipeline.io import outputs
 from pipeline.io.manifest import WHOLE
 from pipeline.io.store import Store
 from pipeline.params.file import load
+from pipeline.trained import provenance
 from pipeline.training.phase_cache import PhaseCache
 from pipeline.training.saved_steps import SavedStep, checkpoints_in, find_saved_steps, mark_unfinished
 
@@ -90,6 +92,10 @@ class SavedModels:
             kind = folders["maps"].for_clip(clips["clip"].iloc[0]).kind
             step = setup.write_generator_of_state(paths.training_state(saved.folder), p, kind, folder)
         mark_unfinished(folder, p, step)
+        if not (folder / provenance.FILE).is_file():  # what has computed the steps is only written at the end
+            record = self.planned.model_record()
+            known = {name: value for name, value in record.values.items() if name not in ("machine", "versions")}
+            replace(record, values=known | {"steps": step}).write(folder)
         if p.appearance:
             appearance.fit_mixtures(folder, folders["clips"], folders["maps"], clips, "cpu")
         return step
@@ -131,3 +137,5 @@ def _link_generator(source: Path, folder: Path) -> None:
         if file.name != "generator.json":
             outputs.link_or_copy(file, folder / file.name)
     shutil.copyfile(source / "generator.json", folder / "generator.json")
+    if (source / provenance.OWN_FILES).is_dir():
+        shutil.copytree(source / provenance.OWN_FILES, folder / provenance.OWN_FILES)

@@ -106,6 +106,10 @@ class Params:
         name = params.section_name(cls)
         return _validate(cls, self._values.get(name), f"{self._path}: {name}")
 
+    def as_written(self, section: str, dataset: str) -> tuple[Any, Any]:
+        """Returns the defaults of a section, and what the entry of a data set changes."""
+        return self._values.get(section), self._group("datasets").get(dataset, {}).get(section)
+
     def require(self, name: str) -> None:
         """Raises InputError unless this is a data set with valid settings. An entry of the catalog is none."""
         self.entry(name)

@@ -73,6 +73,7 @@ class TrainImageGenerator(Section):
             "initial_weights": None,
             "initial_channels": "by_position",
             "stop_at": None,
+            "losses": {},
             "earlier_phases": [],
             "steps": self.steps,
             "learning_rate": self.learning_rate,

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 from math import ceil
+from pathlib import Path
 from typing import Annotated, Any, ClassVar, Literal
 
 from pydantic import Field, NonNegativeFloat, PositiveFloat, model_validator
@@ -50,6 +51,20 @@ class Weights(Section):
     """Difference between a generated frame and the previous generated frame, warped by the stored optical flow."""
     mask: NonNegativeFloat
     """Share of new pixels where the previous frame could be warped instead."""
+
+
+class OwnLoss(Section):
+    """A loss term of your own: see docs/guide/experiments.md."""
+
+    file: Annotated[str, Field(pattern=r"\.py$")]
+    """A Python file with a function `build`."""
+    weight: NonNegativeFloat
+    options: dict[str, Any] = Field(default={})
+    """Keyword arguments of `build`."""
+
+    @property
+    def path(self) -> Path:
+        return Path(self.file).expanduser()
 
 
 FACE_WEIGHTS = ("face_gan", "face_feature_matching", "face_real", "face_fake")
@@ -199,6 +214,8 @@ class Train(PhaseSettings):
     gan: Literal["lsgan", "hinge"]
     """The loss function for all discriminators; with `features`, it is always hinge."""
     weights: Weights
+    losses: dict[Annotated[str, Field(pattern=r"^[a-z][a-z0-9_]*$")], OwnLoss] = Field(default={})
+    """Loss terms of your own, by their names."""
     vgg_weights: str | None
     """Path or name of torchvision's VGG19 weights for the perceptual term; null = MobileNetV2."""
     vgg_imagenet_norm: bool
@@ -272,9 +289,15 @@ class Train(PhaseSettings):
         fields = super().key_fields()
         if not self.initial_weights:
             fields.pop("initial_channels", None)
+        if not self.own_terms():
+            fields.pop("losses", None)
         if self.last_step == self.total_steps:
             fields.pop("stop_at", None)
         return fields
+
+    def own_terms(self) -> dict[str, OwnLoss]:
+        """Returns the own losses that have a weight, by their column in losses.csv."""
+        return {f"{name}_loss": loss for name, loss in self.losses.items() if loss.weight}
 
     def for_comparison(self) -> "Train":
         """Turns off the settings that only some methods of the tables support."""

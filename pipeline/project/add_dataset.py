@@ -26,7 +26,11 @@ def copy_entry(name: str, path: Path | None, like: str, weights_from: str | None
     chosen = load(paths.PARAMS).machine
     if gpus and chosen.device == "cuda" and chosen.devices > 1:
         gpus = chosen.devices
-    new_dataset.run(name, path, like, weights_from, palette, gpus)
+    all_params = load(paths.PARAMS)
+    if like not in (*all_params.datasets(), *all_params.catalog()) and Path(like, "generator.json").is_file():
+        new_dataset.add_from_model(name, path, Path(like))
+    else:
+        new_dataset.run(name, path, like, weights_from, palette, gpus)
     machine.use_gpus(replace_single_gpu=gpus > 1)
     print(f"{paths.PARAMS} has {name} now.")
     if like in PAPER_ENTRIES:

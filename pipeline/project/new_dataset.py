@@ -11,7 +11,7 @@ from pipeline import params, paths
 from pipeline.clips import raw_files, repeats
 from pipeline.clips.sources import find_sequences
 from pipeline.engine.replacements import replacement_for
-from pipeline.errors import InputError, short_repr
+from pipeline.errors import InputError, format_names, short_repr
 from pipeline.extraction import backends
 from pipeline.params import yaml_file
 from pipeline.params.file import Params, check_name, load, parse
@@ -20,6 +20,7 @@ from pipeline.params.tasks import has_ability
 from pipeline.progress import notice
 from pipeline.project import copied_entry, edit_params, machine
 from pipeline.runtime import gpu_checks
+from pipeline.trained import provenance
 from pipeline.weights import hub
 
 MAX_LEFT_OUT = 0.05
@@ -100,7 +101,7 @@ def _source_to_copy(name: str, path: Path | None, like: str, palette: str, all_p
         raise InputError(f"--palette {palette}: {like} has no label images with a choice of palettes: leave it out")
     if path and not has_path:
         raise InputError(f"{like} is built in and has no files: leave out {path}")
-    if not path and has_path:
+    if not path and has_path and like not in all_params.datasets():
         raise InputError(
             f"{name} needs the folder of its files (with Prefect: --param path=FOLDER); see docs/guide/own-data.md"
         )
@@ -178,7 +179,7 @@ def pretrained_weights(weights_from: str | None, all_params: Params) -> str | No
     return model.name
 
 
-def add(name: str, settings: dict[str, Any]) -> None:
+def add(name: str, settings: dict[str, Any], *, is_copy: bool = False) -> None:
     """Adds an entry with these sections. All others keep their defaults."""
     yaml, text = YAML(typ="safe", pure=True), StringIO()
     yaml.sort_base_mapping_type_on_output = False  # type: ignore[assignment]  # ruamel's types are too narrow
@@ -186,7 +187,29 @@ def add(name: str, settings: dict[str, Any]) -> None:
     entry = YAML().load(text.getvalue())
     if settings["source"]["kind"] == "faceforensics":
         entry["source"].yaml_add_eol_comment("any videos, cropped to the face", "kind")
-    _insert(name, entry)
+    _insert(name, entry, is_copy=is_copy)
+
+
+def add_from_model(name: str, path: Path | None, model: Path) -> None:
+    """Adds a data set with the settings that have made an exported model, for the footage in `path`."""
+    record = provenance.read(model)
+    if not (settings := record.get("settings")):
+        raise InputError(f"--like {model}: it is no model that says what made it: only those since release 0.9 do")
+    if ("path" in settings["source"]) != bool(path):
+        raise InputError(f"--like {model} needs the path of its footage, unless that is built in")
+    if missing := [file for file in record["own_files"] if not Path(file).is_file()]:
+        raise InputError(
+            f"--like {model} needs {format_names(missing)}: copy them to this project, "
+            f"such as from {model / provenance.OWN_FILES}, and read any code first, because a run executes it"
+        )
+    if path:
+        settings["source"]["path"] = str(paths.as_setting(path))
+    settings["segmentation"].setdefault("weights_from", name)
+    if not settings["train"]["start_from_nothing"]:
+        settings["synthesize"] = {"first_frame": "given"}
+    add(name, settings, is_copy=True)
+    made_with = provenance.summary(record)
+    notice(f"The same weights, bit for bit, need the same machine: {made_with['machine']}; {made_with['versions']}")
 
 
 def add_missing(dataset: str, path: Path | None) -> None:

@@ -20,7 +20,7 @@ from pipeline.io import arrays, manifest, outputs
 from pipeline.io.images.pixels import fitting_size, resized
 from pipeline.io.split_table import read_index
 from pipeline.params.metrics import METRICS
-from pipeline.trained import examples
+from pipeline.trained import examples, provenance
 from pipeline.trained.loading import load
 from pipeline.trained.model import Model
 
@@ -29,10 +29,10 @@ COLUMNS = 4
 """Number of frames in the picture."""
 
 
-def write(dataset: str, folder: Path, licence: str | None, step: int | None = None) -> None:
+def write(dataset: str, folder: Path, licence: str | None, *, has_results: bool = True) -> None:
     """Adds the files to `folder`, which has the model of this data set.
 
-    Without test videos, or for a saved `step` of the training, the card has no picture and no scores.
+    Without `has_results`, the card has no picture and no scores.
     """
     if not paths.stage(dataset, "clips").is_dir():
         return
@@ -42,17 +42,17 @@ def write(dataset: str, folder: Path, licence: str | None, step: int | None = No
     if not kind.has(Landmarks):  # these are among the references
         example.save(folder)
     generated = paths.stage(dataset, "synthesize")
-    has_results = generated.is_dir() and not step
+    has_results = has_results and generated.is_dir()
     (folder / "picture.jpg").unlink(missing_ok=True)
     if has_results:
         with outputs.replacing(folder / "picture.jpg") as file:
             Image.fromarray(_picture(dataset, generated, model)).save(file, quality=90)
     metrics = paths.stage(dataset, "evaluate") / "metrics.json"
-    scores = json.loads(metrics.read_text()) if metrics.is_file() and not step else {"vid2vid": {}}
+    scores = json.loads(metrics.read_text()) if has_results and metrics.is_file() else {"vid2vid": {}}
     seen = manifest.clips(paths.stage(dataset, "clips"), "train")
     width, height = model.full_size or example.size
     values = {
-        "name": f"{dataset}@{step}" if step else dataset,
+        "name": dataset,
         "licence": licence,
         "licence_id": licence_id(licence) if licence else licence,
         "picture": "picture.jpg" if has_results else None,
@@ -64,6 +64,7 @@ def write(dataset: str, folder: Path, licence: str | None, step: int | None = No
         "classes": list(kind.palette.names().values()) if kind.palette else [],
         "metrics": [metric for metric in METRICS if scores["vid2vid"].get(metric.key) is not None],
         "scores": scores,
+        "record": provenance.summary(provenance.read(folder)),
         "photographs": model.photographs(),
         "shows_person": kind.shows_person,
     }

@@ -21,6 +21,7 @@ from pipeline.io.split_table import read_index
 from pipeline.params.metrics import METHOD_LABELS, METRICS, REAL
 from pipeline.report import page
 from pipeline.report.players import PlayerVideo, real_video_caption, write_videos
+from pipeline.trained import provenance
 from pipeline.training.curves import loss_curves
 
 STILLS = 5
@@ -66,7 +67,7 @@ def run(
         "takes_video": not kind.palette,
         "classes": _classes_by_frequency(dataset, kind.palette) if kind.palette else [],
         **score_values(evaluate, real_video_caption(arrays.reading(clips / clip / "frames.zip"))),
-        **training_values(train, training, synthesize / clip, out / "media"),
+        **training_values(train, training, out / "media"),
     }
     page.write(out, template, values)
 
@@ -78,15 +79,16 @@ def score_values(evaluate: Path, real: str) -> dict[str, Any]:
     return {"metrics": METRICS, "methods": methods, "scores": scores}
 
 
-def training_values(train: Path, p: params.Train, made: Path, media: Path) -> dict[str, Any]:
-    """Returns the values for training.html.j2. `made` is the folder of any generated clip."""
+def training_values(train: Path, p: params.Train, media: Path) -> dict[str, Any]:
+    """Returns the values for training.html.j2."""
+    record = provenance.read(paths.networks(train))
     remarks = train / "remarks.txt"
     return {
         "remarks": remarks.read_text().splitlines() if remarks.is_file() else [],
         "curves": loss_curves(pd.read_csv(paths.losses(train))),
         "previews": _copy_previews(train, media),
-        "settings": pd.json_normalize(p.key_fields()).to_dict("records")[0],
-        "libraries": arrays.reading(made / "frames.zip").attributes["libraries"],
+        "settings": provenance.flat_settings(record.get("settings") or {"train": p.model_dump(mode="json")}),
+        "record": provenance.summary(record),
     }
 
 

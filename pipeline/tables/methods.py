@@ -84,6 +84,7 @@ def _change_for_prediction(
             "weights": params.Weights(**{**dict.fromkeys(params.Weights.model_fields, 0.0), **weights}),
             "start_from_nothing": 0.0,
             "face_discriminator": None,
+            "losses": {},
         }
         one_window = _no_video_discriminator(train).with_phases(
             lambda phase: {"sequence_frames": phase.window_frames, "double_every": None, "discriminators": False}

@@ -15,6 +15,7 @@ from safetensors.torch import load_file, save_file
 from torch import Tensor, nn
 
 from models.baselines import Baseline
+from models.blocks import Architecture
 from models.feature_encoder import FEATURES
 from models.image_generator import FrameByFrame
 from models.nvidia_checkpoint import RUNNING_STATISTICS
@@ -85,6 +86,7 @@ def _load(folder: Path, name: str, device: str) -> tuple[Any, MapKind]:
         raise InputError(f"{folder}: no trained {readable_name} there ({description.name} is missing); {how}")
     with as_input_error(f"{folder}: the trained {readable_name} is damaged, train it again"):
         values = json.loads(description.read_text())
+        _require_known(values, folder)
         own_class = applications.load_hook(applications.OF_NETWORK.get(values["class"]), "network")
         network = (own_class or CLASSES[values["class"]])(**values["generator"])
         if not values.get("untrained"):
@@ -96,6 +98,16 @@ def _load(folder: Path, name: str, device: str) -> tuple[Any, MapKind]:
     # Without eval(): batch norms use the statistics of each frame, as in NVIDIA's published models.
     network.to(device, memory_format=torch.channels_last)  # type: ignore[call-overload]
     return network.requires_grad_(False), kind
+
+
+def _require_known(description: dict[str, Any], folder: Path) -> None:
+    name, architecture = description["class"], description["generator"].get("architecture", "paper")
+    is_known_class = name in CLASSES or name in applications.OF_NETWORK
+    if not (is_known_class and architecture in get_args(Architecture)):
+        raise InputError(
+            f"{folder}: this vid2vid has no generator {architecture if is_known_class else name}: "
+            "install the release or the edited code that trained it, which made_by.json names"
+        )
 
 
 def with_more_channels(weight: Tensor, num_frames: int, added: int) -> Tensor:

@@ -4,7 +4,7 @@ import json
 import logging
 import math
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from time import monotonic, perf_counter, process_time
@@ -19,10 +19,11 @@ from PIL import Image, ImageDraw
 from torch import Tensor
 
 from models.video_generator import Generated
-from pipeline import params, paths, progress
+from pipeline import log, params, paths, progress
 from pipeline.conditions.maps import MapKind
 from pipeline.conditions.tensors import maps_to_picture, tensor_to_frames
 from pipeline.io import outputs
+from pipeline.trained.provenance import flat_settings
 from pipeline.training import curves, diagnostics
 from pipeline.training.batch import Batch
 from pipeline.training.schedule import Schedule, TrainingStep
@@ -126,16 +127,37 @@ class Monitor:
 
 @contextmanager
 def monitoring(
-    folder: Path, name: str, schedule: Schedule, p: params.Train, done: int, *, with_bar: bool = True
+    folder: Path,
+    name: str,
+    schedule: Schedule,
+    p: params.Train,
+    done: int,
+    *,
+    with_bar: bool = True,
+    earlier_rows: Sequence[dict[str, float]] = (),
 ) -> Iterator[Monitor]:
-    """Monitors a training, of which an earlier run finished `done` steps. Writes curves to `folder`."""
-    from torch.utils.tensorboard import SummaryWriter  # slow to import
+    """Monitors a training, of which an earlier run finished `done` steps. Writes curves to `folder`.
 
+    `earlier_rows`: the losses of these steps. The curves lack them if another training has computed the steps.
+    """
+    from torch.utils.tensorboard import SummaryWriter  # slow to import
+    from torch.utils.tensorboard.summary import hparams
+
+    is_new = not paths.curves(folder).exists()
     # An interrupted run may have written curves of steps that it did not save. `purge_step` hides them.
     with (
         progress.Bar(name, schedule.steps if with_bar else 0, done) as bar,
-        SummaryWriter(str(paths.curves(folder)), purge_step=done + 1) as writer,
+        SummaryWriter(str(paths.curves(folder)), purge_step=None if is_new else done + 1) as writer,
     ):
+        if with_bar:
+            log.note(f"{name}: TensorBoard's curves are in {paths.RUNS / folder.name}")
+        if is_new:  # `add_hparams` would begin another run
+            settings = {key: json.dumps(value) for key, value in flat_settings(p.model_dump(mode="json")).items()}
+            for summary in hparams(settings, {f"training/{diagnostics.TEST_LOSS}": 0.0}):  # type: ignore[no-untyped-call]
+                writer.file_writer.add_summary(summary)
+            for row in earlier_rows:
+                for term in row.keys() - {"step"}:
+                    writer.add_scalar(f"training/{term}", row[term], row["step"])
         if done:
             bar.say(f"{name}: continues after step {done} of {schedule.steps}")
         status = paths.training_status(folder) if with_bar else None

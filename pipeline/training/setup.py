@@ -20,6 +20,7 @@ from pipeline.errors import InputError
 from pipeline.io.torch_files import load_weights, read_state
 from pipeline.progress import notice
 from pipeline.trained.generator import Network, load_generator_weights, save_generator
+from pipeline.training import own_losses
 from pipeline.training.devices import Devices
 from pipeline.training.discriminator_scores import FACE, IMAGE, VIDEO
 from pipeline.training.muon import Muon
@@ -140,6 +141,7 @@ def _build_trainer(
         scaler=GradScaler(devices.device.type, enabled=p.precision == "float16"),
         average=AveragedModel(generator, multi_avg_fn=moving_average) if p.ema_decay else None,
         kind=maps,
+        own_terms=own_losses.build_terms(p, devices.device),
     )
 
 

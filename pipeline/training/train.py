@@ -112,7 +112,9 @@ def run(
         state.step = p.last_step
     if checkpoint:
         state.take_checkpoint(checkpoint, trainer.result())
-    main_monitor = monitoring(watch, stage, windows.schedule, p, state.step, with_bar=not trial)
+    main_monitor = monitoring(
+        watch, stage, windows.schedule, p, state.step, with_bar=not trial, earlier_rows=state.losses
+    )
     # A signal waits until the state is saved. A trial has nothing to save.
     signal_delay: AbstractContextManager[list[int]] = nullcontext([]) if trial else delayed_signals()
     with (

@@ -1,8 +1,9 @@
 """The networks and optimizers of a training, and the training step."""
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -22,6 +23,7 @@ from pipeline.training import diagnostics
 from pipeline.training.batch import StepInput, flatten_time
 from pipeline.training.devices import Devices
 from pipeline.training.losses import Losses, Terms, discriminator_learning_rate, generate, loss_components
+from pipeline.training.own_losses import OwnTerm
 from pipeline.training.schedule import TrainingStep
 
 AUTOCAST = {"float32": None, "bfloat16": torch.bfloat16, "float16": torch.float16}
@@ -45,6 +47,7 @@ class Trainer:
     """Moving average of the generator's weights; None if `train.ema_decay` is 0."""
     kind: MapKind
     """Describes the generator's input."""
+    own_terms: Sequence[OwnTerm] = ()
 
     def result(self) -> Network:
         """Returns the generator to save and validate: the moving average, if there is one."""
@@ -74,7 +77,8 @@ class Trainer:
         The function waits for the GPU, so it is best called when the next step has begun.
         It raises an error if the training diverged.
         """
-        step, weights = step_input.step, p.weights.model_dump()
+        step = step_input.step
+        weights = p.weights.model_dump() | {name: loss.weight for name, loss in p.own_terms().items()}
         for name, optimizer in self.optimizers.items():
             if _should_reset(name, step, p):
                 # Adam would divide large new gradients by the size of the old ones, and take too large steps
@@ -89,7 +93,9 @@ class Trainer:
         # Compute one component of the loss after the other, with its gradients.
         terms: dict[str, Terms] = {"generator": {}, "discriminator": {}}  # by optimizer
         norms: Terms = {}
-        for component in loss_components(self.discriminators, self.perceptual, step_input, detached, p):
+        components = loss_components(self.discriminators, self.perceptual, step_input, detached, p)
+        components += [partial(term, step_input.batch, detached) for term in self.own_terms]
+        for component in components:
             with _autocast(p, devices):
                 losses = component()
             new_norms = self._collect_gradients(losses, detached, weights, by_source=diagnostics.is_due(step))

@@ -33,7 +33,7 @@ FILES = (
     *("generation_config.json", "processor_config.json", "video_preprocessor_config.json", "chat_template.j*"),
     *("tokenizer*.json", "tokenizer.model", "vocab.*", "merges.txt", "added_tokens.json", "special_tokens_map.json"),
     *("generator.json", "generator.safetensors", "image_generator.json", "image_generator.safetensors", "example.npz"),
-    *("finding.json", "usual.npz", "references.npz", "segmentation_model/network.safetensors"),
+    *("made_by.json", "finding.json", "usual.npz", "references.npz", "segmentation_model/network.safetensors"),
     *("first_frames/image_generator.json", "first_frames/image_generator.safetensors"),
 )
 """What is downloaded: first the files of transformers, then those of vid2vid.

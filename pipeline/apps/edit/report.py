@@ -49,7 +49,7 @@ def run(
     segments = [clips / name for name in read_index(dataset, "test")["clip"]]
     values = score_values(others["evaluate"], "truth")
     values |= write_media(segments, synthesize, root, values["scores"], out, p.crf, dataset_name)
-    values |= training_values(others["train"], others["training"], synthesize / segments[0].name, out / "media")
+    values |= training_values(others["train"], others["training"], out / "media")
     page.write(out, "apps/edit/report.html.j2", values | {"name": dataset_name, "key": others["made_by"]["key"]})
 
 

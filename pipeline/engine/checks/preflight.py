@@ -170,6 +170,10 @@ def missing_for_section(dataset: str, entry: params.Entry, name: str) -> Iterato
                 return  # its weights are then of no use
         elif backends.has_options(section):
             backends.check_options(section)
+    if isinstance(section, params.Train) and section.own_terms():
+        from pipeline.training import own_losses  # it imports torch
+
+        own_losses.check_options(section)
     if isinstance(section, params.Evaluate):
         for lacking in weights.to_fetch([metric.weights for metric in section.asked_metrics()]):
             yield f"{lacking}: vid2vid weights fetch --for {dataset}"

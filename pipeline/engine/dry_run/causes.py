@@ -3,17 +3,21 @@
 import json
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
+from functools import reduce
+from operator import getitem
 from typing import Any
 
 from pydantic import ValidationError
 
 from pipeline import params, paths, source_code
+from pipeline.engine import stage_outputs
 from pipeline.engine.job_kinds import Inputs
 from pipeline.engine.keys import StageKeys, stage_sections
 from pipeline.engine.records import RunRecord
 from pipeline.engine.stages import STAGES, Stage
 from pipeline.errors import format_names
 from pipeline.io.manifest import Row
+from pipeline.params.file import Params
 
 LOST = "a file of its output is lost or changed"
 NOT_PULLED = "its output is missing, but `dvc pull` may have it"
@@ -93,6 +97,17 @@ def changed_settings(stage: Stage, entry: params.Entry, last: RunRecord) -> list
     if entry.recompute.get(stage.name, 0) != last.recompute:
         changes["recompute"] = "--recompute has asked for it" if stage.name in entry.recompute else "recompute is unset"
     return list(changes.values())
+
+
+def overruled_defaults(stage: Stage, dataset: str, all_params: Params) -> Iterator[str]:
+    """Yields a warning for each default that differs from dvc.lock, but that the entry sets itself."""
+    locked = stage_outputs.lock_entry(stage, dataset).get("params", {}).get(str(paths.PARAMS), {})
+    for section in filter(locked.__contains__, stage.settings()):
+        defaults, own = all_params.as_written(section, dataset)
+        for name, _, new in _changed_values(section, locked[section], defaults):
+            with suppress(KeyError, TypeError):
+                if reduce(getitem, name.split(".")[1:], own) != new:
+                    yield f"warning: the default {name} has changed, but datasets.{dataset}.{name} overrules it"
 
 
 def _differences(before: dict[str, Any], now: dict[str, Any]) -> dict[str, str]:

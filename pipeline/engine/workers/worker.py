@@ -96,6 +96,8 @@ def call(job: Job, out: Path) -> None:
         _require_code_of_key(job)  # before a long training
         with log.in_stage(job.stage.name):
             function(**job.arguments, **work, out=out)
+    if job.record and paths.networks(out).is_dir():  # of several processes, only the first one writes a result
+        job.record.write(paths.networks(out))
     _require_code_of_key(job)  # with the modules that it has imported meanwhile
 
 

@@ -1,4 +1,4 @@
-"""Loads a back-end that is a file of the user's project."""
+"""Loads a back-end or a loss that is a file of the user's project."""
 
 import ast
 import hashlib

@@ -13,9 +13,10 @@ from pipeline import paths
 from pipeline.conditions.edges import EdgeCondition
 from pipeline.conditions.maps import MapKind
 from pipeline.errors import InputError
+from pipeline.project import export_model
 from pipeline.trained import examples
 from pipeline.trained.onnx import export
-from pipeline.web import export_model, local_page
+from pipeline.web import local_page
 from pipeline.web.play import page, play
 from pipeline.web.play.model import TrainedModel
 from tests.conftest import REPOSITORY

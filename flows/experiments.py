@@ -1,0 +1,110 @@
+"""Opens the results of an evaluated data set: in the workspace, or at a git revision or DVC experiment."""
+
+import json
+import logging
+from dataclasses import dataclass
+from functools import cached_property
+from pathlib import Path
+from typing import Any
+
+from dvc.api import DVCFileSystem
+
+from flows.get_dataset import as_input_errors
+from pipeline import params, paths
+from pipeline.engine import model_status
+from pipeline.engine.model_records import portable_settings
+from pipeline.errors import InputError
+from pipeline.io import arrays, outputs
+from pipeline.params.file import load, parse
+from pipeline.report import comparison
+from pipeline.trained import provenance
+
+UNCOMPARED = ("quality_page", "report", "tables")
+
+
+@dataclass
+class Experiment:
+    label: str
+    dataset: str
+    revision: str
+    """Empty for the workspace."""
+    copies: Path
+    """The folder to which the files of a revision are fetched."""
+
+    @cached_property
+    def _project(self) -> Any:
+        with as_input_errors(f"{self.label} is no data set, revision or experiment: `dvc exp list` shows these"):
+            return DVCFileSystem(".", rev=self.revision)
+
+    @cached_property
+    def _entry(self) -> params.Entry:
+        if not self.revision:
+            return load(paths.PARAMS).entry(self.dataset)
+        project = self._project
+        with as_input_errors(f"{self.label} has no {paths.PARAMS}"):
+            text = project.read_text(str(paths.PARAMS), encoding="utf-8-sig")
+        return parse(text, Path(f"{self.revision}:{paths.PARAMS}")).entry(self.dataset)
+
+    def file(self, stage: str, name: str) -> Path:
+        """Returns a file of a stage's output. It is missing if the output does not have it."""
+        path = paths.stage(self.dataset, stage) / name
+        if not self.revision:
+            return path
+        project, copy = self._project, self.copies / path
+        advice = "ask for `dvc push` or `dvc exp push`"
+        with as_input_errors(f"{self.label}: {path} is not in DVC's cache or remote: {advice}"):
+            if not copy.exists() and project.exists(path.as_posix()):
+                copy.parent.mkdir(parents=True, exist_ok=True)
+                project.get_file(path.as_posix(), str(copy))
+        return copy
+
+    @cached_property
+    def scores(self) -> dict[str, Any]:
+        if self._entry.task == "edit":
+            raise InputError(f"{self.label} is an edit: compare its result with `vid2vid score`")
+        file = self.file("evaluate", "metrics.json")
+        if not file.is_file() or not (self.revision or model_status.has_own_results(self.dataset)):
+            raise InputError(f"{self.label} has no scores of its model: `vid2vid run {self.dataset}` computes them")
+        return dict(json.loads(file.read_bytes()))
+
+    @cached_property
+    def settings(self) -> dict[str, Any]:
+        """Those that made the model go first, because params.yaml may have been changed since."""
+        record = provenance.read(self.file("train", f"networks/{provenance.FILE}").parent)
+        sections = portable_settings(self._entry, self.dataset) | record.get("settings", {})
+        compared = {name: values for name, values in sections.items() if name not in UNCOMPARED}
+        hashes = record.get("own_files", {}) | record.get("edited_code", {})
+        return provenance.flat_settings(compared) | {name: sha256[:8] for name, sha256 in hashes.items()}
+
+
+@outputs.clean_up_on_signals()
+def compare(names: list[str], out: Path | None) -> None:
+    """`vid2vid compare`: writes the page, and prints the table. Each of `names` is NAME, REVISION or REVISION:NAME."""
+    logging.getLogger("dvc").setLevel(logging.CRITICAL)
+    datasets = load(paths.PARAMS).datasets()
+    if len(names) < 2 or len(set(names)) < len(names):
+        raise InputError("name two or more different data sets, revisions or experiments to compare")
+    named = [name.rpartition(":")[2] for name in names if ":" in name or name in datasets] or datasets
+    with arrays.temporary_folder() as copies:
+        experiments = []
+        for number, label in enumerate(names):
+            revision, dataset = _split(label, datasets, set(named))
+            experiments.append(Experiment(label, dataset, revision, copies / str(number)))
+        out = out or paths.REPORTS / f"{experiments[0].dataset}.compare"
+        if out.exists() and any(out.iterdir()) and not (out / comparison.TABLE).is_file():
+            raise InputError(f"{out} exists, and is no comparison: choose a new folder with --out")
+        with outputs.replacing(out) as new:
+            lines = comparison.write(experiments, new)
+    print(*lines, f"\nOpen this page in a browser: {(out / 'index.html').absolute().as_uri()}", sep="\n")
+
+
+def _split(label: str, datasets: list[str], named: set[str]) -> tuple[str, str]:
+    """Returns the revision and the data set. A revision alone takes the only data set that is `named`."""
+    revision, colon, dataset = label.rpartition(":")
+    if colon or label in datasets:
+        return revision, dataset
+    if len(named) != 1:
+        raise InputError(
+            f"{label} is no data set: for a revision or an experiment, add the data set, as in {label}:NAME"
+        )
+    return label, next(iter(named))

@@ -1,0 +1,83 @@
+"""Gathers the record of what made a model: see trained/provenance.py."""
+
+import shutil
+from collections.abc import Iterable
+from dataclasses import dataclass
+from importlib.metadata import version
+from pathlib import Path
+from typing import Any
+
+from pipeline import fingerprint, params, source_code
+from pipeline.engine import file_hashes
+from pipeline.engine.job_kinds import Inputs
+from pipeline.engine.keys import StageKeys
+from pipeline.engine.stages import STAGES
+from pipeline.graphs import reachable
+from pipeline.hashing import file_sha256
+from pipeline.trained import provenance
+
+
+@dataclass(frozen=True)
+class ModelRecord:
+    """What is known of a training before it begins. It counts in no key."""
+
+    values: dict[str, Any]
+    own_files: dict[str, bytes]
+    dataset: Path
+    """The output of that stage."""
+
+    @classmethod
+    def of_training(cls, keys: StageKeys, inputs: Inputs, dataset: Path) -> "ModelRecord":
+        entry, p = keys.entry, keys.entry.train
+        stages = reachable(["train"], lambda name: STAGES[name].reads())
+        sections = {name for stage in stages for name in STAGES[stage].settings()}
+        named = {name: file for section in sections for name, file in file_hashes.named_files(entry, section)}
+        copied = [loss.path for loss in p.own_terms().values()]
+        copied += filter(None, [params.palette_file(entry.source), params.other_paths(entry.source).get("sequences")])
+        own_code = [file for file in named.values() if file.suffix == ".py"]
+        weights = keys.shared["weights"].get("train.initial_weights")
+        values = {
+            "steps": p.last_step,
+            "dataset": {"key": inputs["dataset"].get("train", "")},
+            "initial_weights": {_portable(p.initial_weights): weights} if weights else {},
+            "machine": {"device": keys.all_params.machine.device, "threads": keys.threads},
+            "versions": {"vid2vid": version("vid2vid-pipeline"), **keys.libraries},
+            "own_files": {
+                _portable(str(file)): file_sha256(file) for file in sorted({*own_code, *copied}) if file.is_file()
+            },
+            "edited_code": fingerprint.edited_modules(source_code.all_modules()),
+            "settings": portable_settings(entry, keys.dataset, sections),
+        }
+        return cls(values, {_portable(str(file)): file.read_bytes() for file in copied if file.is_file()}, dataset)
+
+    def write(self, networks: Path) -> None:
+        """Writes the record beside the weights."""
+        from pipeline.io.split_table import read_index  # pandas takes a second
+
+        clips = read_index(self.dataset, "train")
+        counts = {"clips": len(clips), "frames": int(clips["num_frames"].sum())}
+        provenance.write(networks, self.values | {"dataset": self.values["dataset"] | counts})
+        shutil.rmtree(networks / provenance.OWN_FILES, ignore_errors=True)
+        for name, content in self.own_files.items():
+            copy = networks / provenance.OWN_FILES / name
+            copy.parent.mkdir(parents=True, exist_ok=True)
+            copy.write_bytes(content)
+
+
+def portable_settings(
+    entry: params.Entry, dataset: str, sections: Iterable[str] = params.SECTION_NAMES
+) -> dict[str, Any]:
+    """Returns all settings of these sections, without the paths of this machine and the name of the data set."""
+    settings = _portable(entry.model_dump(mode="json", include=set(sections)))
+    if entry.segmentation.weights_from == dataset:
+        del settings["segmentation"]["weights_from"]
+    return dict(settings)
+
+
+def _portable(value: Any) -> Any:
+    """Shortens each path outside of the project to its last name."""
+    if isinstance(value, dict):
+        return {name: _portable(inner) for name, inner in value.items()}
+    if isinstance(value, str) and value.startswith(("/", "~", "../")):
+        return Path(value).name
+    return value

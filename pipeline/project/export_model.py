@@ -1,0 +1,75 @@
+"""`vid2vid export`: copies a trained model to share it, or converts it to ONNX with a page that runs it."""
+
+import shutil
+import subprocess
+from contextlib import suppress
+from pathlib import Path
+
+from pipeline import applications
+from pipeline.engine import model_status
+from pipeline.errors import InputError
+from pipeline.io import outputs
+from pipeline.progress import notice
+from pipeline.report import model_card
+from pipeline.synthesis import pretrained
+from pipeline.trained import provenance
+from pipeline.trained.folder import ModelFolder
+from pipeline.web.play import page
+from pipeline.web.play.model import TrainedModel, parse_size
+
+
+@outputs.clean_up_on_signals()
+def export(model: str, folder: Path, onnx: bool, size: str | None, licence: str | None = None) -> None:
+    """Copies a trained model to a new folder, with a model card. With `onnx`, converts it and adds a web page."""
+    if onnx:
+        return _export_onnx(model, folder, size, licence)
+    if size:
+        raise InputError("--size needs --onnx")
+    source = ModelFolder.find(model)
+    pretrained.export(source, folder)
+    _copy_record(source, folder)
+    if source.entry:
+        _write_card(source, folder, licence)
+
+
+def _write_card(source: ModelFolder, folder: Path, licence: str | None) -> None:
+    """Says if the model is out of date, and leaves out the scores of another one."""
+    dataset, command = source.name, f"`vid2vid run {source.name}`"
+    if not source.step and (causes := model_status.why_outdated(dataset)):
+        notice(f"warning: this is not the model of the present settings, because {causes}: {command} trains that")
+    if write_card := applications.load_hook(source.application(source.task()), "card"):
+        return write_card(dataset, folder, licence)
+    has_results = not source.step and model_status.has_own_results(dataset)
+    if not has_results:
+        advice = f"set train.stop_at to {source.step}, run" if source.step else "run"
+        notice(f"the card has no scores, because this model is not evaluated: {advice} {command}, and export {dataset}")
+    model_card.write(dataset, folder, licence, has_results=has_results)
+
+
+def _copy_record(source: ModelFolder, folder: Path) -> None:
+    """Copies what made the model, and adds the commit of its project."""
+    record = provenance.read(source.networks)
+    provenance.write(folder, record | ({"commit": _commit()} if source.entry else {}))
+    own_files, copy = source.networks / provenance.OWN_FILES, folder / provenance.OWN_FILES
+    shutil.rmtree(copy, ignore_errors=True)
+    if own_files.is_dir():
+        shutil.copytree(own_files, copy, copy_function=shutil.copyfile)
+
+
+def _commit() -> str:
+    command = ["git", "describe", "--always", "--exclude=*", "--abbrev=40", "--dirty= with uncommitted changes"]
+    with suppress(OSError, subprocess.CalledProcessError):
+        return subprocess.check_output(command, text=True, stderr=subprocess.DEVNULL).strip()
+    return provenance.UNKNOWN
+
+
+def _export_onnx(model: str, folder: Path, size: str | None, licence: str | None) -> None:
+    if licence:
+        raise InputError("--licence is for the model card, which --onnx does not write")
+    outputs.require_new_folder("FOLDER", folder)
+    trained = TrainedModel(model, parse_size(size), "onnx")
+    print("converting the model to ONNX takes about a minute", flush=True)
+    with outputs.replacing(folder) as unfinished:
+        trained.write(unfinished)
+        page.write(unfinished)
+    print(f"{folder} is ready. Try it: python -m http.server --directory {folder}, then open http://localhost:8000")

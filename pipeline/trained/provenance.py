@@ -1,0 +1,63 @@
+"""The record of what made a model: made_by.json beside its weights. engine/model_records.py writes it."""
+
+import json
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from pipeline.errors import as_input_error
+
+FILE = "made_by.json"
+OWN_FILES = "own_files"
+"""A folder beside it, with copies of the project's losses and tables that the settings name. Nothing runs them."""
+UNKNOWN = "unknown"
+
+
+def read(networks: Path) -> dict[str, Any]:
+    """Returns an empty record for a model of a release before 0.9."""
+    file = networks / FILE
+    with as_input_error(f"{file} is damaged"):
+        return dict(json.loads(file.read_bytes())) if file.is_file() else {}
+
+
+def write(networks: Path, record: Mapping[str, Any]) -> None:
+    (networks / FILE).unlink(missing_ok=True)  # it may be a link into the store
+    (networks / FILE).write_text(json.dumps(record, indent=1, ensure_ascii=False) + "\n", encoding="utf-8")
+
+
+def summary(record: Mapping[str, Any]) -> dict[str, str]:
+    """Returns all but the settings as text, for the report and the model card."""
+
+    def listed(name: str) -> str:
+        if name not in record:
+            return UNKNOWN
+        return ", ".join(f"{key} {value}" for key, value in record[name].items()) or "none"
+
+    def with_hashes(name: str) -> str:
+        files = (f"{file} ({sha256[:12]})" for file, sha256 in record.get(name, {}).items())
+        return ", ".join(files) or ("none" if name in record else UNKNOWN)
+
+    data = record.get("dataset")
+    return {
+        "steps": str(record.get("steps", UNKNOWN)),
+        "data set": f"{data['clips']} clips, {data['frames']} frames, key {data['key'][:12]}" if data else UNKNOWN,
+        "initial weights": with_hashes("initial_weights"),
+        "machine": listed("machine"),
+        "versions": listed("versions"),
+        "own files": with_hashes("own_files"),
+        "edited code": with_hashes("edited_code"),
+        **({"commit of the project": record["commit"]} if "commit" in record else {}),
+    }
+
+
+def flat_settings(settings: Mapping[Any, Any], prefix: str = "") -> dict[str, Any]:
+    """Returns each setting by its whole name, such as train.earlier_phases.0.steps."""
+    flat: dict[str, Any] = {}
+    for name, value in settings.items():
+        is_list_of_sections = isinstance(value, list) and value and isinstance(value[0], dict)
+        inner = dict(enumerate(value)) if is_list_of_sections else value
+        if isinstance(inner, dict):
+            flat |= flat_settings(inner, f"{prefix}{name}.")
+        else:
+            flat[f"{prefix}{name}"] = value
+    return flat

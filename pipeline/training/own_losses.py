@@ -1,0 +1,75 @@
+"""Loss terms that are files of the user's project: see docs/guide/experiments.md."""
+
+import inspect
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import torch
+from torch import Tensor
+
+from models.video_generator import Generated
+from pipeline import params
+from pipeline.errors import InputError, is_out_of_memory
+from pipeline.extraction.backends import _own_files
+from pipeline.params.training import OwnLoss
+from pipeline.training.batch import Batch
+from pipeline.training.losses import Losses
+
+
+@dataclass(frozen=True)
+class OwnTerm:
+    name: str
+    """Its column in losses.csv."""
+    file: Path
+    function: Callable[..., Any]
+
+    def __call__(self, batch: Batch, fake: Generated) -> Losses:
+        maps = batch.maps[:, -batch.real.shape[1] :]
+        with _naming_the_line(self.file):
+            value = self.function(fake.image, batch.real, maps, batch.optical_flow)
+        if not isinstance(value, Tensor) or value.ndim:
+            raise InputError(f"{self.file}: the loss must return a tensor with a single number, such as `x.mean()`")
+        # A term that is constant in this step, such as one of motion in a single frame, has no gradient of its own.
+        return Losses({self.name: value.float() if value.requires_grad else value + 0 * fake.image.mean()})
+
+
+def check_options(p: params.Train) -> None:
+    """Raises InputError if a file cannot be imported, or if its `build` does not take the options."""
+    for loss in p.own_terms().values():
+        _bind_build(loss, "cpu")
+
+
+def build_terms(p: params.Train, device: torch.device) -> list[OwnTerm]:
+    """Calls `build` of each file. The random numbers of the training do not depend on them."""
+    terms = []
+    for name, loss in p.own_terms().items():
+        with torch.random.fork_rng(devices=[]):
+            build = _bind_build(loss, str(device))
+            with _naming_the_line(loss.path):
+                terms.append(OwnTerm(name, loss.path, build()))
+    return terms
+
+
+def _bind_build(loss: OwnLoss, device: str) -> Callable[[], Callable[..., Any]]:
+    build = _own_files.import_file(loss.path).build
+    signature = inspect.signature(build)
+    options = loss.options | ({"device": device} if "device" in signature.parameters else {})
+    try:
+        signature.bind(**options)
+    except TypeError as error:
+        raise InputError(f"{loss.path}: build{signature} does not fit its options in train.losses: {error}") from None
+    return partial(build, **options)
+
+
+@contextmanager
+def _naming_the_line(file: Path) -> Iterator[None]:
+    try:
+        yield
+    except Exception as error:
+        if is_out_of_memory(error):
+            raise
+        raise InputError(_own_files.describe_error(error, file)) from None
