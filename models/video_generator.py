@@ -238,7 +238,9 @@ class VideoGenerator(nn.Module):
                 )
             images.insert(0, frame.image)
         latest = (torch.cat([frames[:, 1:], image[:, None]], dim=1) for frames, image in zip(past, images, strict=True))
-        return _enlarge(frame, 2**self.halvings) if self.halvings else frame, State(tuple(latest))
+        if self.halvings:
+            frame = _enlarge(frame, 2**self.halvings)
+        return frame, State(tuple(latest))
 
     def _check_foreground(self, foreground: Tensor | None) -> None:
         if self.foreground != (foreground is not None):

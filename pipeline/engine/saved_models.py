@@ -18,11 +18,14 @@ from pipeline.io import outputs
 from pipeline.io.manifest import WHOLE
 from pipeline.io.store import Store
 from pipeline.params.file import load
+from pipeline.progress import notice
 from pipeline.trained import provenance
 from pipeline.training.phase_cache import PhaseCache
 from pipeline.training.saved_steps import SavedStep, checkpoints_in, find_saved_steps, mark_unfinished
 
 LATEST = "latest"
+WITHOUT_EARLY_MODELS = ("edit", "portrait")
+"""The states of these tasks are no whole models."""
 ATTEMPTS = 3
 """A running training may delete a state between its listing and its reading."""
 
@@ -37,9 +40,10 @@ class SavedModels:
         self.of_settings: dict[int, SavedStep] = {}
         self.of_output = checkpoints_in(output)
         self._is_output_current = False
-        if last := _step_of_result(output):
+        is_last_step = self.entry.train.validation.take == "last" or self.entry.train.stop_at
+        if is_last_step and (last := _step_of_result(output)):
             self.of_output[last] = SavedStep(output, paths.networks(output))
-        if self.entry.task in ("edit", "portrait"):  # their states are no whole models
+        if self.entry.task in WITHOUT_EARLY_MODELS:
             return
         with suppress(InputError):  # an earlier stage has not run
             self.planned = plan(STAGES["train"], dataset, all_params, Store(paths.store()))
@@ -51,8 +55,7 @@ class SavedModels:
     @property
     def steps(self) -> dict[int, SavedStep]:
         """The finished model goes before its state, because an application adds files to it."""
-        is_same = self._is_output_current and self.entry.train.validation.take == "last"
-        both = self.of_settings | self.of_output if is_same else self.of_output | self.of_settings
+        both = self.of_settings | self.of_output if self._is_output_current else self.of_output | self.of_settings
         return dict(sorted(both.items()))
 
     def latest(self) -> int:
@@ -62,23 +65,37 @@ class SavedModels:
         last_steps = max(self.of_settings), max(self.of_output)
         return max(last_steps, key=lambda step: _weights_file(self.steps[step]).stat().st_mtime)
 
-    def names(self) -> list[str]:
-        return [f"{self.dataset}@{step}" for step in self.steps]
+    def is_of_other_settings(self, step: int) -> bool:
+        return bool(self.planned) and not self._is_output_current and step not in self.of_settings
 
     def write(self, name: str, folder: Path) -> int:
         """Writes the generator of `latest`, or of a number, to the folder. Returns its step."""
-        if not self.steps:
-            raise InputError(f"{self.dataset} has no saved step yet: `vid2vid run {self.dataset}` trains a model")
-        step = self.latest() if name == LATEST else int(name) if name.isdecimal() else 0
-        if step not in self.steps:
-            choices = format_names([f"{self.dataset}@{LATEST}", *self.names()], most=20)
-            raise InputError(f"{self.dataset}@{name} is not saved: choose from {choices}")
+        step = self._step_of(name)
         saved = self.steps[step]
         if saved.generator:
             _link_generator(saved.generator, folder)
-        if saved is self.of_settings.get(step):
+        if self.is_of_other_settings(step):
+            notice(f"warning: {self.dataset}@{step} is of an earlier training, with other settings or clips")
+        elif saved is self.of_settings.get(step):
             step = self._complete(saved, step, folder)
+        elif self.planned:  # releases before 0.9 have not marked their checkpoints
+            mark_unfinished(folder, self.entry.train, step)
         return step
+
+    def _step_of(self, name: str) -> int:
+        dataset = self.dataset
+        if not self.steps and self.entry.task in WITHOUT_EARLY_MODELS:
+            raise InputError(
+                f"edits and portraits are whole only at their end: to end {dataset} now, set train.stop_at"
+            )
+        if not self.steps:
+            raise InputError(f"{dataset} has no saved step yet: `vid2vid run {dataset}` trains a model")
+        if name == LATEST:
+            return self.latest()
+        if not name.isdecimal() or int(name) not in self.steps:
+            choices = format_names([f"{dataset}@{step}" for step in (LATEST, *self.steps)], most=20)
+            raise InputError(f"{dataset}@{name} is not saved: choose from {choices}")
+        return int(name)
 
     def _complete(self, saved: SavedStep, step: int, folder: Path) -> int:
         """Adds what the training writes only at its end. Returns the step, which a running training may have raised."""
@@ -115,8 +132,11 @@ def describe(dataset: str) -> str:
     models = SavedModels(dataset)
     if not models.steps:
         return ""
-    lines = [f"Saved steps, for --model: {' '.join(models.names())}", f"{dataset}@{LATEST} is step {models.latest()}."]
-    return "\n".join(lines)
+    lines = []
+    for title, is_earlier in (("Saved steps, for --model", False), ("Of an earlier training", True)):
+        if names := [f"{dataset}@{step}" for step in models.steps if models.is_of_other_settings(step) == is_earlier]:
+            lines.append(f"{title}: {' '.join(names)}")
+    return "\n".join([*lines, f"{dataset}@{LATEST} is step {models.latest()}."])
 
 
 def _step_of_result(output: Path) -> int:

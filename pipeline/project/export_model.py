@@ -49,7 +49,9 @@ def _write_card(source: ModelFolder, folder: Path, licence: str | None) -> None:
 def _copy_record(source: ModelFolder, folder: Path) -> None:
     """Copies what made the model, and adds the commit of its project."""
     record = provenance.read(source.networks)
-    provenance.write(folder, record | ({"commit": _commit()} if source.entry else {}))
+    if source.entry:
+        record["commit"] = _commit()
+    provenance.write(folder, record)
     own_files, copy = source.networks / provenance.OWN_FILES, folder / provenance.OWN_FILES
     shutil.rmtree(copy, ignore_errors=True)
     if own_files.is_dir():

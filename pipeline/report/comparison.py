@@ -59,7 +59,7 @@ def write(experiments: Sequence[Evaluated], out: Path) -> list[str]:
     notes = [] if are_all_same else ["The test clips differ, so the scores cannot be compared."]
     if clips:
         scores.append(_wins(list(clips.values())))
-        notes.append("The lowest distance in some of its frames wins a clip. With one seed each, that can be chance.")
+        notes.append("With one seed, a small lead can be chance, so it also counts the clips with the lowest distance.")
     rows = [*settings, *scores]
     out.mkdir()
     (out / ".gitignore").write_text("*\n")
@@ -118,7 +118,7 @@ class _ClipFrames(NamedTuple):
 
 def _frames(experiment: Evaluated, clip: str, start: int) -> _ClipFrames:
     real, made = (experiment.file(stage, f"{clip}/frames.zip") for stage in ("clips", "synthesize"))
-    return _ClipFrames(real, made, int(start))
+    return _ClipFrames(real, made, start)
 
 
 def _common_clips(experiments: Sequence[Evaluated]) -> tuple[dict[str, list[_ClipFrames]], bool]:
@@ -127,7 +127,7 @@ def _common_clips(experiments: Sequence[Evaluated]) -> tuple[dict[str, list[_Cli
     names = [clip for clip in tests[0].index if all(clip in test.index for test in tests)]
     sample, clips = names[:: ceil(len(names) / COUNTED_CLIPS) or 1], {}
     for clip in track(sample, "reading the clips", len(sample)):
-        frames = [_frames(one, clip, test["start"][clip]) for one, test in zip(experiments, tests, strict=True)]
+        frames = [_frames(one, clip, int(test["start"][clip])) for one, test in zip(experiments, tests, strict=True)]
         if all(np.array_equal(own.real(0), frames[0].real(0)) for own in frames):
             clips[clip] = frames
     return clips, len(clips) == len(sample) and all(test.equals(tests[0]) for test in tests)

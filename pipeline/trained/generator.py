@@ -5,6 +5,7 @@ that it needs (MapKind). The files of the stage train_image_generator begin with
 """
 
 import json
+import re
 from pathlib import Path
 from typing import Any, get_args
 
@@ -151,6 +152,10 @@ def load_generator_weights(
         weights = {name: weight for name, weight in weights.items() if not name.endswith(RUNNING_STATISTICS)}
     if kind and (old_kind := read_kind(path)):
         old_names, names = old_kind.channel_names(), kind.channel_names()
+        if kind.palette != old_kind.palette and any(re.fullmatch(r"part \d+", name) for name, _ in names):
+            notice(
+                f"warning: {parameter}: its classes `part N` may be other things here: name them with `vid2vid label`"
+            )
         if by_name and old_names != names:
             weights |= _matched_by_name(weights, own, old_names, names, num_frames=num_frames)
             if differences := channel_matching.describe_matching(old_names, names):

@@ -14,6 +14,7 @@ from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from itertools import accumulate
+from typing import Any
 
 import pandas as pd
 import torch
@@ -186,8 +187,11 @@ def rise_remarks(losses: pd.DataFrame, p: params.Train) -> list[str]:
     phase_of_row = measured["step"].map(lambda step: bisect_left(ends[:-1], step))
     scales = phase_of_row.map(lambda number: phases[number].scales)
     by_phase = measured[TEST_LOSS][scales == scales.iloc[-1]].groupby(phase_of_row)
-    levels = by_phase.transform(_levels).dropna()
-    is_low = levels <= LARGE_RISE * levels.cummin()
+    levels = by_phase.transform(lambda values: _last_cycle(values).mean()).dropna()
+    highest = by_phase.transform(lambda values: _last_cycle(values).max()).dropna()
+    # Before a phase has measured all windows, it may have met only the hardest.
+    has_all_windows = by_phase.cumcount().loc[levels.index] >= TEST_WINDOWS - 1
+    is_low = levels <= LARGE_RISE * levels.cummin().where(has_all_windows, highest.cummin())
     if is_low.iloc[-1]:
         return []
     first_high = levels.index[levels.index > is_low[is_low].index[-1]][0]
@@ -199,8 +203,8 @@ def rise_remarks(losses: pd.DataFrame, p: params.Train) -> list[str]:
     ]
 
 
-def _levels(values: pd.Series) -> pd.Series:
-    return values.rolling(TEST_WINDOWS, min_periods=min(TEST_WINDOWS, len(values))).mean()
+def _last_cycle(values: pd.Series) -> Any:
+    return values.rolling(TEST_WINDOWS, min_periods=min(TEST_WINDOWS, len(values)))
 
 
 def _plateau_remarks(losses: pd.DataFrame, p: params.Train) -> list[str]:

@@ -100,7 +100,8 @@ class PhaseCache:
         if state and state.step > own_step:
             shutil.rmtree(work, ignore_errors=True)
             link_folder(state.folder, work)
-            where, phase = "after" if state.step in self._ends else "in", bisect_left(self._ends, state.step) + 1
+            where = "after" if state.step in self._ends else "in"
+            phase = bisect_left(self._ends, state.step) + 1
             notice(f"{stage}: goes on from an earlier training, {where} phase {phase} of {len(self._ends)}")
             if state.machine != self._machine:
                 notice(f"{stage}: {OTHER_MACHINE}")

@@ -83,7 +83,8 @@ def _trained_parts(p: params.Train, step: int) -> dict[str, Any]:
     starts = accumulate((phase.steps for phase in p.phases()), initial=0)
     begun = [(phase, step - start) for phase, start in zip(p.phases(), starts, strict=False) if start < step]
     scales = max(phase.scales for phase, _ in begun)
-    has_sequences = any(phase.sequence_frames > 1 or done > (phase.double_every or done) for phase, done in begun)
+    has_doubled = any(phase.double_every and done > phase.double_every for phase, done in begun)
+    has_sequences = has_doubled or any(phase.sequence_frames > 1 for phase, _ in begun)
     knows_past_frames = has_sequences or p.start_from_nothing < 1 or p.initial_weights is not None
     arguments: dict[str, Any] = {} if knows_past_frames else {"each_alone": True}
     if scales < p.generator.scales:

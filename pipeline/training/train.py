@@ -131,7 +131,7 @@ def run(
 
     # Write the trained generator.
     if devices.is_main:
-        _write_result(out, trainer, state, p)
+        _write_result(out, trainer, state, p, is_early=not trial and state.step < p.total_steps)
         if not trial and not paths.preview(out, state.step).is_file():
             _write_last_preview(out, trainer, windows, state)
         if not trial:
@@ -259,9 +259,9 @@ def _keep_checkpoint(trainer: Trainer, state: TrainingState, p: params.Train) ->
         shutil.rmtree(old)
 
 
-def _write_result(out: Path, trainer: Trainer, state: TrainingState, p: params.Train) -> None:
+def _write_result(out: Path, trainer: Trainer, state: TrainingState, p: params.Train, *, is_early: bool) -> None:
     trainer.save(paths.networks(out))
-    if state.step < p.total_steps:
+    if is_early:
         saved_steps.mark_unfinished(paths.networks(out), p, state.step)
     elif p.validation.take == "best":  # it replaces the last generator
         shutil.copytree(paths.best_generator(state.work), paths.networks(out), dirs_exist_ok=True)

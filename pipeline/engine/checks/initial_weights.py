@@ -50,16 +50,25 @@ def _kind_of_settings(dataset: str, all_params: Params) -> MapKind | None:
     entry = all_params.entry(dataset)
     if entry.pose.backend or entry.extra_inputs or entry.edges.backend not in (None, "canny", "hed"):
         return None
-    labels, section = None, entry.segmentation
-    if section.backend:
-        source = entry.source if section.backend == "given" else all_params.entry(section.weights_from).source
-        if section.backend not in ("given", "trained") or section.options.get("light_lines"):
-            return None
-        if not params.has_labels(source):
-            return None
-        labels = LabelCondition(palettes.load(getattr(source, "palette", source.kind)))
+    palette = _given_palette(dataset, all_params) if entry.segmentation.backend else None
+    if entry.segmentation.backend and not palette:
+        return None
+    labels = LabelCondition(palette) if palette else None
     instances = InstanceCondition() if entry.instances.backend else None
     return MapKind(labels, instances, EdgeCondition() if entry.edges.backend else None)
+
+
+def _given_palette(dataset: str, all_params: Params) -> palettes.Palette | None:
+    """Returns the classes of the label maps, if they are those of the true labels."""
+    section = all_params.entry(dataset).segmentation
+    owner = dataset if section.backend == "given" else section.weights_from
+    source = all_params.entry(owner).source
+    has_own_classes = section.backend not in ("given", "trained") or section.options.get("light_lines")
+    if has_own_classes or not params.has_labels(source) or paths.own_labels(owner).is_dir():
+        return None
+    with suppress(InputError):  # its file may lie with footage that is absent
+        return palettes.load(getattr(source, "palette", source.kind))
+    return None
 
 
 def _kind_of_outputs(dataset: str, stages: Collection[str]) -> MapKind | None:

@@ -126,3 +126,8 @@ def test_a_large_rise_of_the_test_loss_is_named_with_its_phase(levels, phase):
 def test_frames_of_another_size_are_not_compared():
     p = section(generator=PHASES["generator"], earlier_phases=[{"scales": 1, "steps": 20}], steps=20)
     assert not diagnostics.rise_remarks(pd.DataFrame({"step": [20, 40], "test_perceptual": [0.2, 0.9]}), p)
+
+
+def test_a_hard_window_at_the_start_of_a_phase_is_no_rise():
+    losses = pd.DataFrame({"step": range(20, 341, 20), "test_perceptual": [*[0.2, *[0.1] * 7] * 2, 0.2]})
+    assert not diagnostics.rise_remarks(losses, section(earlier_phases=[{"steps": 320}], steps=20))
