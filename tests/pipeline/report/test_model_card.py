@@ -25,7 +25,7 @@ SCORES = {"test": {"frames": 4}, "vid2vid": {"resnet_distance": 0.71234, "psnr":
 
 
 @pytest.fixture
-def shared(project) -> Path:
+def shared(project, monkeypatch) -> Path:
     """The exported model of the data set `smoke`."""
     clips = MappedClips(paths.stage("smoke", "clips").parent, {"labels"})
     clips.add("learned", "train", 30)
@@ -80,6 +80,7 @@ def test_a_model_is_played_from_the_hub_and_later_without_it(shared, monkeypatch
         "finding.json",
         "generator.json",
         "generator.safetensors",
+        "made_by.json",
     ]
     assert model.shared and model.shared.frames_per_second == 15
     for name, values in example.maps.items():
