@@ -53,7 +53,7 @@ def describe(dataset: str) -> str:
     import pandas as pd
 
     if not paths.clip_list(dataset).is_file():
-        raise InputError(f"{paths.clip_list(dataset)} is missing: `dvc repro clips@{dataset}` makes it")
+        raise InputError(f"{paths.clip_list(dataset)} is missing: `vid2vid run {dataset} --stage clips` makes it")
     lines = [
         f"{dataset}, from {paths.clip_list(dataset)}:",
         totals_per_split(manifest.read_table(paths.clip_list(dataset))).to_string(),

@@ -78,6 +78,6 @@ def _portable(value: Any) -> Any:
     """Shortens each path outside of the project to its last name."""
     if isinstance(value, dict):
         return {name: _portable(inner) for name, inner in value.items()}
-    if isinstance(value, str) and value.startswith(("/", "~", "../")):
+    if isinstance(value, str) and (value.startswith(("/", "~")) or ".." in Path(value).parts):
         return Path(value).name
     return value

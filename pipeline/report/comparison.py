@@ -94,9 +94,8 @@ def _score_row(metric: Metric, experiments: Sequence[Evaluated]) -> TableRow | N
         return None
     best = {"lower": min(known), "higher": max(known), "near 1": min(known, key=lambda value: abs(value - 1))}
     cells = ["–" if value is None else f"{value:.4g}" for value in values]
-    return TableRow(
-        metric.label_and_arrow, cells, [n for n, value in enumerate(values) if value == best[metric.better]]
-    )
+    winners = [number for number, value in enumerate(values) if value == best[metric.better]]
+    return TableRow(metric.label_and_arrow, cells, winners)
 
 
 class _ClipFrames(NamedTuple):
@@ -125,7 +124,8 @@ def _common_clips(experiments: Sequence[Evaluated]) -> tuple[dict[str, list[_Cli
     """Returns some of the test clips that all have, with the frames of each, and whether their test clips are equal."""
     tests = [read_index(one.file("dataset", "test.parquet").parent, "test").set_index("clip") for one in experiments]
     names = [clip for clip in tests[0].index if all(clip in test.index for test in tests)]
-    sample, clips = names[:: ceil(len(names) / COUNTED_CLIPS) or 1], {}
+    sample = names[:: ceil(len(names) / COUNTED_CLIPS) or 1]
+    clips = {}
     for clip in track(sample, "reading the clips", len(sample)):
         frames = [_frames(one, clip, int(test["start"][clip])) for one, test in zip(experiments, tests, strict=True)]
         if all(np.array_equal(own.real(0), frames[0].real(0)) for own in frames):

@@ -70,6 +70,8 @@ class Monitor:
         self._add_scalars("training", {**terms, "learning_rate": step.learning_rate}, step.number)
         totals = {name.removesuffix("_total"): value for name, value in terms.items() if name.endswith("_total")}
         note = _format_terms(totals)
+        if step.done == 0:  # each phase has other windows
+            self._test_losses.clear()
         if diagnostics.TEST_LOSS in terms:
             self._test_losses.append(terms[diagnostics.TEST_LOSS])
         if self._test_losses:

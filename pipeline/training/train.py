@@ -108,6 +108,8 @@ def run(
     devices.wait()
     state = TrainingState(work, trainer.stateful(), devices, cache)
     state.resume()
+    if p.initial_weights and not state.step and devices.is_main:
+        log.say(f"{stage}: starts from {p.initial_weights}")
     if devices.any(checkpoint is not None):  # no step follows, so the other networks and the optimizers do not matter
         state.step = p.last_step
     if checkpoint:

@@ -19,15 +19,14 @@ def problems(dataset: str, all_params: Params, stages: Collection[str]) -> Itera
     p = all_params.entry(dataset).train
     assert p.initial_weights
     if Path(p.initial_weights).expanduser().resolve().is_relative_to(paths.stage(dataset, "train").resolve()):
-        yield (
-            f"other initial weights than its own output, with which each run would train again. To go on from this "
-            f"model, run `vid2vid export {dataset} {dataset}-start`, "
-            f"and set datasets.{dataset}.train.initial_weights to {dataset}-start"
-        )
+        reason = "a training from its own output is never up to date"
+        yield f"a copy of its model, because {reason}: {_how_to_copy(dataset, dataset)}"
         return
     try:
         path = weights.path_of(p.initial_weights)
     except InputError:  # the check for missing weights reports it
+        if p.initial_weights.partition("@")[0] in all_params.datasets():
+            yield f"a copy of that model: {_how_to_copy(p.initial_weights, dataset)}"
         return
     import torch  # it takes seconds
 
@@ -43,6 +42,11 @@ def problems(dataset: str, all_params: Params, stages: Collection[str]) -> Itera
             setup.load_initial_weights(generator, p, kind)
         except InputError as error:
             yield f"datasets.{dataset}.{error}"
+
+
+def _how_to_copy(model: str, dataset: str) -> str:
+    copy = f"{dataset}-start"
+    return f"run `vid2vid export {model} {copy}`, and set datasets.{dataset}.train.initial_weights to {copy}"
 
 
 def _kind_of_settings(dataset: str, all_params: Params) -> MapKind | None:

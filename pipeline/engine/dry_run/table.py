@@ -89,7 +89,7 @@ def _describe_training(step: StageForecast) -> str:
     done, p = resuming.steps_done(step.keys, inputs), step.keys.sections.get("p")
     of_all = f" of {p.last_step}" if isinstance(p, params.Train) else ""
     if isinstance(p, params.Train) and done == p.stop_at:
-        return f"takes the saved step {done}"
+        return f"stop_at takes the saved step {done}"
     if done:
         return f"goes on after step {done}{of_all}"
     return f"trained from step 1{of_all}" if of_all else "computed"

@@ -53,8 +53,10 @@ class FrameCounts:
             )
         only_tests = stage.name in (*NEED_TESTS, "segmentation_scores")
         clips = self.clip_workload(*(split for split in stage.splits if split != "train" or not only_tests))
-        if stage.clip_by_clip or stage.takes("for_clips"):
-            return Workload(clips.sample if stage.clip_by_clip else [sum(clips.sample)], clips.whole_run)
+        if stage.takes("for_clips"):  # one job has all clips of the sample
+            return Workload([sum(clips.sample)], clips.whole_run)
+        if stage.clip_by_clip:
+            return clips
         if stage.name == "segmentation_scores":
             return Workload([sum(clips.sample)], [sum(clips.whole_run)])
         return self._page_workload() if stage.name == "report" else Workload([sum(clips.sample)], [sum(clips.sample)])

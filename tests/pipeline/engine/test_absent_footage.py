@@ -113,9 +113,10 @@ def test_footage_that_dvc_lacks_gets_a_reminder(base, capsys):
 
 @pytest.mark.slow
 def test_a_trial_takes_stored_clips_and_their_given_maps(project, capsys):
+    """The test clips are so short that it takes two."""
     open_copy(FILM)
     shutil.rmtree("footage")
     change_params(paths.PARAMS, {"machine": IN_PROCESS})
-    assert run("film", "synthesize", trial=True) == 0
+    assert run("film", trial=True) == 0
     lines = {line.split()[0]: line for line in capsys.readouterr().out.splitlines() if line}
-    assert "up to date" in lines["extra_maps"] and "s a frame" in lines["synthesize"]
+    assert "up to date" in lines["extra_maps"] and "s a frame" in lines["evaluate"]
