@@ -666,6 +666,7 @@ stages:
       - pipeline/progress.py
       - pipeline/report
       - pipeline/source_code.py
+      - pipeline/trained
       - pipeline/training
       - pipeline/vision
       - pipeline/visualize.py

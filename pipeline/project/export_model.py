@@ -51,7 +51,9 @@ def _copy_record(source: ModelFolder, folder: Path) -> None:
     record = provenance.read(source.networks)
     if source.entry:
         record["commit"] = _commit()
-    provenance.write(folder, record)
+    (folder / provenance.FILE).unlink(missing_ok=True)  # that of another model
+    if record:
+        provenance.write(folder, record)
     own_files, copy = source.networks / provenance.OWN_FILES, folder / provenance.OWN_FILES
     shutil.rmtree(copy, ignore_errors=True)
     if own_files.is_dir():

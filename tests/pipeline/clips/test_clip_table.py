@@ -42,5 +42,7 @@ def test_describe(mine):
 
 
 def test_describe_without_clips_raises(project):
-    with pytest.raises(InputError, match=r"data/mine\.clips\.csv is missing: `vid2vid run mine --stage clips` makes it"):
+    with pytest.raises(
+        InputError, match=r"data/mine\.clips\.csv is missing: `vid2vid run mine --stage clips` makes it"
+    ):
         clip_table.describe("mine")

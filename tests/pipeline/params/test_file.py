@@ -111,5 +111,5 @@ def test_networks_take_all_settings_of_their_sections():
             "appearance",
         }
 
-    assert taken(VideoGenerator) == {*params.Generator.model_fields, "skips_empty_past"}
+    assert taken(VideoGenerator) == {*params.Generator.model_fields, "skips_empty_past", "halvings"}
     assert taken(FrameByFrame) == {*params.ImageGenerator.model_fields, "norm", "scales"}

@@ -105,7 +105,8 @@ def test_each_training_of_a_data_set_is_exported(project):
     }
     for number, (model, name) in enumerate(names.items()):
         export_model.export(model, Path(f"{number}"), onnx=False, size=None)
-        assert sorted(path.name for path in Path(f"{number}").iterdir()) == [f"{name}.json", f"{name}.safetensors"]
+        files = {path.name for path in Path(f"{number}").iterdir()} - {"made_by.json"}
+        assert files == {f"{name}.json", f"{name}.safetensors"}
 
 
 def test_models_without_a_data_set_begin_with_maps_of_their_kind(tmp_path):
