@@ -74,7 +74,7 @@ class Experiment:
         sections = portable_settings(self._entry, self.dataset) | record.get("settings", {})
         compared = {name: values for name, values in sections.items() if name not in UNCOMPARED}
         hashes = record.get("own_files", {}) | record.get("edited_code", {})
-        return provenance.flat_settings(compared) | {name: sha256[:8] for name, sha256 in hashes.items()}
+        return provenance.flat_settings(compared) | {f"hash of {name}": sha256[:8] for name, sha256 in hashes.items()}
 
 
 @outputs.clean_up_on_signals()

@@ -208,8 +208,10 @@ def add_from_model(name: str, path: Path | None, model: Path) -> None:
     if not settings["train"]["start_from_nothing"]:
         settings["synthesize"] = {"first_frame": "given"}
     add(name, settings, is_copy=True)
-    made_with = provenance.summary(record)
-    notice(f"The same weights, bit for bit, need the same machine: {made_with['machine']}; {made_with['versions']}")
+    notice(f"{model} was trained with {provenance.summary(record)['versions']}")
+    for setting, value in record.get("machine", {}).items():
+        if getattr(load(paths.PARAMS).machine, setting, value) != value:
+            notice(f"warning: for the same weights, bit for bit, set machine.{setting} to {value}")
 
 
 def add_missing(dataset: str, path: Path | None) -> None:

@@ -3,6 +3,7 @@
 import json
 import textwrap
 from collections.abc import Sequence
+from functools import partial
 from itertools import chain
 from math import ceil
 from pathlib import Path
@@ -26,6 +27,8 @@ WIDTH = 100
 """Of the table in the terminal, in characters."""
 COUNTED_CLIPS, COUNTED_FRAMES = 50, 4
 """The wins are counted on at most this many clips, and on this many frames of each."""
+SMOOTHED_FROM = 3 * TEST_WINDOWS
+"""With fewer measurements of the test loss, a moving average would hide how it ends."""
 SHOWN_CLIPS = 3
 CRF = 20
 
@@ -59,7 +62,7 @@ def write(experiments: Sequence[Evaluated], out: Path) -> list[str]:
     notes = [] if are_all_same else ["The test clips differ, so the scores cannot be compared."]
     if clips:
         scores.append(_wins(list(clips.values())))
-        notes.append("With one seed, a small lead can be chance, so it also counts the clips with the lowest distance.")
+        notes.append("With one seed, a small lead can be chance. A clip is won by the lowest distance.")
     rows = [*settings, *scores]
     out.mkdir()
     (out / ".gitignore").write_text("*\n")
@@ -93,7 +96,9 @@ def _score_row(metric: Metric, experiments: Sequence[Evaluated]) -> TableRow | N
     if not (known := [value for value in values if value is not None]):
         return None
     best = {"lower": min(known), "higher": max(known), "near 1": min(known, key=lambda value: abs(value - 1))}
-    cells = ["–" if value is None else f"{value:.4g}" for value in values]
+    cells = [
+        "–" if value is None else np.format_float_positional(value, 4, fractional=False, trim="-") for value in values
+    ]
     winners = [number for number, value in enumerate(values) if value == best[metric.better]]
     return TableRow(metric.label_and_arrow, cells, winners)
 
@@ -156,30 +161,31 @@ def _write_videos(clip: str, labels: list[str], frames: list[_ClipFrames], out: 
 
 def _chart(experiments: Sequence[Evaluated]) -> dict[str, Any]:
     """Returns the test loss of each as the points of an SVG polyline in a square of 100 x 100, and the axes."""
-    curves = {}
-    for number, one in enumerate(experiments):
-        losses = pd.read_csv(one.file("train", "losses.csv"), index_col="step")
-        if TEST_LOSS in losses and losses[TEST_LOSS].notna().any():
-            means = losses[TEST_LOSS].dropna().rolling(TEST_WINDOWS, min_periods=1).mean()
-            curves[number] = means.iloc[:: -max(1, len(means) // MAX_POINTS)]
-    if not curves:
+    tables = [pd.read_csv(one.file("train", "losses.csv"), index_col="step") for one in experiments]
+    measured = {n: table[TEST_LOSS].dropna() for n, table in enumerate(tables) if TEST_LOSS in table}
+    if not measured:
         return {}
+    window = TEST_WINDOWS if min(map(len, measured.values())) >= SMOOTHED_FROM else 1
+    means = {number: values.rolling(window).mean().dropna() for number, values in measured.items()}
+    curves = {number: values.iloc[:: -max(1, len(values) // MAX_POINTS)] for number, values in means.items()}
     together = pd.concat(curves.values())
     low, high, steps = together.min(), together.max(), together.index.max()
     points = {}
     for number, curve in curves.items():
         x, y = 100 * curve.index / steps, 100 * (high - curve) / (high - low or 1)
         points[number] = " ".join(f"{a:.1f},{b:.1f}" for a, b in zip(x, y, strict=True))
-    return {"points": points, "low": low, "high": high, "steps": steps}
+    return {"points": points, "low": low, "high": high, "steps": steps, "window": window}
 
 
 def as_lines(labels: list[str], rows: list[TableRow]) -> list[str]:
     """Returns the table within WIDTH characters. Long cells are shortened, and many columns go into several blocks."""
     marked = [[row.name, *(cell + "*" * (n in row.best) for n, cell in enumerate(row.cells))] for row in rows]
     table = pd.DataFrame(marked, columns=["", *labels]).set_index("")
-    shortened = table.map(_shorten).rename(columns=_shorten, index=lambda name: _shorten(name, WIDTH // 2))
+    table = table.rename(index=partial(_shorten, most=WIDTH // 3))
+    shorten_cell = partial(_shorten, most=max(WIDTH * 3 // 5 // len(labels) - 2, 12))
+    shortened = table.map(shorten_cell).rename(columns=shorten_cell)
     return shortened.to_string(line_width=WIDTH - 4, index_names=False).splitlines()
 
 
-def _shorten(text: Any, most: int = WIDTH // 4) -> str:
+def _shorten(text: Any, most: int) -> str:
     return str(text) if len(text) <= most else f"…{text[1 - most :]}"

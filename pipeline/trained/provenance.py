@@ -38,12 +38,14 @@ def summary(record: Mapping[str, Any]) -> dict[str, str]:
         return ", ".join(files) or ("none" if name in record else UNKNOWN)
 
     data = record.get("dataset")
+    own_losses = record.get("settings", {}).get("train", {}).get("losses", {})
     return {
-        "steps": str(record.get("steps", UNKNOWN)),
+        "steps of all phases": str(record.get("steps", UNKNOWN)),
         "data set": f"{data['clips']} clips, {data['frames']} frames, key {data['key'][:12]}" if data else UNKNOWN,
         "initial weights": with_hashes("initial_weights"),
         "machine": listed("machine"),
         "versions": listed("versions"),
+        **{f"loss {name}": f"{loss['file']}, weight {loss['weight']:g}" for name, loss in own_losses.items()},
         "own files": with_hashes("own_files"),
         "edited code": with_hashes("edited_code"),
         **({"commit of the project": record["commit"]} if "commit" in record else {}),

@@ -118,7 +118,8 @@ def test_a_loss_is_tried_compared_exported_and_trained_again(capsys, monkeypatch
     lock = Path("dvc.lock").read_text()
     assert "differ," not in printed(capsys, "compare base plain") and Path("dvc.lock").read_text() == lock
     table = pd.read_csv("reports/base.compare/comparison.csv", index_col=0)
-    assert [*table.index[:3]] == ["train.losses.gradients.file", "train.losses.gradients.weight", "gradients.py"]
+    assert [*table.index[:2]] == ["train.losses.gradients.file", "train.losses.gradients.weight"]
+    assert table.index[2] == "hash of gradients.py"
     scores = json.loads(Path("data/base/evaluate/metrics.json").read_text())["vid2vid"]
     assert float(table["base"]["PSNR ↑"]) == pytest.approx(scores["psnr"], abs=0.01)
     assert table.loc["clips won, of 2"].astype(int).sum() == 2

@@ -113,7 +113,7 @@ def test_other_settings_of_ordinary_footage_stay_the_same(raw):
         "segmentation": {"backend": None, "weights_from": "mine"},
         "instances": {"backend": None},
         "edges": {"backend": "canny"},
-        "train": QUICK.train,
+        "train": QUICK.train | {"initial_channels": "by_name", "checkpoints": {"every": 250, "keep": 4}},
     }
 
 
