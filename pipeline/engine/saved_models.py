@@ -78,6 +78,8 @@ class SavedModels:
             notice(f"warning: {self.dataset}@{step} is of an earlier training, with other settings or clips")
         elif saved is self.of_settings.get(step):
             step = self._complete(saved, step, folder)
+            if name != LATEST and step != int(name):
+                raise InputError(f"the training has just replaced {self.dataset}@{name}: try {self.dataset}@{LATEST}")
         elif self.planned:  # releases before 0.9 have not marked their checkpoints
             mark_unfinished(folder, self.entry.train, step)
         return step
