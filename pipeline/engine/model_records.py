@@ -55,7 +55,8 @@ class ModelRecord:
         from pipeline.io.split_table import read_index  # pandas takes a second
 
         clips = read_index(self.dataset, "train")
-        counts = {"clips": len(clips), "frames": int(clips["num_frames"].sum())}
+        frames = int(clips["num_frames"].sum()) if len(clips) else 0  # an edit without a look has no training clips
+        counts = {"clips": len(clips), "frames": frames}
         provenance.write(networks, self.values | {"dataset": self.values["dataset"] | counts})
         shutil.rmtree(networks / provenance.OWN_FILES, ignore_errors=True)
         for name, content in self.own_files.items():

@@ -132,7 +132,7 @@ fingerprint.reached_modules = lambda *_: []
 job_kinds.find_sequences = lambda source, files: [
     SourceSequence(Path(file).stem, source.kind, (file,), {}) for file in files
 ]
-preflight.check = preflight.check_stages = nothing_is_missing
+preflight.check = preflight.check_stages = preflight.require = nothing_is_missing
 
 if __name__ == "__main__":
     import tests.flows.tiny_pipeline  # noqa: F401  (other processes find the classes of its jobs under this name)
