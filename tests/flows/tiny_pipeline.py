@@ -123,8 +123,8 @@ for tiny_stage in (
     TinyStage("clips", "tests.flows.tiny_pipeline:clips", per="sequence"),
     TinyStage("segmentation", "tests.flows.tiny_pipeline:segmentation", per="clip"),
     TinyStage("optical_flow", "tests.flows.tiny_pipeline:optical_flow", per="clip"),
-    TinyStage("dataset", "tests.flows.tiny_pipeline:dataset", per="dataset"),
     TinyStage("quality_page", "tests.flows.tiny_pipeline:quality_page", per="dataset"),
+    TinyStage("dataset", "tests.flows.tiny_pipeline:dataset", per="dataset"),
     TinyStage("train", "tests.flows.tiny_pipeline:train", per="dataset", distributed=True),
 ):
     stages.STAGES[tiny_stage.name] = tiny_stage

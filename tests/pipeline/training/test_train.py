@@ -64,7 +64,7 @@ def test_an_interrupted_training_gives_exactly_the_same_result(folder, monkeypat
     settings |= {"checkpoints": {"every": 3, "keep": 2}, "optimizer": optimizer}
     whole, killed = folder.train(f"whole {optimizer}", **settings), f"killed {optimizer}"
     with monkeypatch.context() as patched, pytest.raises(SystemExit):
-        call_in_step(8, sys.exit, patched)
+        call_in_step(7, sys.exit, patched)
         folder.train(killed, **settings)
     assert folder.saved_step(killed) == 6
     assert files(folder.train(killed, **settings)) == files(whole)

@@ -133,4 +133,4 @@ def test_two_processes_go_on_from_the_last_unchanged_phase(tmp_path: Path) -> No
     folder, phases = Folder(tmp_path), tmp_path / "phases"
     train_in_two(folder, "shorter", phases=phases, steps=2)
     assert_equal(train_in_two(folder, "longer", phases=phases), train_in_two(folder, "fresh"), 0)
-    assert "continues after step 5 of 9" in (tmp_path / "longer.log").read_text()
+    assert "continues after step 6 of 9" in (tmp_path / "longer.log").read_text()
