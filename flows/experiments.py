@@ -69,7 +69,7 @@ class Experiment:
 
     @cached_property
     def settings(self) -> dict[str, Any]:
-        """Those that made the model go first, because params.yaml may have been changed since."""
+        """The recorded settings override params.yaml, which may have changed since the training."""
         record = provenance.read(self.file("train", f"networks/{provenance.FILE}").parent)
         sections = portable_settings(self._entry, self.dataset) | record.get("settings", {})
         compared = {name: values for name, values in sections.items() if name not in UNCOMPARED}

@@ -1,7 +1,7 @@
 """Writes data/NAME.hashes.yaml, by which DVC notices edited weights, back-ends, palettes and code.
 
 It has a section for each stage, with the sha256 of each file that the stage's settings name.
-That also has the stage's number in the entry's `recompute`: DVC refuses to watch a setting that may be missing.
+A section also has the stage's `recompute` number, because DVC cannot track a setting that may be missing.
 """
 
 from collections.abc import Iterator
@@ -20,7 +20,7 @@ from pipeline.params import yaml_file
 CODE = "edited_code"
 """The section with the modules that differ from the released ones. In a clone, dvc.yaml lists the code itself."""
 RECOMPUTE = "--recompute"
-"""The name of that number. No file is called so."""
+"""The key of the `recompute` number in a section. It cannot clash with a file name."""
 
 
 def write(dataset: str, entry: params.Entry) -> None:

@@ -25,13 +25,13 @@ from pipeline.training.saved_steps import SavedStep, checkpoints_in, find_saved_
 
 LATEST = "latest"
 WITHOUT_EARLY_MODELS = ("edit", "portrait")
-"""The states of these tasks are no whole models."""
+"""For these tasks, a saved state is not a usable model."""
 ATTEMPTS = 3
 """A running training may delete a state between its listing and its reading."""
 
 
 class SavedModels:
-    """The steps that the present settings lead to, and those in data/NAME/train, which may be of earlier settings."""
+    """The saved steps for the current settings, and those in data/NAME/train, whose settings may be older."""
 
     def __init__(self, dataset: str) -> None:
         all_params, output = load(paths.PARAMS), paths.stage(dataset, "train")
@@ -54,7 +54,7 @@ class SavedModels:
 
     @property
     def steps(self) -> dict[int, SavedStep]:
-        """The finished model goes before its state, because an application adds files to it."""
+        """Prefers the finished model to its state, because an application adds files to it."""
         both = self.of_settings | self.of_output if self._is_output_current else self.of_output | self.of_settings
         return dict(sorted(both.items()))
 
@@ -111,7 +111,7 @@ class SavedModels:
             kind = folders["maps"].for_clip(clips["clip"].iloc[0]).kind
             step = setup.write_generator_of_state(paths.training_state(saved.folder), p, kind, folder)
         mark_unfinished(folder, p, step)
-        if not (folder / provenance.FILE).is_file():  # what has computed the steps is only written at the end
+        if not (folder / provenance.FILE).is_file():  # the machine and versions are recorded only at the end
             record = self.planned.model_record()
             known = {name: value for name, value in record.values.items() if name not in ("machine", "versions")}
             replace(record, values=known | {"steps": step}).write(folder)
@@ -154,7 +154,7 @@ def _weights_file(saved: SavedStep) -> Path:
 
 
 def _link_generator(source: Path, folder: Path) -> None:
-    """Copies the description, because it is changed."""
+    """Links the weights, but copies generator.json, which the caller edits."""
     for file in filter(Path.is_file, source.iterdir()):
         if file.name != "generator.json":
             outputs.link_or_copy(file, folder / file.name)

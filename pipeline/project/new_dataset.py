@@ -11,6 +11,7 @@ from pipeline import params, paths
 from pipeline.clips import raw_files, repeats
 from pipeline.clips.sources import find_sequences
 from pipeline.engine.replacements import replacement_for
+from pipeline.engine.saved_models import WITHOUT_EARLY_MODELS
 from pipeline.errors import InputError, format_names, short_repr
 from pipeline.extraction import backends
 from pipeline.params import yaml_file
@@ -247,7 +248,7 @@ def _insert(name: str, entry: CommentedMap, *, is_copy: bool = False) -> None:
     """Adds an entry to `datasets`, unless it is wrong.
 
     All sections are written, because `dvc exp run -S` cannot change missing ones.
-    `is_copy`: it is one of another data set, whose training settings stay, so that both share their results.
+    `is_copy`: the entry copies another data set. It keeps the training settings, so that both share their results.
     """
     for section in params.SECTION_NAMES:
         if section not in entry:
@@ -259,7 +260,7 @@ def _insert(name: str, entry: CommentedMap, *, is_copy: bool = False) -> None:
         added = parse(edit_params.put(text, "datasets", name, entry), paths.PARAMS).entry(name)
         if has_ability(added.task, "tables") and "from_train" not in entry["tables"]:
             entry["tables"].update(from_train=True, seeds=added.tables.with_first_seed(added.train.seed).seeds)
-        if not is_copy and added.task not in ("edit", "portrait"):
+        if not is_copy and added.task not in WITHOUT_EARLY_MODELS:
             _add_training_defaults(entry, added.train)
         changed = edit_params.put(text, "datasets", name, entry)
         parse(changed, paths.PARAMS).require(name)
