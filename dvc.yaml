@@ -94,6 +94,8 @@ stages:
       - data/${item.segmentation.weights_from}/segmentation_model/manifest.csv
       - data/${key}/clips/manifest.csv
       - models
+      - pipeline/applications.py
+      - pipeline/clips
       - pipeline/errors.py
       - pipeline/extraction
       - pipeline/fingerprint.py
@@ -106,6 +108,7 @@ stages:
       - pipeline/prefetch.py
       - pipeline/progress.py
       - pipeline/source_code.py
+      - pipeline/vision
       - pipeline/weights
       params:
       - machine.device

@@ -207,27 +207,28 @@ datasets:
       width: 256
       height: 128
       train_clips: 10
-      train_frames: 16
+      train_frames: 12
       test_clips: 1
       test_frames: 24
       long_frames: 60
-      strides: [1, 3]
+      strides: [1]
       frames_per_second: 15
-    clips: {frames: 16}
-    segmentation_model: {architecture: null}
-    segmentation: {backend: given, weights_from: sample-street}
-    instances: {backend: given}
-    optical_flow: {backend: given, options: {}}
+    clips: {frames: 12}
+    segmentation_model: {architecture: fine}   # learns from the labels of every tenth training frame
+    segmentation: {weights_from: sample-street, votes: 4}
+    instances: {}
+    optical_flow: {strides: [1]}
     pose: {}
     edges: {}
     quality_page: {}
     dataset: {}
     train:
       initial_weights: pretrained/street/generator.safetensors
+      generator: {flow_from_maps: true}
       earlier_phases:
-        - {steps: 50, learning_rate: 0.002, window_frames: 1, sequence_frames: 1, batch_size: 2, discriminators: false}
-        - {steps: 30, learning_rate: 0.001, window_frames: 1, sequence_frames: 1, batch_size: 2}
-      steps: 40
+        - {steps: 40, learning_rate: 0.002, window_frames: 1, sequence_frames: 1, batch_size: 2, discriminators: false}
+        - {steps: 24, learning_rate: 0.001, window_frames: 1, sequence_frames: 1, batch_size: 2}
+      steps: 24
       window_frames: 2
       sequence_frames: 8
       video_discriminator: {strides: [1]}

@@ -9,7 +9,6 @@ import argparse
 import shutil
 from contextlib import chdir
 from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import Any
 
 import cv2
@@ -20,14 +19,11 @@ from ruamel.yaml import YAML
 
 from benchmarks.deployments import prefect_server, run_deployment, vid2vid
 from benchmarks.measure import print_table
-from pipeline import params, paths
+from pipeline import paths
 from pipeline.clips.sources.cityscapes import ANNOTATED, SNIPPET, TRAIN, VAL
-from pipeline.extraction import segmentation_model
 from pipeline.extraction.segmenter.iou import confusion, iou, mean_iou
 from pipeline.extraction.segmenter.labelled_frames import labelled_frames
-from pipeline.extraction.segmenter.network import Segmenter
 from pipeline.io import arrays, manifest, palettes
-from pipeline.params.file import load
 
 NAME = "cityscapes"
 WIDTH, HEIGHT = 320, 240
@@ -40,8 +36,6 @@ LABEL_IDS = np.array([23, 11, 17, 7, 8, 21, 20, 13, 26, 24, 25, 0], np.uint8)
 STEP_SHARE = 0.00001
 FEWER_CHANNELS = 16
 """The widths of the catalog are divided by it."""
-
-Labels = UInt8[np.ndarray, "t h w"]
 
 
 def main() -> None:
@@ -117,21 +111,15 @@ def make_small(raft: str, steps: int) -> None:
 
 
 def print_scores(camvid: Path) -> None:
-    """Compares the labels of the held-out frames with the true ones. All methods get the same labelled frames."""
+    """Compares the labels of the held-out frames with the true ones."""
     palette, clips = palettes.load(NAME), paths.stage(NAME, "clips")
     held_out = manifest.clips(clips, "test")[0]["clip"]
     labels = [read_label(path) for path in sorted((camvid / "labels").glob("*.png"))[-SNIPPET:]]
     truth = palette.learned_labels(
         np.stack([cv2.resize(one, (WIDTH, HEIGHT), interpolation=cv2.INTER_NEAREST_EXACT) for one in labels])
     )
-    rgb = arrays.reading(clips / held_out / "frames.zip")["rgb"]
-    default = load(paths.PARAMS).default_section(params.SegmentationModel).model_copy(update={"label_every": 1})
     predicted = {
         "DeepLabV3": arrays.reading(paths.stage(NAME, "segmentation") / held_out / "segmentation.zip")["label"][:],
-        f"{default.architecture} (default of params.yaml)": labels_of(default, clips, rgb),
-        "dinov2 (default of `vid2vid new`)": labels_of(
-            default.model_copy(update={"architecture": "dinov2"}), clips, rgb
-        ),
         "copy of the nearest label": np.broadcast_to(labelled_frames(clips, "train")[-1].label(), truth.shape),
     }
     classes = [id_ for id_ in palette.learned if (truth == id_).any()]
@@ -140,14 +128,6 @@ def print_scores(camvid: Path) -> None:
         [name, f"{mean_iou(one):.3f}", *(f"{value:.2f}" for value in iou(one)[classes])] for name, one in counts.items()
     )
     print_table(["labels", "mIoU", *(palette.names()[id_] for id_ in classes)], rows)
-
-
-def labels_of(p: params.SegmentationModel, clips: Path, rgb: arrays.ArrayView) -> Labels:
-    """Trains another segmentation model, and returns its labels for the frames."""
-    with TemporaryDirectory() as folder:
-        segmentation_model.run(clips, None, Path(folder), Path(folder), p, NAME, "cpu")
-        segmenter = Segmenter.load(Path(folder) / "network.safetensors", "cpu")
-    return np.concatenate([segmenter.predict(frame[None]) for frame in rgb])
 
 
 if __name__ == "__main__":

@@ -3,7 +3,7 @@
 edges          68 landmarks found by `face_sketch`, compared with those that people marked in COCO-WholeBody
 optical_flow   mean end-point error in pixels, compared with assuming no motion
 pose           people whom the pose back-ends find, in footage that also shows animals and things
-segmentation   mean IoU of the default segmentation model, trained on CamVid and on the built-in street
+segmentation   mean IoU, flicker and time of the segmentation models on CamVid
 
 FOLDER holds photos and videos with their true landmarks, optical flow and labels (`frames`, `flow_gt`, `seg_gt`), and
 the weights of small networks (`weights`). For poses, it has shots of DAVIS (`things`) and of people (`clips/person`).
@@ -13,29 +13,20 @@ The default is the folder `data` in SHARED_DIR.
 import argparse
 import json
 import os
-import shutil
-import tempfile
 import time
 from collections.abc import Iterator
-from contextlib import chdir
 from dataclasses import dataclass
 from pathlib import Path
-from unittest import mock
 
 import cv2
 import numpy as np
 from jaxtyping import Bool, Float32, UInt8
-from ruamel.yaml import YAML
 
-from benchmarks import poses
-from benchmarks.measure import PARAMS, print_table
-from pipeline import paths
-from pipeline.clips import raw_files
-from pipeline.engine import runner
+from benchmarks import label_models, poses
+from benchmarks.measure import print_table
 from pipeline.extraction.backends.optical_flow import Measure, opencv_dis, torchvision_raft
 from pipeline.extraction.optical_flow import scaled_measure
 from pipeline.io.images import read_frames
-from pipeline.project import new_dataset
 from pipeline.sample_world import render
 from pipeline.vision import face_mesh, face_tracking
 from pipeline.vision.face_tracking import FaceBox
@@ -51,13 +42,14 @@ def main() -> None:
     parser.add_argument(
         "--data", metavar="FOLDER", type=Path, default=shared and Path(shared, "data"), required=not shared
     )
+    parser.add_argument("--models", nargs="+", choices=label_models.MODELS, default=list(label_models.MODELS))
     arguments = parser.parse_args()
     if arguments.modality == "edges":
         print_table(["photo", "distance of the eyes", "mean error / distance of the eyes"], edges(arguments.data))
     elif arguments.modality == "pose":
         print_table(["", *poses.BACKENDS], poses.rows(arguments.data))
     elif arguments.modality == "segmentation":
-        print_table(["data set", "mean IoU"], segmentation(arguments.data))
+        label_models.compare(arguments.data / "seg_gt/camvid_0016E5_15hz", arguments.models)
     else:
         scenes = ["RubberWhale", "FlyingChairs", "street 256x128, stride 1, 3, 9"]
         print_table(["back-end", *scenes, "time per street frame"], optical_flow(arguments.data))
@@ -148,38 +140,6 @@ def street(stride: int) -> list[Pair]:
         for earlier, frame in zip(frames[max(STRIDES) - stride :], frames[max(STRIDES) :], strict=False):
             pairs.append(Pair(frame.rgb, earlier.rgb, frame.optical_flow[stride], frame.visible[stride]))
     return pairs
-
-
-def segmentation(data: Path) -> Iterator[list[str]]:
-    for name, source in (("camvid", data.resolve() / "seg_gt/camvid_0016E5_15hz"), ("sample-street", None)):
-        yield [name, f"{iou_after_training(name, source):.3f}"]
-
-
-def iou_after_training(name: str, source: Path | None) -> float:
-    """Works in a temporary folder, with its own params.yaml and store.
-
-    `source` has the raw files; None for the built-in street.
-    """
-    with (
-        tempfile.TemporaryDirectory() as folder,
-        chdir(folder),
-        mock.patch.dict(os.environ, {"V2V_STORE": f"{folder}/store"}),
-    ):
-        shutil.copy(PARAMS, paths.PARAMS)
-        if source:
-            new_dataset.run(name, source, like=name)
-        yaml = YAML()
-        values = yaml.load(paths.PARAMS)
-        values["datasets"][name]["segmentation"] = {"weights_from": name}
-        # null for the street, whose labels are known
-        values["datasets"][name]["segmentation_model"].pop("architecture", None)
-        yaml.dump(values, paths.PARAMS)
-        raw_files.run(name, source)
-        for stage in ("clips", "segmentation_model", "segmentation", "segmentation_scores"):
-            summary = runner.run(stage, name)
-            assert not summary.failed, summary.failed
-        scores = json.loads((paths.stage(name, "segmentation_scores") / "metrics.json").read_text())
-        return float(scores["miou"])
 
 
 if __name__ == "__main__":

@@ -65,7 +65,7 @@ def main() -> None:
     asked.project.mkdir(parents=True, exist_ok=True)
     with chdir(asked.project):
         if not paths.PARAMS.exists():
-            vid2vid("new", "--like", "sample-street", "--name", NAME)
+            vid2vid("new", "--like", "exact-street", "--name", NAME)
         write_settings(asked.shares, asked.streets, asked.threads)
         vid2vid("run", NAME)
         print_scores()

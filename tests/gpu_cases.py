@@ -210,6 +210,10 @@ CASES = {
             "segmentation_model": {"architecture": "dinov2"},
         },
     ),
+    "fine": Case(
+        ["segmentation_model", "segmentation"],
+        {**TWO_FRAMES, "segmentation_model": {"architecture": "fine_dinov2"}, "segmentation": {"votes": 1}},
+    ),
     "unlabelled": Case(
         ["segmentation_model"],
         {**FOOTAGE, "segmentation_model": {"architecture": "dinov2", "parts": 2}},

@@ -25,7 +25,7 @@ from pipeline.evaluation import perceptual_distance, video_fid
 from pipeline.extraction.backends.optical_flow import ptlflow
 from pipeline.extraction.backends.pose import detr_mediapipe
 from pipeline.extraction.segmenter import outlines
-from pipeline.extraction.segmenter.network import Segmenter
+from pipeline.extraction.segmenter.network import FineSegmenter, Segmenter
 from pipeline.io import palettes
 from pipeline.tables.methods import METHODS
 from pipeline.trained.generate import generate, generate_single_frames
@@ -46,6 +46,8 @@ def parts(entry: params.Entry, phases: list[int]) -> Iterator[tuple[str, Callabl
     if entry.segmentation.backend == "trained" and str(entry.segmentation_model.architecture).startswith("deeplab"):
         yield "segmentation_model", partial(_train_segmenter, entry)
         yield "segmentation", partial(_label, entry)
+        on_cpu = FineSegmenter.untrained("fine_dinov2", palettes.load("cityscapes"), 2.0, "cpu")
+        yield "segmentation fine_dinov2", partial(_label_finely, entry, on_cpu)
     if entry.optical_flow.backend == "ptlflow":
         ptlflow.import_ptlflow()  # not on FakeGpu, because its modules compute values
         yield "optical_flow", partial(_measure_flow, entry)
@@ -121,6 +123,14 @@ def _label(entry: params.Entry) -> None:
     segmenter = _segmenter(entry.segmentation_model)
     segmenter.network.eval()
     segmenter.predict(_frames(entry, entry.segmentation.batch_size))
+
+
+def _label_finely(entry: params.Entry, segmenter: FineSegmenter) -> None:
+    on_gpu = {
+        name: torch.empty(x.shape, dtype=x.dtype, device="cuda") for name, x in segmenter.network.state_dict().items()
+    }
+    segmenter.network.eval().load_state_dict(on_gpu, assign=True)
+    segmenter.predict(_frames(entry, 4))
 
 
 def _measure_flow(entry: params.Entry) -> None:

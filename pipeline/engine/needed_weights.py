@@ -9,6 +9,7 @@ from pipeline.clips.sources import module_name
 from pipeline.engine.stages import STAGES, TRAININGS
 from pipeline.extraction import backends
 from pipeline.params.file import Params
+from pipeline.params.preprocessing import FINE
 from pipeline.source_code import read_constant
 from pipeline.weights import hub
 
@@ -43,9 +44,9 @@ def _unnamed_weights(dataset: str, all_params: Params, stages: set[str]) -> Iter
     model = labelled_by.segmentation_model
     uses_model = "segmentation_model" in stages and backends.uses_segmentation_model(entry.segmentation)
     architecture = model.architecture if uses_model and not model.pretrained_weights else None
-    if architecture == "efficientnet_lite0":
+    if architecture in ("efficientnet_lite0", *FINE):
         yield "efficientnet_lite0-imagenet"
-    if architecture == "dinov2":
+    if architecture in ("dinov2", "fine_dinov2"):
         yield "dinov2-small"
         if not params.has_labels(labelled_by.source):
             yield from ("detr-resnet-50", "sam2.1-hiera-tiny")

@@ -1,9 +1,12 @@
 """clips, segmentation_model -> segmentation: the label of each pixel."""
 
+from collections.abc import Iterator
+from itertools import chain
 from pathlib import Path
 from typing import Any
 
 from pipeline import params
+from pipeline.clips.scene_cuts import shots_of_clip
 from pipeline.errors import InputError
 from pipeline.extraction import backends
 from pipeline.extraction.backends.segmentation import Labels
@@ -11,6 +14,7 @@ from pipeline.io import arrays
 from pipeline.io.palettes import Palette
 from pipeline.prefetch import background_writer, read_ahead
 from pipeline.progress import track
+from pipeline.vision.label_votes import Label, steady_labels
 
 
 def run_clip(
@@ -33,9 +37,9 @@ def run_clip(
     keeps_given = p.keep_given and given.is_file()
     predicted_file = out / ("predicted.zip" if keeps_given else "segmentation.zip")
     with arrays.writing(predicted_file, attributes) as writer, background_writer(writer.append) as append:
-        for rgb in track(read_ahead(frames.batches("rgb", p.batch_size)), bar, len(frames["rgb"]), p.batch_size):
-            for label in labels.find(rgb):
-                append("label", label)
+        shots = (_label_shot(labels, frames["rgb"], shot, p) for shot in shots_of_clip(frames))
+        for label in track(chain.from_iterable(shots), bar, len(frames["rgb"])):
+            append("label", label)
     if keeps_given:
         true, predicted = arrays.ArrayFile(given), arrays.ArrayFile(predicted_file)
         if Palette(**true.attributes["palette"]).names() != labels.palette.names():
@@ -46,3 +50,11 @@ def run_clip(
         known = set(true.attributes["labelled_frames"])
         merged = ((true if t in known else predicted)["label"][t] for t in range(len(frames["rgb"])))
         arrays.write(out / "segmentation.zip", attributes, label=merged)
+
+
+def _label_shot(labels: Labels, rgb: arrays.ArrayView, shot: range, p: params.Segmentation) -> Iterator[Label]:
+    batches = read_ahead(rgb.take(shot[first : first + p.batch_size]) for first in range(0, len(shot), p.batch_size))
+    labelled = chain.from_iterable(zip(batch, labels.find(batch), strict=True) for batch in batches)
+    if p.votes and p.backend != "given":
+        return steady_labels(labelled, p.votes)
+    return (label for _, label in labelled)

@@ -7,7 +7,9 @@ If the training is stopped, it resumes from the last saved state and gives the s
 """
 
 import time
+from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import torch
@@ -19,18 +21,24 @@ from torch.optim.swa_utils import update_bn
 from pipeline import params, paths, progress
 from pipeline.costs import cost_since, logging_part
 from pipeline.errors import InputError
-from pipeline.extraction.segmenter import patch_model, pretrained_model
+from pipeline.extraction.segmenter import fine_model, patch_model, pretrained_model
 from pipeline.extraction.segmenter.examples import batch
 from pipeline.extraction.segmenter.labelled_frames import LabelledFrame, labelled_frames, labelled_pictures
 from pipeline.extraction.segmenter.network import Segmenter
 from pipeline.io.palettes import VOID
 from pipeline.io.torch_files import read_state, save_state
+from pipeline.params.preprocessing import FINE
 from pipeline.prefetch import read_ahead
 from pipeline.runtime.stop_signals import delayed_signals
 from pipeline.weights import path_of
 
 POWER = 0.9
 """The learning rate is multiplied by (1 - step / steps) ** POWER, as in DeepLabV3."""
+
+OPTIMIZERS: dict[str, Callable[..., torch.optim.Optimizer]] = {
+    "sgd": partial(torch.optim.SGD, momentum=0.9, weight_decay=1e-4),
+    "adamw": torch.optim.AdamW,
+}
 
 TIMED_STEPS = 3
 """In a trial. The first step waits for its batch, and later ones do not."""
@@ -64,6 +72,8 @@ def run(
         seen = _select_frames(labelled, p, dataset_name)
         if p.architecture == "dinov2":
             segmenter = patch_model.from_labels(seen, seen[0].palette(), p.balance, device)
+        elif p.architecture in FINE:
+            segmenter = fine_model.from_labels(seen, p, device)
         elif trial:
             segmenter = _rehearse(seen, p, work, device, trial)
         else:
@@ -123,7 +133,7 @@ def _new_segmenter(seen: list[LabelledFrame], p: params.SegmentationModel, devic
 def train(segmenter: Segmenter, seen: list[LabelledFrame], p: params.SegmentationModel, state: Path | None) -> None:
     """Trains `segmenter` in place. Resumes from the file `state` if it exists. None: nothing is saved."""
     network = segmenter.network.train()
-    optimizer = torch.optim.SGD(network.parameters(), lr=p.learning_rate, momentum=0.9, weight_decay=1e-4)
+    optimizer = OPTIMIZERS[p.optimizer](network.parameters(), lr=p.learning_rate)
     done = 0
     if state and state.is_file():
         saved = read_state(state)

@@ -20,7 +20,39 @@ unchanged: &unchanged
   tables: *empty
 
 catalog:
-  # The street of `make demo`, trained from scratch: `make train-demo`.
+  # The street of `make demo`, with the exact labels, instances and optical flow of the renderer.
+  exact-street:
+    <<: *unchanged
+    source:
+      kind: sample_street
+      city: 3              # the included model was trained on city 2
+      seed: 1
+      width: 256
+      height: 128
+      train_clips: 10
+      train_frames: 16
+      test_clips: 1
+      test_frames: 24
+      long_frames: 60
+      strides: [1, 3]
+      frames_per_second: 15
+    clips: {frames: 16}
+    segmentation_model: {architecture: null}
+    segmentation: {backend: given, weights_from: exact-street}
+    instances: {backend: given}
+    optical_flow: {backend: given, options: {}}
+    train:
+      initial_weights: pretrained/street/generator.safetensors
+      earlier_phases:
+        - {steps: 50, learning_rate: 0.002, window_frames: 1, sequence_frames: 1, batch_size: 2, discriminators: false}
+        - {steps: 30, learning_rate: 0.001, window_frames: 1, sequence_frames: 1, batch_size: 2}
+      steps: 40
+      window_frames: 2
+      sequence_frames: 8
+      video_discriminator: {strides: [1]}
+      discriminators_see: features
+
+  # The same, trained from scratch: `make train-demo`.
   train-demo:
     <<: *unchanged
     source:

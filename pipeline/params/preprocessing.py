@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Annotated, Any, ClassVar, Literal
+from typing import Annotated, Any, ClassVar, Literal, get_args
 
 from pydantic import Field, NonNegativeFloat, PositiveFloat, model_validator
 
@@ -12,6 +12,9 @@ MOST_REFERENCES = 48
 """Real frames that a model of label maps holds. Each takes memory, and time in every search."""
 LARGEST_RESULT = 4096
 """Pixels a side. The references of a model then take 1.3 GB of memory."""
+
+FineArchitecture = Literal["fine", "fine_dinov2"]
+FINE = get_args(FineArchitecture)
 
 FullSize = Annotated[list[Annotated[int, Field(ge=16, le=LARGEST_RESULT)]], Field(min_length=2, max_length=2)]
 
@@ -106,12 +109,17 @@ class SegmentationModel(Section):
 
     architecture: (
         Literal[
-            "dinov2", "efficientnet_lite0", "deeplabv3_mobilenet_v3_large", "deeplabv3_resnet50", "deeplabv3_resnet101"
+            FineArchitecture,
+            "dinov2",
+            "efficientnet_lite0",
+            "deeplabv3_mobilenet_v3_large",
+            "deeplabv3_resnet50",
+            "deeplabv3_resnet101",
         ]
         | None
     )
-    """`dinov2` and `efficientnet_lite0` train a small head on a frozen network, in a minute.
-    Others take hours on a GPU.
+    """DeepLabV3 takes hours on a GPU. The others train a small head on frozen networks, in a minute.
+    `fine` and `fine_dinov2` use only `enlarge`, `label_every`, `scale_range`, `balance` and `seed`.
     Without any labels, `dinov2` finds the parts of the scene. Of the settings below, it uses `label_every`, `parts`,
     `join_kinds` and `balance`. null = no model, for data sets with given labels. Then `evaluate` does not compute the
     mIoU."""
@@ -138,10 +146,12 @@ class SegmentationModel(Section):
     """Training images are scaled by a random factor from this range, then cropped or padded."""
     balance: Fraction
     """How much more the pixels of rare classes count: their weight is 1 / (number of pixels of the class) ** balance.
-    `dinov2` takes the square root of this weight, because rare objects would get too wide labels."""
+    `dinov2`, `fine` and `fine_dinov2` take its square root, because rare objects would get too wide labels."""
     steps: Count
     batch_size: Annotated[int, Field(ge=2, le=1_000_000_000)]
     learning_rate: PositiveFloat
+    optimizer: Literal["sgd", "adamw"] = "sgd"
+    """DeepLabV3's paper has `sgd`. In a short training, `adamw` with a `learning_rate` of 0.001 learns more."""
     save_every: Count
     """Steps between saved states, from which a stopped training resumes."""
     precision: Literal["float32", "bfloat16"]
@@ -186,6 +196,9 @@ class Segmentation(Map):
     keep_given: bool = False
     """Frames with true labels keep them, and the back-end labels only the others. false = it labels all, which flickers
     less."""
+    votes: Annotated[int, Field(ge=0, le=30)] = 0
+    """Against flicker, this many frames before and after each frame vote on its labels, along the optical flow.
+    True labels do not change."""
 
 
 class Instances(Map):

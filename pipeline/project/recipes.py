@@ -99,7 +99,9 @@ def expected_minutes(entry: params.Entry, num_frames: int, threads: int, speed: 
     """
     frames = sum(phase.steps * entry.train.work(phase) for phase in entry.train.phases())
     million_pixels = entry.clips.width * entry.clips.height / 1e6
-    finds_labels = entry.segmentation.backend == "trained" and not entry.segmentation_model.needs_labels
+    model = entry.segmentation_model
+    is_slow = model.architecture == "fine_dinov2" or not model.needs_labels
+    finds_labels = entry.segmentation.backend == "trained" and is_slow
     labels = 2 + num_frames / 120 / min(threads, 2) if finds_labels else 0
     muon = entry.train.total_steps * 0.07 / 60 if entry.train.optimizer == "muon" else 0
     outlines = num_frames / 60 / min(threads, 2) ** 0.5 if has_real_person(entry.source) else 0

@@ -15,7 +15,9 @@ from pipeline.project.raw_data.footage_source import FootageTask
 MOST_CUTS = 5
 """In footage with more cuts, no labels are looked for: each shot would get its own."""
 
-DINOV2 = {"architecture": "dinov2"}
+VOTES = 6
+"""`segmentation.votes` of a model that learns from true labels. More take longer, and gain little on CamVid."""
+
 LIGHT_LINES = {"light_lines": True}
 
 
@@ -62,13 +64,20 @@ def _street_settings(
     }
     if isinstance(source, params.Frames) and source.labels_cover == "all":
         instances = {"instances": {"backend": "given"}} if params.has_objects(source) else {}
-        return {"segmentation": {"backend": "given", "weights_from": name}, **instances, **street}
+        given = {"backend": "given", "weights_from": name, "votes": VOTES}  # the model labels only new videos
+        return {"segmentation_model": {"architecture": "fine_dinov2"}, "segmentation": given, **instances, **street}
     if params.has_labels(source):
-        filling = {"weights_from": weights_from or name, "keep_given": True}
-        return {"segmentation_model": {**DINOV2, "label_every": 1}, "segmentation": filling, **street}
+        filling = {"weights_from": weights_from or name, "keep_given": True, "votes": VOTES}
+        return {
+            "segmentation_model": {"architecture": "fine_dinov2", "label_every": 1},
+            "segmentation": filling,
+            **street,
+        }
     if (labeller := weights_from or _find_labeller(all_params) or name) != name:
-        lines = {"options": LIGHT_LINES} if all_params.entry(labeller).segmentation.options.get("light_lines") else {}
-        return {"segmentation": {"weights_from": labeller, **lines}, **street}
+        theirs = all_params.entry(labeller).segmentation
+        lines = {"options": LIGHT_LINES} if theirs.options.get("light_lines") else {}
+        votes = {"votes": theirs.votes} if theirs.votes else {}
+        return {"segmentation": {"weights_from": labeller, **lines, **votes}, **street}
     if num_cuts > MOST_CUTS and not weights_from:
         notice(
             f"The footage shows {num_cuts + 1} shots. "
@@ -78,7 +87,11 @@ def _street_settings(
         return None
     # DINOv2 sees about a third of the frames of a large batch.
     segmentation = {"weights_from": name, "batch_size": 16, "options": LIGHT_LINES}
-    return {"segmentation_model": {**DINOV2, "join_kinds": True}, "segmentation": segmentation, **street}
+    return {
+        "segmentation_model": {"architecture": "dinov2", "join_kinds": True},
+        "segmentation": segmentation,
+        **street,
+    }
 
 
 def adapt_to_other_trainers(maps: dict[str, dict[str, Any]], clip_frames: int | None) -> dict[str, dict[str, Any]]:

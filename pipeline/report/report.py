@@ -15,6 +15,7 @@ import pandas as pd
 
 from pipeline import params, paths, visualize
 from pipeline.conditions.maps import Maps
+from pipeline.extraction.segmenter.scores import label_scores
 from pipeline.io import arrays
 from pipeline.io.palettes import Class, Palette
 from pipeline.io.split_table import read_index
@@ -66,10 +67,18 @@ def run(
         "live": "what you draw" if kind.palette else "what a camera sees",
         "takes_video": not kind.palette,
         "classes": _classes_by_frequency(dataset, kind.palette) if kind.palette else [],
+        "label_miou": _label_miou(clips, maps, clip),
         **score_values(evaluate, real_video_caption(arrays.reading(clips / clip / "frames.zip"))),
         **training_values(train, training, out / "media"),
     }
     page.write(out, template, values)
+
+
+def _label_miou(clips: Path, maps: Maps, clip: str) -> float | None:
+    """Returns the mIoU of labels that the pipeline has found, if test frames have true ones."""
+    file = maps.for_clip(clip).files().get("segmentation")
+    backend = file.attributes.get("parameters", {}).get("p", {}).get("backend", "given") if file else "given"
+    return None if backend == "given" else label_scores(clips, maps.folders["segmentation"]).get("miou")
 
 
 def score_values(evaluate: Path, real: str) -> dict[str, Any]:

@@ -300,7 +300,9 @@ def _stored_settings(dataset: str, entry: params.Entry) -> params.Entry:
             if is_extra:
                 extra_maps[stage] = params.ExtraMap(**section)
             else:
-                stored[stage] = now.model_copy(update=section)
+                fields = type(now).model_fields  # a file does not record the settings that have their default
+                defaults = {name: field.default for name, field in fields.items() if not field.is_required()}
+                stored[stage] = now.model_copy(update=defaults | section)
     return entry.model_copy(update=stored)
 
 

@@ -31,7 +31,7 @@ def write_clip(
 
     `face`: see `Model.translate`. `full_size`: see `clips.full_size`.
     """
-    cuts: tuple[int, ...] = ()
+    cuts: tuple[int, ...] | None = None
     if preprocessing.face_crop:
         from pipeline.trained.face_crops import crop_to_face  # slow to import
 
@@ -49,11 +49,21 @@ def write_clip(
     )
     sizes = {condition.frame_size(aspect_ratio, preprocessing) for condition in kind}
     size = sizes.pop() if len(sizes) == 1 and not full_size else (preprocessing.width, preprocessing.height)
-    arrays.write(
-        out / "frames.zip",
-        {"cuts": cuts},
-        rgb=(fit_picture(rgb, *size, full_size) for rgb in chain([first], remaining)),
-    )
+    write_frames((fit_picture(rgb, *size, full_size) for rgb in chain([first], remaining)), out, cuts)
+
+
+def write_frames(frames: Iterable[Picture], out: Path, cuts: tuple[int, ...] | None = None) -> None:
+    """Writes frames.zip with the attribute `cuts`. They are found in the frames, unless they are given."""
+    if cuts is not None:
+        return arrays.write(out / "frames.zip", {"cuts": cuts}, rgb=frames)
+    attributes: dict[str, tuple[int, ...]] = {}
+    with arrays.writing(out / "frames.zip", attributes) as writer:
+
+        def save(rgb: Picture) -> Picture:
+            writer.append("rgb", rgb)
+            return rgb
+
+        attributes["cuts"] = scene_cuts.find_cuts(map(save, frames), scene_cuts.USUAL_THRESHOLD)
 
 
 def _cut_bars(frames: Iterable[Picture]) -> Iterator[Picture]:

@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from math import isqrt
 from pathlib import Path
+from typing import cast
 
 import numpy as np
 import torch
@@ -17,11 +18,12 @@ from torch import Tensor, nn
 from torch.nn import functional as F
 
 from pipeline.errors import InputError, as_input_error
-from pipeline.extraction.segmenter import between_frames, patches
+from pipeline.extraction.segmenter import between_frames, hypercolumns, patches
 from pipeline.extraction.segmenter.metadata import METADATA_KEY, read_metadata
 from pipeline.extraction.segmenter.pretrained_network import PretrainedNetwork
 from pipeline.io.palettes import VOID, Palette
 from pipeline.io.torch_files import read_weights
+from pipeline.params.preprocessing import FINE
 from pipeline.weights import imagenet
 
 MEAN = (123.675, 116.28, 103.53)
@@ -78,7 +80,7 @@ class Segmenter:
     """Has one output channel for each learned class, in the order of the palette."""
     palette: Palette
     architecture: str
-    """dinov2, efficientnet_lite0, the name of a DeepLabV3 in torchvision, or transformers for a PretrainedNetwork."""
+    """A value of `segmentation_model.architecture`, or transformers for a PretrainedNetwork."""
     enlarge: float
     """Frames are enlarged by this factor for the network. Labels keep the original size."""
     saved_submodule = ""
@@ -123,7 +125,8 @@ class Segmenter:
                 patches.PatchClassifier(patches.FEATURES, len(palette.learned), side).to(device),
             )
         else:
-            segmenter = cls.untrained(metadata["architecture"], palette, metadata["enlarge"], device)
+            kind = FineSegmenter if metadata["architecture"] in FINE else cls
+            segmenter = kind.untrained(metadata["architecture"], palette, metadata["enlarge"], device)
         segmenter.network.get_submodule(segmenter.saved_submodule).load_state_dict(weights)
         segmenter.network.eval().requires_grad_(False)
         return segmenter
@@ -213,6 +216,31 @@ class PatchSegmenter(Segmenter):
     def _outputs(self, rgb: UInt8[np.ndarray, "b h w 3"]) -> Float[Tensor, "b n _ _"]:
         outputs = super()._outputs(rgb)  # older layers, of side 1, give shares instead of logits
         return outputs if self.network.get_submodule("classifier").side == 1 else outputs.softmax(dim=1)
+
+
+class FineSegmenter(Segmenter):
+    """A classifier of hypercolumns. A checkpoint lacks the frozen networks, which are in files of their own."""
+
+    saved_submodule = "classifier"
+
+    @classmethod
+    def untrained(cls, architecture: str, palette: Palette, enlarge: float, device: str) -> "FineSegmenter":
+        backbone = hypercolumns.Hypercolumns(enlarge, with_dinov2=architecture == "fine_dinov2")
+        classifier = hypercolumns.PixelClassifier(backbone.channels, len(palette.learned))
+        network = nn.ModuleDict({"backbone": backbone, "classifier": classifier})
+        return cls(network.to(device), palette, architecture, enlarge)
+
+    @property
+    def backbone(self) -> hypercolumns.Hypercolumns:
+        return cast(hypercolumns.Hypercolumns, self.network.backbone)
+
+    @property
+    def classifier(self) -> hypercolumns.PixelClassifier:
+        return cast(hypercolumns.PixelClassifier, self.network.classifier)
+
+    def _outputs(self, rgb: UInt8[np.ndarray, "b h w 3"]) -> Float[Tensor, "b n _ _"]:
+        images = (normalise_frames(frame[None], self.device) for frame in rgb)  # one by one, to save memory
+        return torch.cat([self.classifier.all_pixels(self.backbone(image)).float() for image in images])
 
 
 def normalise_frames(rgb: UInt8[np.ndarray, "b h w 3"], device: torch.device | str) -> Float[Tensor, "b 3 h w"]:

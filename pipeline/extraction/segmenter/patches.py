@@ -41,6 +41,10 @@ In smaller ones, labels are wider than what they show; in larger ones, signs and
 OUTLINE_VARIANCE = 3e-4
 """The smallest variance of colours (0..1) in a window that counts as an outline."""
 
+NOTHING_TO_LEARN = (
+    "no pixel of the labelled frames has a class that can be learned: check the label images and their palette"
+)
+
 
 class PatchFeatures(nn.Module):
     def __init__(self) -> None:
@@ -108,9 +112,7 @@ def fit_classifier(
     truth = torch.cat([F.pixel_unshuffle(frame, side).flatten(1).T for frame in shares]).to(points.device)
     known = truth.any(dim=1)
     if not known.any():
-        raise InputError(
-            "no pixel of the labelled frames has a class that can be learned: check the label images and their palette"
-        )
+        raise InputError(NOTHING_TO_LEARN)
     points, truth = points[known], truth[known].view(-1, classes, side**2)
     mean, deviation = points.mean(dim=0), points.std(dim=0, correction=0) + 1e-3
     weight, bias = _regression(points.sub_(mean).div_(deviation), truth, (truth.sum(dim=(0, 2)) + 1) ** -(balance / 2))

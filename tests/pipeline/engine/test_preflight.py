@@ -43,7 +43,10 @@ def test_built_in_data_sets_can_run(dataset):
         ({"datasets.smoke.optical_flow.backend": "opencv"}, "optical_flow.backend is 'opencv'"),
         ({"optical_flow.options": {"preset": "slow"}}, "optical_flow.options.preset is 'slow'"),
         (
-            {"datasets.smoke.segmentation.weights_from": "sample-street"},
+            {
+                "datasets.smoke.segmentation.weights_from": "sample-street",
+                "datasets.sample-street.segmentation_model.architecture": None,
+            },
             "sample-street, which has no segmentation model of its own",
         ),
         ({"train.precision": "float16"}, "float16 needs a GPU"),
@@ -100,7 +103,7 @@ def test_names_of_weights():
     ("dataset", "changes", "expected"),
     [
         ("smoke", {}, {SCORES, "mobilenet_v2-imagenet", "efficientnet_lite0-imagenet"}),
-        ("sample-street", {"train.weights.perceptual": 0.0}, {SCORES}),
+        ("sample-street", {"train.weights.perceptual": 0.0}, {SCORES, "efficientnet_lite0-imagenet"}),
         (
             "paired_faces",
             {"catalog.paired_faces.edges.backend": "face_sketch"},

@@ -13,19 +13,20 @@ from tests.pipeline.params.settings import changed
 
 
 def test_unused_stages():
-    def unused(dataset: str) -> set[str]:
-        found = {name for name in STAGES if is_unused(name, dataset, changed({}))}
+    def unused(dataset: str, changes: dict) -> set[str]:
+        found = {name for name in STAGES if is_unused(name, dataset, changed(changes))}
         assert found >= {"extra_maps", "captions"}  # no example has any
         return found - {"extra_maps", "captions"}
 
-    assert unused("sample-street") == {
+    given = {"datasets.smoke.segmentation.backend": "given", "segmentation_model.architecture": None}
+    assert unused("smoke", given) == {
         "segmentation_model",
         "segmentation_scores",
         "pose",
         "edges",
         "train_image_generator",
     }
-    assert unused("smoke") == {"pose", "edges", "train_image_generator"}
+    assert unused("smoke", {}) == unused("sample-street", {}) == {"pose", "edges", "train_image_generator"}
 
 
 @pytest.mark.slow

@@ -7,6 +7,7 @@ import torch
 from pipeline import params
 from pipeline.errors import InputError
 from pipeline.extraction import segmentation_model
+from pipeline.extraction.segmenter import fine_model, hypercolumns
 from pipeline.extraction.segmenter.iou import confusion, mean_iou
 from pipeline.extraction.segmenter.labelled_frames import labelled_frames
 from pipeline.extraction.segmenter.network import Segmenter
@@ -85,6 +86,8 @@ def trained(clips, name, p):
         ({}, 0.6),
         ({"architecture": "efficientnet_lite0", "enlarge": 4.0, "steps": 20}, 0.8),
         ({"architecture": "dinov2"}, 0.8),
+        ({"architecture": "fine"}, 0.98),
+        ({"architecture": "fine_dinov2", "label_every": 4}, 0.95),
     ],
 )
 def test_three_colours_are_learned(toy, changes, least):
@@ -118,6 +121,38 @@ def test_a_resumed_training_gives_the_same_bytes(toy, monkeypatch, has_time_to_s
     resumed = trained(toy, "stopped", p)
     assert len(calls) == 7 + repeated_steps
     assert (resumed / "network.safetensors").read_bytes() == (whole / "network.safetensors").read_bytes()
+
+
+def test_a_whole_frame_gets_the_logits_of_its_hypercolumns():
+    torch.manual_seed(0)
+    levels = [torch.randn(1, 3, 9, 14), torch.randn(1, 5, 4, 6)]
+    classifier = hypercolumns.PixelClassifier([3, 5], 4).eval()
+    points = torch.nn.functional.affine_grid(torch.eye(2, 3)[None], [1, 1, 9, 14], align_corners=False).view(-1, 2)
+    expected = classifier(hypercolumns.at_points(levels, points)).T.reshape(1, 4, 9, 14)
+    torch.testing.assert_close(classifier.all_pixels(levels), expected)
+
+
+@pytest.mark.slow
+def test_thousands_of_labelled_frames_give_a_sample_of_the_same_size(toy, monkeypatch):
+    sizes = []
+    monkeypatch.setattr(fine_model, "MOST_VIEWS", 10)
+    monkeypatch.setattr(fine_model, "MOST_PIXELS", 1000)
+    monkeypatch.setattr(fine_model, "_fit", lambda classifier, sample, noise: sizes.append(len(sample.columns)))
+    for copies in (1, 2000):
+        fine_model.from_labels(
+            labelled_frames(toy, "train") * copies, PARAMS.model_copy(update={"architecture": "fine"}), "cpu"
+        )
+    assert sizes == [1000, 1000]
+
+
+@pytest.mark.slow
+def test_the_first_step_of_adamw_is_as_long_as_its_learning_rate(toy):
+    segmenter = Segmenter.untrained(PARAMS.architecture, PALETTE, 1.0, "cpu")
+    bias = segmenter.network.classifier[-1].bias
+    before = bias.detach().clone()
+    p = PARAMS.model_copy(update={"optimizer": "adamw", "steps": 1})
+    segmentation_model.train(segmenter, labelled_frames(toy, "train"), p, None)
+    assert (bias - before).abs().tolist() == pytest.approx([p.learning_rate] * 3, rel=0.01)
 
 
 def test_cross_entropy_equals_torch_and_is_0_without_labels():

@@ -145,7 +145,7 @@ def test_wrong_maps_are_explained(project, maps, problem):
 @pytest.mark.parametrize("kind", KINDS)
 def test_each_kind_of_input_is_found_with_valid_options(project, kind):
     Path("params.yaml").write_text(PARAMS_TEXT)
-    for section in object.__new__(kind).stages(load(paths.PARAMS).entry("sample-street")).values():
+    for section in object.__new__(kind).stages(load(paths.PARAMS).entry("exact-street")).values():
         assert section.backend != "given"
         backends.check_options(section)
 
