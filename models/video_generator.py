@@ -101,6 +101,8 @@ class VideoGenerator(nn.Module):
         mask: MaskKind = "soft",
         skips_empty_past: bool = True,
         flow_from_maps: bool = False,
+        residual: bool = False,
+        grey: bool = False,
         each_alone: bool = False,
         appearance: dict[str, int] | None = None,
         checkpointing: bool = False,
@@ -139,6 +141,8 @@ class VideoGenerator(nn.Module):
                 mask=mask,
                 skips_empty_past=skips_empty_past,
                 flow_from_maps=flow_from_maps,
+                residual=residual,
+                grey=grey,
             )
             for scale in range(scales)
         )
@@ -179,6 +183,12 @@ class VideoGenerator(nn.Module):
             frame, state = self._next(window, masks, state=state, only_finest=only_finest)
             frames.append(_crop_padding(frame, maps.shape[-2:]))
         return Generated.from_frames(frames, state)
+
+    def zero_output(self) -> None:
+        """Sets the last layers to 0. A `residual` generator then returns its input."""
+        for scale in self.scales:
+            for parameter in scale.get_submodule("head").parameters():
+                nn.init.zeros_(parameter)
 
     def compile(self, *arguments: Any, **keywords: Any) -> None:
         """Compiles each scale, but not the loop over frames: it would be compiled again for each number of frames."""

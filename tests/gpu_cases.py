@@ -293,6 +293,16 @@ CASES = {
         },
         prepare=lambda: save_tiny_model("depth"),
     ),
+    "pairs": Case(
+        ["train", "synthesize"],
+        {
+            **{stage: {"backend": None} for stage in ("segmentation", "instances")},
+            "extra_maps": {"depth": {"backend": "given", "meaning": "picture"}},
+            "train": {**SHORT, "steps": 1, "generator": {"width": 4, "residual": True, "grey": True}},
+        },
+        ["synthesize --model pairs --video street.mp4 --out pairs.mp4"],
+        prepare=street_video,
+    ),
     "captions": Case(
         ["captions"],
         {**TWO_FRAMES, "captions": {"backend": "transformers", "options": {"weights": "llava", "max_tokens": 3}}},

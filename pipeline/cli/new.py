@@ -7,7 +7,7 @@ from typing import Any
 from pipeline.cli.command import PALETTE_HELP, Commands, add_command
 from pipeline.errors import InputError
 
-TASKS = ("edit", "portrait", "face", "person", "street", "edges", "depth")
+TASKS = ("edit", "portrait", "face", "person", "street", "edges", "depth", "pairs")
 WITHOUT_CHOICES = (None, "edit", "portrait")
 """The values of --task that take no options about frames, labels and clips. None stands for --like."""
 
@@ -20,7 +20,8 @@ def add_new(commands: Commands) -> None:
     what.add_argument(
         "--task",
         choices=TASKS,
-        help="`edit`: carry edited frames through a video. The others say what the videos show; "
+        help="`edit`: carry edited frames through a video. `pairs`: learn to turn one video into another. "
+        "The others say what the videos show; "
         "`street`: a drive, or any place that the camera shows for a while; `edges`, `depth`: anything",
     )
     what.add_argument(
@@ -52,6 +53,9 @@ def add_new(commands: Commands) -> None:
         metavar="NAME=PATTERN",
         help="the files of a map in PATH, as in 'depth={name}_depths.npz'; may be repeated",
     )
+    for option, usual in (("input", "train_A and test_A"), ("target", "train_B and test_B")):
+        help_text = f"for pairs: the folder, video or pattern in PATH with the {option}s; default: {usual}"
+        new.add_argument(f"--{option}", dest=f"{option}s", default="", metavar="FILES", help=help_text)
     new.add_argument("--estimate-depth", action="store_true", help="use a model, even if files in PATH look like depth")
     new.add_argument(
         "--frames", default="", metavar="FOLDER", help="the folder of the frames in PATH, if there is a choice"
@@ -115,6 +119,8 @@ def new(
     maps: Sequence[str] = (),
     caption: bool = False,
     estimate_depth: bool = False,
+    inputs: str = "",
+    targets: str = "",
     **masks: list[Path],
 ) -> None:
     """Checks the options, and adds the data set. `masks`: the files of --remove, --cut-out and --blur."""
@@ -132,6 +138,12 @@ def new(
         )
     if (footage or maps) and (task in WITHOUT_CHOICES or not (path and path.expanduser().is_dir())):
         raise InputError("--footage and --map need a folder as PATH, and --task street, person, face, edges or depth")
+    if (inputs or targets) and task != "pairs":
+        raise InputError("--input and --target only work with --task pairs")
+    if task == "pairs" and any((footage, maps, frames, labels, trainer, weights_from)):
+        raise InputError(
+            "--task pairs takes --input and --target, not --footage, --map, --frames, --labels, --for or --weights-from"
+        )
     if caption and task in WITHOUT_CHOICES:
         raise InputError("--caption only works with --task street, person, face, edges or depth")
     if like and quick:
@@ -167,6 +179,7 @@ def new(
         add_dataset.copy_entry(name, path, like, weights_from, palette)
     elif path and task:
         options: dict[str, Any] = {"edited": edited, "weights_from": weights_from, "mask": person_mask}
+        options |= {"inputs": inputs, "targets": targets}
         if task == "edit" and any(masks.values()):
             options["masks"] = masks
         add_dataset.from_footage(name, path, task, choices, quick=quick, options=options)

@@ -33,6 +33,7 @@ def _add_synthesize(commands: Commands) -> None:
         "--maps", type=Path, help="a map that `play` has saved, or a folder of maps: see docs/reference/command-line.md"
     )
     video.add_argument("--palette", default="", help=f"for --maps: {PALETTE_HELP}")
+    video.add_argument("--scale-maps", action="store_true", help="scale --maps to the size of the model's training")
     video.add_argument("--out", type=Path, required=True, help=".mp4 file to write, or .mov for ProRes")
     video.add_argument(
         "--lossless", type=Path, metavar="FOLDER", help="also save the frames as PNG images in this new folder"

@@ -75,6 +75,12 @@ def find(greys: Sequence[Grey], threshold: float) -> list[range]:
     return sorted(found, key=lambda mixed: mixed.start)
 
 
+def find_hard_cuts(frames: Iterable[np.ndarray], threshold: float) -> tuple[int, ...]:
+    """Returns the first of the RGB frames after each cut. Unlike `find`, it keeps no pictures."""
+    survived = survival(shrink(cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY)) for rgb in frames)
+    return tuple(np.flatnonzero(_relative_loss(survived[0], rank=1) >= threshold).tolist())
+
+
 def survival(greys: Iterable[Grey]) -> Float[np.ndarray, "span t"]:
     """Returns the correlation of each frame's detail with that of an earlier frame, moved along the flow.
 

@@ -16,6 +16,7 @@ from pipeline.errors import InputError, as_input_error
 from pipeline.extraction.pose_map import NOTHING, DroppedBodyParts
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
+from pipeline.params.extra_maps import INPUT
 
 FILE = "map.json"
 """Beside the clips of a map: the fields of `ExtraMapCondition`."""
@@ -49,7 +50,7 @@ class ExtraMapCondition(Condition):
 
     @cached_property
     def title(self) -> str:  # type: ignore[override]
-        return f"{self.name} maps"
+        return "input frames" if self.name == INPUT else f"{self.name} maps"
 
     @property
     def channels(self) -> int:

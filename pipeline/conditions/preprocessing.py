@@ -47,6 +47,11 @@ class Preprocessing(Section):
     def extra_maps(self) -> list[str]:
         return [name for name in self.stages if name not in params.SECTIONS]
 
+    @property
+    def video_is_map(self) -> bool:
+        """Whether the model has learned from given pictures alone, so that nothing has to be found in a video."""
+        return [(p["backend"], p.get("meaning")) for p in self.stages.values()] == [("given", "picture")]
+
     def without_code(self) -> "Preprocessing":
         """Sets back-ends to null that are files of a project.
 

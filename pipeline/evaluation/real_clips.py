@@ -68,7 +68,8 @@ class RealClip:
 
     def baselines(self, stage: Path) -> dict[str, ReadFrame]:
         """Returns further videos to compare with, by the name of their method."""
-        return {}
+        saved = arrays.reading(stage / self.name / "frames.zip")
+        return {"unchanged_input": lambda t: saved["input"][self.given + t]} if "input" in saved else {}
 
 
 Videos = Callable[[RealClip], Mapping[str, ReadFrame]]

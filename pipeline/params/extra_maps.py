@@ -11,6 +11,8 @@ from pipeline.params.section import Count
 DEPTH_ANYTHING = "depth-anything/Depth-Anything-V2-Small-hf@5426e4f0f36572d16453bbda7a8389317b1bef99"
 DEPTH_MAPS = ("depth", "disparity")
 SYMMETRIC_MAPS = (*DEPTH_MAPS, "albedo")
+INPUT = "input_video"
+"""The name of the map that `vid2vid new --task pairs` writes."""
 
 Meaning = Literal["distance", "disparity", "relative_distance", "mask", "picture"]
 

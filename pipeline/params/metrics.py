@@ -234,6 +234,7 @@ UNEDITED = "unedited"
 """The footage before an edit."""
 METHOD_LABELS = {
     "vid2vid": "vid2vid",
+    "unchanged_input": "unchanged input",
     "enlarged": "generated frames, enlarged",
     "last_training_frame": "last training frame, frozen",
     "copy_first_frame": "copy first frame",

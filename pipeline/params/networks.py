@@ -1,6 +1,6 @@
 """Settings of the networks that a training builds."""
 
-from typing import Annotated, Literal
+from typing import Annotated, Any, Literal
 
 from pydantic import Field, model_validator
 
@@ -44,6 +44,15 @@ class Generator(Section):
     """Whether to generate each frame without past frames, as pix2pixHD does. Needs `warping: false`."""
     flow_from_maps: bool = False
     """Whether to compute the optical flow from the maps. The network then predicts only what this flow lacks."""
+    residual: bool = False
+    """Whether to add half of the network's output to its input, which must be one extra map, in grey or in colours.
+    The untrained generator then returns its input, and can change it by up to 64 levels."""
+    grey: bool = False
+    """Whether the generated frames have no colour."""
+
+    def arguments(self) -> dict[str, Any]:
+        """Returns those of the network. A model records the newer ones only if it uses them."""
+        return self.model_dump(exclude={name for name in ("residual", "grey") if not getattr(self, name)})
 
     @model_validator(mode="after")
     def _each_alone_cannot_warp(self) -> "Generator":

@@ -17,6 +17,8 @@ class Synthesize(Section):
     """Where the first frames of a video come from: vid2vid itself, the image generator, or (`given`) the real video."""
     crf: Crf
     """For the mp4. The frames are also saved without loss."""
+    save_input: bool = False
+    """Also save the maps as pictures. `evaluate` then scores them, as the baseline `unchanged_input`."""
 
 
 class VideoNetwork(Section):

@@ -12,9 +12,19 @@ from pipeline.engine.checks import duplicates, file_roles, preflight, sequence_c
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import all_up_to
 from pipeline.errors import InputError
+from pipeline.params.extra_maps import INPUT
 from pipeline.params.file import load
 from pipeline.progress import notice_all
-from pipeline.project import check_data, for_diffusion, frame_bytes, machine, new_dataset, new_from_footage, recipes
+from pipeline.project import (
+    check_data,
+    for_diffusion,
+    frame_bytes,
+    machine,
+    new_dataset,
+    new_from_footage,
+    new_from_pairs,
+    recipes,
+)
 from pipeline.project.choices import Choices
 
 PAPER_ENTRIES = ("cityscapes", "apolloscape", "faceforensics", "dance")
@@ -42,7 +52,9 @@ def from_footage(name: str, path: Path, task: Any, choices: Choices, *, quick: b
     given = {option: value for option, value in options.items() if value}
     if choices != Choices():
         given["choices"] = choices
-    if choices.for_diffusion:
+    if task == "pairs":
+        new_from_pairs.run(name, path, quick=quick, **given)
+    elif choices.for_diffusion:
         for_diffusion.run(name, path, task=task, quick=quick, **given)
     elif choices.keeps_all:
         new_from_footage.run(name, path, task=task, quick=quick, **given)
@@ -83,7 +95,9 @@ def print_next_steps(name: str, choices: Choices, *, is_copy: bool = False) -> N
         with suppress(InputError):  # the check below reports it
             sequences = find_sequences(entry.source, sorted(hashes))
             copies = duplicates.find(name, entry.source, sequences, None if hashes_later else hashes)
-            file_roles.show(entry, copies.used, sorted(hashes), with_options=not choices.footage)
+            file_roles.show(
+                entry, copies.used, sorted(hashes), with_options=not (choices.footage or INPUT in entry.extra_maps)
+            )
             if hashes_later:
                 notice_all(copies.notices(name))
             notice_all(split_leaks.warnings(name, entry.source, sequences, hashes))

@@ -3,8 +3,11 @@
 from pathlib import Path
 from typing import Any
 
+import numpy as np
+
 from pipeline import params
 from pipeline.clips import published_splits, raw_files
+from pipeline.clips.given_maps import array_files
 from pipeline.clips.sources import cityscapes, paired
 from pipeline.clips.sources.frames import group_by_sequence
 from pipeline.clips.sources.videos import footage_files
@@ -17,7 +20,7 @@ from pipeline.io.video.files import filter_videos
 from pipeline.params import yaml_file
 from pipeline.progress import notice
 from pipeline.project.choices import Choices
-from pipeline.project.raw_data import file_patterns, sequence_table
+from pipeline.project.raw_data import file_patterns, folder_layout, sequence_table
 from pipeline.project.raw_data.sequence_table import SequenceRow
 
 Changes = dict[str, dict[str, Any]]
@@ -44,6 +47,8 @@ def label_settings(source: params.Frames | params.Paired, palette: str) -> Chang
 
     if isinstance(source, params.Paired):
         labels = images("train_A", "test_A")
+        if labels and source.palette and not palette and _is_picture(labels[0], source.palette):
+            raise InputError(f"{labels[0]} is a picture, not a label image: use --task pairs, or name its --palette")
     else:
         labels = images(source.labels) if source.labels else []
     new_settings: Changes = {"source": {}}
@@ -59,6 +64,12 @@ def label_settings(source: params.Frames | params.Paired, palette: str) -> Chang
         elif (background := find_background_id(instances, source.no_instance)) != source.no_instance:
             new_settings["source"]["no_instance"] = background
     return new_settings
+
+
+def _is_picture(file: Path, palette: str) -> bool:
+    """Returns whether an image has more values than there are classes, and no flat areas."""
+    values = np.unique(np.atleast_3d(array_files.read(file))[..., 0])
+    return len(values) > palettes.load(palette).num_labels + 1 and not folder_layout.is_flat(file)
 
 
 def cityscapes_settings(name: str, copied: params.Entry, path: Path) -> Changes:

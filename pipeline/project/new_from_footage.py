@@ -4,12 +4,15 @@ from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from functools import partial
+from itertools import chain
 from math import sqrt
 from pathlib import Path
 from typing import Any, cast
 
+import numpy as np
+
 from pipeline import applications, params, paths
-from pipeline.clips import raw_files, repeats
+from pipeline.clips import raw_files, repeats, scene_cuts
 from pipeline.clips.clips import plan_clips
 from pipeline.clips.given_maps.files import find_all_maps
 from pipeline.clips.sources import Footage, SourceSequence, find_sequences, open_sequence
@@ -20,6 +23,7 @@ from pipeline.io.file_order import frames_after_gaps
 from pipeline.params.captions import SMOLVLM2
 from pipeline.params.file import load
 from pipeline.params.preprocessing import has_similar_shape
+from pipeline.params.sources import cuts_out
 from pipeline.progress import track
 from pipeline.project import machine, new_dataset, summary, task_maps
 from pipeline.project.choices import Choices
@@ -27,6 +31,9 @@ from pipeline.project.clip_length import choose_clips_and_test_frames, choose_tr
 from pipeline.project.raw_data import footage_source, maps_beside
 from pipeline.project.raw_data.footage_source import FootageTask
 from pipeline.project.recipes import GOOD, ON_GPU, QUICK, Recipe
+
+GREY_LEVELS = 4
+"""In compressed grey footage, the channels of a pixel differ by at most this."""
 
 
 @dataclass
@@ -56,6 +63,10 @@ class Draft:
     @property
     def training_footage(self) -> dict[str, Footage]:
         return {name: footage for name, footage in self.footage.items() if name not in self.tested}
+
+    def set_generator(self, **settings: bool) -> None:
+        train = self.sections.setdefault("train", {})
+        train["generator"] = (self.recipe.train | train)["generator"] | settings
 
     def clips(self) -> tuple[params.Clips, int]:
         """Returns the settings of the clips, and `source.test_frames`."""
@@ -206,6 +217,8 @@ def add(draft: Draft) -> None:
     if not draft.results:  # an application needs all frames that it has planned
         share = repeats.FOR_TRAINERS if draft.choices.keeps_all else repeats.FOR_ANIMATION
         clips = clips.model_copy(update={"max_repeated": share})
+    if not (draft.results or draft.choices.keeps_all or cuts_out(draft.source)) and _is_grey(draft.training_footage):
+        draft.set_generator(grey=True)
     settings = {
         **draft.sections,
         "source": draft.source.as_settings() | {"test_frames": test_frames},
@@ -218,6 +231,13 @@ def add(draft: Draft) -> None:
     sizes = {name: draft.sizes[name] for name in used}
     about: dict[str, Any] = {"planned": planned, "sizes": sizes, "captioned": draft.captioned, "left_out": left_out}
     summary.show(draft.name, used, results=draft.results, **about)
+
+
+def _is_grey(footage: dict[str, Footage]) -> bool:
+    pictures = chain.from_iterable(sequence.pictures() for sequence in footage.values())
+    num_frames = sum(sequence.num_frames for sequence in footage.values())
+    shown = track(pictures, "looking for colour" if num_frames > scene_cuts.LONG else "", num_frames)
+    return all(np.ptp(rgb[::8, ::8], axis=2).max() <= GREY_LEVELS for rgb in shown)
 
 
 def _too_short_error(draft: Draft, reasons: list[str]) -> InputError:

@@ -8,6 +8,7 @@ from pipeline.clips.clips import MOST_ENLARGED
 from pipeline.clips.sources import Footage
 from pipeline.errors import format_names, with_unit
 from pipeline.io import captions, palettes
+from pipeline.params.extra_maps import INPUT
 from pipeline.params.file import load
 from pipeline.params.preprocessing import has_similar_shape
 from pipeline.project.raw_data import sequence_table
@@ -113,11 +114,15 @@ def _label_lines(name: str, entry: params.Entry) -> Lines:
 
 def _extra_map_lines(entry: params.Entry) -> Lines:
     for name, p in entry.extra_maps.items():
+        if name == INPUT:
+            continue  # the table of files shows it
         origin = "the files beside the footage" if p.backend == "given" else p.options["weights"].partition("@")[0]
         unseen = "" if p.input else f"; the model sees it if you set extra_maps.{name}.input to true"
         yield "map", f"{name}, from {origin}{unseen}"
         if p.meaning:
             yield "", f"extra_maps.{name}.meaning is {p.meaning}: {MEANINGS[p.meaning]}"
+        if p.meaning == "picture" and not p.input and not entry.clips.keep_rest:
+            yield "", "to learn from this map alone, use --task pairs"
         if p.stretch:
             yield "", f"extra_maps.{name}.stretch is true: each clip's control video goes from black to white"
 

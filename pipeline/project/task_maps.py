@@ -45,6 +45,8 @@ def settings(
             return {**no_labels, **poses, "train": train, "tables": tables}
         case "depth":
             return {**no_labels, "extra_maps": {"depth": {"backend": "transformers", "options": {"smooth": True}}}}
+        case "pairs":
+            return {**no_labels, "synthesize": {"save_input": True}}
         case "edges":
             return {**no_labels, "edges": {"backend": "canny"}}
     street = _street_settings(name, source, weights_from, num_cuts, all_params)

@@ -12,13 +12,16 @@ from pipeline.clips.fit import fit_map
 from pipeline.clips.given_maps import array_files, finding
 from pipeline.clips.given_maps.reading import MapFiles, Values
 from pipeline.conditions.extra import ExtraMapCondition
-from pipeline.conditions.maps import Maps
+from pipeline.conditions.maps import MapKind, Maps
 from pipeline.errors import InputError
 from pipeline.extraction import extra_maps
 from pipeline.io import folders
 from pipeline.io.file_order import sort_by_number
 from pipeline.io.images.files import IMAGES
+from pipeline.io.video.files import VIDEOS
+from pipeline.params.extra_maps import INPUT
 from pipeline.progress import notice
+from pipeline.trained.input_video import fit_input
 from pipeline.vision.boxes import Box
 
 Size = Sequence[int] | None
@@ -39,6 +42,13 @@ def add(
     return stored
 
 
+def find_video(given: Path, kinds: MapKind) -> Path | None:
+    """Returns the first video among the given maps."""
+    extra = [kind.name for kind in kinds if isinstance(kind, ExtraMapCondition)]
+    files = (_find(given, name, is_alone=bool(kinds.only))[0] for name in extra)
+    return next((file for file in files if file.name.lower().endswith(VIDEOS)), None)
+
+
 def _find(given: Path, name: str, *, is_alone: bool) -> list[Path]:
     if given.is_file() and is_alone:
         return [given]
@@ -54,6 +64,11 @@ def _find(given: Path, name: str, *, is_alone: bool) -> list[Path]:
 
 def _read(files: MapFiles, kind: ExtraMapCondition, size: Size, full_size: Size) -> Iterator[Values]:
     for values in files.read(range(len(files)), grey=kind.channels == 1, colours=kind.channels == 3):
+        own = values.shape[1::-1]
+        width, height = size or own
+        if kind.name == INPUT:
+            yield fit_input(values, kind, width, height)
+            continue
         if values.dtype == np.uint8 and kind.dtype != "uint8":  # a control video, as exports draw it
             values = kind.values(values[..., : max(kind.channels, 2)] / 255)
         elif values.dtype.kind != np.dtype(kind.dtype).kind:
@@ -61,6 +76,4 @@ def _read(files: MapFiles, kind: ExtraMapCondition, size: Size, full_size: Size)
                 f"warning: {files.files[0]} has {values.dtype}, but the model has learned {kind.dtype} "
                 f"from {kind.low:g} to {kind.high:g}: check the unit"
             )
-        own = values.shape[1::-1]
-        width, height = size or own
         yield fit_map(values, Box(0, 0, *own), width, height, None if own == (width, height) else full_size)

@@ -1,6 +1,6 @@
 """`vid2vid synthesize`: generate videos from maps and a trained generator, without running any stage."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from contextlib import nullcontext
 from fractions import Fraction
 from functools import partial
@@ -13,7 +13,7 @@ import numpy as np
 from jaxtyping import UInt8
 
 from pipeline import params, paths
-from pipeline.clips import clip_table, raw_files
+from pipeline.clips import clip_table, raw_files, scene_cuts, transitions
 from pipeline.clips.sources import image_files
 from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError, format_names
@@ -26,16 +26,19 @@ from pipeline.io.video import Video, sound
 from pipeline.io.video.writing import FORMATS, saving_images, writing_video
 from pipeline.params.file import load_or_released
 from pipeline.params.tasks import has_ability, require_ability
-from pipeline.progress import notice
+from pipeline.progress import notice, track
 from pipeline.runtime import determinism, gpu_checks
-from pipeline.synthesis import map_files
-from pipeline.trained import examples
+from pipeline.synthesis import extra_map_files, map_files
+from pipeline.trained import examples, video_maps
 from pipeline.trained.examples import ExampleMaps
 from pipeline.trained.folder import find_networks
 from pipeline.trained.generate import generate_first_frames
 from pipeline.trained.generator import TrainedImageGenerator
 from pipeline.trained.loading import load
 from pipeline.trained.map_model import MapModel
+
+FAR_SIZE = 1.5
+"""Maps that are this many times as large or as small as those of the training get a warning."""
 
 
 @outputs.clean_up_on_signals()
@@ -56,6 +59,7 @@ def run(
     face: int | None = None,
     whole_frame: bool = False,
     palette: str = "",
+    scale_maps: bool = False,
 ) -> None:
     """Generates a video, or one for each look, and writes it.
 
@@ -70,8 +74,8 @@ def run(
         raise InputError(
             "--looks and --frames-per-second must be more than 0, the latter at most 1000, and --seed 0 or more"
         )
-    if palette and not maps:
-        raise InputError("--palette only works with --maps")
+    if (palette or scale_maps) and not maps:
+        raise InputError(f"{'--palette' if palette else '--scale-maps'} only works with --maps")
     trained = load(model, prepare_torch(all_params.machine, device))
     entry = trained.folder.entry
     inputs = [seen] if seen else []
@@ -107,37 +111,65 @@ def run(
         return write(trained.translate_for_writing(original, options), *results[0])
     assert isinstance(trained, MapModel)
     with TemporaryDirectory(dir=out.parent, prefix=outputs.UNFINISHED) as temporary:
+        cuts: Sequence[int] = ()
         if original is not None:
             stored = trained.find_maps(original, Path(temporary), face)
+            cuts = video_maps.read_cuts(Path(temporary))
         elif maps:
-            is_named = model == trained.name or trained.folder.step
-            size = (entry.clips.width, entry.clips.height) if entry and is_named else None
-            size = trained.map_size or size
-            instances = entry.instances if entry else all_params.default_section(params.Instances)
-            palette = palette or _mislabelled_palette(trained)
-            stored = map_files.store(
-                maps, Path(temporary), trained.kind, size, instances.min_pixels, palette, trained.full_size
-            )
-            _warn_of_unseen_classes(trained, stored)
-            if not frames_per_second and maps.is_file():
-                frames_per_second = map_files.STILL_RATE
-            if not frames_per_second:
-                raise InputError("--frames-per-second is needed for a folder of maps")
+            is_named = bool(entry and (model == trained.name or trained.folder.step))
+            stored = _store_map_files(trained, maps, Path(temporary), palette, scale=scale_maps or is_named)
+            frames_per_second = frames_per_second or _rate_of_maps(trained, maps)
+            pictures = track(map(stored.picture, range(len(stored))), "finding cuts", len(stored))
+            cuts = transitions.find_hard_cuts(pictures, scene_cuts.USUAL_THRESHOLD)
         else:
             stored, own_rate = _maps_of_clip(trained, str(clip))
             frames_per_second = frames_per_second or own_rate
-        first = range(min(len(stored), trained.generator.network.past_frames))
-        given = None
-        if first_frames:
-            given = _read_first_frames(first_frames, len(first), stored.picture(0).shape)
-        elif image_generator:
-            single_frames = TrainedImageGenerator(find_networks(image_generator), trained.device)
-            given = generate_first_frames(single_frames, stored, first, trained.device)
-        elif clip and _lacks_first_frames(trained):
-            notice(f"pix2pixHD is not trained yet, so the video begins with {len(first)} real frames of the clip")
-            given = arrays.reading(paths.stage(trained.name, "clips") / clip / "frames.zip")["rgb"][: len(first)]
+        given = _first_frames(trained, stored, folder=first_frames, image_generator=image_generator, clip=clip)
         for look, result in enumerate(results, start=seed):
-            write(trained.generate_from_stored(stored, name, seed=look, first_frames=given), *result)
+            write(trained.generate_from_stored(stored, name, seed=look, first_frames=given, cuts=cuts), *result)
+
+
+def _store_map_files(model: MapModel, maps: Path, out: Path, palette: str, *, scale: bool) -> Maps:
+    """Converts the files of --maps. `scale`: to the size of the training."""
+    entry, trained_size = model.folder.entry, model.training_size()
+    if scale and not trained_size:
+        raise InputError(f"--scale-maps: {model.name} does not record the size of its training: export it again")
+    size = model.map_size or (trained_size if scale else None)
+    instances = entry.instances if entry else load_or_released().default_section(params.Instances)
+    palette = palette or _mislabelled_palette(model)
+    stored = map_files.store(maps, out, model.kind, size, instances.min_pixels, palette, model.full_size)
+    _warn_of_unseen_classes(model, stored)
+    height, width = stored.picture(0).shape[:2]
+    if trained_size and not 1 / FAR_SIZE < min(width, height) / min(trained_size) < FAR_SIZE:
+        notice(
+            f"warning: the maps are {width}x{height}, but {model.name} was trained at "
+            f"{trained_size[0]}x{trained_size[1]}, so the result will be worse: add --scale-maps"
+        )
+    return stored
+
+
+def _rate_of_maps(model: MapModel, maps: Path) -> float:
+    if video := extra_map_files.find_video(maps, model.kind):
+        return float(Video(video).frames_per_second)
+    if not maps.is_file():
+        raise InputError("--frames-per-second is needed for a folder of maps")
+    return map_files.STILL_RATE
+
+
+def _first_frames(
+    model: MapModel, maps: Maps, *, folder: Path | None, image_generator: Path | None, clip: str | None
+) -> np.ndarray | None:
+    """Returns the frames with which the video begins, or None if the model makes them."""
+    first = range(min(len(maps), model.generator.network.past_frames))
+    if folder:
+        return _read_first_frames(folder, len(first), maps.picture(0).shape)
+    if image_generator:
+        single_frames = TrainedImageGenerator(find_networks(image_generator), model.device)
+        return generate_first_frames(single_frames, maps, first, model.device)
+    if clip and _lacks_first_frames(model):
+        notice(f"pix2pixHD is not trained yet, so the video begins with {len(first)} real frames of the clip")
+        return arrays.reading(paths.stage(model.name, "clips") / clip / "frames.zip")["rgb"][: len(first)]
+    return None
 
 
 def _warn_of_unseen_classes(model: MapModel, maps: Maps) -> None:

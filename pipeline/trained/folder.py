@@ -298,7 +298,7 @@ def _stored_settings(dataset: str, entry: params.Entry) -> params.Entry:
                 )
                 section = section | {"backend": now.backend if is_same else CHANGED}
             if is_extra:
-                extra_maps[stage] = params.ExtraMap(**section)
+                extra_maps[stage] = params.ExtraMap(**{"meaning": now.meaning} | section)
             else:
                 fields = type(now).model_fields  # a file does not record the settings that have their default
                 defaults = {name: field.default for name, field in fields.items() if not field.is_required()}

@@ -1,6 +1,6 @@
 """A model that generates frames from maps, such as labels, edges or poses."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from fractions import Fraction
 from functools import cached_property
 from itertools import chain, islice
@@ -10,6 +10,8 @@ from typing import Any
 import numpy as np
 
 from pipeline import params
+from pipeline.clips.scene_cuts import shot_ranges
+from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.conditions.maps import Maps
 from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.errors import InputError
@@ -19,7 +21,7 @@ from pipeline.io.images.pixels import Picture
 from pipeline.io.video.encoding import encoding
 from pipeline.prefetch import background_writer
 from pipeline.progress import notice, track
-from pipeline.trained import video_maps
+from pipeline.trained import examples, input_video, video_maps
 from pipeline.trained.folder import PREPROCESSING_FILE
 from pipeline.trained.generate import (
     FrameMaps,
@@ -41,10 +43,19 @@ class MapModel(Model):
         """Width and height of the maps, if the model takes no others."""
         return None
 
+    def training_size(self) -> tuple[int, int] | None:
+        """Returns the width and height of the training clips. The included models record them in their example."""
+        if preprocessing := self.folder.preprocessing(self.kind):
+            return preprocessing.width, preprocessing.height
+        has_example = (self.folder.networks / examples.FILE).is_file()
+        return examples.ExampleMaps.load(self.folder.networks).size if has_example else None
+
     def _translate(self, frames: Iterable[Picture], options: Options) -> Iterator[Picture]:
         with arrays.temporary_folder() as temporary:
             maps = self.find_maps(frames, temporary, options.face)
-            yield from self.generate_from_stored(maps, "the video", seed=options.seed)
+            yield from self.generate_from_stored(
+                maps, "the video", seed=options.seed, cuts=video_maps.read_cuts(temporary)
+            )
 
     def generate(self, maps: GivenMaps, *, seed: int = 0, full_size: bool = False) -> Iterator[Picture]:
         if full_size:
@@ -83,6 +94,8 @@ class MapModel(Model):
                 f"({PREPROCESSING_FILE} is missing): "
                 "export it again in its project with `vid2vid export`, or give it maps with --maps or `generate`"
             )
+        if preprocessing.video_is_map and isinstance(self.kind.only, ExtraMapCondition):
+            return input_video.store(frames, self.kind.only, preprocessing, out)
         self.folder.require_same_classes(self.kind)
         video_maps.require_finders(preprocessing, self.folder.labeller, self.name)
         self.folder.training_statistics(self.kind)  # report a damaged file before the work
@@ -105,16 +118,23 @@ class MapModel(Model):
         return Maps.of_clip(self.name, clip)
 
     def generate_from_stored(
-        self, maps: Maps, name: str, *, seed: int = 0, first_frames: np.ndarray | None = None
+        self, maps: Maps, name: str, *, seed: int = 0, first_frames: np.ndarray | None = None, cuts: Sequence[int] = ()
     ) -> Iterator[Picture]:
-        """Returns a frame for each of the stored maps. `name` says in messages where they are from."""
+        """Returns a frame for each of the stored maps. `name` says in messages where they are from.
+
+        The video begins anew at each of the `cuts`.
+        """
         require_suitable(maps, self.generator, name)
         self.report_missing(maps, name)
-        return track(self._generate_video(maps, seed, first_frames), "generating", len(maps))
+        shots = shot_ranges(cuts, len(maps))
+        return track(self._generate_video(maps, shots, seed, first_frames), "generating", len(maps))
 
-    def _generate_video(self, maps: Maps, seed: int, first_frames: np.ndarray | None) -> Iterator[Picture]:
+    def _generate_video(
+        self, maps: Maps, shots: list[range], seed: int, first_frames: np.ndarray | None
+    ) -> Iterator[Picture]:
         stored = read_frame_maps(maps, range(len(maps)), self.generator, seed)
-        return self._generate(stored, first_frames)
+        for shot in shots:
+            yield from self._generate(islice(stored, len(shot)), None if shot.start else first_frames)
 
     @staticmethod
     def report_missing(maps: Maps, name: str) -> None:
@@ -150,8 +170,10 @@ class MapModel(Model):
         ):
 
             def save_each() -> Iterator[Picture]:
-                for rgb in made:
+                for t, rgb in enumerate(made, start=frames.start):
                     save("rgb", rgb)
+                    if p.save_input:
+                        save("input", clip.maps.picture(t))
                     yield rgb
 
             for rgb in self._shown(clip, frames, save_each(), out):

@@ -7,7 +7,7 @@ from itertools import chain
 from pathlib import Path
 
 from pipeline import params
-from pipeline.clips import scene_cuts, trimming
+from pipeline.clips import scene_cuts, transitions, trimming
 from pipeline.clips.fit import fit_picture
 from pipeline.conditions.maps import MapKind, Maps
 from pipeline.conditions.preprocessing import CHANGED, Preprocessing
@@ -63,7 +63,12 @@ def write_frames(frames: Iterable[Picture], out: Path, cuts: tuple[int, ...] | N
             writer.append("rgb", rgb)
             return rgb
 
-        attributes["cuts"] = scene_cuts.find_cuts(map(save, frames), scene_cuts.USUAL_THRESHOLD)
+        attributes["cuts"] = transitions.find_hard_cuts(map(save, frames), scene_cuts.USUAL_THRESHOLD)
+
+
+def read_cuts(folder: Path) -> list[int]:
+    """Returns the cuts that `write_frames` has saved."""
+    return list(arrays.reading(folder / "frames.zip").attributes["cuts"])
 
 
 def _cut_bars(frames: Iterable[Picture]) -> Iterator[Picture]:

@@ -15,6 +15,7 @@ from models.image_generator import FrameByFrame
 from models.perceptual import PerceptualNetwork, mobilenet_v2, vgg19
 from models.video_generator import VideoGenerator
 from pipeline import params
+from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.conditions.maps import MapKind
 from pipeline.errors import InputError
 from pipeline.io.torch_files import load_weights, read_state
@@ -48,11 +49,15 @@ def vid2vid_trainer(
         raise InputError(
             f"train.generator.foreground needs labels with foreground classes, or only poses, but the maps are {maps}"
         )
+    if p.generator.residual and not (isinstance(maps.only, ExtraMapCondition) and maps.channels in (1, 3)):
+        raise InputError(f"train.generator.residual needs one extra map of 1 or 3 channels, but the maps are {maps}")
     torch.manual_seed(p.seed)
     arguments = generator_arguments(p, maps)
     generator = network(**arguments, checkpointing=p.checkpointing)
     if network is VideoGenerator:  # other methods keep their own
         _initialize(generator, p)
+    if p.generator.residual and isinstance(generator, VideoGenerator):
+        generator.zero_output()
     if p.initial_weights and isinstance(generator, VideoGenerator):
         load_initial_weights(generator, p, maps)
     return _build_trainer(generator, arguments, p, maps, devices)
@@ -60,7 +65,7 @@ def vid2vid_trainer(
 
 def generator_arguments(p: params.Train, maps: MapKind) -> dict[str, Any]:
     arguments = {
-        **p.generator.model_dump(),
+        **p.generator.arguments(),
         "map_channels": maps.channels,
         "skips_empty_past": True,
         "pose_channels": maps.body_channels,

@@ -103,6 +103,7 @@ def _footage_and_edit(path: Path, edited: Path | None) -> tuple[Path, Path | Non
         return path, paths.as_setting(edited)
     if not ((path / "train_A").is_dir() and (path / "train_B").is_dir()):
         return path, None
+    notice("An edit learns from a few frames. To train vid2vid on all pairs, use --task pairs.")
     if (path / "test_A").is_dir():
         notice(f"{path / 'test_A'} is not used: the last fifth of train_A is scored")
     return path / "train_A", path / "train_B"
@@ -142,7 +143,7 @@ def open_footage(path: Path, *, accurate: bool = True) -> Recording:
     if not path.exists():
         raise InputError(f"{path}: no such folder or file")
     if not (files := recording_files(raw_files.names(path))) or (path.is_file() and filter_images(files)):
-        raise InputError(f"{path}: an edit needs one video, or a folder of images")
+        raise InputError(f"{path}: an edit needs one video, or a folder of images; for many pairs, use --task pairs")
     return open_recording(raw_files.root(path), files, accurate=accurate)
 
 

@@ -29,7 +29,7 @@ def _write_untrained(out: Path, p: params.Train) -> None:
     """Writes all files of the stage `train`. The network has no stored weights: as it is built, it changes nothing."""
     description = {
         "class": "EditNetwork",
-        "generator": p.generator.model_dump(),
+        "generator": p.generator.arguments(),
         "maps": MapKind(InputVideo()).as_attributes(),
         "untrained": True,
     }

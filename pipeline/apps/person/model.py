@@ -30,6 +30,7 @@ from pipeline.progress import notice
 from pipeline.trained.folder import REFERENCES
 from pipeline.trained.map_model import MapModel
 from pipeline.trained.model import StoredClip
+from pipeline.trained.video_maps import read_cuts
 
 
 class PosesInScene(Maps):
@@ -70,7 +71,7 @@ class PersonModel(MapModel):
         trained = boxes.points_in_frame(
             statistics["body_points"], statistics["boxes"], *statistics["box_size"].tolist()
         )
-        cuts = arrays.reading(folder / "frames.zip").attributes["cuts"]
+        cuts = read_cuts(folder)
         fitted = fit_poses(maps.files()["pose"], trained, cuts=cuts, size=box_size, width=background.shape[1])
 
         people = np.asarray(fitted.arrays["keypoints"])
@@ -86,9 +87,11 @@ class PersonModel(MapModel):
         rounded = around.round(screen.BOX_DECIMALS).astype(np.float64)  # as in a stored clip
         return PosesInScene(maps, Backdrop(background, statistics["screen"], rounded, bars))
 
-    def _generate_video(self, maps: Maps, seed: int, first_frames: np.ndarray | None) -> Iterator[Picture]:
+    def _generate_video(
+        self, maps: Maps, shots: list[range], seed: int, first_frames: np.ndarray | None
+    ) -> Iterator[Picture]:
         """Poses from files have no scene, so their frames show the box and the screen."""
-        made = super()._generate_video(maps, seed, first_frames)
+        made = super()._generate_video(maps, shots, seed, first_frames)
         if not isinstance(maps, PosesInScene):
             return made
         return (

@@ -7,7 +7,7 @@ pipeline/apps/place/detail/ has the method.
 from collections import deque
 from collections.abc import Iterable, Iterator
 from functools import cached_property
-from itertools import count, repeat
+from itertools import count, islice, repeat
 from pathlib import Path
 
 import cv2
@@ -86,11 +86,14 @@ class PlaceModel(MapModel):
     def maps_of_clip(self, clip: str) -> Maps:
         return MapsOfVideo(super().maps_of_clip(clip), paths.stage(self.name, "clips") / clip)
 
-    def _generate_video(self, maps: Maps, seed: int, first_frames: np.ndarray | None) -> Iterator[Picture]:
+    def _generate_video(
+        self, maps: Maps, shots: list[range], seed: int, first_frames: np.ndarray | None
+    ) -> Iterator[Picture]:
         filmed = arrays.reading(maps.clip / "frames.zip")["rgb"] if isinstance(maps, MapsOfVideo) else None
-        return self._with_detail(
-            super()._generate_video(maps, seed, first_frames), maps.read_each_frame(range(len(maps))), filmed
-        )
+        made = super()._generate_video(maps, shots, seed, first_frames)
+        for shot in shots:
+            seen = (filmed[t] for t in shot) if filmed else None
+            yield from self._with_detail(islice(made, len(shot)), maps.read_each_frame(shot), seen)
 
     def _shown(self, clip: StoredClip, frames: range, made: Iterator[Picture], out: Path) -> Iterator[Picture]:
         """Yields the large frames, and stores them without loss as far as there are real ones to score them with."""

@@ -56,7 +56,7 @@ class MapFiles:
         first = None
         for t, raw in zip(frames, self._read(frames, colours=colours), strict=True):
             file = self.files[min(t, len(self.files) - 1)]
-            values = _as_map(raw, file)
+            values = as_map(raw, file)
             if first is None:
                 first = values
                 is_float_image = file.suffix.lower() in array_files.FLOAT_IMAGES
@@ -79,7 +79,7 @@ class MapFiles:
             yield from (np.asarray(self._array[t]) for t in frames)
 
 
-def _as_map(values: np.ndarray, file: Path) -> Values:
+def as_map(values: np.ndarray, file: Path | str) -> Values:
     """Returns a frame as `h w c`, in uint8, uint16 or float32. Raises InputError if it is no map."""
     if values.ndim > 2 and len(values) == 1:  # a network's batch of one frame
         values = values[0]

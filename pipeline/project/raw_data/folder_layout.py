@@ -124,7 +124,7 @@ def _has_labels(root: Path, folder: FolderPath, images: list[str], chosen: Folde
         kinds.setdefault(re.sub(r"\d+", "", PurePosixPath(image).name), []).append(image)
     has_few_large_kinds = 1 < len(kinds) <= 4 and all(len(files) > 4 for files in kinds.values())
     groups = [*kinds.values()] if has_few_large_kinds else [images]
-    are_flat = {group[0]: all(_is_flat(root / group[n]) for n in (len(group) // 2, 0, -1)) for group in groups}
+    are_flat = {group[0]: all(is_flat(root / group[n]) for n in (len(group) // 2, 0, -1)) for group in groups}
     if len({*are_flat.values()}) > 1:
         frame, *_, label = sorted(are_flat, key=lambda image: are_flat[image])
         raise InputError(
@@ -133,7 +133,7 @@ def _has_labels(root: Path, folder: FolderPath, images: list[str], chosen: Folde
     return all(are_flat.values())
 
 
-def _is_flat(path: Path) -> bool:
+def is_flat(path: Path) -> bool:
     """Returns whether an image consists of flat areas in few colours, as a label image does."""
     with suppress(InputError):  # JPEG has no exact labels
         image = read_exact(path, (*MODES, "RGBA"), "")

@@ -36,7 +36,7 @@ from pipeline.project.raw_data.known_datasets import KnownDataset
 from pipeline.project.raw_data.sequence_table import SequenceRow
 
 T = TypeVar("T", bound=params.Source)
-FootageTask = Literal["face", "person", "street", "edges", "depth"]
+FootageTask = Literal["face", "person", "street", "edges", "depth", "pairs"]
 
 FEW_COLOURS = 32
 """A picture that looks like labels consists mostly of at most this many colours."""

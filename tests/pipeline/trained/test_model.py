@@ -167,3 +167,21 @@ def test_a_module_that_hides_ours_is_named(project, own, code):
     Path(own).parent.mkdir(exist_ok=True)
     Path(own).touch()
     assert f"{own.removesuffix('/__init__.py')} hides the package" in python(code).stderr.splitlines()[-1]
+
+
+@pytest.mark.parametrize("option", ["--video", "--maps"])
+def test_the_result_begins_anew_at_a_cut(project, option):
+    add(MapKind(EdgeCondition()), edges={"backend": "canny"})
+    shots = [cv2.resize(rgb[:8, :12, 0], (48, 32)) for rgb in FRAMES[:2]]
+    for name, shown in {"cut": [0, 0, 0, 1, 1, 1], "alone": [1, 1, 1]}.items():
+        Path(name, "edges").mkdir(parents=True)
+        for t, shot in enumerate(shown):
+            cv2.imwrite(f"{name}/edges/{t}.png", cv2.Canny(shots[shot], 100, 200))
+        main(f"synthesize --model mine {option} {name} --out a.mp4 --lossless {name}2 --frames-per-second 9".split())
+    np.testing.assert_array_equal(list(vid2vid.read_video("cut2"))[3:], list(vid2vid.read_video("alone2")))
+
+
+@pytest.mark.parametrize("name", ["street", "street-live"])
+def test_the_included_models_know_the_size_of_their_training(name):
+    clips = load(REPOSITORY / "params.yaml").example(name).clips
+    assert vid2vid.load(REPOSITORY / "pretrained" / name).training_size() == (clips.width, clips.height)

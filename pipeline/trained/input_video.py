@@ -1,0 +1,59 @@
+"""Reads a video as the map of a model that has learned from pairs of videos."""
+
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+
+import cv2
+import numpy as np
+
+from pipeline.clips.fit import covering_size, fit_map
+from pipeline.clips.given_maps.reading import MapFiles, Values, as_map
+from pipeline.conditions.extra import ExtraMapCondition
+from pipeline.conditions.maps import Maps
+from pipeline.conditions.preprocessing import Preprocessing
+from pipeline.errors import InputError
+from pipeline.extraction import extra_maps
+from pipeline.io import arrays
+from pipeline.io.recording import FrameFolder, Recording
+from pipeline.progress import notice, track
+from pipeline.trained.video_maps import write_frames
+from pipeline.vision.boxes import Box
+
+
+def store(frames: Iterable[np.ndarray], kind: ExtraMapCondition, preprocessing: Preprocessing, out: Path) -> Maps:
+    """Writes the map to the folder `out`, and frames.zip with its cuts. Files are read with all their bits."""
+    if isinstance(frames, Recording):
+        files = [frames.path / file for file in frames.files] if isinstance(frames, FrameFolder) else [frames.path]
+        frames = track(MapFiles(files).read(range(len(frames)), grey=False), "reading the video", len(frames))
+
+    def fitted() -> Iterator[Values]:
+        size = None
+        for t, frame in enumerate(frames):
+            values = as_map(np.asarray(frame), f"frame {t}")
+            size = size or kind.frame_size(values.shape[1] / values.shape[0], preprocessing)
+            yield fit_input(values, kind, *size)
+        if not size:
+            raise InputError("the video has no frames")
+
+    extra_maps.write(out, kind.name, fitted(), {})
+    stored = arrays.reading(out / f"{kind.name}.zip")[kind.name]
+    write_frames((kind.draw(values)[0] for values in stored), out)
+    return Maps(**{kind.name: out})
+
+
+def fit_input(values: Values, kind: ExtraMapCondition, width: int, height: int) -> np.ndarray:
+    """Returns a picture in this size, with the channels and the unit of the training."""
+    if (values.shape[2], kind.channels) == (3, 1):
+        values = cv2.cvtColor(values, cv2.COLOR_RGB2GRAY)
+    elif (values.shape[2], kind.channels) == (1, 3):
+        values = values.repeat(3, axis=2)
+    if values.dtype.name != kind.dtype:
+        white = 1 if values.dtype.kind == "f" else np.iinfo(values.dtype).max
+        notice(
+            f"warning: the input has {values.dtype}, but the model has learned from {kind.dtype}, "
+            f"so 0 to {white} is taken as {kind.low:g} to {kind.high:g}"
+        )
+        values = kind.values(values / white)
+    if values.shape[0] < height:
+        values = cv2.resize(values, covering_size(Box(0, 0, *values.shape[1::-1]), width, height))
+    return fit_map(values, Box(0, 0, *values.shape[1::-1]), width, height, None, smooth=True)
