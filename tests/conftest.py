@@ -147,7 +147,8 @@ def chromium() -> Iterator["Browser"]:
 
     It is closed after each module, because asyncio.run() fails in this thread while Playwright's event loop runs.
     """
-    program = shutil.which("chromium") or shutil.which("chromium-browser") or shutil.which("google-chrome")
+    # Some builds of Chromium cannot play H.264.
+    program = shutil.which("google-chrome") or shutil.which("chromium") or shutil.which("chromium-browser")
     if program is None:
         stop = pytest.fail if os.environ.get("CI") == "true" else pytest.skip
         stop("Chromium is not installed, so web pages are not tested; on Debian: apt-get install chromium")

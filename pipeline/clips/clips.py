@@ -57,6 +57,8 @@ def run_sequence(
         _write_tables(out, [], [_clip_row(sequence, footage, split, range(footage.num_frames)) | {"reason": problem}])
         return
     planned = clips_of_sequence(sequence, footage, p)
+    if sequence.kind == "videos":
+        repeats.warn_of_padding(root / sequence.files[0], footage.frames_per_second)
     if in_parts and footage.read_part and not footage.crop:
         calls = [partial(_write_part, sequence, *part, p, made_by) for part in _parts_with_clips(footage, planned)]
         _join_parts(in_parts(WRITING, calls), out, _unused_rows(sequence, footage, planned, p))
@@ -211,7 +213,7 @@ def _unused_rows(sequence: SourceSequence, footage: Footage, planned: Planned, p
     for frames in footage.transitions:
         is_test = test_frames == "all" or len(numbers) - bisect(numbers, frames.start) < test_frames
         row = _clip_row(sequence, replace(footage, numbers=()), "test" if is_test else "train", frames)
-        rows.append(row | {"reason": f"frames {frames[0]} to {frames[-1]}: a transition between two shots"})
+        rows.append(row | {"reason": f"frames {frames[0]} to {frames[-1]}: {manifest.TRANSITION}"})
     return rows
 
 

@@ -19,6 +19,11 @@ from pipeline.frame_lists import consecutive_ranges, format_frames
 from pipeline.io import arrays
 from pipeline.io.arrays import CONFIDENT
 
+OTHER_COLOURS = 0.42
+"""A gradual transition changes the histogram by more than this Bhattacharyya distance. Fast motion does not."""
+COLOUR_FRAMES = 8
+"""The histograms are those this many frames before and after its middle."""
+
 
 @dataclass(frozen=True)
 class Finding:
@@ -54,6 +59,12 @@ def _strongest_transition(frames: arrays.ArrayFile) -> dict[str, float]:
     """Returns the `strength` of what looks most like a change of the shot, and its `frame`."""
     greys = (transitions.shrink(cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY)) for rgb in frames["rgb"])
     strengths = transitions.strengths(transitions.survival(greys), lenient=True)
+    histograms = [cv2.calcHist([rgb[::4, ::4]], [0, 1, 2], None, [8] * 3, [0, 256] * 3) for rgb in frames["rgb"]]
+    for row, length in enumerate(transitions.SPANS[1:], start=1):
+        middles = np.arange(len(histograms)) - length // 2
+        for end, around in enumerate(np.add.outer(middles, [-COLOUR_FRAMES, COLOUR_FRAMES])):
+            before, after = (histograms[t] for t in around.clip(0, len(histograms) - 1))
+            strengths[row, end] *= cv2.compareHist(before, after, cv2.HISTCMP_BHATTACHARYYA) > OTHER_COLOURS
     span, t = np.unravel_index(strengths.argmax(), strengths.shape)
     return {"strength": round(float(strengths[span, t]), 2), "frame": int(t) - transitions.SPANS[span] // 2}
 

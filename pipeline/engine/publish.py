@@ -56,7 +56,7 @@ def publish(plan: StagePlan, folder: Path, bad_footage: Sequence[Outcome] = ()) 
             manifest.write_table(paths.left_out(new), left_out, list(left_out[0]))
         manifest.write(new, rows)
         kind.add_files(new)
-    return len(clips)
+    return sum(not row["reason"].endswith(manifest.TRANSITION) for row in clips)
 
 
 def _clips_left_out(plan: StagePlan, key: str) -> list[Row]:

@@ -179,7 +179,7 @@ STAGES = {
         Stage("edges", "pipeline.extraction.edges:run_clip", per="clip"),
         Stage("extra_maps", "pipeline.extraction.extra_maps:run_clip", per="map"),
         Stage("captions", "pipeline.extraction.captions:run_clip", per="caption"),
-        Stage("quality", "pipeline.dataset.quality:run_clip", per="clip", version=3),
+        Stage("quality", "pipeline.dataset.quality:run_clip", per="clip", version=4),
         Stage(
             "quality_page",
             "pipeline.report.quality_page:run",

@@ -23,6 +23,9 @@ WHOLE = "*"
 """The value of the column `clip` for a result of the whole data set.
 For a result of a split, it is the name of the split."""
 
+TRANSITION = "a transition between two shots"
+"""Ends the reason of those rows of left_out.csv that are no clips."""
+
 TRAIN_IMAGE, TEST_IMAGE = "train_image", "test_image"
 """The splits of single labelled images. They are stored as clips of one frame, but only train and score the
 segmentation model. Other stages do not see them."""
@@ -33,8 +36,10 @@ def write(folder: Path, rows: Sequence[Mapping[str, Any]]) -> None:
 
 
 def write_table(path: Path, rows: Sequence[Mapping[str, Any]], columns: Sequence[str]) -> None:
+    has_return = any("\r" in str(value) for row in rows for value in row.values())  # csv would not quote it
+    quoting: Any = csv.QUOTE_ALL if has_return else csv.QUOTE_MINIMAL
     with outputs.replacing(path) as new, new.open("w", newline="", encoding="utf-8") as file:
-        writer = csv.DictWriter(file, columns, extrasaction="ignore", lineterminator="\n")
+        writer = csv.DictWriter(file, columns, extrasaction="ignore", lineterminator="\n", quoting=quoting)
         writer.writeheader()
         writer.writerows({name: tables.escape_formula(value) for name, value in row.items()} for row in rows)
 

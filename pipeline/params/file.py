@@ -2,6 +2,7 @@
 
 import re
 from copy import copy
+from datetime import date
 from functools import lru_cache
 from pathlib import Path
 from typing import Any, TypeVar
@@ -222,6 +223,8 @@ def format_error(where: str, problem: Any, known: list[str] | None = None) -> st
         return f"{name}: unknown parameter{did_you_mean(place[-1], known or _all_fields())}"
     if problem["type"] == "missing":
         return f"{name} is missing"
+    if problem["type"] == "string_type" and isinstance(problem["input"], int | float | date):
+        return f"{name} is {short_repr(problem['input'])}: YAML does not read this as text: write it in quotes"
     if isinstance(problem["input"], dict):  # a check of several settings: the message names them
         return f"{name}: {why}"
     return f"{name} is {short_repr(problem['input'])}: {why[0].lower()}{why[1:]}"

@@ -93,7 +93,7 @@ def _resemble_each_other(draft: Draft, files: list[str]) -> bool:
     for sequence in sequences[:COMPARED_SEQUENCES]:
         opened = footage[sequence.name]
         pairs = given_maps.pair_with_frames(sequence, root, map_files[sequence.name])
-        values = next(pairs.read([opened.numbers[0] if opened.numbers else 0], grey=False, colours=True))
+        values = next(pairs.read([opened.numbers[0] if opened.numbers else 0], grey=False, name=INPUT))
         if values.shape[2] not in (1, 3):
             return False
         values = resized(values, pairs.size)[opened.picture.slices] if opened.picture else values

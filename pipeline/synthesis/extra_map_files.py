@@ -63,7 +63,7 @@ def _find(given: Path, name: str, *, is_alone: bool) -> list[Path]:
 
 
 def _read(files: MapFiles, kind: ExtraMapCondition, size: Size, full_size: Size) -> Iterator[Values]:
-    for values in files.read(range(len(files)), grey=kind.channels == 1, colours=kind.channels == 3):
+    for values in files.read(range(len(files)), grey=kind.channels == 1, name=kind.name):
         own = values.shape[1::-1]
         width, height = size or own
         if kind.name == INPUT:

@@ -24,7 +24,8 @@ def store(frames: Iterable[np.ndarray], kind: ExtraMapCondition, preprocessing: 
     """Writes the map to the folder `out`, and frames.zip with its cuts. Files are read with all their bits."""
     if isinstance(frames, Recording):
         files = [frames.path / file for file in frames.files] if isinstance(frames, FrameFolder) else [frames.path]
-        frames = track(MapFiles(files).read(range(len(frames)), grey=False), "reading the video", len(frames))
+        exact = MapFiles(files).read(range(len(frames)), grey=False, name=kind.name)
+        frames = track(exact, "reading the video", len(frames))
 
     def fitted() -> Iterator[Values]:
         size = None

@@ -29,7 +29,7 @@ SHARED = "hf:"
 NAME = rf"(?:{SHARED})?\w[\w.-]*/\w[\w.-]*"
 SETTINGS = ("config.json", "preprocessor_config.json")
 FILES = (
-    *(*SETTINGS, "model.safetensors", "model.safetensors.index.json", "model-*-of-*.safetensors"),
+    *(*SETTINGS, "model.safetensors", "model.safetensors.index.json", "model*-of-*.safetensors"),
     *("generation_config.json", "processor_config.json", "video_preprocessor_config.json", "chat_template.j*"),
     *("tokenizer*.json", "tokenizer.model", "vocab.*", "merges.txt", "added_tokens.json", "special_tokens_map.json"),
     *("generator.json", "generator.safetensors", "image_generator.json", "image_generator.safetensors", "example.npz"),
@@ -101,6 +101,8 @@ def download(name: str, folder: Path) -> None:
     from huggingface_hub import hf_hub_download  # takes a second
 
     hub_model = find(name)
+    if not _has_weights(hub_model.files):
+        raise InputError(f"{name} has no weights in the format safetensors: choose another model")
     model, _, commit = name.removeprefix(SHARED).partition("@")
     log.write(logging.INFO, f"downloading {hub_model}", "stderr")
     with as_input_error(f"{name}: the download failed"), outputs.replacing(folder) as new:

@@ -17,6 +17,7 @@ from pipeline.io import images
 from pipeline.io.images.headers import require_within_limit
 from pipeline.io.video_tables import MAP_NAMES
 from pipeline.params import DEPTH_MAPS
+from pipeline.params.extra_maps import INPUT
 from pipeline.progress import as_bytes
 
 ARRAYS = (".npy", ".npz")
@@ -36,21 +37,22 @@ class NoMap(InputError):
     """The file is whole, but its numbers have no height and width."""
 
 
-def is_in_colours(map_name: str) -> bool:
+def _is_in_colours(map_name: str) -> bool:
     """Returns whether this is the usual name of a map other than depth, such as `normals`."""
-    return bool(re.search(MAP_NAMES, map_name)) and not any(word in map_name for word in DEPTH_MAPS)
+    is_usual = map_name == INPUT or re.search(MAP_NAMES, map_name)
+    return bool(is_usual) and not any(word in map_name for word in DEPTH_MAPS)
 
 
-def read(file: Path, *, colours: bool = False) -> np.ndarray:
+def read(file: Path, *, name: str | None = "") -> np.ndarray:
     """Returns colours as RGB. In PFM and EXR, infinity means unknown, and becomes NaN.
 
-    `colours`: of an EXR file that has both, take the colours and not the depth.
+    `name`: that of the map, which chooses the layer of an EXR file. None = any channel, if only the size is needed.
     """
     ending = file.suffix.lower()
     readers = {".npy": _read_npy, ".npz": _read_npz, ".pfm": _read_pfm}
     try:
         with as_input_error(f"{file}: is damaged, or not a map"):
-            values = _read_exr(file, colours=colours) if ending == ".exr" else readers.get(ending, _read_image)(file)
+            values = _read_exr(file, name) if ending == ".exr" else readers.get(ending, _read_image)(file)
     except Exception as error:
         if not is_out_of_memory(error):
             raise
@@ -112,7 +114,7 @@ def _read_pfm(file: Path) -> np.ndarray:
     return values.reshape(shape)[::-1].astype(np.float32)
 
 
-def _read_exr(file: Path, *, colours: bool) -> np.ndarray:
+def _read_exr(file: Path, map_name: str | None) -> np.ndarray:
     """Returns the channels of the map in the display window. Pixels outside of the data window are 0."""
     headers = [dict(part.header) for part in OpenEXR.File(str(file), header_only=True).parts]
     for first, last in (header[window] for header in headers for window in ("dataWindow", "displayWindow")):
@@ -121,9 +123,33 @@ def _read_exr(file: Path, *, colours: bool) -> np.ndarray:
     if len(parts) < len(headers):  # the library leaves out what it cannot read
         raise ValueError("some of its pixels are missing")
     part_of = {name: part for part in parts for name in part.channels}
-    names = [*"RGB"] if colours and part_of.keys() >= {*"RGB"} else _map_channels(file, [*part_of])
+    names = [min(part_of)] if map_name is None else _map_channels(file, _named_channels(file, [*part_of], map_name))
     values = np.dstack([part_of[name].channels[name].pixels for name in names])
     return _in_display_window(values, part_of[names[0]].header)
+
+
+def _named_channels(file: Path, names: list[str], map_name: str) -> list[str]:
+    """Returns the channels that suit the name of a map: ViewLayer.Normal.X and so on for `normals`."""
+    layers: dict[str, list[str]] = {}
+    for name in names:
+        layers.setdefault(name.rpartition(".")[0], []).append(name)
+    wanted = "combined" if map_name == INPUT else map_name.removeprefix("given_").removesuffix("s")
+    last_words = re.compile(rf"(^|\.){wanted.replace('_', '.')}s?$", re.IGNORECASE)
+    fitting = [layer for layer in layers if layer and last_words.search(layer)]
+    if wanted == "normal":
+        fitting = fitting or [layer for layer in layers if layer == "N" or "normal" in layer.lower()]
+    if len(fitting) == 1:
+        return layers[fitting[0]]
+    if not _is_in_colours(map_name):
+        return names
+    if not fitting and {*names} >= {*"RGB"}:
+        return [*"RGB"]
+    if len(layers) > 1:
+        raise InputError(
+            f"{file}: cannot tell which of the layers {format_names([*filter(None, layers)], 8)} is {map_name}: "
+            "name the map after its layer, in small letters and with _ for a dot"
+        )
+    return names
 
 
 def _map_channels(file: Path, names: list[str]) -> list[str]:

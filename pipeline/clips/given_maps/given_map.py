@@ -12,7 +12,6 @@ import numpy as np
 
 from pipeline import params, sample_world
 from pipeline.clips.fit import centre_crop, fit_map
-from pipeline.clips.given_maps.array_files import is_in_colours
 from pipeline.clips.given_maps.paired_maps import pair_with_frames
 from pipeline.clips.given_maps.reading import Values
 from pipeline.clips.sources import Footage, SourceSequence, open_sequence
@@ -51,7 +50,7 @@ class GivenMap:
         if street := self.sequence.parameters.get("render"):
             return (street["width"], street["height"]), sample_world.render_depth(frames, **street)
         pairs = pair_with_frames(self.sequence, self.root, self.files)
-        return pairs.size, pairs.read(frames, grey=self.name in params.DEPTH_MAPS, colours=is_in_colours(self.name))
+        return pairs.size, pairs.read(frames, grey=self.name in params.DEPTH_MAPS, name=self.name)
 
     def _find_crop(self, frames: range) -> dict[str, Any]:
         """Finds the crop of a clip again, from its footage.

@@ -35,11 +35,11 @@ class PairedMaps(NamedTuple):
     numbers: Sequence[int | None]
     """The number of the map for each frame, or None if it has none."""
 
-    def read(self, frames: Sequence[int], *, grey: bool, colours: bool) -> Iterator[Values]:
+    def read(self, frames: Sequence[int], *, grey: bool, name: str | None) -> Iterator[Values]:
         """Yields the maps of these frames. Those without one get NaN, or 0 if the map has whole numbers."""
         numbers = [self.numbers[t] for t in frames]
         known = [n for n in numbers if n is not None] or [next(n for n in self.numbers if n is not None)]
-        maps = self.maps.read(known, grey=grey, colours=colours)
+        maps = self.maps.read(known, grey=grey, name=name)
         first = next(maps)  # raises the errors of its file at once
         unknown = np.full_like(first, np.nan if first.dtype.kind == "f" else 0)
         maps = chain([first], maps)
@@ -79,7 +79,7 @@ def _pair_cached(
         else:
             numbers = _match_in_order(maps, len(frames), path.parent.name)
     pairs = PairedMaps(size, maps, numbers)
-    height, width, _ = next(pairs.read([0], grey=False, colours=True)).shape
+    height, width, _ = next(pairs.read([0], grey=False, name=None)).shape
     _check_shape(files[0], (width, height), size)
     return pairs
 

@@ -48,13 +48,13 @@ class MapFiles:
     def __len__(self) -> int:
         return len(self.video or self.files) if self._array is None else len(self._array)
 
-    def read(self, frames: Sequence[int], *, grey: bool, colours: bool = False) -> Iterator[Values]:
+    def read(self, frames: Sequence[int], *, grey: bool, name: str | None = "") -> Iterator[Values]:
         """Yields the maps with these ascending numbers. With `grey`, three equal channels become one.
 
-        `colours`: see `array_files.read`.
+        `name`: see `array_files.read`.
         """
         first = None
-        for t, raw in zip(frames, self._read(frames, colours=colours), strict=True):
+        for t, raw in zip(frames, self._read(frames, name=name), strict=True):
             file = self.files[min(t, len(self.files) - 1)]
             values = as_map(raw, file)
             if first is None:
@@ -68,13 +68,13 @@ class MapFiles:
                 )
             yield values[..., 1:2] if grey else values
 
-    def _read(self, frames: Sequence[int], *, colours: bool) -> Iterator[np.ndarray]:
+    def _read(self, frames: Sequence[int], *, name: str | None) -> Iterator[np.ndarray]:
         if self.video:
             counts = np.bincount(np.subtract(frames, frames[0]))
             for values, count in zip(self.video.read(range(frames[0], frames[-1] + 1)), counts, strict=True):
                 yield from repeat(values, count)
         elif self._array is None:
-            yield from (array_files.read(self.files[t], colours=colours) for t in frames)
+            yield from (array_files.read(self.files[t], name=name) for t in frames)
         else:
             yield from (np.asarray(self._array[t]) for t in frames)
 

@@ -3,6 +3,7 @@
 import errno
 from collections.abc import Iterator
 from contextlib import contextmanager
+from itertools import chain, islice
 from pathlib import Path
 from typing import Any
 
@@ -19,6 +20,8 @@ ALPHA_DECODERS = {"vp8": "libvpx", "vp9": "libvpx-vp9"}
 """Codec -> decoder that reads its alpha channel. FFmpeg's own one leaves it out."""
 MANY_FRAMES = 1000
 """Only the times of a longer video are cached."""
+REFERENCE_PACKETS = 20
+"""Only this many packets after a keyframe may name earlier frames. H.264 has up to 16 B-frames in a row."""
 
 _last_long_file: dict[tuple[Path, int, int], timestamps.Times] = {}
 
@@ -81,15 +84,42 @@ def decode(container: Any, stream: Any) -> Iterator[Any]:
     """
     decoder = _choose_decoder(stream)
     has_keyframe, start = False, None
-    for packet in with_heartbeats(container.demux(stream)):
+    packets = with_heartbeats(container.demux(stream))
+    first_packets: list[Any] = []
+    num_decoded = 0
+    for packet in packets:
+        if len(first_packets) <= REFERENCE_PACKETS and (has_keyframe or packet.is_keyframe):
+            first_packets.append(packet)
         if packet.is_keyframe and not has_keyframe:
             has_keyframe, start = True, packet.pts
         is_shown_earlier = start is not None and packet.size and (packet.pts is None or packet.pts < start)
         try:
-            yield from decoder.decode(packet)
+            frames = decoder.decode(packet)
         except av.InvalidDataError:
-            if has_keyframe and not is_shown_earlier:
+            if not has_keyframe or is_shown_earlier:
+                continue
+            if decoder.name != "h264" or len(first_packets) > REFERENCE_PACKETS:
                 raise
+            for frame in islice(_decode_open_gop(container, stream, chain(first_packets, packets)), num_decoded, None):
+                if frame.is_corrupt:
+                    raise
+                yield frame
+            return
+        num_decoded += len(frames)
+        yield from frames
+
+
+def _decode_open_gop(container: Any, stream: Any, packets: Iterator[Any]) -> Iterator[Any]:
+    """Decodes with a lenient decoder, which only marks damaged frames.
+
+    The first frames of an open GOP release reference frames of the GOP before. After a cut or a jump, these are
+    missing. That harms no picture, but stops a strict decoder.
+    """
+    with av.open(container.name, metadata_errors="replace") as reopened:
+        decoder: Any = reopened.streams[stream.index].codec_context
+        decoder.thread_count = 1
+        for packet in packets:
+            yield from decoder.decode(packet)
 
 
 def _choose_decoder(stream: Any) -> Any:

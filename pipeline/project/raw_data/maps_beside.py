@@ -9,7 +9,6 @@ import numpy as np
 
 from pipeline import params
 from pipeline.clips import given_maps
-from pipeline.clips.given_maps.array_files import is_in_colours
 from pipeline.clips.given_maps.files import CONTROL, MapsOfSequences
 from pipeline.clips.given_maps.reading import Values
 from pipeline.clips.sources import SourceSequence
@@ -37,7 +36,7 @@ def settings(
             continue
         try:
             _require_usable(sequences, root, map_files)
-            frames, is_picture = _sample_frames(sequences, root, map_files, colours=is_in_colours(word))
+            frames, is_picture = _sample_frames(sequences, root, map_files, name=word)
         except InputError as problem:
             if word in choices.maps or (word.startswith(task) and task == "depth"):
                 other = "" if word in choices.maps else "; with --estimate-depth, a model computes the depth"
@@ -74,13 +73,13 @@ def _require_usable(sequences: Sequence[SourceSequence], root: Path, map_files: 
 
 
 def _sample_frames(
-    sequences: Sequence[SourceSequence], root: Path, map_files: MapsOfSequences, *, colours: bool
+    sequences: Sequence[SourceSequence], root: Path, map_files: MapsOfSequences, *, name: str
 ) -> tuple[list[Values], bool]:
     """Returns a few maps of a few sequences, and whether all are pictures: of 8 bits, or from a video in colours."""
     frames, is_picture = [], True
     for n in _sample_indices(len(sequences)):
         _, maps, _ = given_maps.pair_with_frames(sequences[n], root, map_files[sequences[n].name])
-        own = [next(maps.read([t], grey=False, colours=colours)) for t in _sample_indices(len(maps))]
+        own = [next(maps.read([t], grey=False, name=name)) for t in _sample_indices(len(maps))]
         is_picture &= own[0].dtype == np.uint8 or maps.is_colour_video
         frames += own
     return frames, is_picture

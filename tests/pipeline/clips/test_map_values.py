@@ -12,7 +12,6 @@ import pytest
 
 from pipeline import params
 from pipeline.__main__ import main
-from pipeline.clips.given_maps.array_files import is_in_colours
 from pipeline.clips.given_maps.frame_names import numbers_of_maps
 from pipeline.clips.given_maps.reading import MapFiles
 from pipeline.conditions.extra import ExtraMapCondition
@@ -33,6 +32,13 @@ METRES = np.tile(np.linspace(8, 2, 24, dtype=np.float32)[:, None, None], (1, 48,
 def read(*files, grey=True):
     maps = MapFiles([*map(Path, files)])
     return np.stack(list(maps.read(range(len(maps)), grey=grey)))
+
+
+BLENDER = " ".join(
+    f"ViewLayer.{layer}.{letter}"
+    for layer, letters in {"Combined": "RGBA", "Depth": "Z", "Normal": "XYZ"}.items()
+    for letter in letters
+)
 
 
 def write_exr(path, channels):
@@ -88,13 +94,23 @@ def test_exr_gives_its_depth_among_other_channels(depth, others):
         ("normals", "R G B Z", [0, 8, 16]),
         ("lidar_depth", "R G B Z", [24]),
         ("flow", "X Y", [0, 8]),
+        ("normals", BLENDER, [40, 48, 56]),
+        ("depth", BLENDER, [32]),
+        ("viewlayer_combined", BLENDER, [0, 8, 16]),
+        ("normals", "R G B A normal.X normal.Y normal.Z", [32, 40, 48]),
         ("light", "R G B motion.X motion.Y", [0, 8, 16]),
     ],
 )
 def test_exr_gives_other_maps_their_own_channels(name, channels, expected):
     write_exr("0.exr", {channel: n * METRES[..., 0] for n, channel in enumerate(channels.split())})
-    (values,) = MapFiles([Path("0.exr")]).read([0], grey=False, colours=is_in_colours(name))
+    (values,) = MapFiles([Path("0.exr")]).read([0], grey=False, name=name)
     assert values[0, 0].tolist() == expected
+
+
+def test_exr_lists_its_layers_if_none_has_the_name_of_the_map():
+    write_exr("0.exr", dict.fromkeys(BLENDER.split(), METRES[..., 0]))
+    with pytest.raises(InputError, match="layers ViewLayer.Combined, ViewLayer.Depth, ViewLayer.Normal is albedo"):
+        next(MapFiles([Path("0.exr")]).read([0], grey=False, name="albedo"))
 
 
 def test_exr_with_a_direction_gives_all_three_channels_and_unknown_ones_are_refused():

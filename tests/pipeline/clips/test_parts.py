@@ -1,5 +1,6 @@
 """Videos with `source.reading: 2`: their transitions are in no clip, and their parts give the clips of one job."""
 
+import re
 import shlex
 from dataclasses import replace
 from fractions import Fraction
@@ -15,6 +16,7 @@ from hypothesis import strategies as st
 from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.clips import clips, parts, trimming
+from pipeline.dataset import quality
 from pipeline.engine import raw_scan, runner
 from pipeline.engine.workers.dispatch import Observer
 from pipeline.io import arrays, manifest, video
@@ -70,7 +72,7 @@ def short_parts(monkeypatch):
 def test_a_transition_is_in_no_clip_and_is_listed(project):
     write_film()
     add_film()
-    compute_clips()
+    assert "left out" not in runner.run("clips", "film").counts, "a transition is no clip"
     used = {row["first_frame"] + t for row in manifest.clips(CLIPS) for t in range(row["num_frames"])}
     assert used.isdisjoint(range(40, 52)) and used >= {*range(24), *range(68, 152)}
     assert 92 in {row["first_frame"] for row in manifest.clips(CLIPS)}
@@ -174,3 +176,28 @@ def test_the_quality_page_puts_a_clip_with_two_shots_first(project):
     doubts = {row["clip"]: int(row["other_shot_at"]) for row in rows if row["other_shot_at"]}
     assert doubts == {"film_000085": 92, "film_000034": pytest.approx(46, abs=5)}, "reading 1 misses both"
     assert {row["clip"] for row in rows[:2]} == set(doubts)
+
+
+@pytest.mark.parametrize("shot", ["drift-straight", "libby", "scooter-black"])
+def test_fast_motion_is_not_taken_for_two_shots(tmp_path, shared_data, shot):
+    frames = video.frames(shared_data / "things" / shot / "video.mp4", 16, size=(208, 120))
+    arrays.write(tmp_path / "frames.zip", {}, rgb=list(frames)[:25])
+    assert quality._strongest_transition(arrays.reading(tmp_path / "frames.zip"))["strength"] < 2
+
+
+@pytest.mark.parametrize(("rate", "advice"), [(30, None), (24, 15), (12, 10)])
+def test_a_padded_frame_rate_is_named(project, capsys, rate, advice):
+    Path("raw").mkdir()
+    pictures = scene(2, 60, 2)
+    video.write_mp4(Path(f"raw/{rate}.mp4"), [pictures[t * rate // 30] for t in range(60)], "30/1", 10)
+    add_film()
+    compute_clips()
+    said = re.findall(r"has only (\d+) different .* source.frames_per_second to (\d+)", capsys.readouterr().err)
+    assert said == ([(str(rate), str(advice))] if advice else [])
+
+
+def test_a_video_may_have_a_carriage_return_in_its_name(project):
+    write_film("a\rb.mp4")
+    add_film()
+    compute_clips()
+    assert {row["split"] for row in manifest.clips(CLIPS)} == {"train", "test"}

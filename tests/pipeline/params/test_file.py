@@ -113,3 +113,11 @@ def test_networks_take_all_settings_of_their_sections():
 
     assert taken(VideoGenerator) == {*params.Generator.model_fields, "skips_empty_past", "halvings"}
     assert taken(FrameByFrame) == {*params.ImageGenerator.model_fields, "norm", "scales"}
+
+
+@pytest.mark.parametrize(
+    "section", [{"captions": {"corrections": {20240101_1200_000000: "A dog."}}}, {"dataset": {"exclude": [1_000000]}}]
+)
+def test_a_clip_whose_name_reads_as_a_number_needs_quotes(section):
+    with pytest.raises(InputError, match="write it in quotes"):
+        changed({f"datasets.smoke.{name}": values for name, values in section.items()}).entry("smoke")

@@ -100,3 +100,13 @@ def test_unusable_folders_are_refused(tmp_path, config, files, problem):
     folder = write(tmp_path / "model", config, *files)
     with pytest.raises(InputError, match=f"^{re.escape(str(folder))}{problem}"):
         hub.read_architecture(folder)
+
+
+def test_shards_are_downloaded_and_a_model_without_weights_is_refused(tmp_path, monkeypatch):
+    shard = "model.safetensors-00001-of-00001.safetensors"
+    models = {"some/qwen": write(tmp_path / "a", SEGFORMER, shard), "some/empty": write(tmp_path / "b", SEGFORMER)}
+    with local_hub.serving(models) as (address, _):
+        local_hub.use(address, tmp_path, monkeypatch)
+        assert (weights.path_of(f"some/qwen@{COMMIT}") / shard).is_file()
+        with pytest.raises(InputError, match="has no weights"):
+            weights.path_of(f"some/empty@{COMMIT}")

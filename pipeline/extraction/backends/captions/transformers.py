@@ -1,5 +1,6 @@
 """Captions by an image-text-to-text model of the library transformers, such as SmolVLM2 or Qwen-VL."""
 
+import re
 from pathlib import Path
 from typing import Any
 
@@ -16,18 +17,22 @@ PROMPT = (
     "These are frames of one video. "
     "Describe the video in one or two sentences: the main subject, what it does, and the place."
 )
+THINKING = re.compile(r".*</think>|<think>.*", re.DOTALL)
 
 
-def build(device: str, weights: str, prompt: str = PROMPT, max_tokens: int = 60) -> Describe:
-    """`weights`: OWNER/MODEL@COMMIT on the Hugging Face hub, or a folder that `save_pretrained` has written."""
+def build(device: str, weights: str, prompt: str | None = None, max_tokens: int = 60) -> Describe:
+    """`weights`: OWNER/MODEL@COMMIT on the Hugging Face hub, or a folder that `save_pretrained` has written.
+
+    `prompt`: by default PROMPT, or none for a model that does not chat, because it would only continue the text.
+    """
     network, processor = load_once(_load, path_of(weights), device)
 
     def describe(rgb: UInt8[np.ndarray, "b h w 3"]) -> str:
         inputs = _prepare(processor, [*map(Image.fromarray, rgb)], prompt).to(device, network.dtype)
         tokens = network.generate(**inputs, max_new_tokens=max_tokens, do_sample=False)[0].tolist()
-        question = inputs["input_ids"][0].tolist()
+        question = inputs["input_ids"][0].tolist() if "input_ids" in inputs else []
         answer = tokens[len(question) :] if tokens[: len(question)] == question else tokens
-        text: str = processor.decode(answer, skip_special_tokens=True)
+        text = THINKING.sub("", processor.decode(answer, skip_special_tokens=True))
         return text if len(answer) < max_tokens else f"{text}..."  # tells the stage that it was cut off
 
     return describe
@@ -41,10 +46,13 @@ def _load(folder: Path, device: str) -> tuple[Any, Any]:
     return network.to(device), processor
 
 
-def _prepare(processor: Any, images: list[Image.Image], prompt: str) -> Any:
+def _prepare(processor: Any, images: list[Image.Image], prompt: str | None) -> Any:
     """Returns the inputs of the network. A model that was not trained to chat takes only the middle frame."""
     if not processor.chat_template:
         return processor(images=images[len(images) // 2], text=prompt, return_tensors="pt")
+    prompt = PROMPT if prompt is None else prompt
     content = [*({"type": "image", "image": image} for image in images), {"type": "text", "text": prompt}]
     options = {"add_generation_prompt": True, "tokenize": True, "return_dict": True, "return_tensors": "pt"}
+    if "enable_thinking" in processor.chat_template:
+        options["enable_thinking"] = False
     return processor.apply_chat_template([{"role": "user", "content": content}], **options)

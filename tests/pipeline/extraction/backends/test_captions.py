@@ -7,6 +7,7 @@ import torch
 
 from pipeline import params
 from pipeline.extraction import backends, captions
+from pipeline.extraction.backends.captions.transformers import THINKING
 from pipeline.io import arrays
 from pipeline.params.captions import SMOLVLM2
 from pipeline.weights import hub
@@ -91,3 +92,25 @@ def test_the_smallest_trained_model_names_a_cat(tmp_path):
 def test_the_default_model_has_the_size_and_the_licence_in_the_guide():
     model = hub.find(SMOLVLM2)
     assert (round(sum(model.files.values()) / 1e9, 1), model.licence) == (2.0, "apache-2.0")
+
+
+@pytest.mark.slow
+def test_blip_gets_no_prompt_to_repeat(tmp_path):
+    import transformers
+
+    words = ["[PAD]", "[UNK]", "[CLS]", "[SEP]", "[MASK]", "these", "are", "frames", "dog"]
+    tokenizer = transformers.BertTokenizer(vocab={word: n for n, word in enumerate(words)})
+    transformers.BlipProcessor(transformers.BlipImageProcessor(size=16), tokenizer).save_pretrained(tmp_path)
+    sizes = {"hidden_size": 16, "intermediate_size": 16, "num_hidden_layers": 1, "num_attention_heads": 2}
+    text = {"vocab_size": len(words), "bos_token_id": 2, "sep_token_id": 3, **sizes}
+    config = transformers.BlipConfig(text_config=text, vision_config={"image_size": 16, "patch_size": 8, **sizes})
+    network = transformers.BlipForConditionalGeneration(config)
+    network.text_decoder.cls.predictions.bias.data[-1] = 100
+    network.save_pretrained(tmp_path)
+    p = params.Captions(backend="transformers", options={"weights": str(tmp_path), "max_tokens": 2})
+    assert backends.load(p, device="cpu")(np.zeros((1, 20, 30, 3), np.uint8)) == "dog dog..."
+
+
+@pytest.mark.parametrize("answer", ["<think>Hm.\nA cat?</think>A dog.", "Hm.</think>A dog.", "A dog.<think>Or"])
+def test_thinking_is_no_part_of_a_caption(answer):
+    assert THINKING.sub("", answer) == "A dog."

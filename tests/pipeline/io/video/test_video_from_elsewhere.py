@@ -275,3 +275,15 @@ def test_frames_that_are_stored_as_two_fields(tmp_path):
             new.mux(packet)
     assert len([*video.frames(tmp_path / "a.mp4")]) == 20
     assert str(video.properties(tmp_path / "a.mp4")) == "48x64 at 25 frames/s"
+
+
+def test_each_cut_of_an_open_gop_with_a_pyramid_of_b_frames_is_read_exactly(tmp_path):
+    def prepare(stream):
+        stream.options = {"bf": "3", "b_strategy": "0", "x264-params": "open-gop=1:scenecut=0:keyint=25"}
+
+    path = encode(tmp_path / "whole.mp4", range(150), prepare=prepare)
+    whole = list(video.frames(path))
+    for start in range(25, 150, 25):
+        cut = copy(path, tmp_path / f"{start}.mp4", after=(start - 1) / 30)
+        np.testing.assert_array_equal(list(video.frames(cut)), whole[start:])
+    assert video.Video(path).allows_exact_jumps()
