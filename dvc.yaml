@@ -1,8 +1,7 @@
 # The stages of the pipeline, for every data set under `datasets` in params.yaml.
 # Do not edit: `make dvc-yaml` writes this file from pipeline/engine/stages.py.
 #
-# `deps` also lists the code that a stage runs. After an edit that changes no result, such as a comment, the stage runs
-# again but finds its results in the store.
+# `scan` notes raw files, edited code and versions. A stage that they do not affect finds its results in the store.
 #
 # DVC deletes the outputs of a stage before it runs the stage. `persist: true` keeps trained networks if it then fails.
 
@@ -25,31 +24,14 @@ stages:
       cmd: python -m flows.stage clips --dataset ${key}
       deps:
       - data/${key}.files.csv
-      - pipeline/applications.py
-      - pipeline/apps
-      - pipeline/clips
-      - pipeline/errors.py
-      - pipeline/fingerprint.py
-      - pipeline/frame_lists.py
-      - pipeline/graphs.py
-      - pipeline/hashing.py
-      - pipeline/io
-      - pipeline/log.py
-      - pipeline/older_releases
-      - pipeline/params
-      - pipeline/paths.py
-      - pipeline/prefetch.py
-      - pipeline/progress.py
-      - pipeline/sample_world
-      - pipeline/source_code.py
-      - pipeline/vision
-      - pipeline/weights
       params:
       - clips
       - datasets.${key}.clips
       - datasets.${key}.source
       - data/${key}.hashes.yaml:
         - clips
+        - edited_code
+        - versions.clips
       outs:
       - data/${key}/clips
       - data/${key}.clips.csv:
@@ -61,19 +43,6 @@ stages:
       deps:
       - data/${key}.files.csv
       - data/${key}/clips/manifest.csv
-      - models
-      - pipeline/costs.py
-      - pipeline/errors.py
-      - pipeline/extraction
-      - pipeline/hashing.py
-      - pipeline/io
-      - pipeline/log.py
-      - pipeline/params
-      - pipeline/paths.py
-      - pipeline/prefetch.py
-      - pipeline/progress.py
-      - pipeline/runtime
-      - pipeline/weights
       params:
       - machine.device
       - machine.threads
@@ -83,6 +52,8 @@ stages:
       - datasets.${key}.segmentation
       - data/${key}.hashes.yaml:
         - segmentation_model
+        - edited_code
+        - versions.segmentation_model
       outs:
       - data/${key}/segmentation_model:
           persist: true
@@ -93,29 +64,14 @@ stages:
       deps:
       - data/${item.segmentation.weights_from}/segmentation_model/manifest.csv
       - data/${key}/clips/manifest.csv
-      - models
-      - pipeline/applications.py
-      - pipeline/clips
-      - pipeline/errors.py
-      - pipeline/extraction
-      - pipeline/fingerprint.py
-      - pipeline/graphs.py
-      - pipeline/hashing.py
-      - pipeline/io
-      - pipeline/log.py
-      - pipeline/params
-      - pipeline/paths.py
-      - pipeline/prefetch.py
-      - pipeline/progress.py
-      - pipeline/source_code.py
-      - pipeline/vision
-      - pipeline/weights
       params:
       - machine.device
       - segmentation
       - datasets.${key}.segmentation
       - data/${key}.hashes.yaml:
         - segmentation
+        - edited_code
+        - versions.segmentation
       outs:
       - data/${key}/segmentation
   segmentation_scores:
@@ -125,16 +81,11 @@ stages:
       deps:
       - data/${key}/clips/manifest.csv
       - data/${key}/segmentation/manifest.csv
-      - pipeline/errors.py
-      - pipeline/extraction
-      - pipeline/hashing.py
-      - pipeline/io
-      - pipeline/log.py
-      - pipeline/paths.py
-      - pipeline/progress.py
       params:
       - data/${key}.hashes.yaml:
         - segmentation_scores
+        - edited_code
+        - versions.segmentation_scores
       outs:
       - data/${key}/segmentation_scores/manifest.csv
       metrics:
@@ -145,26 +96,14 @@ stages:
       cmd: python -m flows.stage optical_flow --dataset ${key}
       deps:
       - data/${key}/clips/manifest.csv
-      - pipeline/errors.py
-      - pipeline/extraction
-      - pipeline/fingerprint.py
-      - pipeline/graphs.py
-      - pipeline/hashing.py
-      - pipeline/io
-      - pipeline/log.py
-      - pipeline/params
-      - pipeline/paths.py
-      - pipeline/prefetch.py
-      - pipeline/progress.py
-      - pipeline/source_code.py
-      - pipeline/vision
-      - pipeline/weights
       params:
       - machine.device
       - optical_flow
       - datasets.${key}.optical_flow
       - data/${key}.hashes.yaml:
         - optical_flow
+        - edited_code
+        - versions.optical_flow
       outs:
       - data/${key}/optical_flow
   instances:
@@ -175,26 +114,14 @@ stages:
       - data/${key}/clips/manifest.csv
       - data/${key}/optical_flow/manifest.csv
       - data/${key}/segmentation/manifest.csv
-      - pipeline/errors.py
-      - pipeline/extraction
-      - pipeline/fingerprint.py
-      - pipeline/graphs.py
-      - pipeline/hashing.py
-      - pipeline/io
-      - pipeline/log.py
-      - pipeline/params
-      - pipeline/paths.py
-      - pipeline/prefetch.py
-      - pipeline/progress.py
-      - pipeline/source_code.py
-      - pipeline/vision
-      - pipeline/weights
       params:
       - machine.device
       - instances
       - datasets.${key}.instances
       - data/${key}.hashes.yaml:
         - instances
+        - edited_code
+        - versions.instances
       outs:
       - data/${key}/instances
   pose:
@@ -203,30 +130,14 @@ stages:
       cmd: python -m flows.stage pose --dataset ${key}
       deps:
       - data/${key}/clips/manifest.csv
-      - models
-      - pipeline/applications.py
-      - pipeline/clips
-      - pipeline/errors.py
-      - pipeline/extraction
-      - pipeline/fingerprint.py
-      - pipeline/frame_lists.py
-      - pipeline/graphs.py
-      - pipeline/hashing.py
-      - pipeline/io
-      - pipeline/log.py
-      - pipeline/params
-      - pipeline/paths.py
-      - pipeline/prefetch.py
-      - pipeline/progress.py
-      - pipeline/source_code.py
-      - pipeline/vision
-      - pipeline/weights
       params:
       - machine.device
       - pose
       - datasets.${key}.pose
       - data/${key}.hashes.yaml:
         - pose
+        - edited_code
+        - versions.pose
       outs:
       - data/${key}/pose
   edges:
@@ -235,29 +146,14 @@ stages:
       cmd: python -m flows.stage edges --dataset ${key}
       deps:
       - data/${key}/clips/manifest.csv
-      - pipeline/applications.py
-      - pipeline/clips
-      - pipeline/errors.py
-      - pipeline/extraction
-      - pipeline/fingerprint.py
-      - pipeline/frame_lists.py
-      - pipeline/graphs.py
-      - pipeline/hashing.py
-      - pipeline/io
-      - pipeline/log.py
-      - pipeline/params
-      - pipeline/paths.py
-      - pipeline/prefetch.py
-      - pipeline/progress.py
-      - pipeline/source_code.py
-      - pipeline/vision
-      - pipeline/weights
       params:
       - machine.device
       - edges
       - datasets.${key}.edges
       - data/${key}.hashes.yaml:
         - edges
+        - edited_code
+        - versions.edges
       outs:
       - data/${key}/edges
   extra_maps:
@@ -267,28 +163,13 @@ stages:
       deps:
       - data/${key}.files.csv
       - data/${key}/clips/manifest.csv
-      - pipeline/applications.py
-      - pipeline/clips
-      - pipeline/errors.py
-      - pipeline/extraction
-      - pipeline/fingerprint.py
-      - pipeline/graphs.py
-      - pipeline/hashing.py
-      - pipeline/io
-      - pipeline/log.py
-      - pipeline/params
-      - pipeline/paths.py
-      - pipeline/prefetch.py
-      - pipeline/progress.py
-      - pipeline/sample_world
-      - pipeline/source_code.py
-      - pipeline/vision
-      - pipeline/weights
       params:
       - machine.device
       - datasets.${key}
       - data/${key}.hashes.yaml:
         - extra_maps
+        - edited_code
+        - versions.extra_maps
       outs:
       - data/${key}/extra_maps
   captions:
@@ -298,23 +179,13 @@ stages:
       deps:
       - data/${key}.files.csv
       - data/${key}/clips/manifest.csv
-      - pipeline/errors.py
-      - pipeline/extraction
-      - pipeline/fingerprint.py
-      - pipeline/graphs.py
-      - pipeline/hashing.py
-      - pipeline/io
-      - pipeline/log.py
-      - pipeline/params
-      - pipeline/paths.py
-      - pipeline/progress.py
-      - pipeline/source_code.py
-      - pipeline/weights
       params:
       - machine.device
       - datasets.${key}
       - data/${key}.hashes.yaml:
         - captions
+        - edited_code
+        - versions.captions
       outs:
       - data/${key}/captions
   quality:
@@ -329,29 +200,12 @@ stages:
       - data/${key}/optical_flow/manifest.csv
       - data/${key}/pose/manifest.csv
       - data/${key}/segmentation/manifest.csv
-      - pipeline/applications.py
-      - pipeline/clips
-      - pipeline/conditions
-      - pipeline/dataset
-      - pipeline/errors.py
-      - pipeline/extraction
-      - pipeline/fingerprint.py
-      - pipeline/frame_lists.py
-      - pipeline/graphs.py
-      - pipeline/hashing.py
-      - pipeline/io
-      - pipeline/log.py
-      - pipeline/params
-      - pipeline/paths.py
-      - pipeline/progress.py
-      - pipeline/source_code.py
-      - pipeline/vision
-      - pipeline/visualize.py
-      - pipeline/weights
       params:
       - datasets.${key}
       - data/${key}.hashes.yaml:
         - quality
+        - edited_code
+        - versions.quality
       outs:
       - data/${key}/quality
   quality_page:
@@ -369,32 +223,14 @@ stages:
       - data/${key}/pose/manifest.csv
       - data/${key}/quality/manifest.csv
       - data/${key}/segmentation/manifest.csv
-      - pipeline/applications.py
-      - pipeline/clips
-      - pipeline/conditions
-      - pipeline/dataset
-      - pipeline/errors.py
-      - pipeline/extraction
-      - pipeline/fingerprint.py
-      - pipeline/frame_lists.py
-      - pipeline/graphs.py
-      - pipeline/hashing.py
-      - pipeline/io
-      - pipeline/log.py
-      - pipeline/params
-      - pipeline/paths.py
-      - pipeline/progress.py
-      - pipeline/report
-      - pipeline/source_code.py
-      - pipeline/vision
-      - pipeline/visualize.py
-      - pipeline/weights
       params:
       - quality_page
       - dataset
       - datasets.${key}
       - data/${key}.hashes.yaml:
         - quality_page
+        - edited_code
+        - versions.quality_page
       outs:
       - reports/${key}.quality
   dataset:
@@ -410,31 +246,13 @@ stages:
       - data/${key}/optical_flow/manifest.csv
       - data/${key}/pose/manifest.csv
       - data/${key}/segmentation/manifest.csv
-      - pipeline/applications.py
-      - pipeline/apps
-      - pipeline/clips
-      - pipeline/conditions
-      - pipeline/dataset
-      - pipeline/errors.py
-      - pipeline/extraction
-      - pipeline/fingerprint.py
-      - pipeline/frame_lists.py
-      - pipeline/graphs.py
-      - pipeline/hashing.py
-      - pipeline/io
-      - pipeline/log.py
-      - pipeline/params
-      - pipeline/paths.py
-      - pipeline/progress.py
-      - pipeline/source_code.py
-      - pipeline/vision
-      - pipeline/visualize.py
-      - pipeline/weights
       params:
       - dataset
       - datasets.${key}.dataset
       - data/${key}.hashes.yaml:
         - dataset
+        - edited_code
+        - versions.dataset
       outs:
       - data/${key}/dataset
   train:
@@ -450,32 +268,6 @@ stages:
       - data/${key}/optical_flow/manifest.csv
       - data/${key}/pose/manifest.csv
       - data/${key}/segmentation/manifest.csv
-      - models
-      - pipeline/applications.py
-      - pipeline/apps
-      - pipeline/clips
-      - pipeline/conditions
-      - pipeline/costs.py
-      - pipeline/errors.py
-      - pipeline/extraction
-      - pipeline/fingerprint.py
-      - pipeline/frame_lists.py
-      - pipeline/graphs.py
-      - pipeline/hashing.py
-      - pipeline/io
-      - pipeline/log.py
-      - pipeline/older_releases
-      - pipeline/params
-      - pipeline/paths.py
-      - pipeline/prefetch.py
-      - pipeline/progress.py
-      - pipeline/runtime
-      - pipeline/source_code.py
-      - pipeline/trained
-      - pipeline/training
-      - pipeline/vision
-      - pipeline/visualize.py
-      - pipeline/weights
       params:
       - machine.device
       - machine.threads
@@ -483,6 +275,8 @@ stages:
       - datasets.${key}.train
       - data/${key}.hashes.yaml:
         - train
+        - edited_code
+        - versions.train
       outs:
       - data/${key}/train/manifest.csv:
           persist: true
@@ -509,31 +303,6 @@ stages:
       - data/${key}/optical_flow/manifest.csv
       - data/${key}/pose/manifest.csv
       - data/${key}/segmentation/manifest.csv
-      - models
-      - pipeline/applications.py
-      - pipeline/clips
-      - pipeline/conditions
-      - pipeline/costs.py
-      - pipeline/errors.py
-      - pipeline/extraction
-      - pipeline/fingerprint.py
-      - pipeline/frame_lists.py
-      - pipeline/graphs.py
-      - pipeline/hashing.py
-      - pipeline/io
-      - pipeline/log.py
-      - pipeline/older_releases
-      - pipeline/params
-      - pipeline/paths.py
-      - pipeline/prefetch.py
-      - pipeline/progress.py
-      - pipeline/runtime
-      - pipeline/source_code.py
-      - pipeline/trained
-      - pipeline/training
-      - pipeline/vision
-      - pipeline/visualize.py
-      - pipeline/weights
       params:
       - machine.device
       - machine.threads
@@ -543,6 +312,8 @@ stages:
       - datasets.${key}.train_image_generator
       - data/${key}.hashes.yaml:
         - train_image_generator
+        - edited_code
+        - versions.train_image_generator
       outs:
       - data/${key}/train_image_generator:
           persist: true
@@ -559,37 +330,14 @@ stages:
       - data/${key}/segmentation/manifest.csv
       - data/${key}/train/manifest.csv
       - data/${key}/train_image_generator/manifest.csv
-      - models
-      - pipeline/applications.py
-      - pipeline/apps
-      - pipeline/clips
-      - pipeline/conditions
-      - pipeline/errors.py
-      - pipeline/extraction
-      - pipeline/fingerprint.py
-      - pipeline/frame_lists.py
-      - pipeline/graphs.py
-      - pipeline/hashing.py
-      - pipeline/io
-      - pipeline/log.py
-      - pipeline/older_releases
-      - pipeline/params
-      - pipeline/paths.py
-      - pipeline/prefetch.py
-      - pipeline/progress.py
-      - pipeline/runtime
-      - pipeline/source_code.py
-      - pipeline/synthesis
-      - pipeline/trained
-      - pipeline/vision
-      - pipeline/visualize.py
-      - pipeline/weights
       params:
       - machine.device
       - synthesize
       - datasets.${key}.synthesize
       - data/${key}.hashes.yaml:
         - synthesize
+        - edited_code
+        - versions.synthesize
       outs:
       - data/${key}/synthesize
   evaluate:
@@ -603,28 +351,6 @@ stages:
       - data/${key}/optical_flow/manifest.csv
       - data/${key}/segmentation/manifest.csv
       - data/${key}/synthesize/manifest.csv
-      - models
-      - pipeline/applications.py
-      - pipeline/apps
-      - pipeline/clips
-      - pipeline/conditions
-      - pipeline/errors.py
-      - pipeline/evaluation
-      - pipeline/extraction
-      - pipeline/fingerprint.py
-      - pipeline/frame_lists.py
-      - pipeline/graphs.py
-      - pipeline/hashing.py
-      - pipeline/io
-      - pipeline/log.py
-      - pipeline/params
-      - pipeline/paths.py
-      - pipeline/prefetch.py
-      - pipeline/progress.py
-      - pipeline/source_code.py
-      - pipeline/vision
-      - pipeline/visualize.py
-      - pipeline/weights
       params:
       - machine.device
       - machine.threads
@@ -632,6 +358,8 @@ stages:
       - datasets.${key}.evaluate
       - data/${key}.hashes.yaml:
         - evaluate
+        - edited_code
+        - versions.evaluate
       outs:
       - data/${key}/evaluate/manifest.csv
       metrics:
@@ -651,29 +379,6 @@ stages:
       - data/${key}/segmentation/manifest.csv
       - data/${key}/synthesize/manifest.csv
       - data/${key}/train/manifest.csv
-      - pipeline/applications.py
-      - pipeline/apps
-      - pipeline/clips
-      - pipeline/conditions
-      - pipeline/errors.py
-      - pipeline/extraction
-      - pipeline/fingerprint.py
-      - pipeline/frame_lists.py
-      - pipeline/graphs.py
-      - pipeline/hashing.py
-      - pipeline/io
-      - pipeline/log.py
-      - pipeline/params
-      - pipeline/paths.py
-      - pipeline/prefetch.py
-      - pipeline/progress.py
-      - pipeline/report
-      - pipeline/source_code.py
-      - pipeline/trained
-      - pipeline/training
-      - pipeline/vision
-      - pipeline/visualize.py
-      - pipeline/weights
       params:
       - report
       - train
@@ -681,5 +386,7 @@ stages:
       - datasets.${key}.train
       - data/${key}.hashes.yaml:
         - report
+        - edited_code
+        - versions.report
       outs:
       - reports/${key}

@@ -1,8 +1,7 @@
 # The stages of the pipeline, for every data set under `datasets` in params.yaml.
 # Do not edit: `make dvc-yaml` writes this file from pipeline/engine/stages.py.
 #
-# `deps` also lists the code that a stage runs. After an edit that changes no result, such as a comment, the stage runs
-# again but finds its results in the store.
+# `scan` notes raw files, edited code and versions. A stage that they do not affect finds its results in the store.
 #
 # DVC deletes the outputs of a stage before it runs the stage. `persist: true` keeps trained networks if it then fails.
 
@@ -23,34 +22,6 @@ stages:
       - data/${key}/optical_flow/manifest.csv
       - data/${key}/pose/manifest.csv
       - data/${key}/segmentation/manifest.csv
-      - models
-      - pipeline/applications.py
-      - pipeline/apps
-      - pipeline/clips
-      - pipeline/conditions
-      - pipeline/costs.py
-      - pipeline/errors.py
-      - pipeline/extraction
-      - pipeline/fingerprint.py
-      - pipeline/frame_lists.py
-      - pipeline/graphs.py
-      - pipeline/hashing.py
-      - pipeline/io
-      - pipeline/log.py
-      - pipeline/older_releases
-      - pipeline/params
-      - pipeline/paths.py
-      - pipeline/prefetch.py
-      - pipeline/progress.py
-      - pipeline/runtime
-      - pipeline/source_code.py
-      - pipeline/synthesis
-      - pipeline/tables
-      - pipeline/trained
-      - pipeline/training
-      - pipeline/vision
-      - pipeline/visualize.py
-      - pipeline/weights
       params:
       - machine.device
       - train
@@ -63,6 +34,8 @@ stages:
       - datasets.${key}.train_image_generator
       - data/${key}.hashes.yaml:
         - methods
+        - edited_code
+        - versions.methods
       outs:
       - data/${key}/methods:
           persist: true
@@ -82,35 +55,6 @@ stages:
       - data/${key}/optical_flow/manifest.csv
       - data/${key}/pose/manifest.csv
       - data/${key}/segmentation/manifest.csv
-      - models
-      - pipeline/applications.py
-      - pipeline/clips
-      - pipeline/conditions
-      - pipeline/costs.py
-      - pipeline/errors.py
-      - pipeline/evaluation
-      - pipeline/extraction
-      - pipeline/fingerprint.py
-      - pipeline/frame_lists.py
-      - pipeline/graphs.py
-      - pipeline/hashing.py
-      - pipeline/io
-      - pipeline/log.py
-      - pipeline/older_releases
-      - pipeline/params
-      - pipeline/paths.py
-      - pipeline/prefetch.py
-      - pipeline/progress.py
-      - pipeline/report
-      - pipeline/runtime
-      - pipeline/source_code.py
-      - pipeline/synthesis
-      - pipeline/tables
-      - pipeline/trained
-      - pipeline/training
-      - pipeline/vision
-      - pipeline/visualize.py
-      - pipeline/weights
       params:
       - machine.device
       - machine.threads
@@ -122,5 +66,7 @@ stages:
       - datasets.${key}.report
       - data/${key}.hashes.yaml:
         - tables
+        - edited_code
+        - versions.tables
       outs:
       - reports/${key}.tables

@@ -24,13 +24,13 @@ KEY = "${key}"
 
 @pytest.mark.parametrize("file", [paths.DVC_YAML, paths.TABLES_DVC_YAML], ids=str)
 def test_the_files_in_git_are_current(file):
-    is_current = (REPOSITORY / file).read_text() == stage_files.text(file, with_code=True)
+    is_current = (REPOSITORY / file).read_text() == stage_files.text(file, in_checkout=True)
     assert is_current, f"{file} is out of date: run `make dvc-yaml`"
 
 
 def test_a_new_project_has_the_stages_that_the_last_release_wrote():
     """With other inputs or outputs, DVC would run them again."""
-    texts = (DRIVE.folder / paths.DVC_YAML).read_text(), stage_files.text(paths.DVC_YAML, with_code=False)
+    texts = (DRIVE.folder / paths.DVC_YAML).read_text(), stage_files.text(paths.DVC_YAML, in_checkout=False)
     old, new = (YAML(typ="safe").load(text)["stages"] for text in texts)
     del new["extra_maps"], new["captions"], new["scan"]  # `vid2vid update` adds them, and the hashes of the scan
     for name in ("quality", "quality_page"):  # their versions have risen, and no other stage reads them
@@ -43,10 +43,11 @@ def test_a_new_project_has_the_stages_that_the_last_release_wrote():
     assert new == old
 
 
-def test_the_code_of_a_stage_includes_back_ends_applications_and_single_modules():
-    assert {"pipeline/extraction", "pipeline/prefetch.py"} <= set(MAIN["edges"]["do"]["deps"])
-    assert {"models", "pipeline/apps", "pipeline/visualize.py"} <= set(MAIN["train"]["do"]["deps"])
-    assert "pipeline/training" not in MAIN["evaluate"]["do"]["deps"]
+def test_the_checkout_has_the_inputs_of_a_project_and_watches_code_and_versions():
+    in_project = YAML(typ="safe").load(stage_files.text(paths.DVC_YAML, in_checkout=False))["stages"]
+    for name in MAIN.keys() - {"scan"}:
+        assert MAIN[name]["do"]["deps"] == in_project[name]["do"]["deps"]
+        assert {f"data/{KEY}.hashes.yaml": [name, "edited_code", f"versions.{name}"]} in MAIN[name]["do"]["params"]
 
 
 def test_the_table_has_each_stage_after_those_that_it_reads():

@@ -90,6 +90,27 @@ def test_a_new_test_clip_is_the_only_clip_that_is_computed(project):
     assert counts(printed, "synthesize") == (1, 1)
 
 
+def test_a_run_changes_no_file_that_git_tracks(finished):
+    assert finished.run("git", "status", "--short", "-uno") == ""
+
+
+def test_edited_code_and_raised_versions_run_their_stage(project):
+    backend = "pipeline/extraction/backends/optical_flow/opencv_dis.py"
+    for file, old, new, is_released in [
+        (backend, "COLOR_RGB2GRAY", "COLOR_BGR2GRAY", False),
+        (backend, "def build", "VERSION = 2\ndef build", True),
+        ("pipeline/engine/stages.py", 'optical_flow:run_clip",', 'optical_flow:run_clip", version=2,', True),
+        (backend, "VERSION = 2", "VERSION = 3", True),
+    ]:
+        (project.root / file).write_text((project.root / file).read_text().replace(old, new))
+        if is_released:
+            table = project.run("python", "-c", "from pipeline.engine.release_hashes import table; print(table())")
+            (project.root / "pipeline/released.csv").write_text(table)
+        printed = project.run("dvc", "repro", "optical_flow@smoke")
+        assert counts(printed, "optical_flow") == (3, 0)
+    assert started(printed) == ["scan", "optical_flow"]
+
+
 def test_a_killed_training_continues(project):
     change_params(project.root / "params.yaml", {"datasets": {"smoke": {"train": {"steps": 20}}}})
     work = project.root / ".store" / "work"

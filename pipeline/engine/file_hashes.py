@@ -7,6 +7,7 @@ A section also has the stage's `recompute` number, because DVC cannot track a se
 from collections.abc import Iterator
 from io import StringIO
 from pathlib import Path
+from typing import Any
 
 from ruamel.yaml import YAML
 
@@ -14,11 +15,15 @@ from pipeline import fingerprint, hashing, params, paths, source_code, weights
 from pipeline.clips import raw_files
 from pipeline.engine.needed_weights import weight_settings
 from pipeline.engine.stages import STAGES
+from pipeline.extraction.backends import raised_versions
 from pipeline.io import outputs
 from pipeline.params import yaml_file
+from pipeline.params.file import load
 
 CODE = "edited_code"
-"""The section with the modules that differ from the released ones. In a clone, dvc.yaml lists the code itself."""
+"""The section with the modules that differ from the released ones."""
+VERSIONS = "versions"
+"""The section with the versions of each stage and its back-ends, if params.yaml has none, as in a clone."""
 RECOMPUTE = "--recompute"
 """The key of the `recompute` number in a section. It cannot clash with a file name."""
 
@@ -30,7 +35,7 @@ def write(dataset: str, entry: params.Entry) -> None:
     """
     table = paths.file_hashes(dataset)
     before = yaml_file.read(table) if table.is_file() else None
-    hashes: dict[str, dict[str, str]] = {}
+    hashes: dict[str, dict[str, Any]] = {}
     for stage in STAGES.values():
         known = (before or {}).get(stage.name) or {}
         files = {name: file for section in stage.settings() for name, file in named_files(entry, section)}
@@ -41,14 +46,23 @@ def write(dataset: str, entry: params.Entry) -> None:
         }
         if entry.recompute.get(stage.name):
             hashes[stage.name][RECOMPUTE] = str(entry.recompute[stage.name])
-    if Path.cwd() != paths.CHECKOUT:
-        hashes[CODE] = fingerprint.edited_modules(source_code.all_modules())
+    hashes[CODE] = fingerprint.edited_modules(source_code.all_modules())
+    if not load(paths.PARAMS).has_versions:
+        hashes[VERSIONS] = _installed_versions()
     if hashes != before:
         yaml, text = YAML(typ="safe"), StringIO()
         yaml.default_flow_style = False
         yaml.dump(hashes, text)
         with outputs.replacing(table) as new:
             new.write_text(text.getvalue(), encoding="utf-8")
+
+
+def _installed_versions() -> dict[str, dict[str, int]]:
+    versions = {name: {"format": paths.VERSION, "stage": stage.version} for name, stage in STAGES.items()}
+    for backend, version in raised_versions().items():
+        stage = next(name for name in STAGES if backend.startswith(f"{name}_"))
+        versions[stage][backend] = version
+    return versions
 
 
 def named_files(entry: params.Entry, section: str) -> Iterator[tuple[str, Path]]:

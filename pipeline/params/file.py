@@ -42,6 +42,10 @@ class Params:
                 check_name(name, f"{path}: {group}.{name}")
         self.machine = _validate(params.Machine, values.get("machine"), f"{path}: machine")
 
+    @property
+    def has_versions(self) -> bool:
+        return bool(self._values.get("versions"))
+
     def version(self, stage: str, installed: int, *, unlisted: int | None = None) -> int:
         """Returns the version of a stage or back-end that this project uses.
         Without the section `versions`, it is the installed one.

@@ -1,7 +1,7 @@
 """Writes dvc.yaml and tables/dvc.yaml from the table of stages.
 
-In this repository, the stages depend on the files of their code. In other projects, they call the installed command
-`vid2vid`, and depend on their versions, which `vid2vid update` raises in params.yaml.
+A stage depends on its version. In a project, `vid2vid update` raises that in params.yaml. In this repository, git
+brings new versions, so the stage `scan` writes them down.
 """
 
 from functools import cache
@@ -27,24 +27,23 @@ IN_PROJECT = "# `vid2vid update` writes this file. Put stages of your own into a
 IN_CLONE = """\
 # Do not edit: `make dvc-yaml` writes this file from pipeline/engine/stages.py.
 #
-# `deps` also lists the code that a stage runs. After an edit that changes no result, such as a comment, the stage runs
-# again but finds its results in the store.
+# `scan` notes raw files, edited code and versions. A stage that they do not affect finds its results in the store.
 #
 # DVC deletes the outputs of a stage before it runs the stage. `persist: true` keeps trained networks if it then fails.
 """
 
 
-def write(file: Path = paths.DVC_YAML, *, with_code: bool = False) -> None:
+def write(file: Path = paths.DVC_YAML, *, in_checkout: bool = False) -> None:
     file.parent.mkdir(exist_ok=True)
-    file.write_text(text(file, with_code=with_code), encoding="utf-8")
+    file.write_text(text(file, in_checkout=in_checkout), encoding="utf-8")
 
 
-def text(file: Path, *, with_code: bool) -> str:
-    """Returns the content of a dvc.yaml. `with_code` is for this repository, where stages depend on their code."""
+def text(file: Path, *, in_checkout: bool) -> str:
+    """Returns the content of a dvc.yaml. `in_checkout` is for this repository."""
     is_below = file != paths.DVC_YAML
-    definitions = {} if is_below else {SCAN: _scan_definition(with_code)}
+    definitions = {} if is_below else {SCAN: _scan_definition(in_checkout)}
     definitions |= {
-        name: _stage_definition(stage, with_code) for name, stage in STAGES.items() if stage.dvc_file == file
+        name: _stage_definition(stage, in_checkout) for name, stage in STAGES.items() if stage.dvc_file == file
     }
     in_root = {"wdir": ".."} if is_below else {}
     stages = {name: {"foreach": "${datasets}", "do": in_root | fields} for name, fields in definitions.items()}
@@ -52,29 +51,29 @@ def text(file: Path, *, with_code: bool) -> str:
     yaml.default_flow_style = False
     yaml.sort_base_mapping_type_on_output = False  # type: ignore[assignment]  # ruamel's types are too narrow
     yaml.dump(({"vars": [f"../{paths.PARAMS}"]} if is_below else {}) | {"stages": stages}, written)
-    return f"{BEGINNING}{IN_CLONE if with_code else IN_PROJECT}\n{written.getvalue()}"
+    return f"{BEGINNING}{IN_CLONE if in_checkout else IN_PROJECT}\n{written.getvalue()}"
 
 
-def _command(stage: str, with_code: bool) -> str:
-    program = "python -m flows.stage" if with_code else "vid2vid stage"
+def _command(stage: str, in_checkout: bool) -> str:
+    program = "python -m flows.stage" if in_checkout else "vid2vid stage"
     return f"{program} {stage} --dataset {DATASET}"
 
 
-def _scan_definition(with_code: bool) -> dict[str, Any]:
+def _scan_definition(in_checkout: bool) -> dict[str, Any]:
     """Returns the stage that lists the raw files.
 
     It runs in each `dvc repro`. Its lists are in git, and stay if the files that they name are missing.
     """
     lists = (paths.files_table(DATASET), paths.file_hashes(DATASET))
     outputs = [{file.as_posix(): {"cache": False, "persist": True}} for file in lists]
-    return {"cmd": _command(SCAN, with_code), "always_changed": True, "outs": outputs}
+    return {"cmd": _command(SCAN, in_checkout), "always_changed": True, "outs": outputs}
 
 
-def _stage_definition(stage: Stage, with_code: bool) -> dict[str, Any]:
+def _stage_definition(stage: Stage, in_checkout: bool) -> dict[str, Any]:
     fields = {
-        "cmd": _command(stage.name, with_code),
-        "deps": [*_inputs(stage), *(_code_paths(stage) if with_code else ())],
-        "params": [*_settings(stage), *(() if with_code else _versions(stage)), *_hashes(stage, with_code)],
+        "cmd": _command(stage.name, in_checkout),
+        "deps": _inputs(stage),
+        "params": [*_settings(stage), *(() if in_checkout else _versions(stage)), *_hashes(stage, in_checkout)],
         **_outputs(stage),
     }
     return {name: value for name, value in fields.items() if value}
@@ -90,14 +89,6 @@ def _inputs(stage: Stage) -> list[str]:
     reads_raw_files = stage.per in ("sequence", "caption", "map") or stage.takes("own_labels") or stage.has_notes
     raw = [paths.files_table(DATASET)] if reads_raw_files else []
     return [file.as_posix() for file in (*raw, *sorted(map(paths.manifest, folders)))]
-
-
-def _code_paths(stage: Stage) -> list[str]:
-    """Returns `models`, and the folders and files at the top of `pipeline`, as far as the stage imports them."""
-    modules = _modules(stage)
-    files = [file for module in modules for file in (source_code.module_file(module), *fingerprint.data_files(module))]
-    relative = (file.relative_to(source_code.ROOT).parts for file in files if file)
-    return sorted({"/".join(path[:2]) if path[0] == "pipeline" else path[0] for path in relative})
 
 
 @cache
@@ -134,10 +125,11 @@ def _versions(stage: Stage) -> list[str]:
     return [f"versions.{name}" for name in (stage.name, *backend_names)]
 
 
-def _hashes(stage: Stage, with_code: bool) -> list[dict[str, list[str]]]:
+def _hashes(stage: Stage, in_checkout: bool) -> list[dict[str, list[str]]]:
     if stage.dvc_file != paths.DVC_YAML and not project_has_stage(SCAN):
         return []
-    return [{paths.file_hashes(DATASET).as_posix(): [stage.name] if with_code else [stage.name, file_hashes.CODE]}]
+    versions = [f"{file_hashes.VERSIONS}.{stage.name}"] if in_checkout else []
+    return [{paths.file_hashes(DATASET).as_posix(): [stage.name, file_hashes.CODE, *versions]}]
 
 
 def _outputs(stage: Stage) -> dict[str, list[Any]]:
@@ -164,4 +156,4 @@ def _outputs(stage: Stage) -> dict[str, list[Any]]:
 
 if __name__ == "__main__":
     for dvc_file in (paths.DVC_YAML, paths.TABLES_DVC_YAML):
-        write(dvc_file, with_code=True)
+        write(dvc_file, in_checkout=True)
