@@ -27,7 +27,6 @@ DEEPLAB = {"architecture": "deeplabv3_resnet50", "backbone_weights": "resnet50.a
 MODELS: dict[str, dict[str, Any]] = {
     **{name: {"architecture": name} for name in ("fine_dinov2", "fine", "dinov2", "efficientnet_lite0")},
     "deeplab_adamw": {**DEEPLAB, "optimizer": "adamw", "learning_rate": 0.001},
-    "deeplab_sgd": {**DEEPLAB, "learning_rate": 0.007},
 }
 
 

@@ -35,6 +35,8 @@ TYPES = {
 }
 BOUNDS = {"minimum": "≥", "exclusiveMinimum": ">", "maximum": "≤", "exclusiveMaximum": "<"}
 UNLIMITED = 1_000_000_000
+SHORT_MEANING = 50
+"""In characters. A longer one is not repeated."""
 
 
 def page() -> str:
@@ -42,10 +44,35 @@ def page() -> str:
     sections: dict[str, type[params.Section]] = {"machine": params.Machine, **params.SECTIONS}
     tables = [_table(f"`{name}`", section, defaults.get(name, {})) for name, section in sections.items()]
     tables.append(_table("`extra_maps.NAME`", params.ExtraMap, {}))
+    kind_of_row: dict[str, str] = {}
     for source in get_args(params.Source):
         (kind,) = get_args(source.model_fields["kind"].annotation)
-        tables.append(_table(f"`source` of the kind `{kind}`", source, {}))
-    return "\n".join([INTRODUCTION, *tables])
+        table = _table(f"`source` of the kind `{kind}`", source, {})
+        shared: dict[str, list[str]] = {}
+        for row in _rows(source, {}):
+            if (first := kind_of_row.setdefault(row, kind)) != kind:
+                table = table.replace(f"{row}\n", "")
+                shared.setdefault(first, []).append(row.split()[1])
+        tables.append(table)
+        for first, names in shared.items():
+            tables.append(f"As for [`{first}`](#source-of-the-kind-{first}): {', '.join(names)}.\n")
+    return "\n".join(_without_repeated_meanings("\n".join([INTRODUCTION, *tables]).split("\n")))
+
+
+def _without_repeated_meanings(lines: list[str]) -> Iterator[str]:
+    """Refers to the first setting with the same meaning, outside of the sources."""
+    first_with: dict[str, str] = {}
+    section = ""
+    for line in lines:
+        if line.startswith("## "):
+            section = line.split("`")[1]
+        elif line.startswith("| `") and section != "source":
+            start, _, meaning = line.rpartition(" | ")
+            name = f"{section}.{line.split('`')[1]}"
+            if len(meaning) > SHORT_MEANING and (first := first_with.setdefault(meaning, name)) != name:
+                yield f"{start} | As `{first}`. |"
+                continue
+        yield line
 
 
 def _table(title: str, section: type[params.Section], defaults: dict[str, Any]) -> str:

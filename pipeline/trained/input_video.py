@@ -12,7 +12,6 @@ from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.conditions.maps import Maps
 from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.errors import InputError
-from pipeline.extraction import extra_maps
 from pipeline.io import arrays
 from pipeline.io.recording import FrameFolder, Recording
 from pipeline.progress import notice, track
@@ -36,8 +35,9 @@ def store(frames: Iterable[np.ndarray], kind: ExtraMapCondition, preprocessing: 
         if not size:
             raise InputError("the video has no frames")
 
-    extra_maps.write(out, kind.name, fitted(), {})
-    stored = arrays.reading(out / f"{kind.name}.zip")[kind.name]
+    file = out / f"{kind.name}.zip"
+    arrays.write(file, {"range": [kind.low, kind.high]}, **{kind.name: fitted()})
+    stored = arrays.reading(file)[kind.name]
     write_frames((kind.draw(values)[0] for values in stored), out)
     return Maps(**{kind.name: out})
 

@@ -72,7 +72,7 @@ class PixelClassifier(nn.Module):
     def all_pixels(self, levels: Levels) -> Float[Tensor, "b k h w"]:
         """Equals `forward` on each pixel. The first layer is linear, so it can run before a level is enlarged."""
         size = levels[0].shape[-2:]
-        weights = self.first.weight.split(self.channels, dim=1)
+        weights = torch.split(self.first.weight, self.channels, dim=1)
         total = F.linear(levels[0].movedim(1, -1), weights[0], self.first.bias)
         for level, weight in zip(levels[1:], weights[1:], strict=True):
             projected = F.linear(level.movedim(1, -1), weight).movedim(-1, 1)
