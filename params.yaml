@@ -226,13 +226,14 @@ datasets:
       initial_weights: pretrained/street/generator.safetensors
       generator: {flow_from_maps: true}
       earlier_phases:
-        - {steps: 40, learning_rate: 0.002, window_frames: 1, sequence_frames: 1, batch_size: 2, discriminators: false}
-        - {steps: 24, learning_rate: 0.001, window_frames: 1, sequence_frames: 1, batch_size: 2}
+        - {steps: 20, learning_rate: 0.002, window_frames: 1, sequence_frames: 1, batch_size: 2, discriminators: false}
+        - {steps: 60, learning_rate: 0.001, window_frames: 1, sequence_frames: 1, batch_size: 2}
       steps: 24
       window_frames: 2
       sequence_frames: 8
       video_discriminator: {strides: [1]}
       discriminators_see: features
+      save_every: 100
     train_image_generator: {}
     synthesize: {}
     evaluate: {}

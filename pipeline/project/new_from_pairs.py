@@ -101,6 +101,7 @@ def _resemble_each_other(draft: Draft, files: list[str]) -> bool:
         targets.append(resized(next(opened.pictures()), (64, 64)))
     seen, wanted = np.nan_to_num(inputs), np.array(targets) / 255
     if not (np.ptp(seen) and np.ptp(wanted)):
+        notice("warning: the first inputs or targets have one value in all pixels: check how they were saved")
         return False
     levels = seen / 255 if seen.dtype == np.uint8 else (seen - seen.min()) / np.ptp(seen)
     correlation = np.corrcoef(levels.mean(axis=-1).ravel(), wanted.mean(axis=-1).ravel())[0, 1]
