@@ -57,15 +57,15 @@ def run_sequence(
         _write_tables(out, [], [_clip_row(sequence, footage, split, range(footage.num_frames)) | {"reason": problem}])
         return
     planned = clips_of_sequence(sequence, footage, p)
-    if sequence.kind == "videos":
-        repeats.warn_of_padding(root / sequence.files[0], footage.frames_per_second)
     if in_parts and footage.read_part and not footage.crop:
         calls = [partial(_write_part, sequence, *part, p, made_by) for part in _parts_with_clips(footage, planned)]
-        _join_parts(in_parts(WRITING, calls), out, _unused_rows(sequence, footage, planned, p))
-        return
-    if footage.covering and not (footage.crop or p.crop):
-        footage = replace(footage, frames=footage.covering(p.width, p.height))
-    write_clips(sequence, footage, planned, out=out, p=p, made_by=made_by)
+        rows = _join_parts(in_parts(WRITING, calls), out, _unused_rows(sequence, footage, planned, p))
+    else:
+        if footage.covering and not (footage.crop or p.crop):
+            footage = replace(footage, frames=footage.covering(p.width, p.height))
+        rows = write_clips(sequence, footage, planned, out=out, p=p, made_by=made_by)
+    if sequence.kind == "videos" and sequence.files and any(row["has_repeats"] for row in rows):
+        repeats.warn_of_padding(root / sequence.files[0], footage.frames_per_second)
 
 
 def _parts_with_clips(footage: Footage, planned: Planned) -> Iterator[tuple[dict[str, Any], Planned]]:
@@ -93,7 +93,7 @@ def _write_part(
     (out / PART_ROWS).write_text(json.dumps(_write_planned(sequence, footage, planned, out, p, made_by)))
 
 
-def _join_parts(folders: list[Path], out: Path, left_out: list[Row]) -> None:
+def _join_parts(folders: list[Path], out: Path, left_out: list[Row]) -> list[Row]:
     rows: list[Row] = []
     for folder in with_heartbeats(folders):
         written, unusable = json.loads((folder / PART_ROWS).read_text())
@@ -102,6 +102,7 @@ def _join_parts(folders: list[Path], out: Path, left_out: list[Row]) -> None:
         for row in written:
             shutil.copytree(folder / row["clip"], out / row["clip"], copy_function=_link)
     _write_tables(out, rows, left_out)
+    return rows
 
 
 def _link(file: str, destination: str) -> None:
@@ -128,14 +129,15 @@ def write_clips(
     p: params.Clips,
     made_by: dict[str, Any],
     tap: Tap | None = None,
-) -> None:
-    """Writes the `planned` clips, and the table that lists them.
+) -> list[Row]:
+    """Writes the `planned` clips, and the table that lists them. Returns its rows.
 
     Frozen clips, and those that the source cannot crop, such as those without a face, are left out and listed.
     """
     title = WRITING if sum(len(frames) for _, frames in planned) > PART_FRAMES else ""
     rows, left_out = _write_planned(sequence, footage, planned, out, p, made_by, tap, title)
     _write_tables(out, rows, _unused_rows(sequence, footage, planned, p) + left_out)
+    return rows
 
 
 def _write_planned(
@@ -188,6 +190,7 @@ def _write_planned(
             if as_video:  # another encoder gives other frames, which need maps of their own
                 video = file_sha256(folder / clip_files.VIDEO)
                 row["key"] = key_of({"item": made_by["key"], "clip": row["clip"], "video": video})
+            row["has_repeats"] = repeat_counter.has_repeats()
             rows.append({**row, "labelled": labelled, "height": p.height, "width": p.width})
     return rows, left_out
 

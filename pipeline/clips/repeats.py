@@ -67,6 +67,9 @@ class Repeats:
             self._lengths += [1] * (self._lengths.pop() + 1)
         self._last = grey
 
+    def has_repeats(self) -> bool:
+        return max(self._lengths) > 1
+
     def problem(self, max_share: float) -> str:
         """Says why the clip is frozen. Empty if it is not. `max_share`: see `clips.max_repeated`."""
         frames = sum(self._lengths)

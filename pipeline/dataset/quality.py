@@ -18,11 +18,12 @@ from pipeline.dataset.quality_metrics import broken_objects, changed_labels
 from pipeline.frame_lists import consecutive_ranges, format_frames
 from pipeline.io import arrays
 from pipeline.io.arrays import CONFIDENT
+from pipeline.vision import warping
 
-OTHER_COLOURS = 0.42
-"""A gradual transition changes the histogram by more than this Bhattacharyya distance. Fast motion does not."""
-COLOUR_FRAMES = 8
-"""The histograms are those this many frames before and after its middle."""
+FAST_MOTION = 1.0
+"""In pixels a frame, at the size of the search for transitions. Faster motion loses detail as a dissolve does."""
+OTHER_COLOURS = 0.5
+"""The histograms of two shots mostly have a larger Bhattacharyya distance."""
 
 
 @dataclass(frozen=True)
@@ -57,16 +58,23 @@ def run_clip(clips: Path, all_maps: Maps, optical_flow: Path | None, out: Path, 
 
 def _strongest_transition(frames: arrays.ArrayFile) -> dict[str, float]:
     """Returns the `strength` of what looks most like a change of the shot, and its `frame`."""
-    greys = (transitions.shrink(cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY)) for rgb in frames["rgb"])
+    greys = [transitions.shrink(cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY)) for rgb in frames["rgb"]]
     strengths = transitions.strengths(transitions.survival(greys), lenient=True)
-    histograms = [cv2.calcHist([rgb[::4, ::4]], [0, 1, 2], None, [8] * 3, [0, 256] * 3) for rgb in frames["rgb"]]
-    for row, length in enumerate(transitions.SPANS[1:], start=1):
-        middles = np.arange(len(histograms)) - length // 2
-        for end, around in enumerate(np.add.outer(middles, [-COLOUR_FRAMES, COLOUR_FRAMES])):
-            before, after = (histograms[t] for t in around.clip(0, len(histograms) - 1))
-            strengths[row, end] *= cv2.compareHist(before, after, cv2.HISTCMP_BHATTACHARYYA) > OTHER_COLOURS
+    if _is_fast(greys) and not _have_other_colours(frames["rgb"][0], frames["rgb"][-1]):
+        strengths[1:] = 0  # only hard cuts count
     span, t = np.unravel_index(strengths.argmax(), strengths.shape)
     return {"strength": round(float(strengths[span, t]), 2), "frame": int(t) - transitions.SPANS[span] // 2}
+
+
+def _is_fast(greys: list[warping.Grey]) -> bool:
+    flows = map(warping.optical_flow, greys[::4], greys[1::4])
+    speeds = [np.linalg.norm(flow, axis=-1).mean() for flow in flows]
+    return bool(speeds and np.median(speeds) > FAST_MOTION)
+
+
+def _have_other_colours(*pictures: np.ndarray) -> bool:
+    first, second = (cv2.calcHist([rgb], [0, 1, 2], None, [8] * 3, [0, 256] * 3) for rgb in pictures)
+    return cv2.compareHist(first, second, cv2.HISTCMP_BHATTACHARYYA) > OTHER_COLOURS
 
 
 def _compare_neighbours(optical_flow: Path, maps: dict[str, arrays.ArrayFile]) -> dict[str, Finding]:

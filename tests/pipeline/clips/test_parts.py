@@ -72,7 +72,7 @@ def short_parts(monkeypatch):
 def test_a_transition_is_in_no_clip_and_is_listed(project):
     write_film()
     add_film()
-    assert "left out" not in runner.run("clips", "film").counts, "a transition is no clip"
+    assert "left out" not in runner.run("clips", "film").counts(), "a transition is no clip"
     used = {row["first_frame"] + t for row in manifest.clips(CLIPS) for t in range(row["num_frames"])}
     assert used.isdisjoint(range(40, 52)) and used >= {*range(24), *range(68, 152)}
     assert 92 in {row["first_frame"] for row in manifest.clips(CLIPS)}
@@ -188,8 +188,8 @@ def test_fast_motion_is_not_taken_for_two_shots(tmp_path, shared_data, shot):
 @pytest.mark.parametrize(("rate", "advice"), [(30, None), (24, 15), (12, 10)])
 def test_a_padded_frame_rate_is_named(project, capsys, rate, advice):
     Path("raw").mkdir()
-    pictures = scene(2, 60, 2)
-    video.write_mp4(Path(f"raw/{rate}.mp4"), [pictures[t * rate // 30] for t in range(60)], "30/1", 10)
+    pictures = scene(2, 64, 2)
+    video.write_mp4(Path(f"raw/{rate}.mp4"), [pictures[t * rate // 30] for t in range(4, 64)], "30/1", 10)
     add_film()
     compute_clips()
     said = re.findall(r"has only (\d+) different .* source.frames_per_second to (\d+)", capsys.readouterr().err)
