@@ -80,6 +80,7 @@ def test_a_reader_may_stop_reading():
     assert (done.returncode, done.stderr) == (1, b"")
 
 
+@pytest.mark.slow
 def test_other_sequences_are_processed_and_only_the_bad_one_is_computed_again(frames, capsys):
     Path("raw/frames/bad/003.png").write_bytes(b"")
     raw_scan.scan("mine")
@@ -93,6 +94,7 @@ def test_other_sequences_are_processed_and_only_the_bad_one_is_computed_again(fr
     assert "1 computed, 1 reused, 0 failed" in capsys.readouterr().out
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(torch.cuda.is_available(), reason="there is a GPU")
 def test_a_missing_gpu_is_found_before_any_work(frames, capsys):
     raw_scan.scan("mine")

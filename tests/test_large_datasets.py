@@ -36,6 +36,7 @@ def smoke(project):
     )
 
 
+@pytest.mark.slow
 def test_compact_flow_has_what_is_read_and_plain_zarr_opens_it():
     run("smoke", "clips", "optical_flow")
     file = next(paths.stage("smoke", "optical_flow").glob("*/*.zip"))
@@ -61,6 +62,7 @@ def test_a_setting_that_needs_a_coarse_stride_is_refused(needs_it):
         load(paths.PARAMS).require("smoke")
 
 
+@pytest.mark.slow
 def test_a_stage_that_will_not_fit_stops_after_its_first_clips(monkeypatch):
     change(source={"train_clips": 4})
     monkeypatch.setattr(disk_space, "FIRST_CLIPS", 2)

@@ -130,6 +130,7 @@ def jobs(stage: str, stored: Stored, all_params: Params) -> list[Job]:
     return plan(STAGES[stage], stored.name, all_params, Store(paths.store())).jobs
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("stored", STORED, ids=str)
 def test_an_update_computes_nothing_again(project, stored):
     """If this fails, people's trainings would start anew.

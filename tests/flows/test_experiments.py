@@ -45,6 +45,7 @@ def printed(capsys, command):
     return " ".join("".join(capsys.readouterr()).split())
 
 
+@pytest.mark.slow
 def test_a_loss_counts_only_where_it_is_named_and_has_a_weight(capsys):
     assert "Next: vid2vid run other" in printed(capsys, "new --like base --name other")
     assert load(paths.PARAMS).entry("other").source == load(paths.PARAMS).entry("base").source
@@ -67,6 +68,7 @@ def test_a_wrong_loss_is_refused_by_a_dry_run(settings, error):
         main(["run", "base", "--dry"])
 
 
+@pytest.mark.slow
 def test_an_older_model_keeps_its_scores_and_has_an_unknown_record(capsys):
     assert "warning" not in printed(capsys, "export base shared")
     card = Path("shared/README.md").read_text()

@@ -137,6 +137,7 @@ def show_whole_stage(url: str) -> None:
     display.finish(Completed())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "response", [httpx.Response(503, json={"exception_message": "Service Unavailable"}), httpx.Response(429)]
 )
@@ -152,6 +153,7 @@ def test_a_busy_server_still_learns_how_a_stage_has_ended(monkeypatch, capsys, r
     ] and not capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_a_proxy_without_its_server_is_not_waited_for(monkeypatch, capsys):
     request = httpx.Request("POST", "http://127.0.0.1:1/api")
     gone = httpx.HTTPStatusError("", request=request, response=httpx.Response(503, text="no healthy upstream"))

@@ -28,6 +28,7 @@ def saved_bytes(call: Callable[[], object]) -> int:
     return sum(storage.nbytes() for storage in kept.values())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("build", "settings"),
     [(tiny, {"gradient_frames": 3}), (tiny, {"only_finest": True}), (frame_by_frame, {})],

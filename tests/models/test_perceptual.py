@@ -13,6 +13,7 @@ from pipeline.conditions.tensors import frames_to_tensor
 from pipeline.weights import imagenet
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("imagenet_norm", [True, False])
 def test_vgg19_features_are_those_of_torchvision(relative_error, imagenet_norm):
     features, frames, seen = make_layers(cfgs["E"]).requires_grad_(False), torch.rand(2, 3, 32, 48) * 2 - 1, []

@@ -83,6 +83,7 @@ def test_a_frame_after_generated_frames_and_its_state_are_those_of_the_reference
     assert max(errors) < 1e-4, errors
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("size", "from_nothing"), [((24, 32), True), ((19, 27), False)])
 def test_a_video_can_be_generated_in_steps_or_parts(size, from_nothing):
     generator = tiny()

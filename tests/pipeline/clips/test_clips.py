@@ -133,6 +133,7 @@ def test_clip_that_cannot_be_cropped_is_left_out_and_listed(run, tmp_path):
     assert stored[:][:, 0, 0, 0].tolist() == [4, 5]
 
 
+@pytest.mark.slow
 def test_clip_files_contain_the_ground_truth(tmp_path):
     (sequence, *_) = find_sequences(source(width=64, height=32, train_frames=4), [])
     run_sequence(sequence, tmp_path, tmp_path, clips(4), {"key": "k"})

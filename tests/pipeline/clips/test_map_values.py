@@ -235,6 +235,7 @@ def exported(name="depth", **settings):
     return [np.stack(list(video.frames(file)))[:, :, 0, 0] for file in sorted(out.glob(f"train/{name}/*"))]
 
 
+@pytest.mark.slow
 def test_a_street_beside_a_room_is_stretched_or_gets_a_warning(capsys):
     for seed, (name, scale) in enumerate({"room": 1, "street": 20}.items()):
         write(name, pan(5, seed=seed))
@@ -249,6 +250,7 @@ def test_a_street_beside_a_room_is_stretched_or_gets_a_warning(capsys):
     assert "nearly one level in street_000000: " in capsys.readouterr().out
 
 
+@pytest.mark.slow
 def test_a_relative_distance_is_reversed_and_a_frame_without_it_is_black():
     as_images("raw/rgb", pan(5))
     levels = np.linspace(255, 0, 24).astype(np.uint8)

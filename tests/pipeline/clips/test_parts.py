@@ -69,6 +69,7 @@ def short_parts(monkeypatch):
     return lambda: monkeypatch.setattr(parts, "PART_FRAMES", 48)
 
 
+@pytest.mark.slow
 def test_a_transition_is_in_no_clip_and_is_listed(project):
     write_film()
     add_film()
@@ -81,6 +82,7 @@ def test_a_transition_is_in_no_clip_and_is_listed(project):
     assert arrays.reading(CLIPS / "film_000000/frames.zip").attributes["crop"]["picture"] == [0, 12, 128, 72]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "options", "rate_varies", "num_parts"),
     [
@@ -101,6 +103,7 @@ def test_parts_give_the_files_of_one_job(project, monkeypatch, short_parts, name
     assert files == of_one_job and not list(project.glob("other store/work/*"))
 
 
+@pytest.mark.slow
 def test_footage_that_is_cropped_to_faces_is_written_in_one_job(project, monkeypatch, short_parts):
     write_film()
     add_film()
@@ -111,6 +114,7 @@ def test_footage_that_is_cropped_to_faces_is_written_in_one_job(project, monkeyp
     assert arrays.reading(CLIPS / "film_000000/frames.zip").attributes["crop"]["boxes"][0] == [*box]
 
 
+@pytest.mark.slow
 def test_only_unfinished_parts_are_repeated(project, monkeypatch, short_parts):
     write_film()
     add_film()
@@ -165,6 +169,7 @@ def test_rolling_credits_are_left_out():
     assert trimming.find(frames).kept.all(), "stored data sets keep their clips"
 
 
+@pytest.mark.slow
 def test_the_quality_page_puts_a_clip_with_two_shots_first(project):
     write_film()
     add_film()
@@ -178,6 +183,7 @@ def test_the_quality_page_puts_a_clip_with_two_shots_first(project):
     assert {row["clip"] for row in rows[:2]} == set(doubts)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("shot", ["drift-straight", "libby", "scooter-black"])
 def test_fast_motion_is_not_taken_for_two_shots(tmp_path, shared_data, shot):
     frames = video.frames(shared_data / "things" / shot / "video.mp4", 16, size=(208, 120))
@@ -185,6 +191,7 @@ def test_fast_motion_is_not_taken_for_two_shots(tmp_path, shared_data, shot):
     assert quality._strongest_transition(arrays.reading(tmp_path / "frames.zip"))["strength"] < 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("rate", "advice"), [(30, None), (24, 15), (12, 10)])
 def test_a_padded_frame_rate_is_named(project, capsys, rate, advice):
     Path("raw").mkdir()
@@ -196,6 +203,7 @@ def test_a_padded_frame_rate_is_named(project, capsys, rate, advice):
     assert said == ([(str(rate), str(advice))] if advice else [])
 
 
+@pytest.mark.slow
 def test_a_video_may_have_a_carriage_return_in_its_name(project):
     write_film("a\rb.mp4")
     add_film()

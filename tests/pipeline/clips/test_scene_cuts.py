@@ -27,6 +27,7 @@ def scene(seed: int, num_frames: int, speed: int) -> list[np.ndarray]:
     return [picture[:, speed * t : speed * t + 128] for t in range(num_frames)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("speed", [0, 3])
 @pytest.mark.parametrize("cut", [1, 30, 59])
 def test_cut_is_found(find_cuts, speed, cut):
@@ -114,6 +115,7 @@ def joined(kind: str, length: int, speed: int) -> list[np.ndarray]:
     return [(a * (1 - share) + b * share).astype(np.uint8) for a, b, share in zip(first, second, shares, strict=True)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kind", "length", "speed"),
     [("dissolve", 1, 1), ("dissolve", 8, 0), ("dissolve", 8, 1), ("dissolve", 24, 0), ("wipe", 12, 0), ("wipe", 12, 1)],

@@ -128,6 +128,7 @@ def edited(project):
     return with_bars(faded(scene(90), np.interp(range(90), [0, 10, 69, 79], [0, 1, 1, 0])), left=16, right=48)
 
 
+@pytest.mark.slow
 def test_clips_have_neither_bars_nor_fades(edited, project):
     video.write_mp4(project / "film.mp4", edited, "25/1", crf=10)
     new_from_footage.run("mine", project / "film.mp4", "edges", quick=True)
@@ -143,6 +144,7 @@ def test_clips_have_neither_bars_nor_fades(edited, project):
         )
 
 
+@pytest.mark.slow
 def test_an_empty_video_among_others_is_left_out(edited, project, capsys):
     (project / "raw").mkdir()
     for name, frames in (("film", edited), ("slug", edited * 0)):
@@ -151,6 +153,7 @@ def test_an_empty_video_among_others_is_left_out(edited, project, capsys):
     assert "slug: all frames are empty" in capsys.readouterr().out
 
 
+@pytest.mark.slow
 def test_labels_are_cropped_and_left_out_with_their_frames(edited, project):
     for t, rgb in enumerate(edited):
         label = np.full(rgb.shape[:2], 11, np.uint8)

@@ -68,6 +68,7 @@ def test_a_missing_face_is_held(tmp_path):
     assert [maps["edge"].item() for maps in Maps(edges=tmp_path).read_each_frame(range(7))] == [2, 2, 2, 3, 3, 3, 6]
 
 
+@pytest.mark.slow
 def test_conditions_are_imported_without_torch():
     code = "import sys, pipeline.conditions.maps; sys.exit('torch' in sys.modules)"
     assert subprocess.run([sys.executable, "-c", code]).returncode == 0

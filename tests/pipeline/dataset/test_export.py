@@ -106,6 +106,7 @@ def test_folders_are_read_back_to_the_same_arrays(make, kind, names):
     np.testing.assert_equal(stored("again"), stored("x"))
 
 
+@pytest.mark.slow
 def test_videos_have_exact_labels(make):
     make(street)
     main(["export-dataset", "x", "out", "--videos"])
@@ -126,6 +127,7 @@ def test_videos_have_exact_labels(make):
         assert np.abs(decoded(row.video, "rgb24").astype(int) - clip["rgb"]).mean() < 10  # the grain loses its colour
 
 
+@pytest.mark.slow
 def test_nothing_is_overwritten_and_nothing_stale_is_exported(make):
     make(street)
     with pytest.raises(SystemExit, match="raw exists already"):

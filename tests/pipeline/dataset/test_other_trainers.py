@@ -31,6 +31,7 @@ from tests.test_docs import examples
 # ruff: noqa: F811
 
 
+@pytest.mark.slow
 def test_windows_have_the_raw_values_and_read_only_their_maps(make, tmp_path):
     make(street)
     assert {"rgb", "label", "instance", "edge", "optical_flow_1", "confidence_3"} < vid2vid.open_dataset("x")[0].keys()

@@ -29,6 +29,7 @@ def base(project):
     notice.cache_clear()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("stored", WITH_LOCK, ids=str)
 def test_all_kinds_of_source_go_on_from_their_clips(dry, stored):  # noqa: F811
     open_copy(stored)
@@ -59,6 +60,7 @@ def test_an_empty_subfolder_is_refused_until_it_is_removed(base):
     assert len(raw_scan.scan("base")) == 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("way", [{}, {"dry": True}, {"trial": True}], ids=str)
 @pytest.mark.parametrize(
     ("sections", "cause"),

@@ -68,6 +68,7 @@ def test_new_counts_the_clips_without_a_caption(two_videos, capsys):
         main(["new", "raw", "--name", "z", "--caption", "--task", "edit"])
 
 
+@pytest.mark.slow
 def test_only_missing_captions_are_computed_and_nothing_else(two_videos, capsys):
     new(OPTIONS)
     run()

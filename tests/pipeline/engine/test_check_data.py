@@ -30,6 +30,7 @@ def footage(project):
     return project / "raw"
 
 
+@pytest.mark.slow
 def test_valid_folder_without_test_sequences(footage, capsys):
     assert check_data.run("mine") == 0
     printed = capsys.readouterr().out
@@ -64,6 +65,7 @@ def test_clips_longer_than_the_footage(footage, capsys):
     assert f"{problem}\n" in capsys.readouterr().out
 
 
+@pytest.mark.slow
 def test_recordings_and_crops_that_do_not_fit(footage, capsys):
     for t in range(10):  # two recordings in one folder
         (footage / f"frames/seq00/{t}.png").rename(footage / f"frames/seq00/drive{t // 5}_{t % 5:04d}.png")

@@ -72,6 +72,7 @@ def test_a_project_of_the_last_release_is_up_to_date_and_stays_as_it_is(drive, d
     assert {name for name in written if not name.startswith(".store/scans/")} == {"footage/third.mp4"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("stored", STORED, ids=str)
 def test_older_projects_are_up_to_date_up_to_the_training_and_raised_versions_are_named(dry, stored):
     open_copy(stored)
@@ -117,6 +118,7 @@ def test_a_new_test_video_trains_nothing(drive, dry):
     )
 
 
+@pytest.mark.slow
 def test_raw_files_are_named_also_after_a_scan_and_an_earlier_stage_also_after_its_run(drive, dry):
     compute("dataset")
     write_video("second.mp4", "second.mp4")

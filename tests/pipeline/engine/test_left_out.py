@@ -35,6 +35,7 @@ def run_clips():
     return runner.run("clips", "mine")
 
 
+@pytest.mark.slow
 def test_all_bad_videos_are_named_and_left_out_up_to_the_share(raw, capsys):
     write_video(raw / "short.mp4", 21)
     (raw / "empty.mp4").touch()
@@ -56,6 +57,7 @@ def test_all_bad_videos_are_named_and_left_out_up_to_the_share(raw, capsys):
         assert (stopped.reused, len(stopped.failed)) == (1, 3) and "clips.max_left_out to 0.75" in stopped.errors()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("error", [OSError(errno.ENOSPC, "full"), MemoryError(), RuntimeError("a bug")], ids=repr)
 def test_a_fault_of_the_machine_leaves_nothing_out(raw, monkeypatch, error):
     new_from_footage.run("mine", raw, "edges", quick=True)

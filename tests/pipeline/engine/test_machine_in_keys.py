@@ -8,6 +8,8 @@ Add rows, but change none.
 import csv
 from pathlib import Path
 
+import pytest
+
 from pipeline import params
 from pipeline.engine.plan import job_maker
 from pipeline.engine.stages import STAGES
@@ -49,6 +51,7 @@ def keys(stage: str, entry: params.Entry, all_params, store: Store) -> list[str]
     return found
 
 
+@pytest.mark.slow
 def test_device_and_threads_count_where_they_did(tmp_path, monkeypatch):
     monkeypatch.setattr("pipeline.engine.keys.MOST_THREADS", 1)
     with Path(__file__).with_name("machine_in_keys.csv").open() as file:

@@ -47,6 +47,7 @@ def drop_a_clip():
     manifest.write(CLIPS, manifest.read(CLIPS)[1:])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("action", "cause"),
     [
@@ -76,6 +77,7 @@ def test_other_settings_may_change_during_the_run():
     assert run_while("edges", lambda: change_params(paths.PARAMS, others)).computed == 4
 
 
+@pytest.mark.slow
 def test_a_video_that_changes_during_the_run_leaves_no_result():
     add_video("third.mp4")
     frames = add_video("fourth.mp4")
@@ -104,6 +106,7 @@ def test_the_old_output_stays_if_jobs_fail_or_the_new_one_cannot_be_built(monkey
     assert files(EDGES.parent) == before
 
 
+@pytest.mark.slow
 def test_clips_that_are_left_out_are_counted_and_listed_also_if_none_remains():
     still = add_video("still.mp4")[:1] * 20
     add_video("still.mp4", still)

@@ -46,6 +46,7 @@ def test_describe_lists_states_and_checkpoints(capsys):
         vid2vid.load("tuned@7")
 
 
+@pytest.mark.slow
 def test_the_latest_state_has_the_weights_of_its_checkpoint_and_leaves_no_file():
     before = files(paths.store())
     model = vid2vid.load("tuned@latest")
@@ -57,6 +58,7 @@ def test_the_latest_state_has_the_weights_of_its_checkpoint_and_leaves_no_file()
     assert files(paths.store()) == before
 
 
+@pytest.mark.slow
 def test_an_exported_step_takes_a_video_and_has_no_scores_of_another_model():
     shutil.copytree(paths.stage("base", "evaluate"), paths.stage("tuned", "evaluate"))
     main(["export", "tuned@6", "early"])
@@ -65,6 +67,7 @@ def test_an_exported_step_takes_a_video_and_has_no_scores_of_another_model():
     assert "PSNR" in Path("exported/README.md").read_text() and "PSNR" not in Path("early/README.md").read_text()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("changes", "work"),
     [
@@ -133,6 +136,7 @@ def test_it_ends_at_a_checkpoint_and_then_goes_on_at_its_step(monkeypatch, capsy
     np.testing.assert_equal(load_file("data/tuned/train/networks/generator.safetensors"), expected)
 
 
+@pytest.mark.slow
 def test_a_training_from_its_own_output_is_refused_and_its_model_stays():
     change_params(paths.PARAMS, {"datasets": {"base": {"train": {"initial_weights": "data/base/train/networks"}}}})
     with pytest.raises(SystemExit, match="run `vid2vid export base base-start`, and set .* to base-start"):

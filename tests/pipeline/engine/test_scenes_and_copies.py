@@ -116,6 +116,7 @@ def change(**sections):
     change_params(paths.PARAMS, {"datasets": {"mine": sections}})
 
 
+@pytest.mark.slow
 def test_copies_count_once_and_a_further_one_changes_no_key(raw, capsys):
     write_video(raw / "c.mp4", 30)
     new_from_footage.run("mine", raw, "edges", quick=True)

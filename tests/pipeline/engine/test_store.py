@@ -130,6 +130,7 @@ def test_prune(project, capsys):
     assert not unfinished.exists()
 
 
+@pytest.mark.slow
 def test_prune_keeps_what_a_failed_stage_has_finished(footage):  # noqa: F811
     (footage / "frames/seq03/5.png").write_text("damaged")
     raw_scan.scan("mine")

@@ -27,6 +27,7 @@ def scores(tmp_path_factory) -> dict:
     return evaluated(SynthesizedClips(tmp_path_factory.mktemp("clips")))
 
 
+@pytest.mark.slow
 def test_real_video_has_perfect_scores(scores):
     expected = {"resnet_distance": 0, "flow_distance": 0, "warping_error": 0, "sharpness": 1, "psnr": None}
     assert {name: scores["real"][name] for name in expected} == pytest.approx(expected, abs=1e-9)

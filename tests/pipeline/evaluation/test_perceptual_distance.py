@@ -28,6 +28,7 @@ def test_the_features_of_a_cat_are_those_of_a_cat():
     assert (weights["fc.weight"] @ features + weights["fc.bias"]).argmax() == CAT
 
 
+@pytest.mark.slow
 def test_large_frames_are_compared_at_a_smaller_size():
     network, photo = FrameFeatures("cpu"), data.astronaut()[None, :64]
     twice = np.repeat(np.repeat(photo, 2, axis=1), 2, axis=2)

@@ -35,6 +35,7 @@ def test_frechet_distance_is_precise_with_fewer_samples_than_dimensions():
     assert frechet_distance(real @ rotation, fake @ rotation) == pytest.approx(with_scipy(real, fake), rel=1e-12)
 
 
+@pytest.mark.slow
 def test_video_fid_compares_the_windows_of_all_clips(monkeypatch, tmp_path):
     class MeanColour:
         def __init__(self, p: params.VideoNetwork, device: str) -> None: ...

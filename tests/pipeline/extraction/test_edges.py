@@ -103,6 +103,7 @@ def test_a_dlib_predictor_finds_the_landmarks_that_it_was_trained_on(talking, fa
     assert np.linalg.norm(found[:-1] - truth, axis=-1).mean() < 0.06 * eyes
 
 
+@pytest.mark.slow
 def test_only_dlib_predictors_with_68_points_are_accepted(tmp_path, talking):
     (tmp_path / "none.dat").write_bytes(b"no predictor" * 50)
     with pytest.raises(InputError, match=r"none\.dat is not a dlib shape predictor"):

@@ -52,6 +52,7 @@ def test_the_generator_sees_more_than_8_bits():
         assert convert(maps, kind).flatten().tolist() == pytest.approx([0.001, 0.002, 0, 1])
 
 
+@pytest.mark.slow
 def test_each_map_has_its_own_keys_and_only_inputs_count_for_the_training():
     build("x", {"extra_maps": DEPTH})
     before = plan()
@@ -70,6 +71,7 @@ def test_each_map_has_its_own_keys_and_only_inputs_count_for_the_training():
     assert not after["extra_maps"].missing and after["train"].rows != before["train"].rows
 
 
+@pytest.mark.slow
 def test_the_rendered_road_is_a_plane_and_a_lost_stage_is_an_error():
     build("x", {"extra_maps": DEPTH, "segmentation": {"backend": "given"}})
     windows = vid2vid.open_dataset("x")
@@ -83,6 +85,7 @@ def test_the_rendered_road_is_a_plane_and_a_lost_stage_is_an_error():
         vid2vid.open_dataset("x")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "problem"), [("normals", "would mirror the map normals"), ("rgb", "is taken"), ("../a", "small letters")]
 )
@@ -92,12 +95,14 @@ def test_wrong_settings(name, problem):
         load(paths.PARAMS).entry("x")
 
 
+@pytest.mark.slow
 def test_a_wrong_result_names_the_file():
     Path("heat.py").write_text(OWN.replace("uint16", "float64"))
     with pytest.raises(AssertionError, match=r"heat.py returned float64 \(4, 32, 64, 2\)"):
         build("x", {"extra_maps": HEAT})
 
 
+@pytest.mark.slow
 def test_an_export_of_images_is_read_back_with_its_values():
     build("x", {"extra_maps": DEPTH | HEAT})
     main(["export-dataset", "x", "out"])

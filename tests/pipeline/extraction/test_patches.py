@@ -19,12 +19,14 @@ def examples(seed: int) -> tuple[torch.Tensor, torch.Tensor]:
     return 5 + noise * torch.tensor([0.1, 1, 10, 100])[:, None, None], torch.cat([~high, high]).float()
 
 
+@pytest.mark.slow
 def test_the_layer_labels_each_cell_of_new_patches():
     (features, shares), (new, truth) = examples(0), examples(1)
     layer = fit_classifier([features], [shares], balance=0.5)
     assert (layer(new[None]).argmax(dim=1) == truth[1]).float().mean() > 0.96
 
 
+@pytest.mark.slow
 def test_patches_without_a_class_do_not_count():
     features, shares = examples(0)
     with_unknown = fit_classifier([features, examples(1)[0]], [shares, 0 * shares], balance=0.5)

@@ -177,6 +177,7 @@ def test_missing_labels_are_refused(tmp_path):
         trained(clips, "out", PARAMS)
 
 
+@pytest.mark.slow
 def test_a_diverged_training_is_refused(toy):
     with pytest.raises(InputError, match=r"diverged at step \d: try a lower segmentation_model.learning_rate"):
         trained(toy, "out", PARAMS.model_copy(update={"learning_rate": 1e30, "steps": 9}))

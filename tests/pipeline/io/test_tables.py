@@ -91,6 +91,7 @@ def test_formulas_become_text_and_are_read_unchanged(name):
     assert tables.unescape_formula(cell) == name
 
 
+@pytest.mark.slow
 @settings(derandomize=True, max_examples=200)
 @given(
     st.lists(st.text(st.characters(exclude_categories=["Cs", "Cc"])).map(str.strip), min_size=1),

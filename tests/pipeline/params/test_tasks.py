@@ -33,6 +33,7 @@ def test_refusal_names_the_model():
         require_ability("portrait", "onnx", "anna")
 
 
+@pytest.mark.slow
 def test_the_stage_synthesize_leaves_torch_to_the_model():
     program = "import sys, pipeline.synthesis.synthesize; assert 'torch' not in sys.modules"
     subprocess.run([sys.executable, "-c", program], cwd=REPOSITORY, check=True)

@@ -72,6 +72,7 @@ def add(name, options, task="depth"):
     return load(paths.PARAMS).entry(name)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "seed", [seed if seed < 10 else pytest.param(seed, marks=pytest.mark.slow) for seed in range(30)]
 )
@@ -96,6 +97,7 @@ def test_each_printed_pattern_gives_the_files_of_its_row(seed, capsys):
     assert paired(add("y", copied)) == expected
 
 
+@pytest.mark.slow
 @settings(derandomize=True, max_examples=500, deadline=None, suppress_health_check=[HealthCheck.too_slow])
 @given(st.lists(st.sampled_from(["{name}", "{frame}", "*", "a", "1", "_", "/"]), max_size=7), st.data())
 def test_wildcards_match_as_greedy_expressions_do(pieces, data):
@@ -124,6 +126,7 @@ def test_numbered_names_are_shown_as_the_user_wrote_them(capsys):
     assert "  {name}_rgb.mp4  3  footage\n  {name}_z.npz    3  the map depth\n" in capsys.readouterr().out
 
 
+@pytest.mark.slow
 def test_the_depth_of_kitti_is_not_taken_for_footage(capsys):
     drives, expected = ["2011_09_26_drive_0001_sync", "2011_09_26_drive_0002_sync"], {}
     for seed, (drive, camera) in enumerate((drive, camera) for drive in drives for camera in range(4)):
@@ -139,6 +142,7 @@ def test_the_depth_of_kitti_is_not_taken_for_footage(capsys):
     assert shlex.join(given) in capsys.readouterr().err
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("layout", [("rgb/#.png", "depth/#.png"), ("rgb.mp4", "depth/#.npz"), ("rgb/#.png", "z/#.npy")])
 def test_a_single_recording_needs_no_name(layout):
     footage, depth = (write_files(form, "", 0, is_depth=form == layout[1]) for form in layout)
@@ -147,6 +151,7 @@ def test_a_single_recording_needs_no_name(layout):
     assert paired(entry) == {footage: {"depth": depth}} and entry.source.maps
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("footage", "depth"),
     [(["depth_set/%/rgb/#.png"], "depth_set/%/gt/#.png"), (["%_input.mp4", "%_vis.mp4"], "%.npz")],
@@ -171,6 +176,7 @@ def test_depth_that_cannot_be_paired_or_read_stops_new_too(files):
     assert general[:2] == ["--footage", "PATTERN"] and estimate == ["--estimate-depth"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("footage", "depth"), [LAYOUTS[0], *LAYOUTS[-3:]])
 def test_a_name_may_have_the_word_depth(footage, depth):
     expected = {
@@ -198,6 +204,7 @@ def test_unusual_depth_stops_new(arrays, options):
     assert offered_options(f"--task depth {OPTIONS} {options}")[0][-1] == "depth={name}.npz"
 
 
+@pytest.mark.slow
 def test_other_arrays_do_not_stop_new_and_usual_depth_may_be_declined():
     videos("a", "b")
     for name in "ab":

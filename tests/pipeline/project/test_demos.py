@@ -12,6 +12,7 @@ from pipeline.project import demos
 from tests.conftest import REPOSITORY
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", [name for name, demo in demos.DEMOS.items() if demo.frames])
 def test_the_videos_have_the_chosen_parts(name):
     demo = demos.DEMOS[name]

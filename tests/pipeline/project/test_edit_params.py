@@ -97,6 +97,7 @@ def test_encoding_and_line_ends_stay(project, encoding):
     assert paths.PARAMS.read_bytes() == "name: Zoë\r\nb: 2\r\n".encode(encoding)
 
 
+@pytest.mark.slow
 def test_edits_in_parallel_all_count(project):
     paths.PARAMS.write_text("")
 

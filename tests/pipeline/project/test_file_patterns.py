@@ -146,6 +146,7 @@ def test_the_outputs_of_video_depth_anything(capsys):
     assert "  --footage '{name}_vis.mp4'\n" in printed
 
 
+@pytest.mark.slow
 def test_the_printed_options_choose_one_group(capsys):
     videos("a", "a_vis", "b", "b_vis")
     entry = new(f"--task edges {OPTIONS}")
@@ -159,6 +160,7 @@ def test_the_printed_options_choose_one_group(capsys):
     assert sorted(chosen) == [["a.mp4", "b.mp4"], ["a_vis.mp4", "b_vis.mp4"]]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("footage", ["--footage {name}/rgb/{frame}.png", "--footage raw/{name}/rgb/*"])
 def test_patterns_pair_folders_of_images(footage, capsys):
     videos("preview")

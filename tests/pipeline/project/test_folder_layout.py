@@ -42,6 +42,7 @@ def in_channel(t: int, palette: str, channel: int = 0, with_objects: int | None 
     return rgba
 
 
+@pytest.mark.slow
 def test_imaginaire():
     for split in ("train", "val"):
         write(f"raw/{split}/images/seq1/{{:06d}}.jpg", frame)
@@ -51,6 +52,7 @@ def test_imaginaire():
     assert_labels_fit({"train-seq1": ALL, "val-seq1": ALL})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("task", ["street", "edges"])
 def test_vspw_has_a_folder_for_each_video(task, capsys):
     for video in ("10_abc", "11_def"):
@@ -65,6 +67,7 @@ def test_vspw_has_a_folder_for_each_video(task, capsys):
         assert "The label images in data/*/mask are not used" in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_labels_in_two_splits_belong_to_the_frames_for_training(capsys):
     for sequence, split in (("0000", "train"), ("0002", "val")):
         write(f"raw/training/image_02/{sequence}/{{:06d}}.png", frame)
@@ -75,6 +78,7 @@ def test_labels_in_two_splits_belong_to_the_frames_for_training(capsys):
     assert re.search(r"testing/image_02/{name}/{frame}.png +42  not used", capsys.readouterr().out)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("palette", "channel"), [("carla", 0), ("carla_old", 0), ("carla", 2)])
 def test_carla_has_ids_in_one_channel(palette, channel, capsys):
     write("raw/rgb/{:06d}.png", frame)
@@ -85,6 +89,7 @@ def test_carla_has_ids_in_one_channel(palette, channel, capsys):
     assert "depth, from the files beside the footage" in capsys.readouterr().out
 
 
+@pytest.mark.slow
 def test_cameras_that_drop_frames_are_paired_by_their_numbers(capsys):
     write("raw/cam0/rgb_{:06d}.png", frame, set(range(40)) - {12})
     write("raw/cam1/seg2_{:06d}.png", label, set(range(40)) - {25})
@@ -94,6 +99,7 @@ def test_cameras_that_drop_frames_are_paired_by_their_numbers(capsys):
     assert entry.segmentation.backend == "given" and "2 files are left out" in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_labels_inside_the_folder_of_their_frames():
     write("raw/{:03d}.png", frame)
     write("raw/gt/{:03d}.png", label)
@@ -120,6 +126,7 @@ def test_labels_never_become_footage(files, problem):
     assert "x" not in load(paths.PARAMS).datasets()
 
 
+@pytest.mark.slow
 def test_ids_that_make_a_street_in_two_palettes_need_a_choice():
     """8 is a car in CamVid and a sidewalk in CARLA's older tags, and 1 is a building in both."""
     write("raw/images/{}.png", frame)
@@ -164,6 +171,7 @@ def test_files_that_may_count_from_another_number_need_a_choice():
         read()
 
 
+@pytest.mark.slow
 def test_no_clip_crosses_a_gap():
     numbers = [*range(12), *range(20, 24), 38, 39, *range(45, 57)]
     write("raw/images/{}.png", frame, numbers)

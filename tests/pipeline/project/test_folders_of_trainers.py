@@ -89,6 +89,7 @@ def test_hmdb_has_the_split_as_a_number(capsys):
     assert "is not used: walk_test_split2.txt;" in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_videos_with_similar_names_keep_names_of_their_own():
     write("Walk (1).mp4", "Walk [1].mp4", "clip.mp4", "clip.mov", "other.mp4")
     new(OPTIONS)

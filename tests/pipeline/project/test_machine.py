@@ -44,6 +44,7 @@ def test_a_new_project_fits_its_part_of_a_large_machine(project, monkeypatch, al
     assert (chosen.threads, chosen.workers, chosen.devices) == expected
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("like", "gpus", "batch_size"), [("cityscapes", 8, 8), ("dance", 3, 9), ("dance", 4, 8)])
 def test_the_entries_of_the_paper_see_as_many_windows_on_more_gpus(project, monkeypatch, like, gpus, batch_size):
     monkeypatch.setattr(machine, "count_gpus", lambda: gpus)
@@ -58,6 +59,7 @@ def test_the_entries_of_the_paper_see_as_many_windows_on_more_gpus(project, monk
     assert parallel_training.training_processes("train_image_generator", "mine", all_params) == gpus
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("gpus", "steps", "share"), [(0, "589,050", "0.01"), (5, "117,810", "0.002")])
 def test_new_tells_the_steps_and_how_to_take_fewer(project, monkeypatch, capsys, gpus, steps, share):
     monkeypatch.setattr(machine, "count_gpus", lambda: gpus)
@@ -71,6 +73,7 @@ def test_new_tells_the_steps_and_how_to_take_fewer(project, monkeypatch, capsys,
     assert "vid2vid run mine --trial" in printed
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("is_ampere", "precision"), [(True, "bfloat16"), (False, "float16")])
 def test_new_chooses_the_precision_that_the_gpu_has(project, monkeypatch, is_ampere, precision):
     monkeypatch.setattr(machine, "count_gpus", lambda: 1)

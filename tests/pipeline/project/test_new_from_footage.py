@@ -42,6 +42,7 @@ def test_frame_size_keeps_the_aspect_ratio(ratio, pixels, size):
     assert frame_size(ratio, pixels) == size
 
 
+@pytest.mark.slow
 def test_a_single_video_can_be_used_without_further_edits(raw, monkeypatch, capsys):
     write_video(raw / "mine.mp4", 100, "50/1")
     write_video(raw / "other.mp4", 3)
@@ -93,6 +94,7 @@ def test_clips_of_ordinary_footage_stay_the_same(lengths, shots, recipe, chosen)
     assert (clips.frames, clips.stride, test_frames) == chosen
 
 
+@pytest.mark.slow
 def test_other_settings_of_ordinary_footage_stay_the_same(raw):
     write_video(raw / "mine.mp4", 120)
     new_from_footage.run("mine", raw / "mine.mp4", "edges", quick=True)
@@ -141,6 +143,7 @@ def test_long_footage_without_a_usable_shot_is_refused_quickly(monkeypatch):
     assert len(planned) <= 31  # once for each length of clips
 
 
+@pytest.mark.slow
 def test_labelled_images_of_a_street(raw):
     for t in range(40):
         for folder, value in (("images", 90), ("labels", t % 12)):
@@ -164,6 +167,7 @@ def write_street(folder: Path, label: Image.Image, blank: int = 1) -> None:
             image.save(folder / name / f"{t}.png")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("blank", "cover"), [(1, "all"), (30, "some")])
 def test_colours_of_labels_show_the_palette(raw, blank, cover):
     road_and_sky = Image.new("P", (64, 48))
@@ -175,6 +179,7 @@ def test_colours_of_labels_show_the_palette(raw, blank, cover):
     assert (source.palette, source.labels_cover) == ("cityscapes_train", cover)
 
 
+@pytest.mark.slow
 def test_the_segmentation_model_of_another_data_set(raw):
     """It labels the frames that have no label images. If all have some, or the model needs no labels, it is refused."""
     road_and_sky = Image.new("L", (64, 48))
@@ -205,6 +210,7 @@ def write_images(folder: Path, count: int) -> None:
         Image.new("RGB", (64, 48), (4 * t, 90, 90)).save(folder / f"{t}.png")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("images", [None, ".", "frames"])
 def test_a_street_without_labels_finds_its_own(raw, images):
     if images:
@@ -222,6 +228,7 @@ def test_a_street_without_labels_finds_its_own(raw, images):
     assert drive.segmentation.options == load(paths.PARAMS).entry("same").segmentation.options == {"light_lines": True}
 
 
+@pytest.mark.slow
 def test_labels_are_not_looked_for_in_many_scenes(raw, capsys):
     scenes = np.random.default_rng(0).integers(0, 255, (7, 72, 128, 3)).astype(np.uint8)
     video.write_mp4(raw / "film.mp4", scenes.repeat(20, axis=0), "25/1", crf=18)
@@ -238,6 +245,7 @@ def test_masks_do_not_show_the_palette(raw):
         new_from_footage.run("street", raw, "street", quick=True)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("path", "task", "sentence"),
     [

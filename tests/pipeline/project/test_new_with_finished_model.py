@@ -29,6 +29,7 @@ def model(project) -> Path:
     return project / "model"
 
 
+@pytest.mark.slow
 def test_a_model_of_the_hub_is_pinned(model, monkeypatch, capsys):
     with local_hub.serving({"some/segformer": model}) as (address, requests):
         local_hub.use(address, model.parent, monkeypatch)
@@ -43,6 +44,7 @@ def test_a_model_of_the_hub_is_pinned(model, monkeypatch, capsys):
     assert "labels    the classes of some/segformer that occur\n" in capsys.readouterr().out
 
 
+@pytest.mark.slow
 def test_a_folder_is_named_by_its_whole_path(model):
     new_from_footage.run("drive", Path("drive.mp4"), "street", quick=True, weights_from="model")
     assert load(paths.PARAMS).entry("drive").segmentation_model.pretrained_weights == str(model)

@@ -42,6 +42,7 @@ def new(capsys) -> str:
     return "".join(reversed(capsys.readouterr()))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("like", "section", "missing", "chosen"),
     [
@@ -80,6 +81,7 @@ def test_a_stored_entry_keeps_its_back_end_and_its_error_has_the_lines_to_use(mo
     assert (section.backend, backends.check_options(section)["shortest_side"]) == ("torchvision_maskrcnn", 1024)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("gpus", "batch_size"), [(0, 1), (4, 4)])
 def test_the_usual_download_keeps_the_number_of_epochs(gpus, batch_size, monkeypatch, capsys):
     monkeypatch.setattr("pipeline.runtime.gpu_checks.half_precision", lambda: "bfloat16")
@@ -117,6 +119,7 @@ def test_without_labels_new_names_the_archive_to_add(capsys):
     assert "no training frame of city has labels" in printed and "unpack gtFine_trainvaltest.zip there" in printed
 
 
+@pytest.mark.slow
 def test_new_warns_of_what_check_finds_in_the_list_of_files(capsys):
     write_snippet(RAW, VAL, "lindau_000000", 0)
     assert "warning: city has no sequence for training" in new(capsys).partition("weights fetch")[0]

@@ -57,6 +57,7 @@ def following_the_advice(pair):
     return checked_pairing(pair, PairingOptions(options.get("pair-by"), offset, options.get("fit")))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(40))
 def test_a_changed_copy_is_paired_rightly_or_after_a_stop(seed):
     chance, real = np.random.default_rng(seed), shot(60)
@@ -136,6 +137,7 @@ def save(path, frames):
             picture.save(path / f"{t}.png")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("ending", ["", ".webp", ".gif", ".png"])
 def test_only_computes_the_named_scores_of_any_layout(project, capsys, ending):
     expected = []
@@ -206,6 +208,7 @@ def test_both_spellings_of_an_accent_are_partners():
     assert scored_files.match_names(["caf\u00e9", "walk"], ["cafe\u0301", "walk"])["caf\u00e9"] == "cafe\u0301"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("copies", "ending"), [(1, ""), (3, ".mp4"), (0, ".mp4")])
 def test_copied_first_frames_are_named_and_can_be_left_out(project, capsys, copies, ending):
     real = shot(10)

@@ -55,6 +55,7 @@ def test_the_card_says_what_the_model_saw_and_may_be_used_for(shared):
     assert np.abs(picture[HEIGHT : 2 * HEIGHT].astype(int) - 200).max() < 60  # the generated frames
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("licence", "on_hub"), [("Apache-2.0", "apache-2.0"), ("OpenRAIL++", "openrail++"), ("Copyright: me", "other")]
 )

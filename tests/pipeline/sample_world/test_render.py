@@ -23,6 +23,7 @@ def warp(picture: np.ndarray, optical_flow: np.ndarray, interpolation: int) -> n
     return cv2.remap(picture, columns + optical_flow[..., 0], rows + optical_flow[..., 1], interpolation)
 
 
+@pytest.mark.slow
 def test_a_frame_is_the_same_in_a_shorter_clip():
     for short, long in zip(clip(0, num_frames=4), clip(0), strict=False):
         for name in ("rgb", "label", "instance"):
@@ -83,6 +84,7 @@ def test_the_labels_are_those_of_the_palette():
     }
 
 
+@pytest.mark.slow
 def test_a_size_that_is_odd_and_upright():
     *_, frame = render(city=0, seed=1, num_frames=3, width=17, height=36, strides=(2,))
     assert frame.rgb.shape == (36, 17, 3)

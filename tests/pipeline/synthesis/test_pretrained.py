@@ -7,6 +7,7 @@ from pipeline.synthesis.pretrained import export, synthesize
 from tests.pipeline.synthesis.untrained import Street, frames_in
 
 
+@pytest.mark.slow
 def test_synthesize_makes_the_same_frames_as_the_stage(tmp_path):
     street = Street(tmp_path, 5)
     labels, instances = street.maps.read(range(5)).values()

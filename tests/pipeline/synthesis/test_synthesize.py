@@ -12,6 +12,7 @@ def street(tmp_path) -> Street:
     return Street(tmp_path, FRAMES)
 
 
+@pytest.mark.slow
 def test_the_first_frames_can_be_given_or_made_by_the_image_generator(street):
     out = street.synthesize(first_frame="given")
     assert arrays.reading(out / "frames.zip").attributes["given_frames"] == PAST

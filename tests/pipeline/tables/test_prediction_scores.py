@@ -12,6 +12,7 @@ from tests.pipeline.dataset.mapped_clips import MappedClips
 from tests.pipeline.synthesis.untrained import save_untrained
 
 
+@pytest.mark.slow
 def test_maps_that_move_as_the_street_does_are_better_than_copies(tmp_path):
     """Everything in the clips moves one pixel to the left with each frame."""
     clips = MappedClips(tmp_path, {"labels"})

@@ -15,6 +15,7 @@ from tests.pipeline.evaluation.synthesized_clips import EVALUATION, SynthesizedC
 from tests.pipeline.report.test_report import Page
 
 
+@pytest.mark.slow
 def test_the_page_shows_the_scores_of_all_methods(tmp_path):
     """The frames of covst have six times as much noise as those of vid2vid."""
     clips = SynthesizedClips(tmp_path, {"drive-1": 6, "drive-2": 12})

@@ -56,6 +56,7 @@ def test_classes_and_maps_are_matched_by_name(fine_tune, capsys):
     assert "start with random weights: bike, edge" in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_by_position_another_order_gets_a_warning_and_another_number_an_error(fine_tune, capsys):
     assert torch.equal(*fine_tune(kind_of(FIRST), [0, 1, 2], by_name=False)) and not capsys.readouterr().err
     assert not torch.equal(*fine_tune(kind_of(FIRST[::-1]), [2, 1, 0], by_name=False))

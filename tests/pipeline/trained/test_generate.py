@@ -44,6 +44,7 @@ def forward(street: Street, past: np.ndarray | None = None) -> np.ndarray:
     return tensor_to_frames(street.generator().network(maps, foreground_from_maps(maps, street.kind), before).image[0])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("given", [False, True])
 def test_frames_equal_the_forward_pass(street, given):
     first = street.real[:PAST] if given else None

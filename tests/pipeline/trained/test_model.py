@@ -66,6 +66,7 @@ def test_an_exported_model_finds_edges_as_in_its_training(project):
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("size", "expected"), [((96, 64), (48, 32)), ((90, 160), (32, 56)), ((200, 50), (128, 32))])
 def test_the_command_keeps_the_shape_and_all_frames_of_a_video(project, size, expected):
     add(MapKind(EdgeCondition()), edges={"backend": "canny"})
@@ -74,6 +75,7 @@ def test_the_command_keeps_the_shape_and_all_frames_of_a_video(project, size, ex
     assert video.properties(Path("out.mp4")) == video.VideoProperties(4, expected[1], expected[0], "60/1")
 
 
+@pytest.mark.slow
 def test_an_exported_model_finds_labels(project):
     clips = MappedClips(project / "clips", {"labels"})
     clips.add("a", "train", 2)
@@ -100,6 +102,7 @@ def test_a_person_of_an_upright_video_is_put_into_the_frame_of_the_training_and_
     assert "scaled by 2.00" in said and "no face or person was found in frames 1-2, so the last one is held" in said
 
 
+@pytest.mark.slow
 def test_a_hidden_face_is_held(project, shared_data, capsys):
     add(MapKind(FaceCondition()), "faceforensics", edges={"backend": "face_sketch"}, clips={"width": 96, "height": 96})
     random = np.random.default_rng(0)
@@ -169,6 +172,7 @@ def test_a_module_that_hides_ours_is_named(project, own, code):
     assert f"{own.removesuffix('/__init__.py')} hides the package" in python(code).stderr.splitlines()[-1]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("option", ["--video", "--maps"])
 def test_the_result_begins_anew_at_a_cut(project, option):
     add(MapKind(EdgeCondition()), edges={"backend": "canny"})

@@ -43,6 +43,7 @@ def test_an_instance_has_its_most_frequent_label_and_other_pixels_have_an_instan
     pd.testing.assert_frame_equal(appearance_classes(frames), expected)
 
 
+@pytest.mark.slow
 def test_the_encoder_is_trained_and_each_class_gets_a_mixture(folder):
     settings = {
         **PHASES,

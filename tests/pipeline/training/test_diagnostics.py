@@ -97,6 +97,7 @@ def test_trainings_log_whether_their_parts_work(folder):
     assert measured.notna().all(axis=None) and measured.ge(0).all(axis=None) and measured.le(1).all(axis=None)
 
 
+@pytest.mark.slow
 def test_at_first_the_generator_does_not_listen(folder):
     losses = pd.read_csv(
         paths.losses(folder.train("ahead", **{**LEARNING, "steps": 6, "discriminators_ahead": 4, "log_every": 1}))

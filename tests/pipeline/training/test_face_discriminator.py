@@ -29,6 +29,7 @@ def windows(folder: Folder, **changes: Any) -> Windows:
     return folder.windows(p)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("change", [{}, {"scale_range": [1.0, 1.5]}, {"crop": [16, 16]}, {"spacing": [2]}], ids=str)
 def test_face_positions_are_those_of_the_heads_in_the_maps(folder, change):
     """In the first channel of the maps, the head has the value 255."""

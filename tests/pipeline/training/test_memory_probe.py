@@ -49,6 +49,7 @@ def test_late_steps_of_all_phases_can_be_taken_with_blank_frames(folder, network
         assert taken[-1] == memory_probe.late_step(Schedule(p.phases(), 8), phase).number
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("needed", "message"),
     [
@@ -74,6 +75,7 @@ def test_settings_that_do_not_fit_are_refused_with_those_that_do(needed, message
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("device", "has_bfloat16", "precision"),
     [("cuda", True, "bfloat16"), ("cuda", False, "float16"), ("cpu", False, "bfloat16")],

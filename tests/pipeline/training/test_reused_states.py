@@ -40,6 +40,7 @@ def all_steps(p):
     return [(s.learning_rate, s.sequence_start, s.sequence_frames, s.done, s.phase.batch_size) for s in steps]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(4))
 def test_a_state_is_reused_if_and_only_if_all_steps_up_to_it_are_equal(tmp_path, seed):
     draw, reused = random.Random(seed), 0

@@ -86,6 +86,7 @@ def test_a_state_in_the_memory_layout_of_older_releases_gives_the_same_result(fo
     )
 
 
+@pytest.mark.slow
 def test_after_a_signal_the_training_finishes_its_step_and_saves(folder, monkeypatch):
     received = []
     before = signal.signal(signal.SIGTERM, lambda *_: received.append(True))

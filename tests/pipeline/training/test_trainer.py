@@ -20,6 +20,7 @@ def gradients(weights: Iterable[Tensor]) -> Tensor:
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("see", ["maps_and_frames", "features"])
 def test_one_discriminator_pass_gives_the_gradients_of_two(folder, see, monkeypatch):
     """A step uses the same pass for both losses. The usual way is a second pass on detached frames."""

@@ -10,6 +10,7 @@ from pipeline.training.validation import Validation
 from tests.pipeline.training.tiny_trainings import TINY, VALIDATION, section
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("each_alone", [False, True])
 def test_validation_gives_the_terms_of_the_whole_sequence(folder, each_alone):
     """Without warping, so that each frame counts once in the terms."""

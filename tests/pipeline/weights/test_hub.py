@@ -69,6 +69,7 @@ def test_unknown_models_and_a_missing_connection_are_said(tmp_path, monkeypatch)
         hub.find("some/model")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("silent_at", ["/api/models/", "/discussions", "/revision/refs"])
 def test_the_earlier_download_is_used_if_the_hub_does_not_answer(tmp_path, monkeypatch, capsys, silent_at):
     old, new = (

@@ -65,6 +65,7 @@ def test_a_wrong_file_is_refused_and_the_old_one_stays(index, project, monkeypat
     assert weights.path_of("a").read_bytes() == b"old"
 
 
+@pytest.mark.slow
 def test_without_a_connection_the_error_says_which_file_to_copy(index):
     (index / "tiny-1.0-py3-none-any.whl").unlink()
     with pytest.raises(

@@ -95,6 +95,7 @@ def test_a_change_that_is_no_surface_goes_to_the_look_without_the_grade_and_the_
     assert np.abs(edit.look_keyframes[0].edited.astype(int) - passing(tinted, 1)[0]).max() <= 2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("carry", "found"),
     [("look", "a look, which needs a training"), ("grade", "a grade; your setting drops its other changes")],

@@ -27,6 +27,7 @@ def gamma() -> LUT:
     return LUT(GRADES["gamma"](NODES).astype(np.float32))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", GRADES)
 def test_a_lut_gives_the_grade_of_unseen_colours(name):
     assert cv2.PSNR(round_to_uint8(fitted(GRADES[name])(ALL)), round_to_uint8(GRADES[name](ALL))) > 45

@@ -44,6 +44,7 @@ WAYS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", WAYS)
 def test_a_keyframe_has_the_edit_and_nothing_else(tmp_path, name):
     WAYS[name](tmp_path / name, FRAMES[0])
@@ -72,6 +73,7 @@ def shot(tmp_path) -> video.Video:
     return video.Video(tmp_path / "shot.mp4")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("edit", GENTLE)
 def test_a_lossless_keyframe_is_used_as_it_is_however_gentle(tmp_path, shot, edit):
     saved = round_to_uint8(GENTLE[edit](read_frame(shot, 0).astype(np.float32)))
@@ -104,6 +106,7 @@ def test_a_keyframe_beside_its_frame_is_aligned(tmp_path, scale, shift, said, ps
     assert (np.abs(file.keyframe.edited[31:50, 81:100] - np.array(RED)) < 25).all()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["frame_0005_v2.png", "0005 (1).png", "shot_5_00001_.png", "v2_0005.png"])
 def test_of_several_numbers_the_content_decides(tmp_path, shot, name):
     Image.fromarray(painted(read_frame(shot, 5))).save(tmp_path / name)
@@ -131,6 +134,7 @@ def test_keyframes_count_as_the_files_of_the_frames_do(tmp_path):
     assert keyframes_of(tmp_path, {1001: painted(FRAMES[0]), 1004: 255 - FRAMES[3]}, first=1001) == ([0, 3], "")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("keyframes", "used", "said"),
     [

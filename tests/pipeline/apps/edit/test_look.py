@@ -31,6 +31,7 @@ def network(tint: float = 0.0) -> EditNetwork:
     return made
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("keyframes", [[0], [6], [11], [0, 11]], ids=str)
 @pytest.mark.parametrize(("tint", "side"), [(0, 160), (9, 80)], ids=["idle network", "wrong and small network"])
 def test_a_painted_square_follows_the_wall_and_the_rest_stays(keyframes, tint, side):
@@ -46,6 +47,7 @@ def test_without_keyframes_the_network_alone_changes_the_frames():
     np.testing.assert_array_equal(rendered([], network(tint=0.6)), FILMED)  # too little to be an edit
 
 
+@pytest.mark.slow
 def test_any_frames_are_those_of_the_whole_shot():
     tinting = network(tint=9)
     np.testing.assert_array_equal(rendered([3, 9], tinting, frames=range(5, 11)), rendered([3, 9], tinting)[5:11])

@@ -66,6 +66,7 @@ def coverage(result: list[Drawn]) -> list[float]:
     return [min(one.coverage.values()) for one in result]
 
 
+@pytest.mark.slow
 def test_paint_follows_both_ways_equals_its_keyframe_and_touches_nothing_else() -> None:
     filmed, right = panned(wall()), panned(with_dot(wall()))
     result = drawn(filmed, region_of(filmed, right, 3))
@@ -76,6 +77,7 @@ def test_paint_follows_both_ways_equals_its_keyframe_and_touches_nothing_else() 
     assert np.array_equal(filmed, panned(wall()))
 
 
+@pytest.mark.slow
 def test_a_track_depends_only_on_footage_frame_and_mask(monkeypatch: pytest.MonkeyPatch) -> None:
     filmed = panned(wall(), SLOW[:4])
     region, other = region_of(filmed, panned(with_dot(wall())), 2), region_of(filmed, panned(with_dot(wall(), 120)), 3)
@@ -87,6 +89,7 @@ def test_a_track_depends_only_on_footage_frame_and_mask(monkeypatch: pytest.Monk
     assert all(alone[name].tobytes() == together[name].tobytes() for name in alone)
 
 
+@pytest.mark.slow
 def test_paint_on_a_grade_takes_the_light_in_any_range_of_frames() -> None:
     def dimmed(frames: Frames) -> Frames:
         return [(rgb * (1 - 0.05 * t)).astype(np.uint8) for t, rgb in enumerate(frames)]
@@ -98,6 +101,7 @@ def test_paint_on_a_grade_takes_the_light_in_any_range_of_frames() -> None:
     assert worst_error([layer.draw(t, Drawn(filmed[t], below[t])) for t in range(4, 7)], right[4:]) < 6
 
 
+@pytest.mark.slow
 def test_a_thing_hides_paint_without_lowering_its_coverage() -> None:
     def behind_a_board(frames: Frames) -> Frames:
         return [
@@ -110,6 +114,7 @@ def test_a_thing_hides_paint_without_lowering_its_coverage() -> None:
     assert min(coverage(result)) > 0.95
 
 
+@pytest.mark.slow
 def test_a_growing_highlight_makes_no_hole() -> None:
     spot = cv2.GaussianBlur(
         cv2.circle(np.zeros((HEIGHT, WIDTH, 3), np.uint8), (80, 48), 4, (255, 255, 255), -1), (0, 0), 1.5
@@ -140,6 +145,7 @@ def test_lost_paint_goes_with_its_coverage_until_its_surface_is_found(returns: b
     assert worst_error(result[4:], right[4:]) < 5
 
 
+@pytest.mark.slow
 def test_paint_turns_away_with_its_surface() -> None:
     def turned(picture: np.ndarray) -> Frames:
         return [
@@ -171,6 +177,7 @@ def test_an_erased_mark_leaves_no_ghost() -> None:
     assert worst_error(drawn(filmed, region_of(filmed, right)), right) < 4
 
 
+@pytest.mark.slow
 def test_two_keyframes_are_met_without_a_jump_or_a_double_image() -> None:
     filmed = panned(wall())
     first, last = region_of(filmed, panned(with_dot(wall()))), region_of(filmed, panned(with_dot(wall(), 86)), 6)
@@ -179,6 +186,7 @@ def test_two_keyframes_are_met_without_a_jump_or_a_double_image() -> None:
     assert worst_error(result, [panned(with_dot(wall(), 80 + t))[t] for t in range(7)]) < 8
 
 
+@pytest.mark.slow
 def test_a_keyframe_that_shows_half_of_the_paint_does_not_cut_it() -> None:
     filmed, right = panned(wall(), [0] * 4), panned(with_dot(wall()), [0] * 4)
     filmed[1][:, 80:110] = right[1][:, 80:110] = (30, 160, 60)
@@ -231,6 +239,7 @@ def test_paint_on_a_door_does_not_jump_to_the_background() -> None:
     assert worst_error(drawn(filmed, region_of(filmed, right)), right) < 15
 
 
+@pytest.mark.slow
 def test_a_repainted_region_fades_and_other_regions_last() -> None:
     filmed = panned(wall(), SLOW[:5])
     red, blue, far = (panned(with_dot(wall(), x, colour)) for x, colour in ((80, RED), (80, BLUE), (130, RED)))
@@ -239,6 +248,7 @@ def test_a_repainted_region_fades_and_other_regions_last() -> None:
     assert all(one.rgb[48, 130 - 2 * t].tolist() == pytest.approx(RED, abs=3) for t, one in enumerate(result))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_rigid", [True, False])
 def test_a_tinted_thing_is_a_surface_only_if_it_keeps_its_shape(is_rigid: bool) -> None:
     filmed = panned(wall(), [0] * 6)

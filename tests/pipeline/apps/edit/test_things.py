@@ -103,6 +103,7 @@ def test_one_mask_is_followed_once_whatever_is_done_with_it(project, monkeypatch
     np.testing.assert_allclose(made[7, 12, 128], (250, 250, 0), atol=15)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("arguments", "problem"),
     [

@@ -45,6 +45,7 @@ def test_each_limb_comes_from_its_own_reference_and_the_face_stays_sharp(tmp_pat
     assert np.corrcoef(result[face].ravel(), right[face].ravel())[0, 1] > 0.95
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("leg", [0.5, 0.8, 1.4])
 @pytest.mark.parametrize("generated_pose", [None, pose(x=70.0)], ids=["generated well", "generated badly"])
 def test_a_pose_that_was_never_filmed_gives_no_third_leg(tmp_path, leg, generated_pose):

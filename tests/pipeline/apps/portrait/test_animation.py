@@ -47,6 +47,7 @@ def test_a_face_that_was_not_filmed_looks_right_and_the_wall_stays(references):
     assert np.abs(made[:, :8].astype(int) - picture(points)[:, :8]).max() <= 1
 
 
+@pytest.mark.slow
 def test_frames_are_those_that_the_training_sees(references):
     torch.manual_seed(0)
     network, points = PortraitNetwork(width=4, downsamplings=2, blocks=1), face(x=0.03, gap=0.1)
@@ -92,6 +93,7 @@ def test_the_whole_frame_gets_its_bars_back(references, tmp_path):
     assert np.array_equal(whole, np.pad(plain, ((2, 4), (6, 8), (0, 0))))
 
 
+@pytest.mark.slow
 def test_blurred_frames_and_those_around_a_hand_are_no_references(tmp_path, monkeypatch):
     points = filmed()
     index, frames = write_clips(tmp_path, {"train": points}), [picture(one) for one in points]

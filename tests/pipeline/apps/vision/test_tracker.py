@@ -56,6 +56,7 @@ def test_a_thing_that_vanishes_is_unsure(place: Place) -> None:
     assert unsure_frames([place, place, None, None]) == [2, 3]
 
 
+@pytest.mark.slow
 def test_a_thing_that_comes_back_elsewhere_is_found_from_its_first_frame() -> None:
     leaving = [(x, 150) for x in range(9, -5 * (LOOK_BACK + 4), -5)]
     coming = [(x, 100) for x in range(WIDTH - 2, WIDTH - 50, -4)]

@@ -14,6 +14,7 @@ from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
 from tests.pipeline.project.streets import frame, label, write
 
 
+@pytest.mark.slow
 def test_a_missing_back_end_does_not_stop_the_others(project, capsys):
     paths.PARAMS.write_text(PARAMS_TEXT)
     write("raw/train_B/a/{}.png", frame, range(25))

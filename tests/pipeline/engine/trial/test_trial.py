@@ -136,12 +136,14 @@ def test_a_map_that_fails_is_left_out_of_the_training(project):
     assert "datasets.x.extra_maps.heat.backend" in failure and results_of(findings)["train"].estimate.total_seconds
 
 
+@pytest.mark.slow
 def test_a_video_that_begins_with_black_frames_gets_a_larger_sample(project, capsys):
     add_video([np.zeros_like(frame(0))] * 20 + street(100))
     assert command.run("x", ["dataset"]).failures == []
     assert "trying a larger one" in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_a_sample_without_any_clip_does_not_condemn_the_run(project):
     add_video([frame(0)] * 400 + street(40), clips={"max_repeated": 0.6})
     (failure,) = command.run("x", ["clips"]).failures

@@ -45,6 +45,7 @@ def exact_and_disturbed(seed, frames=40):
     return truth, (scale * truth + shift).astype(np.float32)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [1, 2])
 def test_alignment_removes_a_random_scale_and_shift(seed):
     truth, disturbed = exact_and_disturbed(seed)

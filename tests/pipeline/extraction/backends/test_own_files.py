@@ -98,6 +98,7 @@ def test_its_maps_are_stored_and_a_wrong_type_names_the_contract(use, kind):
         )
 
 
+@pytest.mark.slow
 def test_an_edit_is_noticed_and_its_undoing_brings_the_results_back(use):
     use("edges", BUILT["edges"][1])
     run("smoke", "clips", "edges")
@@ -111,6 +112,7 @@ def test_an_edit_is_noticed_and_its_undoing_brings_the_results_back(use):
     assert "was edited during the run" in runner.run("edges", "smoke").failed[0].problem
 
 
+@pytest.mark.slow
 def test_options_get_their_types_and_new_weights_are_noticed(use):
     use("edges", "None")
     code = (
@@ -128,6 +130,7 @@ def test_options_get_their_types_and_new_weights_are_noticed(use):
     assert outdated() == {"edges": ["net.pt has changed"]}
 
 
+@pytest.mark.slow
 def test_a_model_takes_video_in_its_project_until_its_back_end_changes(use):
     use("edges", BUILT["edges"][1])
     run("smoke", "clips", "edges")

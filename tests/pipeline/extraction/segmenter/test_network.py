@@ -24,6 +24,7 @@ def untrained(architecture=MOBILE, palette=GAPPED):
     return segmenter
 
 
+@pytest.mark.slow
 def test_predictions_equal_torchvision_before_and_after_saving(tmp_path):
     """The second class is not learned, so it has no channel."""
     segmenter, rgb = untrained(), np.random.default_rng(0).integers(0, 256, (2, 33, 47, 3)).astype(np.uint8)

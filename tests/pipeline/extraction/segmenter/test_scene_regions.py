@@ -108,6 +108,7 @@ def test_a_thing_that_fills_the_frames_is_divided_into_regions():
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kerb", [8, 10])
 def test_only_regions_with_an_outline_between_them_stay_apart(kerb):
     """The ground has three stripes with features of their own. The outlines say which two belong together."""

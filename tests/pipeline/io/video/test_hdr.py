@@ -57,6 +57,7 @@ def write(
         container.mux([*stream.encode(frame), *stream.encode(None)])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("full_range", [False, True])
 @pytest.mark.parametrize("curve", CURVES)
 def test_ordinary_colours_stay_as_they_are(tmp_path, curve, full_range):

@@ -122,6 +122,7 @@ def test_a_file_without_an_index_is_decoded_once_if_it_is_read_piece_by_piece(tm
     assert len(decoded) == 72
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("codec", "options"),
     [("libx265", {"x265-params": "keyint=12:scenecut=0:log-level=0"}), ("mpeg2video", {"g": "12", "bf": "2"})],

@@ -41,6 +41,7 @@ class Trained:
         )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("has", "changed"),
     [

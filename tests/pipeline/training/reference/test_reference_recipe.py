@@ -88,6 +88,7 @@ def test_the_first_weights_have_the_distributions_of_the_reference(folder):
     assert (factors.mean().item(), factors.std().item()) == pytest.approx((1, 0.02), abs=0.003)
 
 
+@pytest.mark.slow
 def test_when_the_scales_are_joined_only_the_optimizer_of_the_generator_is_new(folder):
     phases = [{"scales": 1}, {"scales": 1}, {"only_finest": True}]
     p = section(generator=PHASES["generator"], steps=1, earlier_phases=phases, reset_optimizers="new_scale")

@@ -89,6 +89,7 @@ def test_strokes_over_a_keyframe_reach_the_result_and_the_model_in_their_frames(
     np.testing.assert_array_equal(list(vid2vid.load("model").translate(Path("shot"))), made)
 
 
+@pytest.mark.slow
 def test_paint_is_followed_outwards_to_the_track_of_the_pipeline():
     shot, edited = Shot(range(8), lambda span: EMPTY[span.start : span.stop]), painted(EMPTY[2])
     region = Region("paint", 2, EMPTY[2], EMPTY[2], edited, (edited != EMPTY[2]).any(axis=-1) * np.uint8(255))
@@ -115,6 +116,7 @@ def test_only_work_that_is_no_longer_wanted_is_cancelled():
     jobs.stop()
 
 
+@pytest.mark.slow
 def test_stored_cuts_follow_links_that_are_sorted_into_subfolders(project):
     files = sorted(save(Path("cache"), EMPTY).iterdir())
     for name, folders in (("flat", "aaaaaaaa"), ("sorted", "aaaaabbb")):

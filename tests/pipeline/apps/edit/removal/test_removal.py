@@ -65,6 +65,7 @@ def worst_error(result: list[Filled], right: np.ndarray, masks: np.ndarray) -> f
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("left", "speed"), [(30, 8), (150, -8), (70, 2)])
 def test_the_background_of_a_pan_comes_back(left: int, speed: int) -> None:
     masks = square(left, speed)
@@ -73,23 +74,27 @@ def test_the_background_of_a_pan_comes_back(left: int, speed: int) -> None:
     assert all(np.array_equal(frame.rgb[:28], rgb[:28]) for frame, rgb in zip(result, pan(), strict=True))
 
 
+@pytest.mark.slow
 def test_a_zoom_is_followed() -> None:
     zooms = [cv2.getRotationMatrix2D((WIDTH / 2, HEIGHT / 2), 0, 1.02**t) for t in range(FRAMES)]
     right = np.stack([cv2.warpAffine(wall(1, 0), zoom, (WIDTH, HEIGHT), flags=cv2.INTER_CUBIC) for zoom in zooms])
     assert worst_error(removed(right, square(30, 8)), right, square(30, 8)) < 2
 
 
+@pytest.mark.slow
 def test_the_fill_has_the_light_of_its_frame() -> None:
     right = (still() * np.linspace(1, 0.6, FRAMES)[:, None, None, None]).astype(np.uint8)
     assert worst_error(removed(right, square(30, 6)), right, square(30, 6)) < 2
 
 
+@pytest.mark.slow
 def test_a_mask_may_be_too_small() -> None:
     true = square(30, 8)
     masks = np.stack([cv2.erode(mask, np.ones((3, 3))) for mask in true])
     assert worst_error(removed(with_thing(pan(), true), masks), pan(), true) < 2
 
 
+@pytest.mark.slow
 def test_what_no_frame_shows_is_invented_once_and_has_texture() -> None:
     result = removed(still(), square(70, 0))
     fills = np.stack([frame.rgb[40:52, 74:86] for frame in result]).astype(float)
@@ -98,12 +103,14 @@ def test_what_no_frame_shows_is_invented_once_and_has_texture() -> None:
     assert np.abs(np.diff(fills, axis=2)).mean() > 0.6 * np.abs(np.diff(still().astype(float), axis=2)).mean()
 
 
+@pytest.mark.slow
 def test_what_is_invented_moves_with_the_background() -> None:
     result = removed(pan(), square(70, -2))
     fills = np.stack([frame.rgb[38:54, 72 - 2 * t : 88 - 2 * t] for t, frame in enumerate(result)])
     assert np.ptp(fills, axis=0).mean() < 2
 
 
+@pytest.mark.slow
 def test_a_plate_is_exact_in_its_frame_and_is_carried_to_the_others() -> None:
     masks = square(70, -2)
     result = removed(pan(), masks, plates={FIRST + 4: (pan()[4], masks[4])})
@@ -112,6 +119,7 @@ def test_a_plate_is_exact_in_its_frame_and_is_carried_to_the_others() -> None:
     assert max(frame.invented for frame in result) == 0
 
 
+@pytest.mark.slow
 def test_a_plate_may_cover_a_part_of_the_hole() -> None:
     masks = square(70, 0)
     painted = masks[0] & square(60, 0)[0]
@@ -120,6 +128,7 @@ def test_a_plate_may_cover_a_part_of_the_hole() -> None:
     assert 0.4 < result[-1].invented < 0.6
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("marked", [True, False])
 def test_another_moving_thing_is_not_copied(marked: bool) -> None:
     masks, follower = square(45, 8), square(17, 8)
@@ -128,6 +137,7 @@ def test_another_moving_thing_is_not_copied(marked: bool) -> None:
     assert worst_error(result, still(), masks) < 2
 
 
+@pytest.mark.slow
 def test_a_shadow_is_not_copied_and_stays_outside_the_hole() -> None:
     masks, shadow = square(45, 8), square(35, 8)
     filmed = np.where(shadow[..., None] > 0, still() // 2, still())
@@ -195,6 +205,7 @@ def test_a_stored_background_is_used_until_its_masks_or_plates_change(tmp_path: 
     assert not np.array_equal(result(0, masks, {2: (np.zeros_like(filmed[2]), masks[2])}), expected)
 
 
+@pytest.mark.slow
 def test_a_background_outlives_the_pruning_of_the_store(tmp_path: Path) -> None:
     masks = square(30, 8)
     filmed = with_thing(still(), masks)

@@ -129,6 +129,7 @@ def test_the_keyframe_of_a_look_does_not_bring_it_back():
     assert edit.has_look and cv2.PSNR(made[3][MASKS[3] > 0], EMPTY[3][MASKS[3] > 0]) > 28
 
 
+@pytest.mark.slow
 def test_a_keyframe_shows_what_no_frame_does():
     edit, made = edited(
         {"do": "remove", "still": True}, {3: EMPTY[0]}, masks={0: MASKS[0]}, filmed=[FILMED[0]] * LENGTH

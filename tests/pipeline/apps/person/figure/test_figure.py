@@ -41,6 +41,7 @@ def test_the_background_has_no_rest_of_somebody_who_mostly_stands_still():
     np.testing.assert_array_equal(background.filled_background(map(frame, [300] * 18 + [400] * 2)), WALL)
 
 
+@pytest.mark.slow
 def test_what_is_never_seen_gets_the_pattern_around_it():
     tiles, hidden = np.tile(WALL[:20, :20], (12, 16, 1)), np.zeros((240, 320), bool)
     hidden[80:160, 140:170] = True

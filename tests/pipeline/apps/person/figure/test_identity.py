@@ -20,6 +20,7 @@ def places(everybody, marked=None):
     return {t: round(sighting.body.points[1].real) for t, sighting in identify_person(everybody, marked).items()}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("other_clothes", [True, False])
 def test_a_bystander_does_not_take_the_place_of_a_person_who_is_missed(other_clothes):
     everybody = {
@@ -57,6 +58,7 @@ def test_somebody_who_steps_before_the_person_is_left_out():
     assert list(places(everybody)) == [0, 1, 2, 5, 6, 7]
 
 
+@pytest.mark.slow
 def test_a_pose_that_slides_onto_somebody_else_is_left_out():
     own, other = seen(100), seen(100, other_clothes=True)
     shares = np.interp(range(60), [20, 30, 40], [0, 1, 0]).astype(np.float32)

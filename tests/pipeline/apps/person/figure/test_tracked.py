@@ -38,6 +38,7 @@ def test_a_still_cloth_leaves_the_first_mask_and_a_moving_head_joins_it():
     assert pose(x=150.0).fits(held) and not pose(x=150.0).fits(wrong)
 
 
+@pytest.mark.slow
 def test_a_long_shadow_is_not_burnt_into_the_background():
     places = [150.0] * 14 + [330.0] * 6
     frames = [(rgb, distance_to(person) / np.float32(HEIGHT)) for rgb, person, _ in map(in_the_sun, places)]

@@ -29,6 +29,7 @@ def is_red(rgb):
     return (rgb[..., 0] > 140) & (rgb[..., 1] < 60)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("filmed", [True, False])
 def test_a_known_place_gets_its_real_pixels_also_between_keyframes(filmed):
     truth, frames = zip(*(view(left, filmed=filmed) for left in range(21, 29)), strict=True)
@@ -42,6 +43,7 @@ def test_labels_alone_give_the_speed_of_the_camera(street, speed):
     assert np.median(LabelFlow(street.motion).flow(now, before), axis=(0, 1)) == pytest.approx([speed, 0], abs=0.2)
 
 
+@pytest.mark.slow
 def test_a_fast_car_is_sharp_where_its_label_is_and_nowhere_else(street):
     columns = range(2, 50, 8)
     truth, frames = zip(*(view(30, car=column) for column in columns), strict=True)
@@ -50,6 +52,7 @@ def test_a_fast_car_is_sharp_where_its_label_is_and_nowhere_else(street):
         assert error(made[is_red(real)], real[is_red(real)]) < 4  # without its stripes, it would be 10
 
 
+@pytest.mark.slow
 def test_an_erased_car_is_gone_although_all_references_show_it(street):
     assert not any(is_red(made).any() for made in render_film(street, [view(left)[1] for left in (26, 27, 28)]))
 
@@ -65,12 +68,14 @@ def test_a_frame_that_is_all_car_and_a_film_without_frames(street):
     assert list(render_film(street, [])) == []
 
 
+@pytest.mark.slow
 def test_it_reads_no_further_than_the_next_keyframe(street):
     numbers = count()
     list(islice(render_film(street, (view(20 + t)[1] for t in numbers)), 2))
     assert next(numbers) == 1 + KEYFRAME_EVERY
 
 
+@pytest.mark.slow
 def test_stored_references_give_the_same_film_and_a_damaged_file_is_named(street, tmp_path):
     street.save(file := tmp_path / "references.npz")
     frames = [view(30, car=20)[1]]
@@ -80,6 +85,7 @@ def test_stored_references_give_the_same_film_and_a_damaged_file_is_named(street
         PlaceReferences.load(file)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("contrast", [0.25, 1.0])
 def test_an_unknown_place_is_wholly_the_enlarged_frames_at_any_contrast(street, contrast):
     def dimmed(frame, rows=slice(None)):
