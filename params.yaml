@@ -227,8 +227,8 @@ datasets:
       generator: {flow_from_maps: true}
       earlier_phases:
         - {steps: 20, learning_rate: 0.002, window_frames: 1, sequence_frames: 1, batch_size: 2, discriminators: false}
-        - {steps: 60, learning_rate: 0.001, window_frames: 1, sequence_frames: 1, batch_size: 2}
-      steps: 24
+        - {steps: 44, learning_rate: 0.001, window_frames: 1, sequence_frames: 1, batch_size: 2}
+      steps: 36
       window_frames: 2
       sequence_frames: 8
       video_discriminator: {strides: [1]}
