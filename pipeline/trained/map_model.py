@@ -50,7 +50,7 @@ class MapModel(Model):
         has_example = (self.folder.networks / examples.FILE).is_file()
         return examples.ExampleMaps.load(self.folder.networks).size if has_example else None
 
-    def _translate(self, frames: Iterable[Picture], options: Options) -> Iterator[Picture]:
+    def _translate(self, frames: Iterable[np.ndarray], options: Options) -> Iterator[Picture]:
         with arrays.temporary_folder() as temporary:
             maps = self.find_maps(frames, temporary, options.face)
             yield from self.generate_from_stored(
@@ -82,7 +82,7 @@ class MapModel(Model):
 
     # Stored maps
 
-    def find_maps(self, frames: Iterable[Picture], out: Path, face: int | None = None) -> Maps:
+    def find_maps(self, frames: Iterable[np.ndarray], out: Path, face: int | None = None) -> Maps:
         """Writes the maps of a video to the empty folder `out`.
 
         A face or person is fitted to the one in the training.

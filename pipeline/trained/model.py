@@ -85,7 +85,7 @@ class Model(ABC):
 
     def translate(
         self,
-        frames: Iterable[Picture] | str | Path,
+        frames: Iterable[np.ndarray] | str | Path,
         *,
         seed: int = 0,
         face: int | None = None,
@@ -116,7 +116,7 @@ class Model(ABC):
         return Options(seed, face, whole_frame)
 
     @abstractmethod
-    def _translate(self, frames: Iterable[Picture], options: Options) -> Iterator[Picture]: ...
+    def _translate(self, frames: Iterable[np.ndarray], options: Options) -> Iterator[Picture]: ...
 
     @abstractmethod
     def generate(self, maps: GivenMaps, *, seed: int = 0, full_size: bool = False) -> Iterator[Picture]:

@@ -194,7 +194,7 @@ class Segmenter:
     def device(self) -> torch.device:
         return next(self.network.parameters()).device
 
-    def labels_to_channels(self, label: UInt8[np.ndarray, "*b h w"]) -> Int64[Tensor, "*b h w"]:
+    def labels_to_channels(self, label: UInt8[np.ndarray, "*shape"]) -> Int64[Tensor, "*shape"]:
         """Converts label ids to the numbers of the output channels. Classes that are not learned become VOID."""
         table = np.full(256, VOID, np.int64)
         table[self.palette.learned] = np.arange(len(self.palette.learned))

@@ -177,6 +177,8 @@ def test_colours_of_labels_show_the_palette(raw, blank, cover):
     new_from_footage.run("street", raw, "street", quick=True)
     source = load(paths.PARAMS).entry("street").source
     assert (source.palette, source.labels_cover) == ("cityscapes_train", cover)
+    entry = load(paths.PARAMS).entry("street")
+    assert (entry.segmentation_model.architecture, entry.segmentation.votes) == ("fine_dinov2", 6)
 
 
 @pytest.mark.slow
