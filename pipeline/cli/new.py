@@ -140,6 +140,8 @@ def new(
         raise InputError("--footage and --map need a folder as PATH, and --task street, person, face, edges or depth")
     if (inputs or targets) and task != "pairs":
         raise InputError("--input and --target only work with --task pairs")
+    if task == "pairs" and not path:
+        raise InputError("--task pairs needs the folder that holds inputs and targets: vid2vid new FOLDER --task pairs")
     if task == "pairs" and any((footage, maps, frames, labels, trainer, weights_from)):
         raise InputError(
             "--task pairs takes --input and --target, not --footage, --map, --frames, --labels, --for or --weights-from"

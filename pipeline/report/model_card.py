@@ -14,6 +14,7 @@ from jinja2 import Environment, StrictUndefined
 from PIL import Image
 
 from pipeline import paths, visualize
+from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.conditions.landmarks import Landmarks
 from pipeline.conditions.maps import Maps
 from pipeline.io import arrays, manifest, outputs
@@ -62,6 +63,7 @@ def write(dataset: str, folder: Path, licence: str | None, *, has_results: bool 
         "width": width,
         "height": height,
         "classes": list(kind.palette.names().values()) if kind.palette else [],
+        "extra_maps": [condition for condition in kind if isinstance(condition, ExtraMapCondition)],
         "metrics": [metric for metric in METRICS if scores["vid2vid"].get(metric.key) is not None],
         "scores": scores,
         "record": provenance.summary(provenance.read(folder)),

@@ -14,11 +14,12 @@ import numpy as np
 import pandas as pd
 
 from pipeline import params, paths, visualize
-from pipeline.conditions.maps import Maps
+from pipeline.conditions.maps import MapKind, Maps
 from pipeline.extraction.segmenter.scores import label_scores
 from pipeline.io import arrays
 from pipeline.io.palettes import Class, Palette
 from pipeline.io.split_table import read_index
+from pipeline.params.extra_maps import INPUT
 from pipeline.params.metrics import METHOD_LABELS, METRICS, REAL
 from pipeline.report import page
 from pipeline.report.players import PlayerVideo, real_video_caption, write_videos
@@ -64,7 +65,7 @@ def run(
             _write_videos(row, clips, maps, synthesize, out / "media", p.crf, shown_as)
             for row in longest_first[: p.clips]
         ],
-        "live": "what you draw" if kind.palette else "what a camera sees",
+        "live": _live_input(kind),
         "takes_video": not kind.palette,
         "classes": _classes_by_frequency(dataset, kind.palette) if kind.palette else [],
         "label_miou": _label_miou(clips, maps, clip),
@@ -72,6 +73,13 @@ def run(
         **training_values(train, training, out / "media"),
     }
     page.write(out, template, values)
+
+
+def _live_input(kind: MapKind) -> str:
+    """Says what `vid2vid play` gives the model."""
+    if kind.palette:
+        return "what you draw"
+    return "a test clip" if kind.only and kind.only.name == INPUT else "what a camera sees"
 
 
 def _label_miou(clips: Path, maps: Maps, clip: str) -> float | None:

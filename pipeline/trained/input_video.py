@@ -52,7 +52,7 @@ def fit_input(values: Values, kind: ExtraMapCondition, width: int, height: int) 
         white = 1 if values.dtype.kind == "f" else np.iinfo(values.dtype).max
         notice(
             f"warning: the input has {values.dtype}, but the model has learned from {kind.dtype}, "
-            f"so 0 to {white} is taken as {kind.low:g} to {kind.high:g}"
+            f"so 0 to {white} is taken as {kind.low:g} to {kind.high:g}: if that is wrong, give the original file"
         )
         values = kind.values(values / white)
     if values.shape[0] < height:

@@ -72,6 +72,7 @@ def run(last, **train):
     [
         ("train_{}", ""),
         ("{}/s.mp4", "--input A/ --target raw/B"),
+        ("{}/s.mp4", "--input raw/../raw/A --target B/*.mp4"),
         ("{}.mp4", "--input A.mp4 --target B.mp4"),
         ("day/{}", "--input A --target B"),
         ("s-{}.mp4", "--input {name}-A.mp4 --target {name}-B.mp4"),
@@ -137,6 +138,7 @@ def test_an_export_takes_a_video_of_16_bits_and_begins_anew_at_its_cut(capsys):
     expected = arrays.reading(file)["rgb"][:].astype(int)
     assert np.ptp(expected) > 30 and not np.ptp(expected, axis=-1).any()
     main(["export", "mine", "model"])
+    assert "input frames with 1 channel: uint16 from 7" in Path("model/README.md").read_text()
     shutil.rmtree(paths.DATA)
     save("cut", thermal(0) + thermal(1))
     for frames in ("raw/cut", thermal(0) + thermal(1)):
