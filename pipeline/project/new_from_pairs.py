@@ -1,6 +1,5 @@
 """`vid2vid new --task pairs`: the targets are the footage, and the inputs are its only map."""
 
-import os
 from dataclasses import replace
 from pathlib import Path
 
@@ -50,7 +49,7 @@ def run(
 
 def _find_pattern(option: str, text: str, path: Path, files: list[str]) -> str:
     """Returns the pattern for a folder, a video or a pattern. Each sequence or split may have such a folder."""
-    typed, top = (Path(os.path.abspath(Path(one).expanduser())) for one in (text, path))
+    typed, top = (Path(one).expanduser().resolve() for one in (text, path))
     if text and typed.is_relative_to(top) and typed.parent.is_dir():  # as a shell completes it
         text = typed.relative_to(top).as_posix()
     if text.lower().endswith(VIDEOS) and patterns.NAME not in text:
