@@ -24,7 +24,7 @@ WHOLE = "*"
 For a result of a split, it is the name of the split."""
 
 TRANSITION = "a transition between two shots"
-"""Ends the reason of those rows of left_out.csv that are no clips."""
+"""A row of left_out.csv whose reason ends with this text is a transition, not a clip."""
 
 TRAIN_IMAGE, TEST_IMAGE = "train_image", "test_image"
 """The splits of single labelled images. They are stored as clips of one frame, but only train and score the

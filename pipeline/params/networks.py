@@ -51,7 +51,7 @@ class Generator(Section):
     """Whether the generated frames have no colour."""
 
     def arguments(self) -> dict[str, Any]:
-        """Returns those of the network. A model records the newer ones only if it uses them."""
+        """Returns the network's arguments. Leaves out `residual` and `grey` when they are off."""
         return self.model_dump(exclude={name for name in ("residual", "grey") if not getattr(self, name)})
 
     @model_validator(mode="after")

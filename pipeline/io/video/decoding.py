@@ -21,7 +21,7 @@ ALPHA_DECODERS = {"vp8": "libvpx", "vp9": "libvpx-vp9"}
 MANY_FRAMES = 1000
 """Only the times of a longer video are cached."""
 REFERENCE_PACKETS = 20
-"""Only this many packets after a keyframe may name earlier frames. H.264 has up to 16 B-frames in a row."""
+"""How many packets after a keyframe may refer to earlier frames. H.264 has up to 16 B-frames in a row."""
 
 _last_long_file: dict[tuple[Path, int, int], timestamps.Times] = {}
 
