@@ -92,6 +92,7 @@ STREETS, EDIT = Stored("0.1.0", "small"), Stored("0.2.0", "edit", "edit")
 PLACE, DRIVE = Stored("0.4.0", "street", "place"), Stored("0.5.0", "drive")
 LABELLED, FILM = Stored("0.6.0", "labelled"), Stored("0.7.0", "film")
 BASE, TUNED = Stored("0.8.0", "base"), Stored("0.8.0", "tuned", last_stage="dataset")
+PAIRS, FINE = Stored("0.9.0", "pairs"), Stored("0.9.0", "fine", last_stage="dataset")
 STORED = [
     STREETS,
     EDIT,
@@ -109,6 +110,8 @@ STORED = [
     FILM,
     BASE,
     TUNED,
+    PAIRS,
+    FINE,
 ]
 
 
@@ -166,7 +169,8 @@ def test_results_are_those_of_the_same_version(project, stored, stage):
         worker.call(job, out)
         place = job_kind(STAGES[stage]).folder(folder, job.name)
         computed |= {place / file.relative_to(out): file for file in out.rglob("*")}
-    slack = TINY_NETWORKS if stage in ("train", "train_image_generator") and stored != STREETS else 1.0
+    is_training = stage in ("segmentation_model", "train", "train_image_generator")
+    slack = TINY_NETWORKS if is_training and stored != STREETS else 1.0
     if (str(stored), stage) == ("0.4.0-person", "clips"):
         slack = FOLLOWED_OUTLINE
     written_by_runner = (paths.manifest(folder), folder / captions.FILE, *folder.glob(f"*/{extra.FILE}"))
