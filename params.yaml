@@ -19,7 +19,7 @@ clips:
 
 segmentation_model:
   architecture: efficientnet_lite0   # null = the data set has no model of its own
-  backbone_weights: null # torchvision weights of the same backbone
+  backbone_weights: null # pretrained weights of the same backbone
   enlarge: 2.0
   label_every: 10
   crop: null             # [width, height] of random crops for training; null = whole frames
@@ -214,7 +214,9 @@ datasets:
       strides: [1]
       frames_per_second: 15
     clips: {frames: 12}
-    segmentation_model: {architecture: fine}   # learns from the labels of every tenth training frame
+    segmentation_model:    # learns from the labels of every tenth training frame
+      architecture: fine
+      backbone_weights: efficientnet_lite0.ra_in1k
     segmentation: {weights_from: sample-street, votes: 4}
     instances: {}
     optical_flow: {strides: [1]}
@@ -224,6 +226,7 @@ datasets:
     dataset: {}
     train:
       initial_weights: pretrained/street/generator.safetensors
+      mobilenet_weights: mobilenetv2_100.ra_in1k
       generator: {flow_from_maps: true}
       earlier_phases:
         - {steps: 20, learning_rate: 0.002, window_frames: 1, sequence_frames: 1, batch_size: 2, discriminators: false}

@@ -17,6 +17,7 @@ from pipeline.extraction import segmentation, segmentation_model
 from pipeline.extraction.segmenter.scores import label_scores
 from pipeline.io import arrays, manifest
 from pipeline.params.file import load
+from pipeline.params.preprocessing import HUB_EFFICIENTNET, WITH_EFFICIENTNET
 from pipeline.project.task_maps import VOTES
 from pipeline.runtime import determinism
 from pipeline.vision import warping
@@ -25,7 +26,8 @@ NAME = "camvid"
 CLASSES = ("pole", "sign", "car")
 DEEPLAB = {"architecture": "deeplabv3_resnet50", "backbone_weights": "resnet50.a1_in1k", "enlarge": 1.0, "steps": 120}
 MODELS: dict[str, dict[str, Any]] = {
-    **{name: {"architecture": name} for name in ("fine_dinov2", "fine", "dinov2", "efficientnet_lite0")},
+    **{name: {"architecture": name, "backbone_weights": HUB_EFFICIENTNET} for name in WITH_EFFICIENTNET},
+    "dinov2": {"architecture": "dinov2"},
     "deeplab_adamw": {**DEEPLAB, "optimizer": "adamw", "learning_rate": 0.001},
 }
 

@@ -24,6 +24,7 @@ from pipeline.evaluation import video_scores
 from pipeline.io import video
 from pipeline.params import yaml_file
 from pipeline.params.metrics import BY_KEY
+from pipeline.project import task_maps
 from tests.pipeline.extraction.backends.stand_ins import maskrcnn_of_cars
 from tests.pipeline.extraction.backends.test_captions import save_tiny_captioner
 from tests.pipeline.extraction.backends.test_depth import save_tiny_model
@@ -212,7 +213,7 @@ CASES = {
     ),
     "fine": Case(
         ["segmentation_model", "segmentation"],
-        {**TWO_FRAMES, "segmentation_model": {"architecture": "fine_dinov2"}, "segmentation": {"votes": 1}},
+        {**TWO_FRAMES, "segmentation_model": {**task_maps.FINE_MODEL}, "segmentation": {"votes": 1}},
     ),
     "unlabelled": Case(
         ["segmentation_model"],

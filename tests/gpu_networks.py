@@ -27,6 +27,7 @@ from pipeline.extraction.backends.pose import detr_mediapipe
 from pipeline.extraction.segmenter import outlines
 from pipeline.extraction.segmenter.network import FineSegmenter, Segmenter
 from pipeline.io import palettes
+from pipeline.params.preprocessing import HUB_EFFICIENTNET
 from pipeline.tables.methods import METHODS
 from pipeline.trained.generate import generate, generate_single_frames
 from pipeline.training import setup
@@ -46,7 +47,7 @@ def parts(entry: params.Entry, phases: list[int]) -> Iterator[tuple[str, Callabl
     if entry.segmentation.backend == "trained" and str(entry.segmentation_model.architecture).startswith("deeplab"):
         yield "segmentation_model", partial(_train_segmenter, entry)
         yield "segmentation", partial(_label, entry)
-        on_cpu = FineSegmenter.untrained("fine_dinov2", palettes.load("cityscapes"), 2.0, "cpu")
+        on_cpu = FineSegmenter.untrained("fine_dinov2", palettes.load("cityscapes"), 2.0, "cpu", HUB_EFFICIENTNET)
         yield "segmentation fine_dinov2", partial(_label_finely, entry, on_cpu)
     if entry.optical_flow.backend == "ptlflow":
         ptlflow.import_ptlflow()  # not on FakeGpu, because its modules compute values

@@ -9,7 +9,8 @@ from pipeline.clips.sources import module_name
 from pipeline.engine.stages import STAGES, TRAININGS
 from pipeline.extraction import backends
 from pipeline.params.file import Params
-from pipeline.params.preprocessing import FINE
+from pipeline.params.preprocessing import WITH_EFFICIENTNET
+from pipeline.params.training import TORCHVISION_MOBILENET
 from pipeline.source_code import read_constant
 from pipeline.weights import hub
 
@@ -39,13 +40,14 @@ def _unnamed_weights(dataset: str, all_params: Params, stages: set[str]) -> Iter
     labelled_by = all_params.entry(entry.segmentation.weights_from)
     if entry.has_maps and stages & {"evaluate", "tables"}:
         yield "resnet50.a1_in1k"
-    if entry.train.weights.perceptual and entry.train.vgg_weights is None and stages & TRAININGS:
-        yield "mobilenet_v2-imagenet"
+    train = entry.train
+    if train.has_perceptual_network and not (train.vgg_weights or train.mobilenet_weights) and stages & TRAININGS:
+        yield TORCHVISION_MOBILENET
     model = labelled_by.segmentation_model
     uses_model = "segmentation_model" in stages and backends.uses_segmentation_model(entry.segmentation)
     architecture = model.architecture if uses_model and not model.pretrained_weights else None
-    if architecture in ("efficientnet_lite0", *FINE):
-        yield "efficientnet_lite0-imagenet"
+    if architecture in WITH_EFFICIENTNET:
+        yield model.efficientnet
     if architecture in ("dinov2", "fine_dinov2"):
         yield "dinov2-small"
         if not params.has_labels(labelled_by.source):

@@ -124,8 +124,8 @@ def _rehearse(seen: list[LabelledFrame], p: params.SegmentationModel, work: Path
 def _new_segmenter(seen: list[LabelledFrame], p: params.SegmentationModel, device: str) -> Segmenter:
     assert p.architecture
     torch.manual_seed(p.seed)
-    segmenter = Segmenter.untrained(p.architecture, seen[0].palette(), p.enlarge, device)
-    if p.backbone_weights:
+    segmenter = Segmenter.untrained(p.architecture, seen[0].palette(), p.enlarge, device, p.efficientnet)
+    if p.backbone_weights and p.backbone_weights != segmenter.efficientnet:
         segmenter.load_backbone(path_of(p.backbone_weights))
     return segmenter
 

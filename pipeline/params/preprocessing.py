@@ -15,6 +15,11 @@ LARGEST_RESULT = 4096
 
 FineArchitecture = Literal["fine", "fine_dinov2"]
 FINE = get_args(FineArchitecture)
+WITH_EFFICIENTNET = (*FINE, "efficientnet_lite0")
+"""The architectures whose backbone is a frozen EfficientNet-Lite0."""
+HUB_EFFICIENTNET = "efficientnet_lite0.ra_in1k"
+GOOGLE_EFFICIENTNET = "efficientnet_lite0-imagenet"
+"""The names of its two sets of weights in weights.csv."""
 
 FullSize = Annotated[list[Annotated[int, Field(ge=16, le=LARGEST_RESULT)]], Field(min_length=2, max_length=2)]
 
@@ -119,7 +124,7 @@ class SegmentationModel(Section):
         | None
     )
     """DeepLabV3 takes hours on a GPU. The others train a small head on frozen networks, in a minute.
-    `fine` and `fine_dinov2` use only `enlarge`, `label_every`, `scale_range`, `balance` and `seed`.
+    `fine` and `fine_dinov2` use only `backbone_weights`, `enlarge`, `label_every`, `scale_range`, `balance` and `seed`.
     Without any labels, `dinov2` finds the parts of the scene. Of the settings below, it uses `label_every`, `parts`,
     `join_kinds` and `balance`. null = no model, for data sets with given labels. Then `evaluate` does not compute the
     mIoU."""
@@ -127,9 +132,10 @@ class SegmentationModel(Section):
     """A finished model that replaces `architecture` and the training: OWNER/MODEL@COMMIT on the Hugging Face hub, or a
     folder that `save_pretrained` of transformers has written. Only its classes that occur in the data set are used."""
     backbone_weights: str | None
-    """Path or name of the weights to start from: a classifier with the same backbone, of torchvision or timm, or a
-    DeepLabV3.
-    `resnet50.a1_in1k` is on the Hugging Face hub. null = random weights."""
+    """For DeepLabV3, the path or name of the weights to start from: a classifier with the same backbone, of torchvision
+    or timm, or a DeepLabV3. `resnet50.a1_in1k` is on the Hugging Face hub. null = random weights.
+    `fine`, `fine_dinov2` and `efficientnet_lite0` take only `efficientnet_lite0.ra_in1k`, which is on the hub.
+    Otherwise, they use Google's weights from a Python package."""
     enlarge: PositiveFloat
     """Frames are enlarged by this factor before the network sees them, because it misses thin objects otherwise."""
     label_every: Count
@@ -160,6 +166,20 @@ class SegmentationModel(Section):
     @property
     def needs_labels(self) -> bool:
         return self.architecture != "dinov2" and not self.pretrained_weights
+
+    @property
+    def efficientnet(self) -> str:
+        """The name of the weights of the frozen EfficientNet-Lite0, for the architectures that have one."""
+        return HUB_EFFICIENTNET if self.backbone_weights == HUB_EFFICIENTNET else GOOGLE_EFFICIENTNET
+
+    @model_validator(mode="after")
+    def _backbone_fits(self) -> "SegmentationModel":
+        if self.backbone_weights == HUB_EFFICIENTNET and str(self.architecture).startswith("deeplab"):
+            raise ValueError(
+                f"backbone_weights {HUB_EFFICIENTNET} does not fit {self.architecture}: "
+                "choose weights that `vid2vid weights list` shows for it, or null"
+            )
+        return self
 
 
 class Backend(Section):

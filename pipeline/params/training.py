@@ -16,6 +16,10 @@ from pipeline.params.networks import (
 )
 from pipeline.params.section import Ascending, Count, CountOrZero, Few, Fraction, Section, Size
 
+HUB_MOBILENET = "mobilenetv2_100.ra_in1k"
+TORCHVISION_MOBILENET = "mobilenet_v2-imagenet"
+"""The names of two sets of weights of MobileNetV2 in weights.csv."""
+
 
 class Weights(Section):
     """Factors of the loss terms; 0 = no effect on the training.
@@ -218,6 +222,9 @@ class Train(PhaseSettings):
     """Loss terms of your own, by their names."""
     vgg_weights: str | None
     """Path or name of torchvision's VGG19 weights for the perceptual term; null = MobileNetV2."""
+    mobilenet_weights: str | None = None
+    """Path or name of MobileNetV2 weights of timm or torchvision, used if `vgg_weights` is null.
+    `mobilenetv2_100.ra_in1k` is on the Hugging Face hub. null = `mobilenet_v2-imagenet`, of torchvision."""
     vgg_imagenet_norm: bool
     """Whether frames are normalised with ImageNet's mean and deviation for VGG19; NVIDIA's code does not."""
     initial_weights: str | None
@@ -268,6 +275,10 @@ class Train(PhaseSettings):
         With `features`, these are always successive frames.
         """
         return self.video_discriminator.strides if self.discriminators_see == "maps_and_frames" else []
+
+    @property
+    def has_perceptual_network(self) -> bool:
+        return self.weights.perceptual > 0 or self.discriminators_see == "features"
 
     def phases(self) -> list[Phase]:
         """Returns all phases, including the last one, shortened by `step_share`."""

@@ -11,6 +11,7 @@ import numpy as np
 from pipeline import params
 from pipeline.errors import with_unit
 from pipeline.params.sources import has_real_person
+from pipeline.params.training import HUB_MOBILENET
 from pipeline.progress import format_duration
 
 
@@ -44,6 +45,7 @@ def _training_settings(
         ],
         "steps": sequence_steps,
         "discriminators_see": "features",
+        "mobilenet_weights": HUB_MOBILENET,
         "generator": {"flow_from_maps": True},
         "weights": {"image_gan": 0.5, "temporal_warp": 10.0},
         "save_every": 100,  # saving takes as long as a step of a single frame

@@ -7,6 +7,7 @@ from pipeline.engine.unused_stages import has_own_model
 from pipeline.errors import InputError
 from pipeline.io import palettes
 from pipeline.params.file import Params
+from pipeline.params.preprocessing import HUB_EFFICIENTNET
 from pipeline.progress import notice
 from pipeline.project import new_dataset
 from pipeline.project.clip_length import FEWEST
@@ -19,6 +20,7 @@ VOTES = 6
 """`segmentation.votes` of a model that learns from true labels. More take longer, and gain little on CamVid."""
 
 LIGHT_LINES = {"light_lines": True}
+FINE_MODEL = {"architecture": "fine_dinov2", "backbone_weights": HUB_EFFICIENTNET}
 
 
 def settings(
@@ -67,11 +69,11 @@ def _street_settings(
     if isinstance(source, params.Frames) and source.labels_cover == "all":
         instances = {"instances": {"backend": "given"}} if params.has_objects(source) else {}
         given = {"backend": "given", "weights_from": name, "votes": VOTES}  # the model labels only new videos
-        return {"segmentation_model": {"architecture": "fine_dinov2"}, "segmentation": given, **instances, **street}
+        return {"segmentation_model": {**FINE_MODEL}, "segmentation": given, **instances, **street}
     if params.has_labels(source):
         filling = {"weights_from": weights_from or name, "keep_given": True, "votes": VOTES}
         return {
-            "segmentation_model": {"architecture": "fine_dinov2", "label_every": 1},
+            "segmentation_model": {**FINE_MODEL, "label_every": 1},
             "segmentation": filling,
             **street,
         }
@@ -105,7 +107,7 @@ def adapt_to_other_trainers(maps: dict[str, dict[str, Any]], clip_frames: int | 
     if "pose" in maps:
         changes["pose"] = {"missing": "keep", "people": "all"}
     if maps["segmentation"].get("backend") == "given":
-        changes["segmentation_model"] = {"architecture": None}
+        changes["segmentation_model"] = {"architecture": None, "backbone_weights": None}
     if clip_frames and clip_frames < FEWEST:  # the settings of the training must fit, although it may never run
         changes["train"] = {"window_frames": 1, "video_discriminator": {"strides": []}}
     if "augmentation" in maps.get("train", {}):  # it does not work with poses or other edges, which users may add

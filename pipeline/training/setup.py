@@ -19,6 +19,7 @@ from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.conditions.maps import MapKind
 from pipeline.errors import InputError
 from pipeline.io.torch_files import load_weights, read_state
+from pipeline.params.training import TORCHVISION_MOBILENET
 from pipeline.progress import notice
 from pipeline.trained.generator import Network, load_generator_weights, save_generator
 from pipeline.training import own_losses
@@ -177,10 +178,11 @@ def _build_discriminators(p: params.Train, maps: MapKind, perceptual: Perceptual
 
 def _perceptual(p: params.Train) -> PerceptualNetwork | None:
     """Loads the pretrained network whose features the perceptual loss compares, and the discriminators may see."""
-    if p.weights.perceptual == 0 and p.discriminators_see != "features":
+    if not p.has_perceptual_network:
         return None
     if p.vgg_weights is None:
-        return mobilenet_v2(imagenet.mobilenet_v2(), checkpointing=p.checkpointing)
+        features = imagenet.mobilenet_v2(p.mobilenet_weights or TORCHVISION_MOBILENET)
+        return mobilenet_v2(features, checkpointing=p.checkpointing)
     import torchvision  # slow to import
 
     network = torchvision.models.vgg19(weights=None)

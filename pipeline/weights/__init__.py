@@ -9,7 +9,7 @@ cache_folder.py   gets a missing file: with downloads.py, hub.py and wheels.py
 loading.py        keeps loaded networks in memory
 commands.py       `vid2vid weights`
 
-The other files each build one pretrained network.
+The other files build pretrained networks.
 """
 
 from pipeline.weights import downloads, hub, wheels

@@ -52,6 +52,7 @@ def verify(names: list[str]) -> None:
     """Checks the hashes of files. By default, checks all that have been downloaded."""
     for name in names or [name for name, entry in table().items() if entry.file.is_file()]:
         entry = named(name)
+        path_of(entry.name)  # downloads it, or says how to get it
         sha256 = sha256_of(entry.name)
         if mismatch := entry.hash_mismatch(entry.file):
             raise InputError(f"{entry.file} is not {name}: {mismatch}; {entry.how_to_get_it}")

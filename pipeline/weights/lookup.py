@@ -46,15 +46,19 @@ def sha256_of(name_or_path: str) -> str:
     """Returns the sha256 of a file, or of all files in a folder. Raises InputError if it differs from the table.
 
     For a whole model on the hub, returns its commit, which is a hash, too.
+    For a file that will be downloaded on first use, returns the hash in the table, so that planning needs no network.
     """
     if hub.is_pinned(name_or_path):
         return name_or_path.partition("@")[2]
+    entry = table().get(name_or_path)
+    if entry and entry.comes_when_needed and not entry.file.is_file():
+        return entry.sha256
     path = path_of(name_or_path)
     if path.is_dir():
         return key_of(
             {file.relative_to(path).as_posix(): file_sha256(file) for file in sorted(path.rglob("*")) if file.is_file()}
         )
-    sha256, entry = file_sha256(path), table().get(name_or_path)
+    sha256 = file_sha256(path)
     if entry and not sha256.startswith(entry.sha256):
         raise InputError(f"{path} has sha256 {sha256}, but {TABLE.name} has {entry.sha256}: {entry.how_to_get_it}")
     return sha256

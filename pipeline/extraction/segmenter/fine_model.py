@@ -20,6 +20,7 @@ from pipeline.extraction.segmenter.examples import augment
 from pipeline.extraction.segmenter.labelled_frames import LabelledFrame
 from pipeline.extraction.segmenter.network import FineSegmenter, normalise_frames
 from pipeline.io.images.pixels import Picture
+from pipeline.params.preprocessing import GOOGLE_EFFICIENTNET, HUB_EFFICIENTNET
 from pipeline.progress import track
 
 MOST_VIEWS = 400
@@ -36,7 +37,7 @@ BATCH_SIZE = 512
 LEARNING_RATE = 0.01
 """The peak of the one-cycle schedule."""
 WEIGHT_DECAY = 0.1
-EFFICIENTNET_NOISE = 0.3
+EFFICIENTNET_NOISE = {GOOGLE_EFFICIENTNET: 0.3, HUB_EFFICIENTNET: 0.7}
 DINOV2_NOISE = 2.0
 """Added to the features, in their standard deviations. It keeps the classifier from memorizing a few frames."""
 
@@ -52,10 +53,10 @@ class _PixelSample:
 def from_labels(labelled: Sequence[LabelledFrame], p: params.SegmentationModel, device: str) -> FineSegmenter:
     assert p.architecture
     torch.manual_seed(p.seed)
-    segmenter = FineSegmenter.untrained(p.architecture, labelled[0].palette(), p.enlarge, device)
+    segmenter = FineSegmenter.untrained(p.architecture, labelled[0].palette(), p.enlarge, device, p.efficientnet)
     chosen = np.linspace(0, len(labelled) - 1, min(len(labelled), MOST_VIEWS)).round().astype(int)
     sample = _sample_pixels(segmenter, [labelled[number] for number in chosen], p)
-    noise = torch.full([sample.columns.shape[1]], EFFICIENTNET_NOISE)
+    noise = torch.full([sample.columns.shape[1]], EFFICIENTNET_NOISE[p.efficientnet])
     noise[: segmenter.backbone.channels[0]] = 0  # the colours
     if segmenter.backbone.dinov2:
         noise[-patches.FEATURES :] = DINOV2_NOISE

@@ -26,12 +26,12 @@ Levels = list[Float[Tensor, "b _ _ _"]]
 
 
 class Hypercolumns(nn.Module):
-    def __init__(self, enlarge: float, *, with_dinov2: bool) -> None:
-        """`enlarge`: the factor by which images are enlarged for EfficientNet."""
+    def __init__(self, enlarge: float, *, with_dinov2: bool, efficientnet: str) -> None:
+        """`enlarge`: the factor by which images are enlarged for EfficientNet. `efficientnet` names its weights."""
         super().__init__()
         used = EFFICIENTNET_CHANNELS[:-1] if with_dinov2 else EFFICIENTNET_CHANNELS
         self.enlarge = enlarge
-        self.efficientnet = imagenet.efficientnet_lite0(range(len(used)))
+        self.efficientnet = imagenet.efficientnet_lite0(range(len(used)), efficientnet)
         self.dinov2 = patches.PatchFeatures() if with_dinov2 else None
         self.channels = [3 * WINDOW**2, *used]
         if with_dinov2:

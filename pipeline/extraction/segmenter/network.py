@@ -23,7 +23,7 @@ from pipeline.extraction.segmenter.metadata import METADATA_KEY, read_metadata
 from pipeline.extraction.segmenter.pretrained_network import PretrainedNetwork
 from pipeline.io.palettes import VOID, Palette
 from pipeline.io.torch_files import read_weights
-from pipeline.params.preprocessing import FINE
+from pipeline.params.preprocessing import FINE, GOOGLE_EFFICIENTNET
 from pipeline.weights import imagenet
 
 MEAN = (123.675, 116.28, 103.53)
@@ -41,9 +41,9 @@ class FrozenFeatures(nn.Module):
     The perceptual loss uses another network (MobileNetV2), so that a generator cannot be trained to please this one.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, weights: str) -> None:
         super().__init__()
-        self.network = imagenet.efficientnet_lite0()
+        self.network = imagenet.efficientnet_lite0(weights=weights)
 
     def train(self, mode: bool = True) -> "FrozenFeatures":
         """Always stays in evaluation mode."""
@@ -83,20 +83,25 @@ class Segmenter:
     """A value of `segmentation_model.architecture`, or transformers for a PretrainedNetwork."""
     enlarge: float
     """Frames are enlarged by this factor for the network. Labels keep the original size."""
+    efficientnet: str = GOOGLE_EFFICIENTNET
+    """The name of the weights of EfficientNet-Lite0, if the network has one. A checkpoint records it as `backbone`."""
     saved_submodule = ""
     """The name of the submodule that a checkpoint has. Empty for the whole network."""
 
     @classmethod
-    def untrained(cls, architecture: str, palette: Palette, enlarge: float, device: str) -> "Segmenter":
+    def untrained(
+        cls, architecture: str, palette: Palette, enlarge: float, device: str, efficientnet: str = GOOGLE_EFFICIENTNET
+    ) -> "Segmenter":
         """Returns a model with random weights, except in the frozen EfficientNet-Lite0."""
         if architecture == "efficientnet_lite0":  # the submodules have the same names as in torchvision's models
-            network: nn.Module = nn.ModuleDict({"backbone": FrozenFeatures(), "classifier": Head(len(palette.learned))})
+            backbone = FrozenFeatures(efficientnet)
+            network: nn.Module = nn.ModuleDict({"backbone": backbone, "classifier": Head(len(palette.learned))})
         else:
             import torchvision  # takes seconds
 
             make = getattr(torchvision.models.segmentation, architecture)
             network = make(weights=None, weights_backbone=None, num_classes=len(palette.learned), aux_loss=False)
-        return cls(network.to(device), palette, architecture, enlarge)
+        return cls(network.to(device), palette, architecture, enlarge, efficientnet)
 
     @staticmethod
     def linear(backbone: patches.PatchFeatures, palette: Palette, layer: patches.PatchClassifier) -> "Segmenter":
@@ -126,7 +131,8 @@ class Segmenter:
             )
         else:
             kind = FineSegmenter if metadata["architecture"] in FINE else cls
-            segmenter = kind.untrained(metadata["architecture"], palette, metadata["enlarge"], device)
+            efficientnet = metadata.get("backbone", GOOGLE_EFFICIENTNET)
+            segmenter = kind.untrained(metadata["architecture"], palette, metadata["enlarge"], device, efficientnet)
         segmenter.network.get_submodule(segmenter.saved_submodule).load_state_dict(weights)
         segmenter.network.eval().requires_grad_(False)
         return segmenter
@@ -155,6 +161,8 @@ class Segmenter:
 
     def save(self, path: Path) -> None:
         metadata = {"architecture": self.architecture, "palette": self.palette.as_attributes(), "enlarge": self.enlarge}
+        if self.efficientnet != GOOGLE_EFFICIENTNET:
+            metadata["backbone"] = self.efficientnet
         weights = self.network.get_submodule(self.saved_submodule).state_dict()
         if isinstance(self.network, PretrainedNetwork):
             weights, metadata["settings"] = self.network.packed()
@@ -224,11 +232,14 @@ class FineSegmenter(Segmenter):
     saved_submodule = "classifier"
 
     @classmethod
-    def untrained(cls, architecture: str, palette: Palette, enlarge: float, device: str) -> "FineSegmenter":
-        backbone = hypercolumns.Hypercolumns(enlarge, with_dinov2=architecture == "fine_dinov2")
+    def untrained(
+        cls, architecture: str, palette: Palette, enlarge: float, device: str, efficientnet: str = GOOGLE_EFFICIENTNET
+    ) -> "FineSegmenter":
+        with_dinov2 = architecture == "fine_dinov2"
+        backbone = hypercolumns.Hypercolumns(enlarge, with_dinov2=with_dinov2, efficientnet=efficientnet)
         classifier = hypercolumns.PixelClassifier(backbone.channels, len(palette.learned))
         network = nn.ModuleDict({"backbone": backbone, "classifier": classifier})
-        return cls(network.to(device), palette, architecture, enlarge)
+        return cls(network.to(device), palette, architecture, enlarge, efficientnet)
 
     @property
     def backbone(self) -> hypercolumns.Hypercolumns:

@@ -11,7 +11,6 @@ from typing import Any
 
 import numpy as np
 import torch
-import torchvision
 from jaxtyping import Bool, Float, UInt8
 from safetensors.torch import load_file
 from torch import Tensor
@@ -19,9 +18,6 @@ from torch.nn import functional as F
 
 from pipeline import weights
 from pipeline.extraction.segmenter.network import normalise_frames
-
-NAMES = torchvision.models.detection.FasterRCNN_ResNet50_FPN_Weights.COCO_V1.meta["categories"]
-"""The classes of DETR, by their number."""
 
 DETR_SIDE = 480
 """The shorter side of the frames that DETR sees."""
@@ -60,6 +56,13 @@ class Outlines:
     """Pixels that belong together, but have no name. Masks can overlap, and do not cover the picture."""
 
 
+def class_names() -> list[str]:
+    """Returns the classes of DETR, by their number."""
+    from torchvision.models import detection  # takes seconds to import
+
+    return list(detection.FasterRCNN_ResNet50_FPN_Weights.COCO_V1.meta["categories"])
+
+
 class OutlineFinder:
     def __init__(self, device: str) -> None:
         from transformers import Sam2Config, Sam2Model  # takes seconds
@@ -79,15 +82,18 @@ class OutlineFinder:
         return Outlines(self._objects(image, embeddings, size), self._unnamed_masks(embeddings, size))
 
     def _objects(self, image: Float[Tensor, "1 3 h w"], embeddings: list[Tensor], size: Sequence[int]) -> list[Segment]:
+        from torchvision.ops import box_convert  # takes seconds to import
+
         detr_size = [round(side * DETR_SIDE / min(image.shape[2:])) for side in image.shape[2:]]
         detected = self.detr(_resize(image, detr_size))
         score, kind = detected.logits[0].softmax(dim=-1)[:, :-1].max(dim=-1)
         kept = score >= UNSURE
         if not kept.any():
             return []
-        boxes = torchvision.ops.box_convert(detected.pred_boxes[:, kept], "cxcywh", "xyxy") * SAM_SIDE
+        boxes = box_convert(detected.pred_boxes[:, kept], "cxcywh", "xyxy") * SAM_SIDE
         output = self.sam(image_embeddings=embeddings, input_boxes=boxes, multimask_output=False)
-        return list(map(Segment, [NAMES[n] for n in kind[kept]], score[kept].tolist(), _masks(output.pred_masks, size)))
+        names = [class_names()[n] for n in kind[kept]]
+        return list(map(Segment, names, score[kept].tolist(), _masks(output.pred_masks, size)))
 
     def _unnamed_masks(self, embeddings: list[Tensor], size: Sequence[int]) -> list[Bool[np.ndarray, "h w"]]:
         positions = (torch.arange(POINTS, device=self.device) + 0.5) * SAM_SIDE / POINTS
@@ -107,7 +113,7 @@ def load_detr(device: str) -> Any:
     """Loads DETR with its trained weights."""
     from transformers import DetrConfig, DetrForObjectDetection  # takes seconds
 
-    config = DetrConfig(num_labels=len(NAMES), use_pretrained_backbone=False)
+    config = DetrConfig(num_labels=len(class_names()), use_pretrained_backbone=False)
     return _load_pretrained(DetrForObjectDetection, config, "detr-resnet-50", device)
 
 

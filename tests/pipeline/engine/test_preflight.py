@@ -3,6 +3,7 @@ import re
 import pytest
 from huggingface_hub import constants
 
+from pipeline import weights
 from pipeline.engine import needed_weights
 from pipeline.engine.checks import parallel_training, preflight
 from pipeline.engine.stages import STAGES
@@ -103,7 +104,8 @@ def test_names_of_weights():
     ("dataset", "changes", "expected"),
     [
         ("smoke", {}, {SCORES, "mobilenet_v2-imagenet", "efficientnet_lite0-imagenet"}),
-        ("sample-street", {"train.weights.perceptual": 0.0}, {SCORES, "efficientnet_lite0-imagenet"}),
+        ("smoke", {"train.weights.perceptual": 0.0}, {SCORES, "efficientnet_lite0-imagenet"}),
+        ("sample-street", {}, {SCORES, "mobilenetv2_100.ra_in1k", "efficientnet_lite0.ra_in1k"}),
         (
             "paired_faces",
             {"catalog.paired_faces.edges.backend": "face_sketch"},
@@ -122,6 +124,14 @@ def test_a_missing_connection_stops_a_run_at_its_start(tmp_path, monkeypatch):
     monkeypatch.setattr(constants, "HF_HUB_CACHE", str(tmp_path / "hub"))
     assert refusal("smoke", {}).startswith("resnet50.a1_in1k: https://huggingface.co/timm/")
     preflight.check(STAGES["optical_flow"], "smoke", changed({}), None)
+
+
+def test_weights_on_the_hub_need_no_download_before_a_run_starts(tmp_path, monkeypatch):
+    with_file = weights.sha256_of(str(weights.path_of("mobilenetv2_100.ra_in1k")))
+    monkeypatch.setenv("V2V_WEIGHTS", str(tmp_path))
+    assert preflight.list_missing({"segmentation_model", "train"}, "sample-street", changed({})) == []
+    assert weights.sha256_of("mobilenetv2_100.ra_in1k") == with_file
+    assert not any(tmp_path.iterdir())
 
 
 def test_frames_too_small_for_the_image_generator_stop_a_run_at_its_start():

@@ -19,6 +19,7 @@ COLOURS = np.array([[220, 60, 60], [60, 220, 60], [60, 60, 220]])
 PALETTE = Palette(
     "toy", tuple(Class(i, name, tuple(COLOURS[i].tolist()), False, False) for i, name in enumerate("abc")), ()
 )
+FROM_HUB = {"backbone_weights": "efficientnet_lite0.ra_in1k"}
 PARAMS = params.SegmentationModel(
     architecture="deeplabv3_mobilenet_v3_large",
     backbone_weights=None,
@@ -86,7 +87,8 @@ def trained(clips, name, p):
         ({}, 0.6),
         ({"architecture": "efficientnet_lite0", "enlarge": 4.0, "steps": 20}, 0.8),
         ({"architecture": "dinov2"}, 0.8),
-        ({"architecture": "fine"}, 0.98),
+        ({"architecture": "efficientnet_lite0", "enlarge": 4.0, "steps": 20, **FROM_HUB}, 0.8),
+        ({"architecture": "fine", **FROM_HUB}, 0.98),
         ({"architecture": "fine_dinov2", "label_every": 4}, 0.95),
     ],
 )
@@ -94,9 +96,16 @@ def test_three_colours_are_learned(toy, changes, least):
     segmenter = Segmenter.load(trained(toy, "out", PARAMS.model_copy(update=changes)) / "network.safetensors", "cpu")
     counts = sum(confusion(f.label(), segmenter.predict(f.rgb()[None])[0], 3) for f in labelled_frames(toy, "test"))
     assert mean_iou(counts) > least
+    assert segmenter.efficientnet == changes.get("backbone_weights", "efficientnet_lite0-imagenet")
     if segmenter.architecture == "efficientnet_lite0":
-        weights = zip(segmenter.network.backbone.parameters(), imagenet.efficientnet_lite0().parameters(), strict=True)
+        pretrained = imagenet.efficientnet_lite0(weights=segmenter.efficientnet)
+        weights = zip(segmenter.network.backbone.parameters(), pretrained.parameters(), strict=True)
         assert all(torch.equal(kept, given) for kept, given in weights)
+
+
+def test_the_backbone_of_another_architecture_is_refused():
+    with pytest.raises(ValueError, match="efficientnet_lite0.ra_in1k does not fit deeplabv3_mobilenet_v3_large"):
+        params.SegmentationModel.model_validate(PARAMS.model_dump() | FROM_HUB)
 
 
 @pytest.mark.slow

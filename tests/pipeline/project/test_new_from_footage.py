@@ -179,6 +179,8 @@ def test_colours_of_labels_show_the_palette(raw, blank, cover):
     assert (source.palette, source.labels_cover) == ("cityscapes_train", cover)
     entry = load(paths.PARAMS).entry("street")
     assert (entry.segmentation_model.architecture, entry.segmentation.votes) == ("fine_dinov2", 6)
+    assert entry.segmentation_model.backbone_weights == "efficientnet_lite0.ra_in1k"
+    assert entry.train.mobilenet_weights == "mobilenetv2_100.ra_in1k"
 
 
 @pytest.mark.slow

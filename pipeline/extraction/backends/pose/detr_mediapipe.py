@@ -51,5 +51,5 @@ def person_boxes(rgb: UInt8[np.ndarray, "h w 3"], device: str) -> Float32[np.nda
     size = round(height * scale), round(width * scale)
     detected = _detr(device)(F.interpolate(normalise_frames(rgb[None], device), size, mode="bicubic", antialias=True))
     corners = box_convert(detected.pred_boxes[0], "cxcywh", "xyxy").cpu().numpy()
-    scores = detected.logits[0].softmax(dim=-1)[:, outlines.NAMES.index("person")].cpu().numpy()
+    scores = detected.logits[0].softmax(dim=-1)[:, outlines.class_names().index("person")].cpu().numpy()
     return np.column_stack([corners * np.array([width, height] * 2, np.float32), scores])
