@@ -1,4 +1,4 @@
-# The same as .ci/run, with the parts side by side.
+# `test` is the same as .ci/run, with the parts side by side. `smoke` runs the pipeline through DVC.
 name: CI
 on: [push, pull_request]
 permissions:
@@ -40,3 +40,39 @@ jobs:
           restore-keys: weights-${{ matrix.target }}-
       - run: make install TORCH=cpu
       - run: make --keep-going ${{ matrix.target }}
+  smoke:
+    runs-on: ubuntu-latest
+    timeout-minutes: 15
+    defaults:
+      run:
+        shell: bash # with pipefail
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.11"
+      - name: Cache the weights
+        uses: actions/cache@v4
+        with:
+          path: |
+            ~/.cache/vid2vid
+            ~/.cache/huggingface
+          key: weights-smoke-${{ hashFiles('pipeline/weights/weights.csv') }}
+      - name: Install
+        run: |
+          make install TORCH=cpu
+          echo "$PWD/.venv/bin" >> "$GITHUB_PATH"
+      - name: Run the pipeline
+        run: dvc repro report@smoke
+      - name: Check that a second run computes nothing
+        # The stage `scan` only lists files, and always runs.
+        run: |
+          dvc repro report@smoke 2>&1 | tee "$RUNNER_TEMP/second-run.log"
+          grep "^Stage 'report@smoke' didn't change" "$RUNNER_TEMP/second-run.log"
+          test "$(grep '^Running stage' "$RUNNER_TEMP/second-run.log")" = "Running stage 'scan@smoke':"
+      - name: Upload the report
+        uses: actions/upload-artifact@v4
+        with:
+          name: smoke-report
+          path: reports/smoke/
+          if-no-files-found: error
