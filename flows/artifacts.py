@@ -9,14 +9,13 @@ from typing import NamedTuple
 from uuid import UUID
 
 import httpx
-import numpy as np
 from prefect.client.orchestration import SyncPrefectClient
 from prefect.client.schemas.actions import ArtifactCreate
 
 from flows import environment
 from flows.training_view import TrainingView
 from pipeline import paths
-from pipeline.params.metrics import METHOD_LABELS, METRICS
+from pipeline.params.metrics import METHOD_LABELS, METRICS, format_score
 
 PAGES = {"quality_page": "Data quality", "report": "Report", "tables": "Comparison with other methods"}
 """Stages that make a web page, with the text of the link."""
@@ -50,7 +49,7 @@ class Artifacts:
         for metric in METRICS:
             values = {label: of_method.get(metric.key) for label, of_method in methods.items()}
             if any(value is not None for value in values.values()):
-                cells = {label: _format_score(value) for label, value in values.items()}
+                cells = {label: format_score(value) for label, value in values.items()}
                 rows.append({"score": metric.label_and_arrow, **cells})
         self.show_table("scores", dataset, rows=rows, description="Scores. An arrow points to the better values.")
 
@@ -111,8 +110,3 @@ class Artifacts:
         # server has stopped.
         body = artifact.model_dump(mode="json", exclude_unset=True)
         return UUID(self._client.request("POST", "/artifacts/", json=body).json()["id"])
-
-
-def _format_score(value: float | None) -> str:
-    """Returns three significant digits, as in the report."""
-    return "–" if value is None else np.format_float_positional(value, precision=3, fractional=False, trim="-")

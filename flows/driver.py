@@ -3,7 +3,6 @@
 A dry run finds the stages that are out of date. Workers compute their jobs, and DVC records each finished stage.
 """
 
-import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
@@ -13,16 +12,16 @@ from typing import TYPE_CHECKING
 
 from flows import stage as stage_command
 from flows.last_run import LastRun
-from pipeline import paths
+from pipeline import log, paths
 from pipeline.engine import file_hashes, raw_scan, stage_outputs
 from pipeline.engine.checks import preflight
 from pipeline.engine.dry_run import DryRun, StageForecast, table
 from pipeline.engine.runner import StageSummary
-from pipeline.engine.stages import SCAN, STAGES
+from pipeline.engine.stages import SCAN, STAGES, Stage
 from pipeline.engine.targets import Target, with_upstream
-from pipeline.engine.unused_stages import skip_if_unused
+from pipeline.engine.unused_stages import is_unused, skip_if_unused
 from pipeline.engine.workers import pool
-from pipeline.errors import InputError
+from pipeline.errors import InputError, with_unit
 from pipeline.extraction import backends
 from pipeline.io.store import Store
 from pipeline.older_releases.dvc_yaml import project_has_stage
@@ -139,17 +138,28 @@ def prepare(targets: list[Target]) -> PreparedRun:
     if last_run.is_current():
         return PreparedRun(targets, all_params, last_run)
 
-    for dataset in datasets:
-        stage_outputs.adopt_outputs(dataset)
-        if project_has_stage(SCAN):
-            file_hashes.write(dataset, all_params.entry(dataset))
-    steps = DryRun(all_params, files).steps(stages)
-    if any(step.problem for step in steps if step.is_outdated):
-        require_runnable(steps, all_params)
+    log.say(f"Planning the run of {targets[0].dataset}")
+    with pool.warming_up(_never_run(stages, all_params), all_params.machine):
+        for dataset in datasets:
+            stage_outputs.adopt_outputs(dataset)
+            if project_has_stage(SCAN):
+                file_hashes.write(dataset, all_params.entry(dataset))
+        steps = DryRun(all_params, files).steps(stages)
+        if any(step.problem for step in steps if step.is_outdated):
+            require_runnable(steps, all_params)
     for step in steps:
         if step.record:  # results from `dvc pull` have none yet
             step.record.save(STAGES[step.target.stage], step.target.dataset, Store(paths.store()))
     return PreparedRun(targets, all_params, last_run, steps)
+
+
+def _never_run(targets: list[Target], all_params: Params) -> list[Stage]:
+    """Returns the stages that have no output yet, and so will have work to do."""
+    return [
+        STAGES[target.stage].for_application(all_params.entry(target.dataset).application)
+        for target in targets
+        if not (target.folder.exists() or is_unused(*target, all_params))
+    ]
 
 
 @contextmanager
@@ -162,7 +172,8 @@ def _preflight_in_worker(steps: list[StageForecast], all_params: Params) -> Iter
     stages = {dataset: {target.stage for target in with_work if target.dataset == dataset} for _, dataset in with_work}
     has_own_code = any(section.own_file for name in stages for section in backends.chosen(all_params.entry(name)))
     with pool.borrowed_worker(pool.visible_gpu(0, all_params.machine), (), is_reusable=not has_own_code) as worker:
-        sys.stdout.flush()  # before the worker prints
+        if with_work:
+            log.say(f"Loading the libraries and weights for {with_unit(len(with_work), 'stage')}")
         check_stages = partial(preflight.check_stages, is_planned=True)
         checks = [worker.submit(check_stages, stages[name], name, all_params) for name in stages]
         yield

@@ -25,6 +25,7 @@ from pipeline import paths
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target
 from pipeline.errors import InputError, one_line
+from pipeline.progress import waiting
 
 REPOSITORY_LOCK, RWLOCK_GUARD = DVC_TMP / "lock", DVC_TMP / "rwlock.lock"
 OWN_LINKS = DVC_TMP / "vid2vid-links"
@@ -51,7 +52,7 @@ class Recorder:
 
     def is_recorded(self, target: Target) -> bool:
         """Returns whether dvc.lock has the present command, settings, inputs and outputs of the stage."""
-        with self._locked():
+        with waiting(f"{target}: DVC is checking the files"), self._locked():
             changes = self._stage(target).status().values()
         return all(change == ["always changed"] for change in changes)
 
@@ -65,10 +66,10 @@ class Recorder:
             stage = self._stage(target)
             read, written = ([file.fs_path for file in files] for files in (stage.deps, stage.outs))
         with stage_locks.claiming(target, read, written, self._guarding_rwlock):
-            with self._locked():
+            with waiting(f"{target}: DVC is hashing the inputs"), self._locked():
                 stage.save_deps()
             yield
-            with self._locked():
+            with waiting(f"{target}: DVC is adding the output to its cache"), self._locked():
                 stage.save_outs()
                 for output in stage.outs:
                     output.commit()

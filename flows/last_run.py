@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from pathlib import Path
 
-from pipeline import fingerprint, hashing, params, paths, source_code
+from pipeline import hashing, params, paths, source_code
 from pipeline.engine.file_hashes import named_files
 from pipeline.io import outputs
 from pipeline.params import yaml_file
@@ -24,10 +24,10 @@ class LastRun:
         """Reads the state of settings, code and weights now, because somebody may edit them during the run."""
         self._file = paths.store() / "scans" / f"{name}.run"
         self._datasets = datasets
-        files = [paths.PARAMS, *STAGE_FILES, *map(paths.files_table, datasets), fingerprint.RELEASED]
+        files = [paths.PARAMS, *STAGE_FILES, *map(paths.files_table, datasets)]
         self._settings = [
             *(hashing.file_sha256(file) for file in files if file.is_file()),
-            fingerprint.edited_modules(source_code.all_modules()),
+            _hash_of_states(str(source_code.ROOT / package) for package in source_code.OWN_PACKAGES),
             _hash_of_states(
                 str(file) for dataset in datasets for file in _named_files(load(paths.PARAMS).entry(dataset))
             ),

@@ -1,5 +1,6 @@
 """The command `vid2vid run`, and the demos: all stages up to a target, one after the other."""
 
+import json
 import logging
 import sys
 from pathlib import Path
@@ -13,9 +14,10 @@ from pipeline.engine.runner import StageSummary
 from pipeline.engine.stages import STAGES, require_stage
 from pipeline.engine.targets import Target, all_up_to
 from pipeline.engine.unused_stages import is_unused
-from pipeline.errors import InputError
+from pipeline.errors import InputError, with_unit
 from pipeline.io import outputs
 from pipeline.older_releases.projects import warn_of_older_blur
+from pipeline.params import metrics
 from pipeline.params.file import Params, load
 
 
@@ -112,6 +114,8 @@ def _run_stages(prepared: driver.PreparedRun, to_continue: str) -> list[StageSum
 
 def _show_result(target: Target) -> None:
     page = target.folder / "index.html"
+    if target.stage == "report":
+        _show_main_scores(target.dataset)
     if target.stage == "report" and load(paths.PARAMS).entry(target.dataset).segmentation.backend:
         print(f"\nTo draw on the labels: vid2vid play {target.dataset}", end="")
     if (warnings := paths.warnings(target.folder)).is_file():
@@ -123,6 +127,15 @@ def _show_result(target: Target) -> None:
     if result := next(filter(Path.is_file, map(page.with_name, ("result.mov", "result.mp4"))), None):
         print(f"\nThe result is {result}", end="")
     log.say(f"\nOpen this page in a browser: {page.absolute().as_uri()}")
+
+
+def _show_main_scores(dataset: str) -> None:
+    """Prints the main scores of the model beside those of a baseline."""
+    scores = json.loads((paths.stage(dataset, "evaluate") / "metrics.json").read_text())
+    methods = [method for method in metrics.METHOD_LABELS if method in scores][:2]
+    main = [metric for metric in metrics.METRICS if metric.is_main]
+    title = f"Scores on {with_unit(scores['test']['frames'], 'test frame')} (arrows point to the better values):"
+    log.say(f"\n{title}\n{metrics.format_table(scores, methods, main)}")
 
 
 def _usable_server() -> str:

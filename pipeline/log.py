@@ -4,6 +4,7 @@ A worker prints its messages itself. It passes them to its run in a file of its 
 machine, and several machines cannot append to one file.
 """
 
+import hashlib
 import json
 import logging
 import os
@@ -46,7 +47,7 @@ def note(message: object, level: int = logging.INFO) -> None:
 
 
 def write(level: int, message: object, stream: Stream, *, once: bool = False) -> None:
-    """Logs a message. `once`: the log has it only once, even if several workers give it."""
+    """Logs a message. `once`: a run prints and logs it only once, even if several workers give it."""
     LOGGER.log(level, str(message), extra={"stream": stream, "stage": _stage.get(), "once": once})
 
 
@@ -77,9 +78,23 @@ class _TerminalHandler(logging.Handler):
     """Prints only the message. If the terminal or pipe was closed, the work goes on without output."""
 
     def emit(self, record: logging.LogRecord) -> None:
-        if stream := getattr(record, "stream", "stderr"):
+        stream = getattr(record, "stream", "stderr")
+        if stream and (not getattr(record, "once", False) or _is_first_in_run(record.getMessage())):
             with suppress(OSError):
                 print(record.getMessage(), file=getattr(sys, stream), flush=True)
+
+
+def _is_first_in_run(message: str) -> bool:
+    """Returns False if another process of the run has printed the message. Each leaves an empty file in the spool."""
+    if spool := os.environ.get(SPOOL):
+        digest = hashlib.sha256(message.encode(errors="backslashreplace")).hexdigest()
+        with suppress(OSError):
+            Path(spool).mkdir(parents=True, exist_ok=True)
+            try:
+                Path(spool, digest).touch(exist_ok=False)
+            except FileExistsError:
+                return False
+    return True
 
 
 class _SpoolHandler(logging.Handler):

@@ -1,4 +1,7 @@
-"""Progress bars on a terminal, or a line every ten seconds elsewhere, such as in log files. Also prints notices."""
+"""Progress bars on a terminal, or a line every ten seconds elsewhere, such as in log files. Also prints notices.
+
+In a log file, work that takes less than ten seconds prints no progress.
+"""
 
 import logging
 import os
@@ -6,11 +9,11 @@ import re
 import sys
 import time
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import nullcontext, suppress
+from contextlib import contextmanager, nullcontext, suppress
 from ctypes import c_uint64
 from dataclasses import dataclass
 from functools import cache
-from threading import RLock
+from threading import RLock, Timer
 from typing import Any, Generic, TypeVar
 
 from tqdm import tqdm
@@ -23,7 +26,7 @@ BAR = "{l_bar}{bar}| {n_fmt}/{total_fmt} [{elapsed}<{left}, {rate_fmt}{postfix}]
 LINE = "{desc}: {n}/{total}, {rate_fmt}, {left} left{postfix}"
 COUNT = "{desc}: {n}, {rate_fmt}"
 LOG_INTERVAL = "V2V_PROGRESS_SECONDS"
-"""An environment variable: the seconds between two such lines."""
+"""An environment variable: the seconds before the first such line, and between two of them."""
 LOG_SECONDS = 60.0
 """How often a bar adds such a line to the log of the run."""
 
@@ -95,6 +98,27 @@ def as_time(seconds: float) -> str:
     return str(tqdm.format_interval(seconds))
 
 
+def _line_interval() -> float:
+    return float(os.environ.get(LOG_INTERVAL, 10))
+
+
+def _call_after_interval(function: Callable[[], None]) -> Timer:
+    timer = Timer(_line_interval(), function)
+    timer.daemon = True
+    timer.start()
+    return timer
+
+
+@contextmanager
+def waiting(line: str) -> Iterator[None]:
+    """Prints the line if the block takes more than ten seconds. It is for work that has no items to count."""
+    timer = _call_after_interval(lambda: log.write(logging.INFO, line, "stderr"))
+    try:
+        yield
+    finally:
+        timer.cancel()
+
+
 class Bar(tqdm):  # type: ignore[misc]  # tqdm has no types
     seconds_left: float | None = None
     """Set it if later items take longer than earlier ones. Otherwise, it is computed from the speed."""
@@ -107,12 +131,11 @@ class Bar(tqdm):  # type: ignore[misc]  # tqdm has no types
         The unit B, for bytes, is shown as kB or MB.
         """
         self._logged_at = time.monotonic()
-        seconds = float(os.environ.get(LOG_INTERVAL, 10))
-        # at other positions, tqdm writes codes that move the cursor
-        in_log = {"mininterval": seconds, "bar_format": LINE, "position": 0}
-        style = {"mininterval": 0.1, "bar_format": BAR} if sys.stderr.isatty() else in_log
-        if total is None:
-            style["bar_format"] = COUNT
+        self._is_on_terminal = sys.stderr.isatty()
+        self._printed_at = 0.0
+        self._first_line_timer: Timer | None = None
+        on_terminal = {"mininterval": 0.1, "bar_format": COUNT if total is None else BAR}
+        as_lines = {"mininterval": _line_interval(), "delay": _line_interval(), "miniters": 0, "leave": False}
         super().__init__(
             desc=name,
             total=total,
@@ -121,8 +144,10 @@ class Bar(tqdm):  # type: ignore[misc]  # tqdm has no types
             file=STDERR,
             unit=unit,
             unit_scale=unit == "B",
-            **style,
+            **(on_terminal if self._is_on_terminal else as_lines),
         )
+        if not (self.disable or self._is_on_terminal):
+            self._first_line_timer = _call_after_interval(self._print_first_line)
 
     @property
     def format_dict(self) -> dict[str, Any]:
@@ -134,13 +159,32 @@ class Bar(tqdm):  # type: ignore[misc]  # tqdm has no types
             seconds = (self.total - self.n) / speed
         return {**shown, "left": "?" if seconds is None else as_time(seconds)}
 
-    @staticmethod
-    def status_printer(file: Any) -> Callable[[str], None]:
-        """Returns the function that prints the bar."""
-        if sys.stderr.isatty():
-            printer: Callable[[str], None] = tqdm.status_printer(file)
-            return printer
-        return lambda line: print(line, file=file, flush=True)
+    def display(self, msg: str | None = None, pos: int | None = None) -> bool:
+        """Draws the bar on a terminal. Elsewhere, prints a line. tqdm passes a `msg` only to erase the bar."""
+        if self._is_on_terminal:
+            return bool(super().display(msg, pos))
+        if msg is None:
+            self._print_line(self.as_line())
+        return False
+
+    def _print_first_line(self) -> None:
+        """Is called by a timer, because tqdm prints only when an item ends."""
+        count = self.n if self.total is None else f"{self.n}/{self.total}"
+        without_speed = f"{self.desc}: {count}, still running after {_line_interval():g} s"
+        self._print_line(self.as_line() if self.n > self.initial else without_speed)
+
+    def _print_line(self, line: str) -> None:
+        """Skips the line if the work is finished, or if the timer and tqdm print at nearly the same time."""
+        now = self._time()
+        if self.n != self.total and now - self._printed_at >= _line_interval() / 2:
+            self._printed_at = now
+            STDERR.write(f"{line}\n")
+            STDERR.flush()
+
+    def close(self) -> None:
+        if self._first_line_timer:
+            self._first_line_timer.cancel()
+        super().close()
 
     def update(self, n: float = 1) -> None:
         heartbeat()
@@ -160,7 +204,7 @@ class Bar(tqdm):  # type: ignore[misc]  # tqdm has no types
 
     def say(self, line: str) -> None:
         """Prints a line above the bars, and logs it."""
-        with self.external_write_mode(file=STDERR) if sys.stderr.isatty() else nullcontext():
+        with self.external_write_mode(file=STDERR) if self._is_on_terminal else nullcontext():
             log.write(logging.INFO, line, "stderr")
 
 

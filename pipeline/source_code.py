@@ -4,7 +4,7 @@ import ast
 import sys
 from collections.abc import Iterable
 from contextlib import suppress
-from functools import cache
+from functools import cache, lru_cache
 from pathlib import Path
 from typing import TypeVar
 
@@ -69,7 +69,7 @@ class _ImportWatcher:
             read_source(module)
 
 
-@cache
+@lru_cache(maxsize=32)  # the trees of all modules would slow down the garbage collector by seconds
 def syntax_tree(module: str) -> ast.Module:
     return ast.parse(read_source(module))
 

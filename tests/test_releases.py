@@ -19,6 +19,7 @@ from ruamel.yaml import YAML
 from safetensors.numpy import load_file
 
 import vid2vid
+from flows.run import run
 from pipeline import paths
 from pipeline.conditions import extra
 from pipeline.engine import raw_scan, stage_outputs
@@ -178,6 +179,17 @@ def test_results_are_those_of_the_same_version(project, stored, stage):
         if file.suffix in READERS and file not in written_by_runner and file.name != provenance.FILE:
             assert file in computed, f"{file} is no longer written"
             assert_close(READERS[file.suffix](computed[file]), READERS[file.suffix](file), file.as_posix(), slack=slack)
+
+
+@pytest.mark.slow
+def test_a_run_ends_with_the_main_scores_beside_a_baseline(project, capsys):
+    open_copy(PAIRS)
+    assert run("pairs", "report") == 0
+    table = capsys.readouterr().out.partition("Scores on 10 test frames")[2].splitlines()
+    scores = json.loads((paths.stage("pairs", "evaluate") / "metrics.json").read_text())
+    assert table[1].split() == ["vid2vid", "unchanged", "input"]
+    (psnr,) = (line.split()[2:] for line in table if line.startswith("PSNR"))
+    assert psnr == [f"{scores[method]['psnr']:.3g}" for method in ("vid2vid", "unchanged_input")]
 
 
 def test_given_depth_keeps_its_range(project):

@@ -30,7 +30,7 @@ from pipeline.errors import InputError, format_names, one_line, storage_problem,
 from pipeline.io import manifest
 from pipeline.io.store import ALL_RESULTS, InUse, Store
 from pipeline.params.file import load
-from pipeline.progress import notice_all
+from pipeline.progress import notice_all, waiting
 
 
 @dataclass(frozen=True)
@@ -77,7 +77,8 @@ def run(stage_name: str, dataset: str, observer: Observer | None = None, *, is_c
     target, store = Target(stage_name, dataset), Store(paths.store())
     with _locking_output(str(target), target.folder, store):
         start = time.monotonic()
-        planned, missing = _plan_and_check(target, store, is_checked=is_checked)
+        with waiting(f"{target}: checking the cache, the libraries and the weights"):
+            planned, missing = _plan_and_check(target, store, is_checked=is_checked)
         run_log.begin(f"{target}: {len(missing)} of {len(planned.jobs)} to compute")
         if missing and not is_checked:  # the driver has told the causes already
             _log_causes(planned, target)
@@ -95,7 +96,8 @@ def run(stage_name: str, dataset: str, observer: Observer | None = None, *, is_c
             advice = sequence_checks.advice_to_leave_out(len(bad), num_jobs, dataset, planned.keys.all_params)
             return StageSummary(*target, computed, reused, failed, time.monotonic() - start, advice=advice)
         _require_same_code(planned)
-        left_out = _publish(_plan_again(planned) if missing else planned, target, bad)
+        with waiting(f"{target}: linking the results into {target.folder}"):
+            left_out = _publish(_plan_again(planned) if missing else planned, target, bad)
         shutil.rmtree(unfinished, ignore_errors=True)
         return StageSummary(*target, computed, reused, [], time.monotonic() - start, left_out, bad)
 
@@ -133,7 +135,9 @@ def _compute(planned: StagePlan, missing: list[Job], observer: Observer) -> list
     if stage.takes("work"):
         for job in missing:
             resuming.adopt_checkpoint(keys, planned.inputs[job.name], job.key)
-    jobs = [with_subjobs(job, keys.dataset) for job in missing]
+    # The longest clips start first, so that the workers end at about the same time.
+    lengths = {row["clip"]: row["num_frames"] for row in planned.kind.clips}
+    jobs = [with_subjobs(job, keys.dataset) for job in sorted(missing, key=lambda job: -lengths.get(job.name, 0))]
     outcomes, reused = [], len(planned.jobs) - len(jobs)
     with raw_changes.require_unchanged(jobs, keys.dataset, keys.entry.source):
         # extra maps take turns, because their back-ends may need other devices

@@ -3,7 +3,9 @@
 Functions are named as `module:function` in pipeline/evaluation/, so that pages and settings need not import torch.
 """
 
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from decimal import Decimal
 from typing import Any, Literal
 
 PACKAGE = "pipeline.evaluation"
@@ -38,6 +40,8 @@ class Metric:
     """Of the frames, in pixels."""
     enough: int = 0
     """Fewer samples get a warning."""
+    is_main: bool = False
+    """Whether a run prints it at its end."""
     recorded: dict[str, Any] = field(default_factory=dict)
     """What its values depend on. `test` in metrics.json has these, the size of the frames and the number of samples."""
 
@@ -59,6 +63,7 @@ METRICS = (  # the most important first
         "How different the frames look to a trained network, ResNet-50. 0: the same.",
         "default_scores:distances",
         "always",
+        is_main=True,
     ),
     Metric(
         "frechet_distance",
@@ -75,6 +80,7 @@ METRICS = (  # the most important first
         "How different the movements are. 0: the same. 1: a still picture.",
         "default_scores:distances",
         "always",
+        is_main=True,
     ),
     Metric(
         "warping_error",
@@ -83,6 +89,7 @@ METRICS = (  # the most important first
         "Flicker along the real movement. Blurred video also has little.",
         "default_scores:frame_scores",
         "always",
+        is_main=True,
     ),
     Metric(
         "own_flicker",
@@ -98,6 +105,7 @@ METRICS = (  # the most important first
         "lower",
         "How much the edit itself changes from frame to frame.",
         when="elsewhere",
+        is_main=True,
     ),
     Metric(
         "coverage",
@@ -113,6 +121,7 @@ METRICS = (  # the most important first
         "Amount of fine detail. 1: as much as in the real frames.",
         "default_scores:frame_scores",
         "always",
+        is_main=True,
     ),
     Metric(
         "psnr",
@@ -121,6 +130,7 @@ METRICS = (  # the most important first
         "How close each pixel is to the real one, in decibels.",
         "default_scores:frame_scores",
         "always",
+        is_main=True,
     ),
     Metric(
         "miou",
@@ -243,4 +253,23 @@ METHOD_LABELS = {
     FAKE: "fake video",
     REAL: "real video",
 }
-"""Name of a method in metrics.json -> its name on the web pages."""
+"""Name of a method in metrics.json -> its name on the web pages. Of the baselines, the most telling comes first."""
+
+
+def format_score(value: float | None) -> str:
+    """Returns three significant digits or a whole number, without an exponent."""
+    if value is None:
+        return "–"
+    return f"{value:.0f}" if value >= 100 else format(Decimal(f"{value:.3g}"), "f")
+
+
+def format_table(scores: Mapping[str, Any], methods: Sequence[str], metrics: Sequence[Metric] = METRICS) -> str:
+    """Formats metrics.json for the terminal, with a column for each method and a row for each score of the first."""
+    rows = [["", *(METHOD_LABELS[method] for method in methods)]]
+    for metric in metrics:
+        values = [scores[method].get(metric.key) for method in methods]
+        if values[0] is not None:
+            rows.append([metric.label_and_arrow, *map(format_score, values)])
+    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
+    cells = ([row[0].ljust(widths[0]), *map(str.rjust, row[1:], widths[1:])] for row in rows)
+    return "\n".join("   ".join(row) for row in cells)

@@ -25,7 +25,7 @@ from pipeline.evaluation.streamed_clips import StreamedClip, frame_reader
 from pipeline.extraction import optical_flow
 from pipeline.io import arrays, outputs
 from pipeline.params.file import load_or_released
-from pipeline.params.metrics import BY_KEY, FAKE, METHOD_LABELS, METRICS, OPTIONAL, REAL
+from pipeline.params.metrics import BY_KEY, FAKE, METHOD_LABELS, METRICS, OPTIONAL, REAL, format_table
 from pipeline.progress import notice, track
 from pipeline.report import page, scored_files
 from pipeline.report.frame_pairing import Fit, Pair, Pairing, frames_at
@@ -111,7 +111,7 @@ def run(
                     )
     if not sys.stdout.isatty():  # for programs
         print(json.dumps({key: values for key, values in scores.items() if key != "clips"}, indent=1))
-    print(_format_table(scores), file=sys.stdout if sys.stdout.isatty() else sys.stderr)
+    print(format_table(scores, [FAKE, REAL]), file=sys.stdout if sys.stdout.isatty() else sys.stderr)
 
 
 def _named_scores(p: params.Evaluate, metrics: str, only: str, *, fid: bool) -> tuple[list[str], params.Evaluate]:
@@ -215,20 +215,6 @@ def _score_streamed(paired: Paired, only: list[str], p: params.Evaluate, device:
 
 def _stored_videos(fakes: Path, clip: RealClip) -> dict[str, Callable[[int], Any]]:
     return {FAKE: clip.open_synthesized(fakes), REAL: clip.rgb}
-
-
-def _format_table(scores: dict[str, Any]) -> str:
-    """Returns the scores as a table for the terminal, with the names that they have in the report."""
-    rows = [("", METHOD_LABELS[FAKE], METHOD_LABELS[REAL])]
-    for metric in METRICS:
-        fake, real = scores[FAKE].get(metric.key), scores[REAL].get(metric.key)
-        if fake is not None:
-            rows.append((metric.label_and_arrow, _format_score(fake), "" if real is None else _format_score(real)))
-    return "\n".join(f"{name:32}{fake:>12}{real:>12}" for name, fake, real in rows)
-
-
-def _format_score(value: float) -> str:
-    return f"{value:.0f}" if value >= 100 else f"{value:.3g}"
 
 
 def _store_pair(pair: Pair, pairing: Pairing, folder: Path, motion: params.OpticalFlow, device: str) -> RealClip:

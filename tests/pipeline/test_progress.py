@@ -4,7 +4,63 @@ import time
 from contextlib import suppress
 from types import SimpleNamespace
 
-from pipeline import progress
+import pytest
+
+from pipeline import log, progress
+
+
+@pytest.fixture(autouse=True)
+def every_line(monkeypatch):
+    monkeypatch.setenv(progress.LOG_INTERVAL, "0")
+    monkeypatch.setattr(progress, "Timer", HeldTimer)
+    monkeypatch.setattr(HeldTimer, "running", set())
+
+
+class HeldTimer:
+    """A timer that the test fires."""
+
+    running = None
+
+    def __init__(self, seconds, function):
+        self.function = function
+
+    def start(self):
+        self.running.add(self)
+
+    def cancel(self):
+        self.running.discard(self)
+
+    @classmethod
+    def fire_all(cls):
+        for timer in cls.running:
+            timer.function()
+
+
+def test_a_short_step_prints_nothing_to_a_log(monkeypatch, capsys):
+    monkeypatch.delenv(progress.LOG_INTERVAL)
+    with progress.waiting("saving"):
+        assert list(progress.track(range(5), "scores", 5)) == [0, 1, 2, 3, 4]
+    HeldTimer.fire_all()
+    assert capsys.readouterr().err == ""
+
+
+def test_a_long_wait_says_once_what_it_is_for(monkeypatch, capsys):
+    monkeypatch.delenv(progress.LOG_INTERVAL)
+    with progress.waiting("saving"):
+        HeldTimer.fire_all()
+    with progress.Bar("train@mine", 1) as bar:
+        HeldTimer.fire_all()
+        bar.start_t = bar.last_print_t = time.time() - 60
+        bar.advance()
+    assert capsys.readouterr().err == "saving\ntrain@mine: 0/1, still running after 10 s\n"
+
+
+def test_a_notice_of_two_workers_is_printed_once(tmp_path, monkeypatch, capsys):
+    monkeypatch.setenv(log.SPOOL, str(tmp_path / "spool"))
+    for line in ("first", "first", "second"):
+        progress.notice.cache_clear()  # as in another process
+        progress.notice(line)
+    assert capsys.readouterr().err == "first\nsecond\n"
 
 
 def test_items_of_an_earlier_run_do_not_count_for_the_speed(capsys):
@@ -47,6 +103,7 @@ def test_a_log_has_plain_lines_for_a_bar_within_another(capsys):
 
 def test_a_bar_logs_a_line_each_minute_without_printing_it(monkeypatch, capsys):
     logged, clock = [], iter(range(0, 1000, 25))
+    monkeypatch.delenv(progress.LOG_INTERVAL)
     monkeypatch.setattr(progress.log, "note", logged.append)
     monkeypatch.setattr(progress, "time", SimpleNamespace(monotonic=clock.__next__))
     with progress.Bar("train", 10) as bar:

@@ -11,7 +11,8 @@ from threading import Event, Lock
 
 from pipeline import log, params
 from pipeline.engine.plan import Job
-from pipeline.engine.workers.worker import Outcome, compute
+from pipeline.engine.stages import Stage
+from pipeline.engine.workers.worker import Outcome, compute, import_stages
 from pipeline.engine.workers.worker_process import Worker
 from pipeline.errors import InputError, prefix_name
 from pipeline.runtime import torchrun
@@ -43,8 +44,31 @@ def keeping_workers() -> Iterator[None]:
         yield
     finally:
         _pool.keeps_workers = False
-        while _pool.idle:
-            _pool.idle.pop().close()
+        _close_idle_workers()
+
+
+@contextmanager
+def warming_up(stages: list[Stage], machine: params.Machine) -> Iterator[None]:
+    """Starts up to two workers, which import these stages during the block. `keeping_workers` must follow.
+
+    After an installation, Python compiles each module at its first import, which takes many seconds. The workers
+    import the stages in opposite orders, so they mostly compile different modules.
+    """
+    orders = [stages[::-1], stages] if any(stage.clip_by_clip for stage in stages) else [stages]
+    try:
+        if stages and machine.task_runner == "local":
+            for index, order in enumerate(orders[: machine.workers]):
+                _pool.idle.append(Worker(visible_gpu(index, machine), Path.cwd()))
+                _pool.idle[-1].submit(import_stages, order)
+        yield
+    except BaseException:
+        _close_idle_workers()
+        raise
+
+
+def _close_idle_workers() -> None:
+    while _pool.idle:
+        _pool.idle.pop().close()
 
 
 @contextmanager
@@ -64,6 +88,10 @@ def borrowed_worker(gpu: str | None, libraries: Collection[str], *, is_reusable:
             _pool.idle.append(worker)
         else:
             worker.close()
+
+
+def num_idle_workers() -> int:
+    return len(_pool.idle)
 
 
 def compute_all(

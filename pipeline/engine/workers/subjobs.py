@@ -17,7 +17,7 @@ from typing import Any
 from pipeline import progress
 from pipeline.engine.plan import Job
 from pipeline.engine.stages import STAGES
-from pipeline.engine.workers import worker
+from pipeline.engine.workers import pool, worker
 from pipeline.errors import InputError
 from pipeline.hashing import key_of
 from pipeline.io import manifest
@@ -27,7 +27,9 @@ from pipeline.runtime import determinism
 
 FILE = "part.json"
 FEW_PIXELS = 50_000_000
-"""With fewer in all clips together, one worker computes all subjobs."""
+"""With fewer in all clips together, one worker computes all subjobs, because starting others takes seconds."""
+FEW_PIXELS_FOR_IDLE_WORKERS = 1_000_000
+"""The same limit if several workers are running already."""
 
 
 def with_subjobs(job: Job, dataset: str) -> Job:
@@ -40,11 +42,18 @@ def with_subjobs(job: Job, dataset: str) -> Job:
     if not job.key_fields:
         return job
     planned = job.store.root / "planned" / f"{job.stage.name}@{dataset}.parts"
-    return replace(job, arguments={**job.arguments, "for_clips": partial(_for_clips, job, planned, [])})
+    few_pixels = FEW_PIXELS_FOR_IDLE_WORKERS if pool.num_idle_workers() > 1 else FEW_PIXELS
+    return replace(job, arguments={**job.arguments, "for_clips": partial(_for_clips, job, planned, [], few_pixels)})
 
 
 def _for_clips(
-    job: Job, planned: Path, rows: list[Row], title: str, calls: Mapping[str, Callable[[], Any]], pixels: int
+    job: Job,
+    planned: Path,
+    rows: list[Row],
+    few_pixels: int,
+    title: str,
+    calls: Mapping[str, Callable[[], Any]],
+    pixels: int,
 ) -> list[Any]:
     """Returns the result of each call. Raises SubjobsMissing if the workers have to compute some first.
 
@@ -54,7 +63,7 @@ def _for_clips(
     rows.extend({"clip": subjob.name, "key": subjob.key} for subjob in subjobs)
     manifest.write(planned, rows)
     missing = [subjob for subjob in subjobs if not subjob.is_stored()]
-    if missing and pixels >= FEW_PIXELS:
+    if missing and pixels >= few_pixels:
         raise worker.SubjobsMissing(title, missing)
     outcomes = [worker.compute(subjob) for subjob in progress.track(missing, title, len(missing))]
     determinism.make_reproducible(job.device, job.threads)  # a subjob has set one thread

@@ -5,11 +5,13 @@ import time
 import traceback
 from contextlib import nullcontext
 from dataclasses import dataclass, field
+from importlib import import_module
 from pathlib import Path
 
 from pipeline import fingerprint, log, paths, source_code
 from pipeline.costs import Cost, cost_since
 from pipeline.engine.plan import Job
+from pipeline.engine.stages import TRAININGS, Stage
 from pipeline.errors import BadFootage, InputError, prefix_name, storage_problem
 from pipeline.extraction.backends import own_hash
 from pipeline.extraction.backends._own_files import describe_error
@@ -99,6 +101,15 @@ def call(job: Job, out: Path) -> None:
     if job.record and paths.networks(out).is_dir():  # of several processes, only the first one writes a result
         job.record.write(paths.networks(out))
     _require_code_of_key(job)  # with the modules that it has imported meanwhile
+
+
+def import_stages(stages: list[Stage]) -> None:
+    """Imports the functions of these stages, so that their first jobs start at once."""
+    with allocator.fast_imports():
+        for stage in stages:
+            stage.load()
+        if "torch" in sys.modules and any(stage.name in TRAININGS for stage in stages):
+            import_module("torch._dynamo")  # the first optimizer would import it
 
 
 def _require_code_of_key(job: Job) -> None:

@@ -16,7 +16,7 @@ from pipeline.errors import InputError
 
 STAGES = ("clips", "train", "synthesize", "evaluate", "report")
 """Those of an edit that take time."""
-BAR = re.compile(r"(?P<name>[^:]+): (?P<done>\d+)/(?P<total>\d+),.* left")
+BAR = re.compile(r"(?P<name>[^:]+): (?P<done>\d+)/(?P<total>\d+), (.* left|still running)")
 
 
 class PipelineRun:
