@@ -2,6 +2,7 @@ import os
 import sys
 import time
 from contextlib import suppress
+from threading import Timer
 from types import SimpleNamespace
 
 import pytest
@@ -16,13 +17,10 @@ def every_line(monkeypatch):
     monkeypatch.setattr(HeldTimer, "running", set())
 
 
-class HeldTimer:
+class HeldTimer(Timer):
     """A timer that the test fires."""
 
     running = None
-
-    def __init__(self, seconds, function):
-        self.function = function
 
     def start(self):
         self.running.add(self)
