@@ -304,6 +304,20 @@ CASES = {
         ["synthesize --model pairs --video street.mp4 --out pairs.mp4"],
         prepare=street_video,
     ),
+    "refiner": Case(
+        ["train", "synthesize"],
+        {
+            **{stage: {"backend": None} for stage in ("segmentation", "instances")},
+            "edges": {"backend": "canny"},
+            "train": {
+                **SHORT,
+                "steps": 1,
+                "refiner": {"coarse_side": 16, "crop": 16, "single_frame_steps": 1, "steps": 2, "discriminators": True},
+            },
+        },
+        ["synthesize --model refiner --video street.mp4 --out refined.mp4"],
+        prepare=street_video,
+    ),
     "captions": Case(
         ["captions"],
         {**TWO_FRAMES, "captions": {"backend": "transformers", "options": {"weights": "llava", "max_tokens": 3}}},

@@ -70,7 +70,7 @@ def parts(entry: params.Entry, phases: list[int]) -> Iterator[tuple[str, Callabl
 
 def demanding_phases(p: params.Train) -> list[int]:
     """Returns the number of one phase of each kind: the last, whose windows and sequences are the longest."""
-    kinds = [(phase.scales, phase.only_finest, phase.discriminators) for phase in p.phases()]
+    kinds = [(type(phase), phase.scales, phase.only_finest, phase.discriminators) for phase in p.phases()]
     return sorted({kind: number for number, kind in enumerate(kinds)}.values())
 
 
@@ -158,7 +158,11 @@ def _synthesize(entry: params.Entry) -> None:
     maps, past = kind.blank(entry.clips.height, entry.clips.width), entry.train.generator.past_frames
     first_frames = None
     with mock.patch.multiple(setup, path_of=mock.DEFAULT, load_weights=mock.DEFAULT):
-        video = SimpleNamespace(network=setup.vid2vid_trainer(entry.train, kind, devices).generator, kind=kind)
+        p = entry.train
+        refiner = setup.refiner_trainer(p.of_refiner(), kind, devices).generator if p.refiner else None
+        video = SimpleNamespace(
+            network=setup.whole_model(p, setup.vid2vid_trainer(p, kind, devices).generator, refiner), kind=kind
+        )
         if entry.synthesize.first_frame == "image_generator":
             network = setup.pix2pix_hd_trainer(image.apply_to(entry.train), image.generator, kind, devices).generator
             first_frames = generate_single_frames(SimpleNamespace(network=network, kind=kind), [maps] * past, "cuda")

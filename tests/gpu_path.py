@@ -25,6 +25,7 @@ from tempfile import TemporaryDirectory
 from typing import Any
 from unittest import mock
 
+import cv2
 import numpy as np
 import torch
 import torch.nn.functional as F
@@ -39,8 +40,11 @@ from benchmarks.measure import PARAMS
 from models.maps import halve_size
 from pipeline import paths
 from pipeline.__main__ import main
+from pipeline.io import video
 from pipeline.params import yaml_file
 from pipeline.params.file import load
+from pipeline.project import new_from_footage
+from pipeline.project.choices import Choices
 from tests import gpu_cases, gpu_networks
 
 SMALL = {"width": 64, "height": 64}
@@ -171,8 +175,21 @@ def large(name: str = "", *chosen: str) -> Iterator[dict[str, Any]]:
                 yield {"what": f"{entry_name}: {part}", **on_fake_gpu(work)}
 
 
+def recipe() -> Iterator[dict[str, Any]]:
+    """What `vid2vid new --task edges --gpus 1` writes for footage of 1080p."""
+    with TemporaryDirectory() as project, chdir(project), redirect_stdout(sys.stderr):
+        shutil.copy(PARAMS, paths.PARAMS)
+        scene = cv2.resize(np.random.default_rng(0).integers(0, 255, (27, 49, 3), np.uint8), (1960, 1080))
+        video.write_mp4(Path("a.mp4"), (scene[:, t : t + 1920].copy() for t in range(20)), "25/1", 30)
+        new_from_footage.run("a", Path("a.mp4"), "edges", quick=False, choices=Choices(gpus=1))
+        entry = load(paths.PARAMS).entry("a")
+    entry = entry.model_copy(update={"tables": entry.tables.model_copy(update={"methods": ["vid2vid"]})})
+    for part, work in gpu_networks.parts(entry, []):
+        yield {"what": f"{entry.clips.height}p: {part}", **on_fake_gpu(work)}
+
+
 if __name__ == "__main__":
-    checks = {check.__name__: check for check in (stages, resumed, mistakes, limits, small, large)}
+    checks = {check.__name__: check for check in (stages, resumed, mistakes, limits, small, large, recipe)}
     for name, *arguments in map(str.split, " ".join(sys.argv[1:]).split(" + ")):
         for line in checks[name](*arguments):
             print(json.dumps(line), flush=True)

@@ -30,7 +30,7 @@ LARGE = {
     "large dance 0 -1 pose synthesize": 22,
 }
 """The most gigabytes that each needs, as in the guide. All parts would take a quarter of an hour."""
-ON_SHAPES = ("limits", "small", *LARGE)
+ON_SHAPES = ("limits", "small", "recipe", *LARGE)
 
 
 @cache
@@ -110,6 +110,15 @@ def test_on_shapes_each_limit_of_cuda_is_noticed():
 def test_on_shapes_no_small_step_waits_for_the_gpu_or_breaks_a_limit():
     found = results("small")
     assert found and [one for one in found if one["waits"] or one["problems"]] == []
+
+
+@pytest.mark.slow
+def test_on_shapes_the_recipe_for_1080p_fits_into_12_gigabytes():
+    found = results("recipe")
+    assert [one["what"] for one in found] == [
+        f"1080p: {part}" for part in ("train 1", "train 2", "train 3", "synthesize", "evaluate")
+    ]
+    assert [one for one in found if one["waits"] or one["problems"] or 1.2 * one["gigabytes"] > 12] == []
 
 
 @pytest.mark.slow

@@ -6,7 +6,6 @@ It warps the previous frame's features by the real optical flow, which vid2vid h
 
 from typing import Any
 
-import torch
 import torch.nn.functional as F
 from jaxtyping import Float
 from torch import Tensor, nn
@@ -79,8 +78,7 @@ class Covst(nn.Module):
         if state.past:
             features = self._blend(features, state.past, pad_to_multiple(optical_flow[:, None], self.multiple)[:, 0])
         image = self.head(self.decoder(features[0], features[1:])).float()[..., :height, :width]
-        frame = GeneratedFrame(image, image, torch.zeros_like(image[:, :2]), torch.ones_like(image[:, :1]))
-        return frame, State(tuple(features))
+        return GeneratedFrame.without_warping(image), State(tuple(features))
 
     def _blend(
         self, features: list[Tensor], past: tuple[Tensor, ...], optical_flow: Float[Tensor, "b 2 h w"]

@@ -70,6 +70,15 @@ def add_new(commands: Commands) -> None:
     new.add_argument("--caption", action="store_true", help="let a model write a caption for each clip that has none")
     new.add_argument("--quick", action="store_true", help="train only briefly, for a first result")
     new.add_argument(
+        "--resolution",
+        default="",
+        metavar="720p|source|low",
+        help="for edges, pairs and depth: the shorter side of the generated video, but at most that of the footage; "
+        "`low` is small and fast, without a refiner; default: source for pairs, low for depth, and for edges 480p with "
+        "--quick, 720p without it, and 1080p on a GPU",
+    )
+    new.add_argument("--gpus", type=int, metavar="N", help="write the recipe for N GPUs, even if this machine has none")
+    new.add_argument(
         "--weights-from",
         metavar="MODEL",
         help=(
@@ -78,7 +87,8 @@ def add_new(commands: Commands) -> None:
         ),
     )
     clips = new.add_argument_group(
-        "clips for another trainer", "With any of these, all footage is kept, and none is set aside for a test."
+        "clips for another trainer",
+        "With any of these, all footage is kept, and none is set aside for a test, unless --resolution is given.",
     )
     clips.add_argument(
         "--for",
@@ -87,7 +97,10 @@ def add_new(commands: Commands) -> None:
         help="only what that export needs, stored as video; default: 81 frames of 832x480 at 16 frames per second",
     )
     clips.add_argument(
-        "--size", default="", metavar="WIDTHxHEIGHT", help="such as 832x480; default: that of the footage"
+        "--size",
+        default="",
+        metavar="WIDTHxHEIGHT",
+        help="such as 832x480; default: that of the footage. To train here, use --resolution",
     )
     clips.add_argument("--clip-frames", type=int, metavar="N", help="the length of a clip, such as 81")
     clips.add_argument(
@@ -121,11 +134,13 @@ def new(
     estimate_depth: bool = False,
     inputs: str = "",
     targets: str = "",
+    resolution: str = "",
+    gpus: int | None = None,
     **masks: list[Path],
 ) -> None:
     """Checks the options, and adds the data set. `masks`: the files of --remove, --cut-out and --blur."""
     from pipeline.project import add_dataset
-    from pipeline.project.choices import Choices, parse_maps, parse_packing, parse_pattern, parse_size
+    from pipeline.project.choices import Choices, parse_maps, parse_packing, parse_pattern, parse_resolution, parse_size
     from pipeline.project.create import create_if_missing
 
     person_mask = _person_mask(task, masks)
@@ -150,6 +165,10 @@ def new(
         raise InputError("--caption only works with --task street, person, face, edges or depth")
     if like and quick:
         raise InputError("--quick only works with --task: with --like, train.step_share shortens the training")
+    if resolution and task not in ("edges", "pairs", "depth"):
+        raise InputError("--resolution only works with --task edges, pairs or depth")
+    if gpus is not None and (quick or task in WITHOUT_CHOICES):
+        raise InputError("--gpus only works with --task street, person, face, edges, depth or pairs, without --quick")
     choices = Choices(
         frames=frames,
         labels=labels,
@@ -163,6 +182,8 @@ def new(
         for_diffusion=trainer == "diffusion",
         caption=caption,
         estimate_depth=estimate_depth,
+        resolution=parse_resolution(resolution),
+        gpus=gpus,
     )
     if estimate_depth and (task != "depth" or "depth" in choices.maps):
         raise InputError("--estimate-depth only works with --task depth, and without --map depth=PATTERN")

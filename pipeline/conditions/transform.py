@@ -6,6 +6,8 @@ import cv2
 import numpy as np
 from jaxtyping import Float, Num, UInt8
 
+from pipeline.io import stored_flow
+
 
 @dataclass(frozen=True)
 class Transform:
@@ -15,6 +17,8 @@ class Transform:
     columns: slice
     size: tuple[int, int]
     flipped: bool
+    averages: bool = False
+    """Whether it downscales by averaging pixels, also those of maps."""
 
     def rgb(self, frames: UInt8[np.ndarray, "t h w 3"]) -> UInt8[np.ndarray, "t height width 3"]:
         return self._apply(frames, cv2.INTER_CUBIC)
@@ -69,8 +73,9 @@ class Transform:
     def _apply(self, frames: np.ndarray, interpolation: int) -> np.ndarray:
         changed = frames[:, self.rows, self.columns]
         if changed.shape[1:3] != self.size:
-            if changed.dtype == np.float16:
-                changed = changed.astype(np.float32)  # OpenCV does not support float16
+            if changed.dtype == np.float16:  # OpenCV does not resize it
+                changed = np.stack([stored_flow.as_float32(frame) for frame in changed])
+            interpolation = cv2.INTER_AREA if self.averages else interpolation
             resized = [cv2.resize(frame, self.size[::-1], interpolation=interpolation) for frame in changed]
             changed = np.stack(resized).reshape(-1, *self.size, *frames.shape[3:]).astype(frames.dtype, copy=False)
         if not self.flipped:

@@ -90,7 +90,10 @@ class Entry(Section):
 
     def models_for(self, method: str, seed: int) -> list[str]:
         """Returns the stages whose trained models this method of the tables takes."""
-        is_trained = (method, seed) == ("vid2vid", self.train.seed) and self.train == self.train.for_comparison()
+        is_trained = (method, seed) == (
+            "vid2vid",
+            self.train.seed,
+        ) and self.train.of_generator() == self.train.for_comparison()
         has_first_frames = results.continues_frames(method) and self.synthesize.first_frame == "image_generator"
         taken = {"train": is_trained, "train_image_generator": has_first_frames}
         return [stage for stage in taken if taken[stage] and self.tables.from_train]
@@ -108,6 +111,7 @@ class Entry(Section):
             *_problems_of_extra_maps(self),
             *problems_of_task(self),
             *_problems_of_training(self),
+            *_problems_of_refiner(self),
             *_problems_of_clip_length(self),
             *_problems_of_frame_size(self),
         ]
@@ -307,6 +311,26 @@ def _problems_of_training(e: Entry) -> Iterator[str]:
         )
 
 
+def _problems_of_refiner(e: Entry) -> Iterator[str]:
+    p, refiner = e.train, e.train.refiner
+    if not refiner:
+        return
+    if e.application or e.segmentation.backend or e.pose.backend or str(e.edges.backend).startswith("face_"):
+        yield "train.refiner is for edges, pairs and other extra maps, but not for labels, faces or poses: remove it"
+    if refiner.crop > (side := min(e.clips.width, e.clips.height)):
+        yield f"train.refiner.crop is {refiner.crop}, but the clips have a side of {side} pixels: lower it"
+    if p.augmentation.crop:
+        yield "train.augmentation.crop must be null with train.refiner, whose generator needs whole frames"
+    if refiner.coarse_side:
+        smallest = 2 ** (p.generator.downsamplings + p.generator.scales - 1)
+        if refiner.coarse_side < 2 * smallest:
+            yield f"train.refiner.coarse_side must be {2 * smallest} or more for this train.generator"
+    elif e.edges.backend or len(e.extra_inputs) != 1:
+        yield "train.refiner.coarse_side can be null only for pairs, whose input is the base frame: set it to 120"
+    elif e.train_image_generator.enabled:
+        yield "train_image_generator needs a generator of whole frames, but train.refiner.coarse_side is null"
+
+
 def _problems_of_clip_length(e: Entry) -> Iterator[str]:
     """Checks that clips are long enough for the training."""
     p, past, spacing = e.train, e.train.generator.past_frames, min(e.train.augmentation.spacing)
@@ -326,7 +350,7 @@ def _problems_of_clip_length(e: Entry) -> Iterator[str]:
         (available if phase.double_every else min(phase.sequence_frames, available))
         // phase.window_frames
         * phase.window_frames
-        for phase in p.phases()
+        for phase in p.of_generator().phases()
     )
     for stride in p.group_strides:
         if 2 * stride + 1 > longest:  # the discriminator sees three frames with this distance

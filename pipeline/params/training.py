@@ -7,6 +7,7 @@ from typing import Annotated, Any, ClassVar, Literal
 
 from pydantic import Field, NonNegativeFloat, PositiveFloat, model_validator
 
+from pipeline.errors import did_you_mean
 from pipeline.params.networks import (
     Appearance,
     Discriminator,
@@ -14,7 +15,7 @@ from pipeline.params.networks import (
     Generator,
     VideoDiscriminator,
 )
-from pipeline.params.section import Ascending, Count, CountOrZero, Few, Fraction, Section, Size
+from pipeline.params.section import Ascending, Count, CountOrZero, Few, Fraction, Pixels, Section, Size
 
 HUB_MOBILENET = "mobilenetv2_100.ra_in1k"
 TORCHVISION_MOBILENET = "mobilenet_v2-imagenet"
@@ -123,6 +124,68 @@ class Phase(PhaseSettings):
         )
 
 
+class RefinerSettings(Section):
+    """The settings that both phases of the refiner share."""
+
+    width: Count = 32
+    """Channels of the U-Net before its first downsampling."""
+    crop: Pixels = 96
+    """Side of the square crops that it is trained on, in pixels."""
+    crops: Few = 2
+    """Crops of each sequence. A step has `batch_size` times as many."""
+    optimizer: Literal["adam", "muon"] = "muon"
+    weights: dict[str, NonNegativeFloat] = Field(default={})
+    """Those of `train.weights` that differ for the refiner. It uses `reconstruction`, `perceptual`, `temporal_warp`,
+    `image_gan`, `image_real` and `image_fake`."""
+
+    @model_validator(mode="after")
+    def _weights_are_known(self) -> "RefinerSettings":
+        if unknown := sorted(self.weights.keys() - Weights.model_fields):
+            raise ValueError(f"unknown weight {unknown[0]}{did_you_mean(unknown[0], Weights.model_fields)}")
+        return self
+
+
+class RefinerPhase(Phase, RefinerSettings):
+    """A phase that trains the refiner. It holds the refiner's settings, so changing them keeps all earlier phases."""
+
+
+class Refiner(RefinerSettings):
+    """A small network that adds the detail of the clips' resolution to a base frame. It is trained on crops, after all
+    other phases: first on single frames, then on sequences."""
+
+    coarse_side: Pixels | None
+    """The generator is trained on whole frames, downscaled to about this shorter side. Its upscaled output is the base
+    frame. null = the input is the base frame, and the generator and its phases are not used."""
+    input_scale: PositiveFloat | None = None
+    """For pairs: a generated video has this many times the width and height of its input.
+    null = it has the resolution of the clips."""
+    single_frame_steps: CountOrZero = 400
+    """Steps without past frames, at a constant learning rate."""
+    steps: CountOrZero = 1200
+    """Steps on sequences, each with one frame. If both numbers of steps are 0, base frames are only upscaled."""
+    sequence_frames: Count = 8
+    batch_size: Count = 2
+    """Sequences in a step."""
+    learning_rate: PositiveFloat = 0.002
+    """It decays to 0 in the second half of `steps`."""
+    discriminators: bool = False
+    """Whether an image discriminator sees the perceptual network's features of the sequences. It sharpens them."""
+
+    def phases(self, scales: int) -> list[Phase]:
+        """Returns its phases. `scales` are those of the generator."""
+        shared = self.model_dump(include={*RefinerSettings.model_fields, "batch_size", "learning_rate"})
+        shared |= {"window_frames": 1, "double_every": None, "scales": scales, "only_finest": False}
+        single = {"steps": self.single_frame_steps, "decay_from": 1.0, "sequence_frames": 1, "discriminators": False}
+        sequences = {"decay_from": 0.5, **self.model_dump(include={"steps", "sequence_frames", "discriminators"})}
+        return [RefinerPhase(**shared, **own) for own in (single, sequences) if own["steps"]]
+
+    @model_validator(mode="after")
+    def _something_is_trained(self) -> "Refiner":
+        if not (self.coarse_side or self.single_frame_steps or self.steps):
+            raise ValueError("nothing would be trained: set steps, or coarse_side")
+        return self
+
+
 class Augmentation(Section):
     """Random changes. All frames, maps and optical flow of a sequence are changed in the same way."""
 
@@ -190,6 +253,8 @@ class Train(PhaseSettings):
     not_in_key: ClassVar[frozenset[str]] = frozenset({"save_every", "checkpointing"})
 
     generator: Generator
+    refiner: Refiner | None = None
+    """null = the generator is trained at the resolution of the clips."""
     appearance: Appearance | None
     """Needs instances; null = no encoder."""
     image_discriminator: Discriminator
@@ -280,11 +345,49 @@ class Train(PhaseSettings):
     def has_perceptual_network(self) -> bool:
         return self.weights.perceptual > 0 or self.discriminators_see == "features"
 
+    @property
+    def trains_refiner(self) -> bool:
+        return self.generator_steps < self.total_steps
+
     def phases(self) -> list[Phase]:
-        """Returns all phases, including the last one, shortened by `step_share`."""
+        """Returns all phases, including the last one and those of the refiner, shortened by `step_share`."""
         last = self.model_dump(include=set(PhaseSettings.model_fields))
         whole = [*self.earlier_phases, Phase(scales=self.generator.scales, only_finest=False, **last)]
+        if self.refiner and (of_refiner := self.refiner.phases(self.generator.scales)):
+            whole = [*whole, *of_refiner] if self.refiner.coarse_side else of_refiner
         return [phase.shortened(self.step_share) for phase in whole]
+
+    @property
+    def generator_steps(self) -> int:
+        """The number of steps before the refiner's."""
+        return sum(phase.steps for phase in self.phases() if not isinstance(phase, RefinerPhase))
+
+    def of_generator(self) -> "Train":
+        """Returns the settings with only the generator's phases. With a refiner, its frames are then only upscaled."""
+        if not (self.refiner and self.refiner.coarse_side):
+            return self
+        upscaling = Refiner(coarse_side=self.refiner.coarse_side, single_frame_steps=0, steps=0)
+        return self.model_copy(update={"refiner": upscaling})
+
+    def of_refiner(self) -> "Train":
+        """Returns the settings with which the training loop runs the refiner's phases, as if it were the generator."""
+        assert self.refiner
+        *earlier, last = self.phases()
+        generator = {"warping": False, "past_frames": 1}  # the losses see only the frames after blending
+        changes = {
+            **last.model_dump(include=set(PhaseSettings.model_fields)),
+            "earlier_phases": earlier,
+            "step_share": 1.0,
+            "refiner": self.refiner.model_copy(update={"single_frame_steps": 0, "steps": 0}),
+            "generator": self.generator.model_copy(update=generator),
+            "optimizer": self.refiner.optimizer,
+            "weights": self.weights.model_copy(update=self.refiner.weights),
+            "discriminators_see": "features" if self.refiner.discriminators else "maps_and_frames",
+            "video_discriminator": self.video_discriminator.model_copy(update={"strides": []}),
+            "augmentation": self.augmentation.model_copy(update={"scale_range": [1.0, 1.0], "crop": None}),
+            "start_from_nothing": 1.0,
+        }
+        return self.model_copy(update=changes)
 
     @property
     def total_steps(self) -> int:
@@ -313,20 +416,35 @@ class Train(PhaseSettings):
     def for_comparison(self) -> "Train":
         """Turns off the settings that only some methods of the tables support."""
         validation = self.validation.model_copy(update={"every": None, "take": "last"})
-        return self.model_copy(update={"appearance": None, "initial_weights": None, "validation": validation})
+        changes = {"appearance": None, "initial_weights": None, "validation": validation}
+        return self.of_generator().model_copy(update=changes)
 
     def work(self, phase: Phase) -> float:
         """Returns a measure of the time that a step takes: the frames that it generates.
 
         PatchGANs double the time, and so does warping, because frames are then compared before and after it.
         """
+        if isinstance(phase, RefinerPhase):
+            return self._refiner_work(phase)
         patches = phase.discriminators and self.discriminators_see == "maps_and_frames"
         warped = self.generator.warping and phase.window_frames > 1
         size = 4.0 ** (phase.scales - self.generator.scales)
         return phase.batch_size * phase.window_frames * (2 if patches else 1) * (2 if warped else 1) * size
 
+    def _refiner_work(self, phase: RefinerPhase) -> float:
+        """Converts the pixels of a step to frames of the generator. The refiner takes about half the time for each."""
+        has_perceptual = phase.weights.get("perceptual", self.weights.perceptual) > 0 or phase.discriminators
+        pixels = phase.batch_size * phase.crops * phase.crop**2 * (phase.width / 32) ** 2
+        return pixels * (0.6 if has_perceptual else 0.3) / self.coarse_pixels
+
+    @property
+    def coarse_pixels(self) -> float:
+        """The pixels of a frame of the generator below a refiner, if it has the usual shape: the unit of `work`."""
+        side = self.refiner.coarse_side if self.refiner and self.refiner.coarse_side else 120
+        return side**2 * 16 / 9
+
     def with_phases(self, change: Callable[[PhaseSettings], dict[str, Any]]) -> "Train":
-        """Returns the settings after this change of each phase, including the last one."""
+        """Returns the settings after this change of each phase of the generator, including the last one."""
         earlier = [phase.model_copy(update=change(phase)) for phase in self.earlier_phases]
         return self.model_copy(update={**change(self), "earlier_phases": earlier})
 
@@ -361,7 +479,7 @@ class Train(PhaseSettings):
             raise ValueError(
                 f"discriminators need more than {unused} scales: a phase uses {unused} fewer than the generator has"
             )
-        compared = [phase.window_frames for phase in self.phases() if phase.discriminators]
+        compared = [phase.window_frames for phase in (*self.earlier_phases, self) if phase.discriminators]
         if self.discriminators_see == "features" and self.video_discriminator.strides and max(compared, default=2) == 1:
             raise ValueError(
                 "window_frames is 1, but the video discriminator compares 2 frames or more: "

@@ -62,6 +62,8 @@ def from_footage(name: str, path: Path, task: Any, choices: Choices, *, quick: b
         new_from_footage.function_for_task(task)(name, path, quick=quick, **given)
         if task == "face":
             print("For the video of one person, --task portrait is faster, and has the size of the footage.")
+    if choices.size and not choices.for_diffusion and task in ("edges", "pairs", "depth"):
+        print("--size is for other trainers. To train here at a high resolution, with a test split, use --resolution.")
 
 
 def _print_training_length(name: str) -> None:

@@ -9,9 +9,12 @@ from pydantic import ValidationError
 
 from pipeline import params
 from pipeline.errors import InputError
+from pipeline.project.clip_length import FEWEST
+from pipeline.project.resolution import LOW, SMALLEST_SIDE, SOURCE
 
 SHORTEST_CLIP = 3
 """The generator needs two past frames."""
+MOST_GPUS = 1024
 
 
 @dataclass(frozen=True)
@@ -34,10 +37,20 @@ class Choices:
     for_diffusion: bool = False
     caption: bool = False
     estimate_depth: bool = False
+    resolution: str = ""
+    gpus: int | None = None
 
     def __post_init__(self) -> None:
         if self.clip_frames is not None and self.clip_frames < SHORTEST_CLIP:
             raise InputError(f"--clip-frames {self.clip_frames}: a clip has at least {SHORTEST_CLIP} frames")
+        if self.resolution and (self.size or self.for_diffusion):
+            raise InputError("--resolution is for training here, and --size and --for for other trainers: choose one")
+        if self.resolution and self.clip_frames and self.clip_frames < FEWEST:
+            raise InputError(
+                f"--clip-frames {self.clip_frames}: with --resolution, a clip has at least {FEWEST} frames"
+            )
+        if self.gpus is not None and not 1 <= self.gpus <= MOST_GPUS:
+            raise InputError(f"--gpus {self.gpus}: it must be 1 to {MOST_GPUS}")
         if self.frames_per_second is not None and not 0.01 <= self.frames_per_second <= 1000:
             raise InputError(f"--frames-per-second {self.frames_per_second:g}: it must be 0.01 to 1000")
 
@@ -51,7 +64,8 @@ class Choices:
 
         Then no footage is skipped to save time, or set aside for testing.
         """
-        return bool(self.size or self.clip_frames or self.frames_per_second or self.for_diffusion)
+        is_asked = self.size or self.clip_frames or self.frames_per_second or self.for_diffusion
+        return bool(is_asked) and not self.resolution
 
     def as_options(self) -> list[tuple[str, object]]:
         """Returns the options that choose these files and clips. Those that were not given are empty."""
@@ -105,6 +119,17 @@ def parse_size(text: str) -> tuple[int, int] | None:
     if not match or not all(16 <= int(side) <= 16_384 for side in match.groups()):
         raise InputError(f"--size {text}: write width and height, each 16 to 16384, as in 832x480")
     return int(match[1]), int(match[2])
+
+
+def parse_resolution(text: str) -> str:
+    """Returns `low`, `source`, a shorter side such as `720p`, or an empty string."""
+    name = text.strip().lower()
+    if name in ("", LOW, SOURCE):
+        return name
+    side = "2160" if name == "4k" else name.removesuffix("p")
+    if not (side.isdecimal() and SMALLEST_SIDE <= int(side) <= 16_384):
+        raise InputError(f"--resolution {text}: write the shorter side in pixels, as in 720p, or {SOURCE} or {LOW}")
+    return f"{int(side)}p"
 
 
 def parse_packing(text: str) -> params.Packing | None:

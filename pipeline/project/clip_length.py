@@ -1,6 +1,6 @@
 """Chooses the length of the training clips and the number of test frames for new footage."""
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from itertools import chain
 from math import ceil
@@ -23,18 +23,20 @@ SHORT = 5 * CLIP_FRAMES[0][-1]
 
 
 def choose_clips_and_test_frames(
-    footage: Mapping[str, Footage], recipe: Recipe, shared: params.Clips
+    footage: Mapping[str, Footage], recipe: Recipe, shared: params.Clips, length: int | None = None
 ) -> tuple[params.Clips, int]:
     """Returns the length of clips and the number of test frames that leave most frames for training.
 
     Every sequence of a usual length has room for both, between its cuts.
-    Much shorter ones may have none, and are then left out.
+    Much shorter ones may have none, and are then left out. `length`: that of the clips, if the user has chosen it.
     """
     best_alone = {
         name: fit
         for name, sequence in footage.items()
-        if (fit := _best_length_and_test_frames({name: sequence}, [name], recipe, shared))
+        if (fit := _best_length_and_test_frames({name: sequence}, [name], recipe, shared, length))
     }
+    if not best_alone and length:
+        raise InputError(f"--clip-frames {length}: no sequence has room for such a clip and a test clip: choose fewer")
     if not best_alone:
         raise InputError("\n".join(_why_no_room(name, sequence.num_frames) for name, sequence in footage.items()))
     median = median_high(footage[name].num_frames for name in best_alone)
@@ -44,7 +46,7 @@ def choose_clips_and_test_frames(
     if median >= SHORT and len(with_long_clips) > len(usual) / 2:  # the others have many cuts
         usual = with_long_clips
     longest = max(usual, key=lambda name: footage[name].num_frames)
-    return _best_length_and_test_frames(footage, usual, recipe, shared) or best_alone[longest]
+    return _best_length_and_test_frames(footage, usual, recipe, shared, length) or best_alone[longest]
 
 
 def _why_no_room(name: str, num_frames: int) -> str:
@@ -57,7 +59,7 @@ def _why_no_room(name: str, num_frames: int) -> str:
 
 
 def _best_length_and_test_frames(
-    footage: Mapping[str, Footage], usual: list[str], recipe: Recipe, shared: params.Clips
+    footage: Mapping[str, Footage], usual: list[str], recipe: Recipe, shared: params.Clips, length: int | None
 ) -> tuple[params.Clips, int] | None:
     """Returns the settings of the clips and the test frames that leave most frames for training.
 
@@ -66,8 +68,8 @@ def _best_length_and_test_frames(
     num_frames = min(footage[name].num_frames for name in usual)
     is_short = num_frames < SHORT
     # Short footage chooses among all lengths at once. Other footage tries the longer ones first.
-    rounds = [chain(*CLIP_FRAMES)] if is_short else CLIP_FRAMES
-    for lengths in rounds:
+    rounds: Sequence[Iterable[int]] = [chain(*CLIP_FRAMES)] if is_short else CLIP_FRAMES
+    for lengths in [[length]] if length else rounds:
         options: list[tuple[int, params.Clips, int]] = []  # the first is the number of training frames
         for frames in lengths:
             clips = shared.model_copy(update={"frames": frames, "stride": None})
@@ -86,10 +88,12 @@ def _best_length_and_test_frames(
     return None
 
 
-def choose_training_clips(footage: Mapping[str, Footage], recipe: Recipe, shared: params.Clips) -> params.Clips:
+def choose_training_clips(
+    footage: Mapping[str, Footage], recipe: Recipe, shared: params.Clips, length: int | None = None
+) -> params.Clips:
     """Returns the settings of the clips for sequences that are all for training.
 
-    Their length leaves out fewest sequences, and then fewest frames.
+    Their length leaves out fewest sequences, and then fewest frames, unless it is given.
     """
     longest = [
         max(map(len, scene_cuts.shot_ranges(sequence.shots, sequence.num_frames))) for sequence in footage.values()
@@ -99,7 +103,9 @@ def choose_training_clips(footage: Mapping[str, Footage], recipe: Recipe, shared
             f"{format_names([*footage])}: no {FEWEST} frames follow each other without a cut, as a training clip needs"
         )
     lengths = CLIP_FRAMES[0] if median_high(longest) >= CLIP_FRAMES[0][-1] else CLIP_FRAMES[1]
-    options = [shared.model_copy(update={"frames": frames, "stride": None}) for frames in lengths]
+    options = [
+        shared.model_copy(update={"frames": frames, "stride": None}) for frames in ([length] if length else lengths)
+    ]
     clips = max(
         options, key=lambda p: (sum(shot >= p.frames for shot in longest), count_training_frames(footage, 0, p))
     )

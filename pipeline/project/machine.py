@@ -14,7 +14,7 @@ import psutil  # type: ignore[import-untyped]
 
 from pipeline import params, paths
 from pipeline.errors import InputError, with_unit
-from pipeline.params.file import parse
+from pipeline.params.file import load, parse
 from pipeline.progress import notice
 from pipeline.project import edit_params
 from pipeline.runtime import gpu_checks
@@ -72,10 +72,11 @@ def _cgroup_limits(*names: str) -> Iterator[str]:
                 yield file.read_text().strip()
 
 
-def use_gpus(*, replace_single_gpu: bool = False) -> None:
+def use_gpus(*, replace_single_gpu: bool = False, wanted: int | None = None) -> None:
     """Lets a project that computes on the CPU use all GPUs, with at least one worker for each.
 
     `replace_single_gpu`: also a project that has used one GPU so far.
+    `wanted`: the value of --gpus. If this machine has fewer, a notice names the settings for the one that has them.
     """
 
     def change(text: str) -> str:
@@ -85,8 +86,12 @@ def use_gpus(*, replace_single_gpu: bool = False) -> None:
                 text = edit_params.put(text, "machine", name, value)
         return text
 
-    if gpus := count_gpus():
+    present = count_gpus()
+    if gpus := min(present, wanted or present):
         edit_params.edit(change)
+    now = load(paths.PARAMS).machine
+    if wanted and (now.device, now.devices) != ("cuda", wanted):
+        notice(f"To train on {with_unit(wanted, 'GPU')}, set machine.device to cuda and machine.devices to {wanted}.")
 
 
 def fit_training(entry: dict[str, Any], example: params.Entry, gpus: int) -> None:

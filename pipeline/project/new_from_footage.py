@@ -25,12 +25,14 @@ from pipeline.params.file import load
 from pipeline.params.preprocessing import has_similar_shape
 from pipeline.params.sources import cuts_out
 from pipeline.progress import track
-from pipeline.project import machine, new_dataset, summary, task_maps
+from pipeline.project import machine, new_dataset, recipes, resolution, summary, task_maps
 from pipeline.project.choices import Choices
-from pipeline.project.clip_length import choose_clips_and_test_frames, choose_training_clips
+from pipeline.project.clip_length import FEWEST, choose_clips_and_test_frames, choose_training_clips
 from pipeline.project.raw_data import footage_source, maps_beside
 from pipeline.project.raw_data.footage_source import FootageTask
 from pipeline.project.recipes import GOOD, ON_GPU, QUICK, Recipe
+from pipeline.project.resolution import Resolution
+from pipeline.runtime import gpu_checks
 
 GREY_LEVELS = 4
 """In compressed grey footage, the channels of a pixel differ by at most this."""
@@ -57,6 +59,7 @@ class Draft:
     choices: Choices
     captioned: set[str]
     """The sequences for which the user has captions."""
+    resolution: Resolution
     results: str = ""
     """What the summary says about the results of an application."""
 
@@ -68,6 +71,14 @@ class Draft:
         train = self.sections.setdefault("train", {})
         train["generator"] = (self.recipe.train | train)["generator"] | settings
 
+    def add_refiner(self, **settings: Any) -> None:
+        """Adds the recipe's refiner, and the settings of other sections that suit large frames."""
+        refiner = {"coarse_side": self.resolution.coarse_side, **self.recipe.refiner, **settings}
+        refiner["crop"] = min(refiner["crop"], *self.resolution.size)
+        self.sections["train"] = self.sections.get("train", {}) | self.recipe.coarse | {"refiner": refiner}
+        if min(self.resolution.size) >= resolution.CHEAP_FLOW_SIDE:
+            self.sections["optical_flow"] = dict(resolution.CHEAP_FLOW)
+
     def clips(self) -> tuple[params.Clips, int]:
         """Returns the settings of the clips, and `source.test_frames`."""
         defaults = load(paths.PARAMS).default_section(params.Clips)
@@ -76,13 +87,25 @@ class Draft:
                 self.choices.clip_frames or choose_training_clips(self.training_footage, self.recipe, defaults).frames
             )
             return defaults.model_copy(update={"frames": frames, "stride": None, "keep_rest": True}), 0
+        length = self.choices.clip_frames
         if not self.tested:
-            return choose_clips_and_test_frames(self.footage, self.recipe, defaults)
-        clips = choose_training_clips(self.training_footage, self.recipe, defaults)
-        is_long = self.recipe is QUICK and any(
-            self.footage[name].num_frames > QUICK.test_frames for name in self.tested
-        )
-        return clips.model_copy(update={"max_test_frames": QUICK.test_frames if is_long else None}), 0
+            clips, test_frames = choose_clips_and_test_frames(self.footage, self.recipe, defaults, length)
+            most = self._most_test_frames(len(self.footage))
+            return clips.model_copy(
+                update={"max_test_frames": most if most and most < test_frames else None}
+            ), test_frames
+        clips = choose_training_clips(self.training_footage, self.recipe, defaults, length)
+        most = self._most_test_frames(len(self.tested))
+        if self.recipe.is_quick:
+            most = min(most or QUICK.test_frames, QUICK.test_frames)
+        is_long = most and any(self.footage[name].num_frames > most for name in self.tested)
+        return clips.model_copy(update={"max_test_frames": most if is_long else None}), 0
+
+    def _most_test_frames(self, num_sequences: int) -> int | None:
+        """Returns the frames of each sequence that the recipe's budget allows. Only a refiner has one."""
+        if not (self.recipe.test_pixels and "refiner" in self.sections.get("train", {})):
+            return None
+        return max(FEWEST, self.recipe.test_pixels // (self.resolution.pixels * num_sequences))
 
 
 def function_for_task(task: str) -> Callable[..., None]:
@@ -109,12 +132,12 @@ def make_draft(
     `weights_from`: a data set or a finished model that labels a street.
     """
     all_params, path = load(paths.PARAMS), paths.as_setting(path)
-    recipe = _choose_recipe(quick=quick)
+    choices = choices or Choices()
+    recipe = _choose_recipe(quick=quick, gpus=choices.gpus)
     new_dataset.require_new(name, all_params)
     if not path.exists():
         raise InputError(f"{path}: no such folder or file")
     files = raw_files.names(path)
-    choices = choices or Choices()
     if choices.caption:
         preflight.require_in_project(["captions"])
     choices = replace(choices, few_sequences=quick and not choices.keeps_all, keep_unlabelled=bool(weights_from))
@@ -145,21 +168,30 @@ def make_draft(
     width, height = _usual_size([*sizes.values()])
     clip_size = frame_size(1.0 if task == "face" else width / height, min(recipe.pixels, width * height))
     if choices.keeps_all:
-        clip_size = choices.size or (clip_size if task == "face" else (width, height))
+        sizing = Resolution(choices.size or (clip_size if task == "face" else (width, height)), None)
         maps = task_maps.adapt_to_other_trainers(maps, choices.clip_frames)
-    sections = {"clips": {"width": clip_size[0], "height": clip_size[1]}, **maps}
+    else:
+        sizing = resolution.choose(
+            choices.resolution or resolution.default_for(task, recipe), (width, height), clip_size
+        )
+        recipe = resolution.within_budget(recipe, sizing)
+    sections = {"clips": {"width": sizing.size[0], "height": sizing.size[1]}, **maps}
     if choices.caption:
         sections["captions"] = {"backend": "transformers", "options": {"weights": SMOLVLM2}}
     chosen = footage_source.with_face(source, all_params) if task == "face" else source
     captioned = captions.with_own_captions(source, {sequence.name: sequence.files[0] for sequence in usable}, files)
     tested &= footage.keys()
-    return Draft(name, chosen, footage, (width, height), recipe, sections, left_out, sizes, tested, choices, captioned)
+    about = (left_out, sizes, tested, choices, captioned)
+    draft = Draft(name, chosen, footage, (width, height), recipe, sections, *about, resolution=sizing)
+    if sizing.coarse_side:
+        draft.add_refiner(**recipes.GENERATING)
+    return draft
 
 
-def _choose_recipe(*, quick: bool) -> Recipe:
+def _choose_recipe(*, quick: bool, gpus: int | None) -> Recipe:
     if quick:
         return QUICK
-    return ON_GPU if machine.count_gpus() > 0 else GOOD
+    return ON_GPU if gpus or machine.count_gpus() > 0 else GOOD
 
 
 def _open_sequences(
@@ -225,12 +257,21 @@ def add(draft: Draft) -> None:
         "clips": clips.model_dump(exclude_none=True, exclude_defaults=True) | draft.sections["clips"],
         "train": draft.recipe.train | draft.sections.get("train", {}),
     }
+    if draft.recipe.is_for_gpu and not draft.results:  # applications keep their recipes
+        settings["train"] = _fit_to_gpus(settings["train"], draft.choices.gpus)
     new_dataset.add(draft.name, settings)
-    if draft.recipe is ON_GPU:
-        machine.use_gpus()
+    if draft.recipe.is_for_gpu:
+        machine.use_gpus(wanted=draft.choices.gpus)
     sizes = {name: draft.sizes[name] for name in used}
     about: dict[str, Any] = {"planned": planned, "sizes": sizes, "captioned": draft.captioned, "left_out": left_out}
     summary.show(draft.name, used, results=draft.results, **about)
+
+
+def _fit_to_gpus(train: dict[str, Any], wanted: int | None) -> dict[str, Any]:
+    """`wanted`: the value of --gpus. By default, the training uses the GPUs of the project, or of this machine."""
+    present, chosen = machine.count_gpus(), load(paths.PARAMS).machine
+    gpus = wanted or (chosen.devices if chosen.device == "cuda" else present)
+    return recipes.for_gpus(train, gpus, gpu_checks.half_precision() if present else "bfloat16")
 
 
 def _is_grey(footage: dict[str, Footage]) -> bool:

@@ -1,9 +1,11 @@
 """`vid2vid new --task pairs`: the targets are the footage, and the inputs are its only map."""
 
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
+from statistics import median_low
 
 import numpy as np
+from jaxtyping import Float
 
 from pipeline import paths
 from pipeline.clips import given_maps, raw_files
@@ -16,7 +18,9 @@ from pipeline.io.path_forms import place_of
 from pipeline.params.extra_maps import INPUT
 from pipeline.progress import notice
 from pipeline.project.choices import Choices, parse_pattern
-from pipeline.project.new_from_footage import Draft, add, make_draft
+from pipeline.project.new_from_footage import GREY_LEVELS, Draft, add, make_draft
+from pipeline.project.recipes import GENERATING, RESTORING
+from pipeline.project.resolution import LOW
 
 USUAL_SUFFIX = {"--input": "_A", "--target": "_B"}
 """Of the folders of NVIDIA's code, such as train_A and test_B."""
@@ -26,6 +30,9 @@ LEAST_CORRELATION = 0.5
 """Of the brightness of an input and its target, if they resemble each other."""
 LARGEST_CHANGE = 0.25
 """The share of the range of colours by which `train.generator.residual` can change the input."""
+MATCHING_DIFFERENCE = 0.025
+"""The largest mean difference of thumbnails, as a share of the range of colours, at which the input is the base frame.
+Noise, blur and compression stay far below it."""
 
 
 def run(
@@ -40,11 +47,26 @@ def run(
     _check_partners(files, input_pattern, target_pattern)
     choices = replace(choices or Choices(), footage=[target_pattern], maps={INPUT: [input_pattern]})
     draft = make_draft(name, path, "pairs", quick=quick, choices=choices)
-    draft.sections["extra_maps"][INPUT] = {"backend": "given", "options": {"smooth": True}, "meaning": "picture"}
-    if _resemble_each_other(draft, files):
-        notice("The input resembles the target, so the model learns only the difference: train.generator.residual.")
-        draft.set_generator(residual=True)
+    options = {"smooth": True, "bicubic": True}
+    draft.sections["extra_maps"][INPUT] = {"backend": "given", "options": options, "meaning": "picture"}
+    _choose_networks(draft, *_read_first_frames(draft, files))
     add(draft)
+
+
+def _choose_networks(draft: Draft, first: "_FirstFrames | None", ratio: float) -> None:
+    """Chooses the refiner and its base frame. `ratio`: the size of the targets, relative to the inputs."""
+    may_refine = draft.choices.resolution != LOW and not draft.choices.keeps_all
+    scale = _input_scale(draft, ratio)
+    if may_refine and first and first.match():
+        draft.add_refiner(**RESTORING, **draft.recipe.refiner_alone, coarse_side=None, input_scale=scale)
+        return
+    if draft.resolution.coarse_side:
+        draft.add_refiner(**RESTORING if first and first.resemble_each_other() else GENERATING, input_scale=scale)
+    if first and first.suit_residual():
+        notice("The input resembles the target, so the generator learns only the difference: train.generator.residual.")
+        draft.set_generator(residual=True)
+    if not may_refine and ratio > 1 and min(draft.resolution.size) < min(draft.size) / ratio:
+        notice("warning: the clips are smaller than the inputs, so the model cannot upscale: use --resolution source")
 
 
 def _find_pattern(option: str, text: str, path: Path, files: list[str]) -> str:
@@ -74,7 +96,10 @@ def _check_partners(files: list[str], input_pattern: str, target_pattern: str) -
     inputs = patterns.group_by_name(patterns.match_maps(files, [input_pattern], [target_pattern]))
     targets = patterns.group_by_name(patterns.match_footage(files, [target_pattern], {INPUT: [input_pattern]}))
     if alone := _without_partner(targets, inputs):
-        raise InputError(f"these targets have no input: {format_names(alone)}; add their inputs, or move them away")
+        raise InputError(
+            f"these targets have no input: {format_names(alone)}; add their inputs, or move them away. "
+            f"--input has the sequences {format_names(sorted(inputs))}"
+        )
     if alone := _without_partner(inputs, targets):
         notice(f"warning: these inputs have no target, and are not used: {format_names(alone)}")
 
@@ -89,25 +114,61 @@ def _without_partner(sequences: dict[str, list[str]], others: dict[str, list[str
     return alone
 
 
-def _resemble_each_other(draft: Draft, files: list[str]) -> bool:
-    """Returns whether small changes turn the inputs into the targets, in the first frames of training sequences."""
+@dataclass(frozen=True)
+class _FirstFrames:
+    """Thumbnails of the first input and target of some training sequences, with levels from 0 to 1."""
+
+    inputs: Float[np.ndarray, "n side side 3"]
+    targets: Float[np.ndarray, "n side side 3"]
+
+    def resemble_each_other(self) -> bool:
+        """Returns whether their brightness correlates, and small changes turn nearly all pixels into the target's."""
+        correlation = np.corrcoef(self.inputs.mean(axis=-1).ravel(), self.targets.mean(axis=-1).ravel())[0, 1]
+        return bool(correlation > LEAST_CORRELATION and self._change(0.95) < LARGEST_CHANGE)
+
+    def suit_residual(self) -> bool:
+        """Returns whether `train.generator.residual` also reaches the colours of small areas, such as a caption."""
+        return self.resemble_each_other() and self._change(0.999) < LARGEST_CHANGE
+
+    def match(self) -> bool:
+        """Returns whether they are nearly equal at a low resolution, in all three colour channels."""
+        difference = [resized((self.inputs - self.targets)[n], (16, 16)) for n in range(len(self.inputs))]
+        input_colour, target_colour = (np.ptp(frames, axis=-1).mean() for frames in (self.inputs, self.targets))
+        lacks_colour = input_colour < target_colour / 2 and target_colour > GREY_LEVELS / 255
+        return bool(np.abs(difference).mean() < MATCHING_DIFFERENCE and not lacks_colour)
+
+    def _change(self, quantile: float) -> float:
+        return float(np.quantile(abs(self.inputs - self.targets), quantile))
+
+
+def _read_first_frames(draft: Draft, files: list[str]) -> tuple[_FirstFrames | None, float]:
+    """Returns the thumbnails, or None if they cannot be compared, and the usual ratio of target to input size."""
     root, footage = Path(draft.source.path), draft.training_footage
     sequences = [sequence for sequence in find_sequences(draft.source, files) if sequence.name in footage]
     map_files = find_map_files(INPUT, draft.source, sequences, root, files)
-    inputs, targets = [], []
+    inputs, targets, ratios = [], [], []
     for sequence in sequences[:COMPARED_SEQUENCES]:
         opened = footage[sequence.name]
         pairs = given_maps.pair_with_frames(sequence, root, map_files[sequence.name])
         values = next(pairs.read([opened.numbers[0] if opened.numbers else 0], grey=False, name=INPUT))
-        if values.shape[2] not in (1, 3):
-            return False
-        values = resized(values, pairs.size)[opened.picture.slices] if opened.picture else values
-        inputs.append(np.broadcast_to(np.atleast_3d(resized(values, (64, 64))), (64, 64, 3)))
-        targets.append(resized(next(opened.pictures()), (64, 64)))
+        ratios.append(pairs.size[1] / len(values))
+        if values.shape[2] in (1, 3):
+            values = resized(values, pairs.size)[opened.picture.slices] if opened.picture else values
+            inputs.append(np.broadcast_to(np.atleast_3d(resized(values, (64, 64))), (64, 64, 3)))
+            targets.append(resized(next(opened.pictures()), (64, 64)))
+    ratio = median_low(ratios)
+    if not inputs:
+        return None, ratio
     seen, wanted = np.nan_to_num(inputs), np.array(targets) / 255
     if not (np.ptp(seen) and np.ptp(wanted)):
         notice("warning: the first inputs or targets have one value in all pixels: check how they were saved")
-        return False
+        return None, ratio
     levels = seen / 255 if seen.dtype == np.uint8 else (seen - seen.min()) / np.ptp(seen)
-    correlation = np.corrcoef(levels.mean(axis=-1).ravel(), wanted.mean(axis=-1).ravel())[0, 1]
-    return bool(correlation > LEAST_CORRELATION and np.quantile(abs(levels - wanted), 0.95) < LARGEST_CHANGE)
+    return _FirstFrames(levels, wanted), ratio
+
+
+def _input_scale(draft: Draft, ratio: float) -> float:
+    """Returns the ratio of the training pairs. If the clips are smaller than the targets, they upscale less."""
+    shrinking = min(draft.resolution.size) / min(draft.size)
+    is_downscaled = draft.choices.resolution.endswith("p") and ratio > 1
+    return round(max(1.0, ratio * shrinking) if is_downscaled else ratio, 6)

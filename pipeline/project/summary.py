@@ -12,7 +12,7 @@ from pipeline.params.extra_maps import INPUT
 from pipeline.params.file import load
 from pipeline.params.preprocessing import has_similar_shape
 from pipeline.project.raw_data import sequence_table
-from pipeline.project.recipes import expected_caption_time, expected_time, is_worth_a_trial
+from pipeline.project.recipes import expected_bytes, expected_caption_time, expected_time, is_worth_a_trial
 
 MUCH_LOST = 1 / 3
 """A crop that loses more than this share of the picture gets a warning."""
@@ -57,6 +57,7 @@ def show(
     ]
     if results:
         lines.append(("results", results))
+    lines += _refiner_lines(entry)
     if entry.clips.keep_rest:
         lines += _coverage_lines(footage, planned)
     else:
@@ -64,6 +65,9 @@ def show(
         lines.append(("time", expected_time(entry, num_frames, all_params.machine)))
         if is_worth_a_trial(entry, num_frames, all_params.machine):
             lines.append(("", f"`vid2vid run {name} --trial` rehearses the run in minutes, and measures it"))
+        if not entry.application:
+            test_frames = sum(len(frames) for split, frames in clips if split == "test")
+            lines.append(("disk", f"about {expected_bytes(entry, num_frames, test_frames) / 1e9:.1f} GB"))
     if left_out:
         lines.append(
             ("left out", f"{len(left_out)} of {len(left_out) + len(footage)} sequences, as clips.max_left_out allows:")
@@ -88,6 +92,23 @@ def _footage_lines(entry: params.Entry, footage: Mapping[str, Footage]) -> Lines
     if isinstance(source, params.Frames | params.VideoFiles) and source.sequences:
         for n, line in enumerate(sequence_table.describe(source.sequences)):
             yield "sequences" if n == 0 else "", line
+
+
+def _refiner_lines(entry: params.Entry) -> Lines:
+    refiner, p = entry.train.refiner, entry.clips
+    if not refiner:
+        return
+    size = f"{p.width}x{p.height}"
+    if refiner.input_scale:
+        size = (
+            "the size of the input" if refiner.input_scale == 1 else f"{refiner.input_scale:g} times the input's size"
+        )
+    yield "results", size
+    if refiner.coarse_side:
+        width, height = (round(side * refiner.coarse_side / min(p.width, p.height)) for side in (p.width, p.height))
+        yield "", f"a generator learns whole frames at {width}x{height}, and a refiner adds the detail"
+    else:
+        yield "", "the input matches the target at low resolution, so it is the base frame, and only a refiner trains"
 
 
 def _label_lines(name: str, entry: params.Entry) -> Lines:
@@ -158,17 +179,23 @@ def _clip_lines(entry: params.Entry, clips: list[tuple[str, range]], num_sequenc
     assert isinstance(entry.source, params.Frames | params.VideoFiles)
     p, count = entry.clips, sum(split == "train" for split, _ in clips)
     yield "training", f"{count} {'clip' if count == 1 else 'clips'} of {p.frames} frames, at {p.width}x{p.height}"
+    if p.stride and p.stride > p.frames:
+        yield "", "frames between the clips are skipped to save time: to keep all, set clips.stride to null"
     if p.keep_rest and p.max_repeated is not None:
         yield "", "fewer if some are frozen: see clips.max_repeated"
     if entry.source.test_frames:
         of_each = " of each sequence" if num_sequences > 1 else ""
         yield "testing", f"the last {entry.source.test_frames} frames{of_each}"
+        if p.max_test_frames and (scored := max(p.max_test_frames, p.frames)) < entry.source.test_frames:
+            yield "", f"only the first {scored} of them are scored: to score all, remove clips.max_test_frames"
     elif count == len(clips):
         yield "testing", "none: only scores need it, see source.test_frames"
     else:
         limit = ""
         if p.max_test_frames:
-            limit = f": only the first {p.max_test_frames} of each sequence, as clips.max_test_frames says"
+            limit = (
+                f": only the first {max(p.max_test_frames, p.frames)} of each sequence, as clips.max_test_frames says"
+            )
         yield "testing", f"{sum(len(frames) for split, frames in clips if split == 'test')} frames{limit}"
 
 

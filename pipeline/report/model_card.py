@@ -13,6 +13,7 @@ import numpy as np
 from jinja2 import Environment, StrictUndefined
 from PIL import Image
 
+from models.refiner import RefinedGenerator
 from pipeline import paths, visualize
 from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.conditions.landmarks import Landmarks
@@ -89,7 +90,8 @@ def _picture(dataset: str, generated: Path, model: Model) -> np.ndarray:
     name, start = clip["clip"], clip["start"]
     file = model.frames_file if (generated / name / model.frames_file).is_file() else "frames.zip"
     made, real = (arrays.reading(folder / name / file)["rgb"] for folder in (generated, paths.stage(dataset, "clips")))
-    size = fitting_size(made.shape[2:0:-1], 640) if model.full_size else made.shape[2:0:-1]
+    has_refiner = isinstance(model.generator.network, RefinedGenerator)
+    size = fitting_size(made.shape[2:0:-1], 640) if model.full_size or has_refiner else made.shape[2:0:-1]
     maps = Maps.of_clip(dataset, name)
     times = np.linspace(0, len(made) - 1, COLUMNS).round().astype(int).tolist()
     rows = [[maps.picture(start + t) for t in times], [made[t] for t in times], [real[start + t] for t in times]]

@@ -1,5 +1,6 @@
 """Trains one method of the paper's tables with one random seed, and generates the videos of the test clips."""
 
+import json
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -194,6 +195,10 @@ def run(
 
 
 def _link_generator(trained: Path, out: Path) -> None:
-    """Leaves out the real frames that some models hold, because other methods have none."""
-    for file in (paths.losses(trained), *paths.networks(trained).glob("generator.*")):
+    """Leaves out the refiner, and the real frames that some models hold, because other methods have neither."""
+    for file in (paths.losses(trained), paths.networks(trained) / "generator.safetensors"):
         outputs.link_or_copy(file, out / file.relative_to(trained))
+    description = json.loads((paths.networks(trained) / "generator.json").read_text())
+    if "refiner" in description:
+        description["refiner"] = None
+    (paths.networks(out) / "generator.json").write_text(json.dumps(description, indent=1, sort_keys=True))

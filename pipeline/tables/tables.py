@@ -1,5 +1,6 @@
 """Scores the videos of all methods -> reports/<dataset>.tables/ with index.html and tables.csv."""
 
+import json
 from collections.abc import Sequence
 from functools import partial
 from itertools import chain
@@ -8,7 +9,7 @@ from typing import Any
 
 import pandas as pd
 
-from pipeline import params
+from pipeline import params, paths
 from pipeline.conditions.maps import Maps
 from pipeline.evaluation.map_scores import true_labels
 from pipeline.evaluation.real_clips import RealClip, real_clips
@@ -83,8 +84,15 @@ def run(
         "metrics": [metric for metric in METRICS if metric.key in table],
         "test": {name: " and ".join(str(record[name]) for record in tests if name in record) for name in chain(*tests)},
         "seeds": settings.seeds,
+        "coarse_side": _coarse_side(methods / f"vid2vid-{settings.seeds[0]}"),
     }
     page.write(out, "tables.html.j2", values)
+
+
+def _coarse_side(trained: Path) -> int | None:
+    """Returns the shorter side of the frames that a method generates, if they are then upscaled."""
+    side: int | None = json.loads((paths.networks(trained) / "generator.json").read_text()).get("coarse_side")
+    return side
 
 
 def _records(scores: dict[str, Any], p: params.Evaluate) -> dict[str, Any]:

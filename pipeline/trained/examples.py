@@ -23,6 +23,8 @@ SEED = 9001
 """The seed of a street of that city which the model has not seen."""
 FRAMES = 45
 """Maximum length of an example."""
+MOST_PIXELS = 20_000_000
+"""Of all frames of an example together, for a model with a refiner."""
 OBJECTS_EVERY = 9
 """After this many frames, the street shows other cars."""
 SIZE = 256, 128
@@ -72,10 +74,12 @@ def from_dataset(dataset: str, kind: MapKind) -> ExampleMaps:
     clips = paths.stage(dataset, "clips")
     test, train = ((manifest.clips(clips, split) or manifest.clips(clips))[0]["clip"] for split in ("test", "train"))
     maps, real = Maps.of_clip(dataset, test), arrays.reading(clips / test / "frames.zip")
-    read = maps.read(maps.usable_frames(len(maps))[:FRAMES] or range(1))
     still = arrays.reading(clips / train / "frames.zip")["rgb"][0]
+    p = load(paths.PARAMS).entry(dataset).train
+    length = min(FRAMES, MOST_PIXELS // still[..., 0].size) if p.refiner else FRAMES
+    read = maps.read(maps.usable_frames(len(maps))[:length] or range(1))
     names = [row["clip"] for row in manifest.clips(clips, "train")]
-    augmentation = load(paths.PARAMS).entry(dataset).train.augmentation
+    augmentation = p.augmentation
     added = {}
     if kind.palette and kind.has(InstanceCondition):  # a model is best at the objects that its training has added
         choice: objects.Choice = (

@@ -111,7 +111,10 @@ class ModelFolder:
             if self.entry:
                 size = f"{ceil(self.entry.clips.width / factor)}x{ceil(self.entry.clips.height / factor)} pixels"
             yield f"It has learned only its coarse scales, so it generates frames of {size}, and enlarges them"
-        if arguments.get("each_alone") and arguments.get("warping"):
+        refiner = description.get("refiner") or {}
+        if "refiner" in description and not refiner:
+            yield "Its refiner is not trained yet, so it generates small frames, and upscales them"
+        if refiner.get("each_alone") or (arguments.get("each_alone") and arguments.get("warping")):
             yield "It has learned only single frames, so its video flickers"
         needs_references = self.entry and (self.entry.clips.full_size or has_real_person(self.entry.source))
         if needs_references and not (self.networks / REFERENCES).is_file():

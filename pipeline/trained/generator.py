@@ -20,6 +20,7 @@ from models.blocks import Architecture
 from models.feature_encoder import FEATURES
 from models.image_generator import FrameByFrame
 from models.nvidia_checkpoint import RUNNING_STATISTICS
+from models.refiner import RefinedGenerator, Refiner
 from models.slim import slim_weights
 from models.video_generator import VideoGenerator
 from pipeline import applications
@@ -45,14 +46,31 @@ Network = VideoGenerator | FrameByFrame | SingleFrameNetwork | Baseline
 CLASSES: dict[str, type[Network]] = {cls.__name__: cls for cls in get_args(Network)}
 
 
-def save_generator(folder: Path, generator: Network, arguments: dict[str, Any], kind: MapKind) -> None:
-    """Writes the weights and the description. `arguments` are those that `generator` was built with."""
+def save_generator(
+    folder: Path, generator: Network | RefinedGenerator, arguments: dict[str, Any], kind: MapKind
+) -> None:
+    """Writes the weights and the description.
+
+    `arguments` are those that `generator` was built with, or for a RefinedGenerator those of its coarse generator.
+    """
     folder.mkdir(parents=True, exist_ok=True)
-    name = "image_generator" if isinstance(generator, FrameByFrame) else "generator"
+    inner = generator.coarse if isinstance(generator, RefinedGenerator) else generator
+    name = "image_generator" if isinstance(inner, FrameByFrame) else "generator"
     save_file(
         {key: weight.contiguous() for key, weight in generator.state_dict().items()}, folder / f"{name}.safetensors"
     )
-    description = {"class": type(generator).__name__, "generator": arguments, "maps": kind.as_attributes()}
+    description: dict[str, Any] = {
+        "class": type(generator).__name__,
+        "generator": arguments,
+        "maps": kind.as_attributes(),
+    }
+    if isinstance(generator, RefinedGenerator):
+        description |= {
+            "coarse_class": None if inner is None else type(inner).__name__,
+            "coarse_side": generator.coarse_side,
+            "input_scale": generator.input_scale,
+            "refiner": None if generator.refiner is None else generator.refiner.arguments,
+        }
     (folder / f"{name}.json").write_text(json.dumps(description, indent=1, sort_keys=True))
 
 
@@ -88,22 +106,34 @@ def _load(folder: Path, name: str, device: str) -> tuple[Any, MapKind]:
     with as_input_error(f"{folder}: the trained {readable_name} is damaged, train it again"):
         values = json.loads(description.read_text())
         _require_known(values, folder)
-        own_class = applications.load_hook(applications.OF_NETWORK.get(values["class"]), "network")
-        network = (own_class or CLASSES[values["class"]])(**values["generator"])
+        network = _build(values)
         if not values.get("untrained"):
             weights = load_file(folder / f"{name}.safetensors")
-            if values["generator"].get("halvings"):  # the file also has the finer scales, which are not trained yet
+            # The file may also have finer scales that are not trained yet, or a refiner that the tables do not use.
+            if values["generator"].get("halvings") or isinstance(network, RefinedGenerator):
                 weights = {key: weights[key] for key in network.state_dict()}
             network.load_state_dict(weights)
         kind = MapKind.from_attributes(values["maps"])
     # Without eval(): batch norms use the statistics of each frame, as in NVIDIA's published models.
-    network.to(device, memory_format=torch.channels_last)  # type: ignore[call-overload]
+    network.to(device, memory_format=torch.channels_last)
     return network.requires_grad_(False), kind
+
+
+def _build(description: dict[str, Any]) -> Any:
+    """Returns the network of a description, with random weights."""
+    name, arguments = description["class"], description["generator"]
+    if name == RefinedGenerator.__name__:
+        coarse = CLASSES[description["coarse_class"]](**arguments) if description["coarse_class"] else None
+        refiner = Refiner(**description["refiner"]) if description["refiner"] else None
+        sizes = {key: description[key] for key in ("coarse_side", "input_scale")}
+        return RefinedGenerator(coarse, refiner, **sizes)
+    own_class = applications.load_hook(applications.OF_NETWORK.get(name), "network")
+    return (own_class or CLASSES[name])(**arguments)
 
 
 def _require_known(description: dict[str, Any], folder: Path) -> None:
     name, architecture = description["class"], description["generator"].get("architecture", "paper")
-    is_known_class = name in CLASSES or name in applications.OF_NETWORK
+    is_known_class = name in (*CLASSES, *applications.OF_NETWORK, RefinedGenerator.__name__)
     if not (is_known_class and architecture in get_args(Architecture)):
         raise InputError(
             f"{folder}: this vid2vid has no generator {architecture if is_known_class else name}: "
@@ -122,9 +152,46 @@ def with_more_channels(weight: Tensor, num_frames: int, added: int) -> Tensor:
 
 def read_kind(path: Path) -> MapKind | None:
     """Returns the maps of a model, from its folder or its file of weights. None if it has no description."""
+    description = _read_description(path)
+    with as_input_error(f"the description of {path} is damaged"):
+        return MapKind.from_attributes(description["maps"]) if description else None
+
+
+def _read_description(path: Path) -> dict[str, Any]:
     file = path / "generator.json" if path.is_dir() else path.with_suffix(".json")
     with as_input_error(f"{file} is damaged"):
-        return MapKind.from_attributes(json.loads(file.read_text())["maps"]) if file.is_file() else None
+        return dict(json.loads(file.read_text())) if file.is_file() else {}
+
+
+def _read_weights(path: Path, parameter: str, device: torch.device) -> dict[str, Tensor]:
+    file = path / "generator.safetensors" if path.is_dir() else path
+    with as_input_error(f"{parameter}: {file} is not a file with weights"):
+        return {name: weight.to(device) for name, weight in load_file(file).items()}
+
+
+def load_refiner_weights(refiner: Refiner, path: Path, parameter: str, *, has_coarse: bool) -> None:
+    """Initializes `refiner` with that of the model in `path`. `has_coarse`: whether a generator makes its base frames.
+
+    If it has, the generator gets its own initial weights, so the refiner may also start from random ones.
+    """
+    description, own = _read_description(path), refiner.state_dict()
+    saved = _read_weights(path, parameter, next(refiner.parameters()).device)
+    weights = {name: saved.get(f"refiner.{name}") for name in own}
+    problem = ""
+    if not description.get("refiner"):
+        problem = "has no refiner"
+    elif bool(description["coarse_side"]) != has_coarse:
+        problem = f"has train.refiner.coarse_side {json.dumps(description['coarse_side'])}"
+    elif any(weight is None or weight.shape != own[name].shape for name, weight in weights.items()):
+        problem = "has a refiner with another width or other input channels"
+    if not problem:
+        refiner.load_state_dict(weights)
+    elif has_coarse:
+        notice(f"{parameter}: {path} {problem}, so the refiner starts from random weights")
+    else:
+        raise InputError(
+            f"{parameter}: {path} {problem}: choose a model with the same train.refiner, or set it to null"
+        )
 
 
 def load_generator_weights(
@@ -140,8 +207,11 @@ def load_generator_weights(
     own = generator.state_dict()
     num_frames = generator.past_frames + 1
     path = path / "generator.safetensors" if path.is_dir() else path
-    with as_input_error(f"{parameter}: {path} is not a file with weights"):
-        weights = {name: weight.to(next(generator.parameters()).device) for name, weight in load_file(path).items()}
+    saved = _read_weights(path, parameter, next(generator.parameters()).device)
+    weights = {name.removeprefix("coarse."): saved[name] for name in saved if not name.startswith("refiner.")}
+    if not weights:
+        raise InputError(f"{parameter}: {path} has only a refiner: choose another model, or set it to null")
+    _warn_of_other_residual(generator, path, parameter)
     is_slim = any(".narrow." in name for name in own)
     predicts_flow = any(".motion." in name for name in own)
     if is_slim and not any(".narrow." in name for name in weights):
@@ -184,6 +254,15 @@ def load_generator_weights(
     if unexpected or wrongly_missing:
         difference = f"it also has {unexpected[0]}" if unexpected else f"it lacks {wrongly_missing[0]}"
         raise InputError(f"{parameter}: {path} does not fit train.generator ({difference})")
+
+
+def _warn_of_other_residual(generator: VideoGenerator, path: Path, parameter: str) -> None:
+    description = _read_description(path)
+    theirs = description.get("generator", {}).get("residual", False)
+    if description and theirs != generator.scales[0].residual:
+        learned = "only the difference to its input" if theirs else "whole frames, not the difference to its input"
+        setting = f"train.generator.residual: {json.dumps(theirs)}"
+        notice(f"warning: {parameter}: {path} has learned {learned}, so it starts with wrong colours: set {setting}")
 
 
 def _matched_by_name(

@@ -19,19 +19,28 @@ from pipeline.trained.video_maps import write_frames
 from pipeline.vision.boxes import Box
 
 
-def store(frames: Iterable[np.ndarray], kind: ExtraMapCondition, preprocessing: Preprocessing, out: Path) -> Maps:
-    """Writes the map to the folder `out`, and frames.zip with its cuts. Files are read with all their bits."""
+def store(
+    frames: Iterable[np.ndarray], kind: ExtraMapCondition, preprocessing: Preprocessing, out: Path, scale: float | None
+) -> Maps:
+    """Writes the map to the folder `out`, and frames.zip with its cuts. Files are read with all their bits.
+
+    `scale`: the factor by which the frames are scaled; None = to the resolution of the training.
+    """
+    bicubic = preprocessing.section(kind.name).options.get("bicubic", False)
     if isinstance(frames, Recording):
         files = [frames.path / file for file in frames.files] if isinstance(frames, FrameFolder) else [frames.path]
         exact = MapFiles(files).read(range(len(frames)), grey=False, name=kind.name)
         frames = track(exact, "reading the video", len(frames))
 
     def fitted() -> Iterator[Values]:
-        size = None
+        size: tuple[int, int] | None = None
         for t, frame in enumerate(frames):
             values = as_map(np.asarray(frame), f"frame {t}")
-            size = size or kind.frame_size(values.shape[1] / values.shape[0], preprocessing)
-            yield fit_input(values, kind, *size)
+            height, width = values.shape[:2]
+            if not size and scale:
+                size = round(width * scale), round(height * scale)
+            size = size or kind.frame_size(width / height, preprocessing)
+            yield fit_input(values, kind, *size, bicubic=bicubic)
         if not size:
             raise InputError("the video has no frames")
 
@@ -42,7 +51,7 @@ def store(frames: Iterable[np.ndarray], kind: ExtraMapCondition, preprocessing: 
     return Maps(**{kind.name: out})
 
 
-def fit_input(values: Values, kind: ExtraMapCondition, width: int, height: int) -> np.ndarray:
+def fit_input(values: Values, kind: ExtraMapCondition, width: int, height: int, *, bicubic: bool = False) -> np.ndarray:
     """Returns a picture in this size, with the channels and the unit of the training."""
     if (values.shape[2], kind.channels) == (3, 1):
         values = cv2.cvtColor(values, cv2.COLOR_RGB2GRAY)
@@ -56,5 +65,6 @@ def fit_input(values: Values, kind: ExtraMapCondition, width: int, height: int) 
         )
         values = kind.values(values / white)
     if values.shape[0] < height:
-        values = cv2.resize(values, covering_size(Box(0, 0, *values.shape[1::-1]), width, height))
+        size = covering_size(Box(0, 0, *values.shape[1::-1]), width, height)
+        values = cv2.resize(values, size, interpolation=cv2.INTER_CUBIC if bicubic else cv2.INTER_LINEAR)
     return fit_map(values, Box(0, 0, *values.shape[1::-1]), width, height, None, smooth=True)

@@ -9,6 +9,7 @@ from typing import Any
 
 import numpy as np
 
+from models.refiner import RefinedGenerator
 from pipeline import params
 from pipeline.clips.scene_cuts import shot_ranges
 from pipeline.conditions.extra import ExtraMapCondition
@@ -95,7 +96,9 @@ class MapModel(Model):
                 "export it again in its project with `vid2vid export`, or give it maps with --maps or `generate`"
             )
         if preprocessing.video_is_map and isinstance(self.kind.only, ExtraMapCondition):
-            return input_video.store(frames, self.kind.only, preprocessing, out)
+            network = self.generator.network
+            scale = network.input_scale if isinstance(network, RefinedGenerator) else None
+            return input_video.store(frames, self.kind.only, preprocessing, out, scale)
         self.folder.require_same_classes(self.kind)
         video_maps.require_finders(preprocessing, self.folder.labeller, self.name)
         self.folder.training_statistics(self.kind)  # report a damaged file before the work

@@ -65,7 +65,7 @@ class Batch:
     instance: Integer[Tensor, "b past_and_t h w"] | None = None
     """The instances in `seen`."""
     extra: dict[str, Tensor] = field(default_factory=dict)
-    """Further arguments of the generator, such as the references of a portrait."""
+    """Further arguments of the generator, such as the refiner's base frames or the references of a portrait."""
 
     @classmethod
     def from_window(
@@ -87,6 +87,9 @@ class Batch:
         instance = None
         if "appearance_id" in window:
             instance = window["appearance_id"][..., :: 2**halvings, :: 2**halvings]
+        extra = {name.removeprefix("extra/"): x for name, x in window.items() if name.startswith("extra/")}
+        if "base" in window:
+            extra["base"] = _halve_frames(window["base"], halvings)
         return cls(
             maps=maps,
             foreground=foreground_from_maps(maps, kind),
@@ -99,7 +102,7 @@ class Batch:
                 for stride, flow in flow_by_stride.items()
             },
             faces=faces,
-            extra={name.removeprefix("extra/"): x for name, x in window.items() if name.startswith("extra/")},
+            extra=extra,
             seen=_halve_frames(window["seen"], halvings) if "seen" in window else None,
             instance=instance,
         )

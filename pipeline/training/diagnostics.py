@@ -24,6 +24,7 @@ from torch import Tensor
 from models.video_generator import Generated
 from pipeline import params
 from pipeline.errors import InputError
+from pipeline.params.training import RefinerPhase
 from pipeline.training.discriminator_scores import DiscriminatorOutput
 from pipeline.training.losses import Terms
 from pipeline.training.schedule import TrainingStep
@@ -185,7 +186,8 @@ def rise_remarks(losses: pd.DataFrame, p: params.Train) -> list[str]:
     phases, measured = p.phases(), losses[["step", TEST_LOSS]].dropna()
     ends = list(accumulate(phase.steps for phase in phases))
     phase_of_row = measured["step"].map(lambda step: bisect_left(ends[:-1], step))
-    scales = phase_of_row.map(lambda number: phases[number].scales)
+    # The refiner's crops count as a further scale.
+    scales = phase_of_row.map(lambda number: phases[number].scales + isinstance(phases[number], RefinerPhase))
     by_phase = measured[TEST_LOSS][scales == scales.iloc[-1]].groupby(phase_of_row)
     levels = by_phase.transform(lambda values: _last_cycle(values).mean()).dropna()
     highest = by_phase.transform(lambda values: _last_cycle(values).max()).dropna()

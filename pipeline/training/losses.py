@@ -30,6 +30,7 @@ from models.losses import (
     warping_terms,
 )
 from models.perceptual import PerceptualNetwork
+from models.refiner import Refiner
 from models.video_generator import Generated, VideoGenerator
 from pipeline import params
 from pipeline.trained.generator import Network
@@ -55,7 +56,7 @@ class Losses:
     """By the name of the discriminator."""
 
 
-def generate(generator: Network, step_input: StepInput, p: params.Train) -> Generated:
+def generate(generator: Network | Refiner, step_input: StepInput, p: params.Train) -> Generated:
     """Generates the frames of a training step."""
     batch, phase = step_input.batch, step_input.step.phase
     maps = batch.maps

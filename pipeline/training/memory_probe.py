@@ -12,11 +12,13 @@ from pipeline import params
 from pipeline.conditions.maps import MapKind
 from pipeline.conditions.tensors import maps_as_tensors
 from pipeline.errors import InputError, exceeds_cuda_index, is_out_of_memory
+from pipeline.params.training import RefinerPhase
 from pipeline.runtime import gpu_checks
 from pipeline.trained.generator import Network
 from pipeline.training import setup
 from pipeline.training.batch import Batch, CarriedState, StepInput, carry_over
 from pipeline.training.devices import Devices
+from pipeline.training.refiner_windows import coarse_size
 from pipeline.training.schedule import Schedule, TrainingStep
 from pipeline.training.windows import Window, frame_groups
 
@@ -88,14 +90,22 @@ def repeated_step(
     """
     devices, schedule = Devices(device, alone=True), Schedule(p.phases(), max_frames)
     late = late_step(schedule, phase % len(p.phases()))
-    trainer = (
-        setup.pix2pix_hd_trainer(p, image, kind, devices) if image else setup.vid2vid_trainer(p, kind, devices, network)
-    )
+    crops = 1
+    if p.refiner and isinstance(late.phase, RefinerPhase):
+        size, crops = (p.refiner.crop, p.refiner.crop), p.refiner.crops
+        p = p.of_refiner()
+        trainer = setup.refiner_trainer(p, kind, devices)
+    else:
+        if p.refiner and p.refiner.coarse_side:
+            size = coarse_size(size, p.refiner.coarse_side)
+        trainer = setup.generator_trainer(p, kind, devices, image, network)
     carried = list[CarriedState]()
 
     def take(step: TrainingStep, earlier: CarriedState | None) -> CarriedState:
-        sequences = -(-step.phase.batch_size // processes)  # rounded up
+        sequences = crops * -(-step.phase.batch_size // processes)  # rounded up
         window = blank_window(step, p, kind, size, past=trainer.generator.past_frames, sequences=sequences)
+        if isinstance(step.phase, RefinerPhase):
+            window["base"] = window["real"]
         batch = Batch.from_window(window, step, kind, devices.device, p)
         fake, _ = trainer.step(StepInput(step, batch, earlier), p, devices)
         return carry_over(fake, earlier, p.group_strides)

@@ -25,7 +25,7 @@ from pipeline.errors import with_unit
 from pipeline.hashing import key_of
 from pipeline.io import outputs
 from pipeline.params import yaml_file
-from pipeline.params.training import PhaseSettings
+from pipeline.params.training import PhaseSettings, RefinerPhase
 from pipeline.progress import notice
 from pipeline.training.schedule import decay_starts, same_steps
 
@@ -68,6 +68,8 @@ class PhaseCache:
         self._ends = list(accumulate(phase.steps for phase in self._phases))
         phase_fields = {*PhaseSettings.model_fields, "earlier_phases"}
         shared = {name: value for name, value in p.key_fields().items() if name not in NOT_COMPARED | phase_fields}
+        if p.refiner:  # its other settings are those of its own phases
+            shared["refiner"] = {"coarse_side": p.refiner.coarse_side}
         if p.validation.every:  # it uses the window of the last phase in all phases
             shared["window_frames"] = p.window_frames
         self._shared: Settings = json.loads(json.dumps(_flatten({"train": shared})))
@@ -78,7 +80,7 @@ class PhaseCache:
         return self._folder / key_of({"settings": self._phase_settings(phase)})[:16]
 
     def _phase_settings(self, phase: int) -> list[Settings]:
-        return [self._shared | self._machine, *(one.key_fields() for one in self._phases[:phase])]
+        return [self._shared | self._machine, *map(_settings_of_phase, self._phases[:phase])]
 
     def keep(self, work: Path, step: int) -> None:
         """Adds the state that has just been saved, and removes those of its phase that are no longer needed."""
@@ -124,7 +126,7 @@ class PhaseCache:
             # Releases before 0.9 have also written some of NOT_COMPARED.
             shared = {name: first[name] for name in first.keys() - machine if name.split(".")[1] not in NOT_COMPARED}
             with suppress(ValidationError):  # a newer release may share the store
-                phases = list(map(params.Phase.model_validate, others))
+                phases = [_phase_class(values).model_validate(values) for values in others]
                 same = same_steps(phases, self._phases) if shared == self._shared else 0
                 for folder in _state_folders(file.parent):
                     yield CachedState(folder, shared, machine, phases, same)
@@ -152,9 +154,10 @@ class PhaseCache:
 
     def _describe_changes(self, state: CachedState) -> list[str]:
         phase, is_shared = self._first_changed_phase(state), state.shared != self._shared
-        new = self._shared if is_shared else self._phases[phase].key_fields()
-        old = state.shared if is_shared else state.phases[phase].key_fields()
-        inherited = {} if is_shared or phase == len(self._phases) - 1 else self._phases[-1].key_fields()
+        new = self._shared if is_shared else _settings_of_phase(self._phases[phase])
+        old = state.shared if is_shared else _settings_of_phase(state.phases[phase])
+        last = len(self._p.earlier_phases) if self._p.generator_steps else 0
+        inherited = {} if is_shared or phase >= last else self._phases[last].key_fields()
         changes = []
         for name in sorted(name for name in new | old if new.get(name) != old.get(name)):
             now, before = (json.dumps(settings[name]) if name in settings else "the default" for settings in (new, old))
@@ -166,7 +169,7 @@ class PhaseCache:
     def _advice_to_keep(self, state: CachedState, phase: int) -> str:
         """Returns the settings that keep the state, if only the steps of the last phase have changed."""
         p, old, new = self._p, state.phases[phase], self._phases[phase]
-        if phase < len(self._phases) - 1 or old.model_copy(update={"steps": new.steps}) != new:
+        if p.refiner or phase < len(self._phases) - 1 or old.model_copy(update={"steps": new.steps}) != new:
             return ""
         old_steps = floor(round(old.steps / p.step_share, 6))
         if old.steps > new.steps:
@@ -178,6 +181,15 @@ class PhaseCache:
         lines = [f"        - {yaml_file.in_one_line(values)}" for values in (*listed, {"steps": old_steps})]
         intro = ". To keep them, append a phase instead, with these lines in the section train:"
         return "\n".join([intro, "      earlier_phases:", *lines, f"      steps: {p.steps - old_steps}"])
+
+
+def _settings_of_phase(phase: params.Phase) -> Settings:
+    """A phase of the refiner also lists its default settings, by which `_phase_class` recognizes it."""
+    return phase.model_dump() if isinstance(phase, RefinerPhase) else phase.key_fields()
+
+
+def _phase_class(settings: Settings) -> type[params.Phase]:
+    return RefinerPhase if "crops" in settings else params.Phase
 
 
 def saved_step(work: Path) -> int:

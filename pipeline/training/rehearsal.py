@@ -6,17 +6,19 @@ from dataclasses import dataclass, replace
 from itertools import accumulate
 from math import ceil
 from pathlib import Path
+from typing import Any
 
 import torch
 
 from pipeline import params, paths
 from pipeline.costs import Cost, cost_since, logging_part
+from pipeline.params.training import RefinerPhase
 from pipeline.progress import track
-from pipeline.training.batch import Batch, batches
+from pipeline.training.batch import Batch
 from pipeline.training.diagnostics import MEASURE_EVERY
+from pipeline.training.parts import Training
 from pipeline.training.schedule import Schedule, TrainingStep, decay_starts
 from pipeline.training.training_state import TrainingState
-from pipeline.training.windows import Windows
 
 SHORTEST_TIMING = 1.5
 """In seconds. Steps that take less together are timed again, with more of them."""
@@ -29,14 +31,14 @@ def trial_settings(p: params.Train, clip_frames: int) -> params.Train:
     A phase has its longest sequences from the start. It is long enough for one of them to end at a multiple of EVERY.
     At such a step, all is due that a training does only now and then.
     """
-    schedule = Schedule(p.phases(), clip_frames)
+    schedule = Schedule(p.model_copy(update={"refiner": None}).phases(), clip_frames)
     longest = [schedule[end].sequence_frames for end in schedule.ends]
     for_all = {"steps": MEASURE_EVERY * (clip_frames + 1), "double_every": None}
     earlier = [
         phase.model_copy(update={**for_all, "sequence_frames": frames})
         for phase, frames in zip(p.earlier_phases, longest, strict=False)
     ]
-    changes = {
+    changes: dict[str, Any] = {
         **for_all,
         "sequence_frames": longest[-1],
         "earlier_phases": earlier,
@@ -50,6 +52,9 @@ def trial_settings(p: params.Train, clip_frames: int) -> params.Train:
         ),
         "checkpoints": p.checkpoints.model_copy(update={"every": MEASURE_EVERY}),
     }
+    if p.refiner:
+        lengths = {name: for_all["steps"] for name in ("single_frame_steps", "steps") if getattr(p.refiner, name)}
+        changes["refiner"] = p.refiner.model_copy(update=lengths)
     return p.model_copy(update=changes)
 
 
@@ -71,7 +76,7 @@ class Rehearsal:
 
     take_steps: Callable[[Iterable[tuple[TrainingStep, Batch]]], None]
     """The loop of the training."""
-    windows: Windows
+    training: Training
     """With the `trial_settings`."""
     state: TrainingState
     p: params.Train
@@ -84,7 +89,9 @@ class Rehearsal:
         own_log = log if is_main else None
         section = "train_image_generator" if self.stage == "train_image_generator" else "train"
         for number, phase in enumerate(track(phases, f"{self.stage}, phases" if is_main else "", len(phases))):
-            settings = f"{section}.earlier_phases[{number}]" if number < len(phases) - 1 else section
+            settings = f"{section}.earlier_phases[{number}]" if number < len(self.p.earlier_phases) else section
+            if isinstance(phase, RefinerPhase):
+                settings = f"{section}.refiner"
             with logging_part(own_log, f"phase {number + 1}", settings) as measurement:
                 measurement.cost, measurement.unit = self._cost_of_step(number), "step"
                 before = sum(earlier.steps for earlier in phases[:number])
@@ -105,9 +112,10 @@ class Rehearsal:
 
     def _cost_of_step(self, phase: int) -> Cost:
         """Takes the chosen steps of the phase. Then times others, because the first of each shape are slower."""
-        devices, schedule = self.state.devices, self.windows.schedule
-        first = [0, *schedule.ends][phase] + 1
-        chosen = chosen_steps(schedule, first, self.p.group_strides)
+        devices = self.state.devices
+        first = [0, *self.training.schedule.ends][phase] + 1
+        windows = self.training.part_of(first).windows
+        chosen = chosen_steps(windows.schedule, first, windows.p.group_strides)
         self._time_steps(chosen)
         if devices.device.type == "cuda":  # for each new shape, cuDNN's autotuning takes all memory that is free
             torch.cuda.reset_peak_memory_stats()
@@ -126,7 +134,7 @@ class Rehearsal:
             arrivals.append(time.perf_counter())
             return batch
 
-        self.take_steps(map(record_arrival, batches(self.windows, list(numbers), self.state.devices)))
+        self.take_steps(map(record_arrival, self.training.batches(numbers)))
         if self.state.devices.device.type == "cuda":
             torch.cuda.synchronize()
         return cost_since(arrivals[0])

@@ -72,8 +72,12 @@ def mark_unfinished(folder: Path, p: params.Train, step: int) -> None:
     if step >= p.total_steps or not file.is_file():  # pix2pixHD has another file
         return
     description = json.loads(file.read_text()) | {"step": step}
-    if description["class"] == "VideoGenerator":
-        description["generator"] |= _trained_parts(p, step)
+    if description.get("coarse_class", description["class"]) == "VideoGenerator":
+        description["generator"] |= _trained_parts(p.of_generator(), step)
+    if description.get("refiner"):
+        ends = accumulate(phase.steps for phase in p.phases())
+        current = next(phase for phase, end in zip(p.phases(), ends, strict=True) if step <= end)
+        description["refiner"]["each_alone"] = current.sequence_frames == 1
     with outputs.replacing(file) as new:
         new.write_text(json.dumps(description, indent=1, sort_keys=True))
 

@@ -13,6 +13,7 @@ from models.discriminator import MultiScaleDiscriminator
 from models.feature_discriminator import FrameDiscriminator, MotionDiscriminator
 from models.image_generator import FrameByFrame
 from models.perceptual import PerceptualNetwork, mobilenet_v2, vgg19
+from models.refiner import RefinedGenerator, Refiner
 from models.video_generator import VideoGenerator
 from pipeline import params
 from pipeline.conditions.extra import ExtraMapCondition
@@ -21,7 +22,7 @@ from pipeline.errors import InputError
 from pipeline.io.torch_files import load_weights, read_state
 from pipeline.params.training import TORCHVISION_MOBILENET
 from pipeline.progress import notice
-from pipeline.trained.generator import Network, load_generator_weights, save_generator
+from pipeline.trained.generator import Network, load_generator_weights, load_refiner_weights, save_generator
 from pipeline.training import own_losses
 from pipeline.training.devices import Devices
 from pipeline.training.discriminator_scores import FACE, IMAGE, VIDEO
@@ -35,8 +36,18 @@ MAX_FIRST_STEP_SHARE = 0.02
 OPTIMIZERS = {"adam": torch.optim.Adam, "muon": Muon}
 BETAS = 0.5, 0.999
 
+REFINER = "refiner/"
+"""In a saved state, the names of the refiner's networks and optimizers begin with this."""
+
 VIDEO_CHANNELS = 3 * 3 + 2 * 2
 """A video discriminator sees three frames and the optical flow between them."""
+
+
+def generator_trainer(
+    p: params.Train, maps: MapKind, devices: Devices, image: params.ImageGenerator | None, network: type[Network]
+) -> Trainer:
+    """Sets up the training of pix2pixHD if `image` is given, and otherwise that of `network`."""
+    return pix2pix_hd_trainer(p, image, maps, devices) if image else vid2vid_trainer(p, maps, devices, network)
 
 
 def vid2vid_trainer(
@@ -82,16 +93,52 @@ def load_initial_weights(generator: VideoGenerator, p: params.Train, maps: MapKi
     load_generator_weights(generator, path_of(p.initial_weights), "train.initial_weights", kind=maps, by_name=by_name)
 
 
+def refiner_trainer(p: params.Train, maps: MapKind, devices: Devices) -> Trainer:
+    """Sets up the training of the refiner. `p` must come from `Train.of_refiner`."""
+    torch.manual_seed(p.seed)
+    return _build_trainer(initial_refiner(p, maps), {}, p, maps, devices)
+
+
+def initial_refiner(p: params.Train, maps: MapKind) -> Refiner:
+    """Builds the refiner, with its `train.initial_weights` if there are any."""
+    assert p.refiner
+    has_coarse = bool(p.refiner.coarse_side)
+    if not (has_coarse or maps.channels in (1, 3)):
+        raise InputError(f"train.refiner.coarse_side is null, which needs an input of 1 or 3 channels, not {maps}")
+    refiner = _new_refiner(p, maps)
+    if p.initial_weights:
+        load_refiner_weights(refiner, path_of(p.initial_weights), "train.initial_weights", has_coarse=has_coarse)
+    return refiner
+
+
+def _new_refiner(p: params.Train, maps: MapKind) -> Refiner:
+    assert p.refiner
+    return Refiner(map_channels=maps.channels, width=p.refiner.width, grey=p.generator.grey)
+
+
+def whole_model(p: params.Train, generator: Network | Refiner | None, refiner: Network | Refiner | None) -> Any:
+    """Returns the network that is saved: the generator, or with `train.refiner` both networks together."""
+    if not p.refiner:
+        assert generator is not None
+        return generator
+    assert refiner is None or isinstance(refiner, Refiner)
+    return RefinedGenerator(generator, refiner, coarse_side=p.refiner.coarse_side, input_scale=p.refiner.input_scale)
+
+
 def write_generator_of_state(state: Path, p: params.Train, maps: MapKind, folder: Path) -> int:
     """Saves the generator that a training would give if it ended at this state. Returns the step."""
-    saved, arguments = read_state(state, lazily=True), generator_arguments(p, maps)
-    weights = saved["parts"]["generator"]
-    if average := saved["parts"].get("average"):
-        weights = {name: average[f"module.{name}"] for name in weights}
+    saved = read_state(state, lazily=True)
+    arguments = generator_arguments(p, maps) if p.generator_steps else {}
     with torch.device("meta"):
-        generator = VideoGenerator(**arguments)
-    generator.load_state_dict(weights, assign=True)
-    save_generator(folder, generator, arguments, maps)
+        generator = VideoGenerator(**arguments) if p.generator_steps else None
+        refiner = _new_refiner(p, maps) if saved["step"] > p.generator_steps else None
+    for prefix, network in {"": generator, REFINER: refiner}.items():
+        if network is not None:
+            weights = saved["parts"][f"{prefix}generator"]
+            if average := saved["parts"].get(f"{prefix}average"):
+                weights = {name: average[f"module.{name}"] for name in weights}
+            network.load_state_dict(weights, assign=True)
+    save_generator(folder, whole_model(p, generator, refiner), arguments, maps)
     return int(saved["step"])
 
 
@@ -112,7 +159,7 @@ def _initialize(network: nn.Module, p: params.Train) -> None:
 
 
 def _build_trainer(
-    generator: Network, arguments: dict[str, Any], p: params.Train, maps: MapKind, devices: Devices
+    generator: Network | Refiner, arguments: dict[str, Any], p: params.Train, maps: MapKind, devices: Devices
 ) -> Trainer:
     """Adds the discriminators, the perceptual network and the optimizers to a generator.
 

@@ -4,7 +4,6 @@ import math
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
-from pathlib import Path
 from typing import Any
 
 import torch
@@ -14,11 +13,12 @@ from torch.optim.swa_utils import AveragedModel
 
 from models.losses import shrink_for_perceptual, total
 from models.perceptual import PerceptualNetwork
+from models.refiner import Refiner
 from models.video_generator import Generated
 from pipeline import params
 from pipeline.conditions.maps import MapKind
 from pipeline.errors import InputError
-from pipeline.trained.generator import Network, save_generator
+from pipeline.trained.generator import Network
 from pipeline.training import diagnostics
 from pipeline.training.batch import StepInput, flatten_time
 from pipeline.training.devices import Devices
@@ -34,7 +34,7 @@ AUTOCAST = {"float32": None, "bfloat16": torch.bfloat16, "float16": torch.float1
 class Trainer:
     """The networks and optimizers of a training. `step` updates them."""
 
-    generator: Network
+    generator: Network | Refiner
     arguments: dict[str, Any]
     """The generator's arguments, which are saved with its weights."""
     discriminators: nn.ModuleDict
@@ -49,13 +49,10 @@ class Trainer:
     """Describes the generator's input."""
     own_terms: Sequence[OwnTerm] = ()
 
-    def result(self) -> Network:
+    def result(self) -> Network | Refiner:
         """Returns the generator to save and validate: the moving average, if there is one."""
-        generator: Network = self.average.module if self.average else self.generator  # type: ignore[assignment]
+        generator: Network | Refiner = self.average.module if self.average else self.generator  # type: ignore[assignment]
         return generator
-
-    def save(self, folder: Path) -> None:
-        save_generator(folder, self.result(), self.arguments, self.kind)
 
     def stateful(self) -> dict[str, Any]:
         """Returns everything that changes during training and has a state_dict."""

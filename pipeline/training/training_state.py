@@ -34,6 +34,8 @@ class TrainingState:
     """Networks, optimizers and other objects with a state_dict."""
     devices: Devices
     cache: PhaseCache | None = None
+    starts: dict[str, int] = field(default_factory=dict)
+    """For those of `stateful` that begin later, the step after which they do. Earlier states do not have them."""
     step: int = 0
     carried: CarriedState | None = None
     """Passed from the last step to the next one."""
@@ -42,13 +44,16 @@ class TrainingState:
     losses: list[Row] = field(default_factory=list)
     validation: list[Row] = field(default_factory=list)
 
+    def _begun(self) -> dict[str, Any]:
+        return {name: component for name, component in self.stateful.items() if self.step > self.starts.get(name, 0)}
+
     def resume(self) -> None:
         """Loads the saved state if there is one."""
         if paths.training_state(self.work).is_file():
             saved = read_state(paths.training_state(self.work))
             for name in ("step", "recent", "losses", "validation"):
                 setattr(self, name, saved[name])
-            for name, component in self.stateful.items():
+            for name, component in self._begun().items():
                 component.load_state_dict(saved["parts"][name])
                 if isinstance(component, torch.optim.Optimizer):
                     match_memory_layouts(component)
@@ -96,7 +101,7 @@ class TrainingState:
             carried = [self.devices.gather(x) for x in (self.carried.frames, *(self.carried.state.past or ()))]
         if self.devices.is_main:
             saved = {name: getattr(self, name) for name in ("step", "recent", "losses", "validation")}
-            state_dicts = {name: component.state_dict() for name, component in self.stateful.items()}
+            state_dicts = {name: component.state_dict() for name, component in self._begun().items()}
             save_state(paths.training_state(self.work), {**saved, "parts": state_dicts, "carried": carried})
             if self.cache:
                 self.cache.keep(self.work, self.step)

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
-from typing import TypeVar
+from typing import ClassVar, TypeVar
 
 import numpy as np
 import pandas as pd
@@ -51,6 +51,7 @@ label, edge, ...           maps of `real` and of the past frames that the genera
 seen, appearance_id        real frames (uint8 b _ h w 3) and instance ids (int32 b _ h w) of all maps; only for
                            `train.appearance`
 faces                      int16 b t 2         (x, y) of the main person's face, -1 if there is none
+base                       uint8 b t h w 3     the refiner's base frames, unless these are its input
 extra/NAME                 a further argument of the generator
 """
 
@@ -86,6 +87,9 @@ class Excerpt:
 
 class Windows(Dataset[Window]):
     """`windows[number]` is the batch of the step with this number, or this process's share of it."""
+
+    reads_test_clips: ClassVar[bool] = True
+    """Whether the training can measure a test loss on such windows."""
 
     def __init__(
         self,
@@ -132,7 +136,7 @@ class Windows(Dataset[Window]):
         random = np.random.Generator(np.random.Philox(key=[self.p.seed, step.sequence_start]))
         from_nothing = random.random() < self.p.start_from_nothing
         excerpts = [self._random_excerpt(random, step, from_nothing=from_nothing) for _ in range(step.phase.batch_size)]
-        samples = [self._read(excerpt, step) for excerpt in self.own_share(excerpts)]
+        samples = [sample for excerpt in self.own_share(excerpts) for sample in self._samples(excerpt, step)]
         if len(samples) == 1:
             return {name: x[None] for name, x in samples[0].items()}  # without a copy
         batch: Window = default_collate(samples)
@@ -177,6 +181,10 @@ class Windows(Dataset[Window]):
     def _rgb(self, excerpt: Excerpt, frames: list[int]) -> Tensor:
         stored = arrays.reading(self.clips / excerpt.clip / "frames.zip")["rgb"].take(frames)
         return torch.from_numpy(paste_objects(excerpt.transform.rgb(stored), "rgb", excerpt.added))
+
+    def _samples(self, excerpt: Excerpt, step: TrainingStep) -> list[Window]:
+        """Returns what a sequence adds to the batch."""
+        return [self._read(excerpt, step)]
 
     def _read(self, excerpt: Excerpt, step: TrainingStep) -> Window:
         """Reads the window of one sequence, without the batch axis."""

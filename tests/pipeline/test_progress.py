@@ -4,6 +4,7 @@ import time
 from contextlib import suppress
 from threading import Timer
 from types import SimpleNamespace
+from typing import ClassVar
 
 import pytest
 
@@ -20,7 +21,7 @@ def every_line(monkeypatch):
 class HeldTimer(Timer):
     """A timer that the test fires."""
 
-    running = None
+    running: ClassVar[set] = set()
 
     def start(self):
         self.running.add(self)
@@ -63,7 +64,7 @@ def test_a_notice_of_two_workers_is_printed_once(tmp_path, monkeypatch, capsys):
 
 def test_items_of_an_earlier_run_do_not_count_for_the_speed(capsys):
     with progress.Bar("train@mine", 10, done=5) as bar:
-        bar.start_t = time.time() - 4
+        bar.start_t = bar.last_print_t = time.time() - 4
         bar.advance("loss 2")
         bar.say("a line")
     shown = capsys.readouterr().err

@@ -21,6 +21,8 @@ MAX_ZOOM = 1.22
 
 
 class KeyframeCrops(Windows):
+    reads_test_clips = False
+
     @cached_property
     def _keyframes(self) -> list[tuple[np.ndarray, ...]]:
         """The frame, its edit, and where the network is needed."""

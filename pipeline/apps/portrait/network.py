@@ -15,8 +15,8 @@ import torch.nn.functional as F
 from jaxtyping import Float, UInt8
 from torch import Tensor
 
+from models.plain_unet import UNet
 from models.video_generator import Generated
-from pipeline.apps.vision.plain_unet import UNet
 from pipeline.trained.generator import SingleFrameNetwork
 
 SIDE = 128

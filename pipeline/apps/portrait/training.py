@@ -33,6 +33,8 @@ def run(out: Path, **others: Any) -> None:
 
 
 class PortraitWindows(Windows):
+    reads_test_clips = False
+
     @cached_property
     def footage(self) -> TrainingFrames:
         return TrainingFrames.select_clear(self.clips, self.maps, self.index)

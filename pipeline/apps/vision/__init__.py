@@ -3,7 +3,6 @@
 camera.py       estimates the camera's motion
 cut_outs.py     gives a matte the colours of its own side of the outline
 inpainting.py   fills a hole from the rest of its picture
-plain_unet.py   the U-Net in the networks of edits and portraits
 shadows.py      finds where a picture is a darker copy of another
 shots.py        footage without a cut, and where its tracks are stored
 tracking/       follows a mask through a shot, with the network in sam2/

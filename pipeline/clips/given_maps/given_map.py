@@ -29,7 +29,7 @@ class GivenMap:
     files: list[str]
     p: params.Clips
 
-    def read_for_clip(self, clip: arrays.ArrayFile, *, smooth: bool) -> Iterator[Values]:
+    def read_for_clip(self, clip: arrays.ArrayFile, *, smooth: bool, bicubic: bool = False) -> Iterator[Values]:
         """Yields the map of each frame of a clip, in the size of the clip. `clip` is its frames.zip."""
         first = clip.attributes["first_frame"]
         frames = range(first, first + len(clip["rgb"]))
@@ -37,10 +37,11 @@ class GivenMap:
         crop = clip.attributes.get("crop") or self._find_crop(frames)
         picture = Box(*crop["picture"]) if crop["picture"] else Box(0, 0, *size)
         centre = centre_crop(picture.width, picture.height, self.p.crop, self.sequence.name)
+        smoothly = cv2.INTER_CUBIC if bicubic else cv2.INTER_LINEAR
 
         def fit_to_clip(t: int, values: np.ndarray) -> np.ndarray:
             box = (Box(*crop["boxes"][t]) if crop["boxes"] else centre).moved(picture.left, picture.top)
-            whole = cv2.resize(values, size, interpolation=cv2.INTER_LINEAR if smooth else cv2.INTER_NEAREST_EXACT)
+            whole = cv2.resize(values, size, interpolation=smoothly if smooth else cv2.INTER_NEAREST_EXACT)
             return fit_map(whole, box, self.p.width, self.p.height, self.p.full_size, smooth=smooth)
 
         return map(fit_to_clip, range(len(frames)), maps)

@@ -36,10 +36,13 @@ def problems(dataset: str, all_params: Params, stages: Collection[str]) -> Itera
 
     # If the maps are not known yet, those of the initial model stand in, so that the rest is checked.
     if kind := _kind_of_settings(dataset, all_params) or _kind_of_outputs(dataset, stages) or read_kind(path):
-        with torch.device("meta"):
-            generator = VideoGenerator(**setup.generator_arguments(p, kind))
         try:
-            setup.load_initial_weights(generator, p, kind)
+            if p.generator_steps:
+                with torch.device("meta"):
+                    generator = VideoGenerator(**setup.generator_arguments(p, kind))
+                setup.load_initial_weights(generator, p, kind)
+            if p.trains_refiner:
+                setup.initial_refiner(p, kind)
         except InputError as error:
             yield f"datasets.{dataset}.{error}"
 

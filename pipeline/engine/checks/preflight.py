@@ -47,6 +47,11 @@ def check_stages(
     """
     if stages & {"methods", "tables"}:
         require_ability(all_params.entry(dataset).task, "tables", dataset)
+        if not all_params.entry(dataset).train.generator_steps:
+            raise InputError(
+                f"{dataset} trains only a refiner, but the tables compare generators: "
+                "add the footage again with `vid2vid new --resolution low`"
+            )
     are_videos_listed = is_planned and isinstance(all_params.entry(dataset).source, params.VideoFiles)
     require(stages - {"clips"} if are_videos_listed else stages, dataset, all_params)
     for name in names_of_weights(dataset, all_params, stages):  # so that a missing connection stops no run after hours
@@ -77,7 +82,8 @@ def require_in_project(stages: Collection[str]) -> None:
 
 def _say_what_is_slow(dataset: str, all_params: Params, *, trains: bool) -> None:
     entry, machine = all_params.entry(dataset), all_params.machine
-    if entry.optical_flow.backend and entry.clips.width * entry.clips.height > GPU_PIXELS and machine.device == "cpu":
+    is_large = entry.clips.width * entry.clips.height > GPU_PIXELS and not entry.train.refiner
+    if entry.optical_flow.backend and is_large and machine.device == "cpu":
         notice(f"the frames of {dataset} need a GPU, but machine.device in {paths.PARAMS} is cpu: set it to cuda")
     if trains:
         training_processes("train", dataset, all_params)

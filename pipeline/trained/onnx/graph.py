@@ -9,7 +9,6 @@ from jaxtyping import Float
 from torch import Tensor, nn
 
 from models.blocks import InstanceNorm
-from models.video_generator import VideoGenerator
 
 
 class ExportedNorm(nn.Module):
@@ -41,7 +40,7 @@ def _mean(x: Float[Tensor, "1 c h w"]) -> Float[Tensor, "1 c 1 1"]:
     return x.mean(3, keepdim=True).mean(2, keepdim=True)
 
 
-def with_exported_norms(network: VideoGenerator, *, fast: bool) -> VideoGenerator:
+def with_exported_norms(network: nn.Module, *, fast: bool) -> nn.Module:
     """Replaces the normalizations of `network`.
 
     Those of published weights use the statistics of the frame, like instance norms.

@@ -10,6 +10,7 @@ import torch
 from jaxtyping import UInt8
 from torch import Tensor, nn
 
+from models.refiner import RefinedGenerator
 from models.video_generator import State, VideoGenerator
 from pipeline.errors import InputError
 from pipeline.trained.appearances import from_table
@@ -22,9 +23,11 @@ class StepModule(nn.Module):
 
     def __init__(self, generator: TrainedGenerator, *, first: bool) -> None:
         super().__init__()
-        if not isinstance(generator.network, VideoGenerator):
-            raise InputError(f"only vid2vid's own generator can be played, not {type(generator.network).__name__}")
         self.network = generator.network
+        inner = self.network.coarse if isinstance(self.network, RefinedGenerator) else self.network
+        if not isinstance(inner, VideoGenerator):
+            raise InputError(f"only vid2vid's own generator can be played, not {type(inner).__name__}")
+        self.num_scales = len(inner.scales)
         self.kind, self.first = generator.kind, first
         self.maps = [condition.name for condition in generator.kind]
         self.has_appearances = self.network.encoder is not None
@@ -39,9 +42,7 @@ class StepModule(nn.Module):
         """Returns the names of the tensors that one step hands to the next."""
         if self.network.each_alone:
             return []
-        return [
-            f"past_{name}" for name in [*self.maps, *(f"frames_{scale}" for scale in range(len(self.network.scales)))]
-        ]
+        return [f"past_{name}" for name in [*self.maps, *(f"frames_{scale}" for scale in range(self.num_scales))]]
 
     def forward(self, *inputs: Tensor) -> tuple[UInt8[Tensor, "h w 3"], *tuple[Tensor, ...]]:
         given = dict(zip(self.inputs(), inputs, strict=True))

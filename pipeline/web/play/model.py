@@ -9,6 +9,7 @@ from typing import Any
 
 import numpy as np
 
+from models.refiner import RefinedGenerator
 from pipeline import fingerprint, hashing, params, paths, weights
 from pipeline.conditions.condition import Camera, Condition
 from pipeline.conditions.edges import EdgeCondition
@@ -51,6 +52,8 @@ class TrainedModel:
         self.generator = self.model.generator
         self.kind: MapKind = self.generator.kind
         require_ability(self.task, ability, self.name)
+        if isinstance(self.generator.network, RefinedGenerator):
+            self._drop_refiner(self.generator.network)
         if self.folder.first_frames:
             notice(
                 f"{self.name} has not learned to begin a video, and its image generator is not used here, "
@@ -60,6 +63,19 @@ class TrainedModel:
         default_size = (256, 256) if self.kind.has(FaceCondition) else examples.SIZE  # the clips of faces are squares
         trained_size = (self.preprocessing.width, self.preprocessing.height) if self.preprocessing else default_size
         self.size = size or (self.shared.size if self.shared else trained_size)
+
+    def _drop_refiner(self, network: RefinedGenerator) -> None:
+        """The refiner is too slow to run live."""
+        if network.coarse is None:
+            raise InputError(
+                f"{self.name} has only a refiner, which cannot be played or exported to ONNX: "
+                "use `vid2vid synthesize`, or train a model with `vid2vid new --resolution low`"
+            )
+        network.refiner = None
+        notice(
+            f"{self.name} runs without its refiner here: frames are generated with a shorter side of about "
+            f"{network.coarse_side} pixels, and upscaled. `vid2vid synthesize` gives the full detail"
+        )
 
     def write(self, folder: Path, *, fast: bool = False) -> None:
         """Exports the model. `folder` must not exist yet. `fast`: see `export.write`."""

@@ -5,7 +5,7 @@ import torch
 
 from pipeline import paths
 from pipeline.conditions.appearance_ids import appearance_classes
-from pipeline.trained.generator import TrainedGenerator
+from pipeline.trained.generator import TrainedGenerator, save_generator
 from pipeline.training import appearance, setup
 from pipeline.training.devices import Devices
 from tests.pipeline.dataset.mapped_clips import CAR, ROAD, SKY
@@ -65,7 +65,7 @@ def test_the_encoder_is_trained_and_each_class_gets_a_mixture(folder):
 def test_a_generator_with_an_encoder_can_start_from_the_weights_of_one_without(folder, tmp_path):
     """At first, it makes the same frames as the other, whatever the features are."""
     plain = setup.vid2vid_trainer(section(), folder.kind, Devices("cpu"))
-    plain.save(tmp_path)
+    save_generator(tmp_path, plain.generator, plain.arguments, plain.kind)
     settings = section(appearance=ENCODER, initial_weights=str(tmp_path / "generator.safetensors"))
     with_encoder = setup.vid2vid_trainer(settings, folder.kind, Devices("cpu")).generator
     maps, foreground, past = (

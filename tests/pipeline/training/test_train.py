@@ -17,7 +17,7 @@ from safetensors.torch import load_file
 from models import perceptual
 from pipeline import params, paths
 from pipeline.errors import InputError
-from pipeline.trained.generator import TrainedImageGenerator
+from pipeline.trained.generator import TrainedImageGenerator, save_generator
 from pipeline.training import setup, trainer
 from pipeline.training.devices import Devices
 from pipeline.training.trainer import Trainer
@@ -160,7 +160,7 @@ def test_a_training_can_start_from_the_weights_of_another(folder, tmp_path):
     """The other one may lack finer scales."""
     devices, path = Devices("cpu"), str(tmp_path / "generator.safetensors")
     coarse = setup.vid2vid_trainer(section(seed=1), folder.kind, devices)
-    coarse.save(tmp_path)
+    save_generator(tmp_path, coarse.generator, coarse.arguments, coarse.kind)
     finer = setup.vid2vid_trainer(
         section(generator=PHASES["generator"], initial_weights=str(tmp_path)), folder.kind, devices
     ).generator.state_dict()

@@ -6,8 +6,8 @@ import torch.nn.functional as F
 from jaxtyping import Float
 from torch import Tensor
 
+from models.plain_unet import UNet
 from models.video_generator import Generated
-from pipeline.apps.vision.plain_unet import UNet
 from pipeline.trained.generator import SingleFrameNetwork
 
 GAIN = 0.3

@@ -8,15 +8,19 @@ from pipeline.extraction.backends.extra_maps import WholeClip
 from pipeline.io import arrays
 
 
-def build(clips: Path, given: GivenMap, named: str | None = None, smooth: bool = False) -> WholeClip:
+def build(
+    clips: Path, given: GivenMap, named: str | None = None, smooth: bool = False, bicubic: bool = False
+) -> WholeClip:
     """Returns the given maps of the clip, in the size of its frames.
 
     `named`: the suffix or folder of the files, if it is not the name of the map. The planner looks for them.
 
     `smooth`: average pixels when scaling, which keeps thin lines. Otherwise, no new value is invented.
+
+    `bicubic`: with `smooth`, upscale by bicubic interpolation, which is sharper than bilinear.
     """
     try:
-        return given.read_for_clip(arrays.reading(clips / "frames.zip"), smooth=smooth)
+        return given.read_for_clip(arrays.reading(clips / "frames.zip"), smooth=smooth, bicubic=bicubic)
     except InputError as error:
         advice = f"to go on without it, move this map and its footage away, or remove extra_maps.{given.name}"
         raise InputError(f"{error}; {advice}") from None

@@ -1,4 +1,4 @@
-"""A small U-Net without normalization, for edits and portraits.
+"""A small U-Net without normalization, for the refiner, edits and portraits.
 
 The statistics of a normalization would differ between a crop and a whole frame.
 """

@@ -1,0 +1,184 @@
+"""High resolution, coarse to fine: a generator makes small whole frames, and a refiner adds the detail.
+
+The refiner has no normalization, so it can be trained on crops and run on frames of any size.
+"""
+
+from typing import Any
+
+import torch
+import torch.nn.functional as F
+from jaxtyping import Float
+from torch import Tensor, nn
+
+from models.generator import GeneratedFrame, Image, without_colour
+from models.map_flow import map_flow
+from models.plain_unet import UNet
+from models.video_generator import Generated, State
+from models.warp import warp
+
+PATCH = 2
+"""The U-Net sees each square of PATCH x PATCH pixels as the channels of one position, which is several times faster."""
+DOWNSAMPLINGS = 2
+RESIDUAL_GAIN = 0.3
+"""The U-Net's output is multiplied by this, so that the first steps change the base frame only a little."""
+
+
+class Refiner(nn.Module):
+    """Adds a residual to a base frame, and blends the sum with its warped previous output (equation 4).
+
+    It has the interface of VideoGenerator. Untrained, it returns the base frame as the first frame of a video.
+    """
+
+    sees_real_flow = False
+    past_frames = 1
+    foreground = False
+    multiple = PATCH * 2**DOWNSAMPLINGS
+
+    def __init__(self, *, map_channels: int, width: int, grey: bool = False, each_alone: bool = False) -> None:
+        """`grey`: generate no colours. `each_alone`: ignore the previous output."""
+        super().__init__()
+        self.grey, self.each_alone = grey, each_alone
+        self.arguments = {"map_channels": map_channels, "width": width, "grey": grey}
+        """They are saved with the weights."""
+        inputs = 2 * (3 + map_channels)  # the base frame, the maps, and how each differs from its warped past
+        outputs = 3 + 1  # the residual and the mask
+        self.network = UNet(inputs * PATCH**2, outputs * PATCH**2, width=width, downsamplings=DOWNSAMPLINGS, blocks=1)
+
+    def forward(
+        self,
+        maps: Float[Tensor, "b past_and_t c h w"],
+        foreground: None,
+        past: Float[Tensor, "b past 3 h w"] | State | None,
+        *,
+        base: Float[Tensor, "b t 3 h w"] | None = None,
+        **_unused: Any,
+    ) -> Generated:
+        """Refines a video. Without `base`, the maps are the base frames. No gradient reaches past frames."""
+        state = past if isinstance(past, State) else State(None if past is None else (past[:, -1],))
+        previous = state.past[0] if state.past else None
+        frames = []
+        for t in range(maps.shape[1] - 1):
+            frames.append(self.refine(maps[:, t : t + 2], None if base is None else base[:, t], previous))
+            previous = frames[-1].image.detach()
+        return Generated.from_frames(frames, State((frames[-1].image,)))
+
+    def refine(self, maps: Float[Tensor, "b 2 c h w"], base: Image | None, previous: Image | None) -> GeneratedFrame:
+        """Refines one frame. `maps` are those of the previous frame and of this one."""
+        earlier, now = maps.unbind(dim=1)
+        if base is None:
+            base = (2 * now - 1).expand(-1, 3, -1, -1)
+        if previous is None or self.each_alone:
+            raw, _ = self._predict(base, now, torch.zeros_like(base), torch.zeros_like(now))
+            return GeneratedFrame.without_warping(raw)
+        optical_flow = _flow_at_half_size(now, earlier)
+        warped = warp(previous, optical_flow, "bicubic").clamp(-1, 1)
+        raw, mask = self._predict(base, now, warped - base, 2 * (warp(earlier, optical_flow) - now))
+        return GeneratedFrame(raw * mask + warped * (1 - mask), raw, optical_flow, mask)
+
+    def _predict(
+        self, base: Image, maps: Float[Tensor, "b c h w"], frame_change: Image, map_change: Float[Tensor, "b c h w"]
+    ) -> tuple[Image, Float[Tensor, "b 1 h w"]]:
+        """Returns the base frame with the residual, and the mask."""
+        height, width = base.shape[-2:]
+        inputs = _pad_to_multiple(torch.cat([base, 2 * maps - 1, frame_change, map_change], dim=1), self.multiple)
+        outputs = F.pixel_shuffle(self.network(F.pixel_unshuffle(inputs, PATCH)), PATCH)
+        residual, mask = outputs[..., :height, :width].float().tensor_split([3], dim=1)
+        raw = base + RESIDUAL_GAIN * residual
+        return without_colour(raw) if self.grey else raw, mask.sigmoid()
+
+
+class RefinedGenerator(nn.Module):
+    """Runs a coarse generator on downscaled maps, and refines its upscaled frames. Has the interface of VideoGenerator.
+
+    The state has the refiner's last frame, if there is a refiner, and then the state of the coarse generator.
+    """
+
+    foreground = False
+    encoder = None
+
+    def __init__(
+        self, coarse: Any, refiner: Refiner | None, *, coarse_side: int | None, input_scale: float | None = None
+    ) -> None:
+        """Without a `coarse` generator, the maps are the base frames. Without a `refiner`, these are the result.
+
+        `coarse_side`: the shorter side of the frames that the coarse generator was trained on.
+        `input_scale`: the factor by which a new video must be scaled to give the maps; None = to the training's size.
+        """
+        super().__init__()
+        self.coarse, self.refiner = coarse, refiner
+        self.coarse_side, self.input_scale = coarse_side, input_scale
+        networks = [network for network in (coarse, refiner) if network is not None]
+        self.past_frames: int = max(network.past_frames for network in networks)
+        self.multiple: int = max(network.multiple for network in networks)
+        self.sees_real_flow = any(network.sees_real_flow for network in networks)
+
+    @property
+    def each_alone(self) -> bool:
+        return all(network.each_alone for network in self.children())
+
+    def forward(
+        self, maps: Float[Tensor, "b past_and_t c h w"], foreground: None = None, past: Tensor | None = None
+    ) -> Generated:
+        """Generates base frames, for pix2pixHD and the methods that predict frames. These have no refiner."""
+        assert self.refiner is None
+        factor = self._factor(maps)
+        generated = self.coarse(downscale(maps, factor), None, None if past is None else downscale(past, factor))
+        return Generated.without_warping(upscale(generated.image, factor, maps.shape[-2:]))
+
+    def start(self, past: Float[Tensor, "b past 3 h w"]) -> State:
+        """Returns the state after these frames."""
+        of_coarse = () if self.coarse is None else self.coarse.start(downscale(past, self._factor(past))).past
+        return State(of_coarse if self.refiner is None else (past[:, -1], *of_coarse))
+
+    def step(
+        self, maps: Float[Tensor, "b past_and_1 c h w"], foreground: None, state: State, *real_flow: Tensor
+    ) -> tuple[GeneratedFrame, State]:
+        """Generates the next frame. Returns it with the new state."""
+        previous, base = None, None
+        if self.refiner is not None and state.past:
+            previous, state = state.past[0], State(state.past[1:] or None)
+        if self.coarse is not None:
+            factor = self._factor(maps)
+            small_flow = [downscale(flow, factor) / factor for flow in real_flow]
+            small, state = self.coarse.step(downscale(maps, factor), None, state, *small_flow)
+            base = upscale(small.image, factor, maps.shape[-2:])
+            if self.refiner is None:
+                return GeneratedFrame.without_warping(base), state
+        assert self.refiner is not None
+        frame = self.refiner.refine(maps[:, -2:], base, previous)
+        return frame, State((frame.image, *(state.past or ())))
+
+    def _factor(self, frames: Tensor) -> int:
+        assert self.coarse_side
+        return downscaling_factor(frames.shape[-2:], self.coarse_side)
+
+
+def downscaling_factor(size: tuple[int, ...], coarse_side: int) -> int:
+    """Returns the whole number that brings the shorter side of this size nearest to `coarse_side`."""
+    return max(1, round(min(size) / coarse_side))
+
+
+def downscale(x: Float[Tensor, "*b c h w"], factor: int) -> Float[Tensor, "*b c _ _"]:
+    """Averages squares of `factor` x `factor` pixels. Those at the bottom and on the right may be incomplete."""
+    small = F.avg_pool2d(_pad_to_multiple(x.flatten(0, -4), factor), factor)
+    return small.reshape(*x.shape[:-2], *small.shape[-2:])
+
+
+def upscale(x: Float[Tensor, "*b c _ _"], factor: int, size: tuple[int, ...]) -> Float[Tensor, "*b c h w"]:
+    """Reverses `downscale` by bicubic interpolation. `size` is the original height and width."""
+    large = F.interpolate(x.flatten(0, -4).float(), scale_factor=float(factor), mode="bicubic")
+    return large[..., : size[0], : size[1]].reshape(*x.shape[:-2], *size)
+
+
+def _flow_at_half_size(now: Float[Tensor, "b c h w"], earlier: Float[Tensor, "b c h w"]) -> Float[Tensor, "b 2 h w"]:
+    """Returns the optical flow between two maps. Halving them saves most of the time, and averages their noise."""
+    small = map_flow(downscale(now, 2), downscale(earlier, 2))
+    height, width = now.shape[-2:]
+    return F.interpolate(2 * small, scale_factor=2.0, mode="bilinear")[..., :height, :width]
+
+
+def _pad_to_multiple(x: Float[Tensor, "b c h w"], multiple: int) -> Float[Tensor, "b c _ _"]:
+    """Repeats the last row and column."""
+    height, width = x.shape[-2:]
+    padding = (0, -width % multiple, 0, -height % multiple)
+    return F.pad(x, padding, mode="replicate") if any(padding) else x

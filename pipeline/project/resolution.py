@@ -1,0 +1,56 @@
+"""`vid2vid new --resolution`: chooses the resolution of a new dataset, and the settings that train at it."""
+
+from dataclasses import dataclass, replace
+
+from pipeline.project.recipes import Recipe
+
+LOW = "low"
+SOURCE = "source"
+"""The values of --resolution, besides a shorter side such as 720p."""
+
+LEAST_GAIN = 1.25
+"""Frames need a refiner if they are this many times as wide as those that the recipe's generator learns."""
+SMALLEST_SIDE = 32
+"""Smaller footage is upscaled, because the generator halves its frames three times."""
+
+CHEAP_FLOW = {"strides": [1], "scale": 0.25, "round_trip": False, "binary_confidence": True}
+"""The settings of `optical_flow` for large frames. They take a tenth of the time, and a quarter of the space."""
+CHEAP_FLOW_SIDE = 240
+"""The shorter side from which frames count as large."""
+
+
+@dataclass(frozen=True)
+class Resolution:
+    size: tuple[int, int]
+    """The width and height of the clips."""
+    coarse_side: int | None
+    """The shorter side of the generator's frames, or None if it learns at `size`."""
+
+    @property
+    def pixels(self) -> int:
+        return self.size[0] * self.size[1]
+
+
+def default_for(task: str, recipe: Recipe) -> str:
+    return {"pairs": SOURCE, "edges": recipe.resolution}.get(task, LOW)
+
+
+def choose(wanted: str, footage: tuple[int, int], low: tuple[int, int]) -> Resolution:
+    """Takes the value of --resolution, and the width and height of the footage and of the resolution `low`."""
+    if wanted == LOW or min(footage) < SMALLEST_SIDE:
+        return Resolution(low, None)
+    size = footage
+    if wanted != SOURCE and (side := int(wanted.removesuffix("p"))) < min(footage):
+        longer = 2 * round(max(footage) * side / min(footage) / 2)
+        size = (longer, side) if footage[0] > footage[1] else (side, longer)
+    gain = min(size) / min(low)
+    if gain < LEAST_GAIN:
+        return Resolution(size, None)
+    return Resolution(size, round(min(size) / max(2, round(gain))))
+
+
+def within_budget(recipe: Recipe, resolution: Resolution) -> Recipe:
+    """Returns the recipe with fewer training frames, if large ones would exceed its budget of pixels."""
+    if recipe.train_pixels is None:
+        return recipe
+    return replace(recipe, train_frames=max(1, min(recipe.train_frames, recipe.train_pixels // resolution.pixels)))

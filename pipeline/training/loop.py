@@ -1,0 +1,139 @@
+"""The training loop: takes steps, shows their progress, and saves states and checkpoints."""
+
+import math
+import shutil
+import signal
+from collections import deque
+from collections.abc import Callable, Iterable
+from functools import partial
+from pathlib import Path
+
+from pipeline import params, paths
+from pipeline.progress import notice_all
+from pipeline.training import diagnostics, saved_steps
+from pipeline.training.batch import Batch, StepInput, carry_over, start_of_sequence
+from pipeline.training.devices import Devices
+from pipeline.training.monitor import Monitor, preview
+from pipeline.training.parts import Part, Training
+from pipeline.training.schedule import TrainingStep, decay_starts
+from pipeline.training.training_state import Row, TrainingState
+
+
+def fit(
+    training: Training,
+    steps: Iterable[tuple[TrainingStep, Batch]],
+    *,
+    state: TrainingState,
+    monitor: Monitor | None,
+    signals: list[int],
+) -> None:
+    """Runs the training loop, until the last of `steps` is done or `signals` gets one.
+
+    Only the main process has a `monitor`.
+    """
+    devices, last_step = state.devices, training.schedule.steps
+    saved_anyway = {*training.schedule.ends, *decay_starts(training.p.phases()), last_step}
+    unlogged = deque[Callable[[], None]]()
+    for step, batch in steps:
+        # Generate frames, and update all networks.
+        part = training.part_of(step.number)
+        p = part.windows.p
+        step_input = StepInput(step, batch, None if step.starts_sequence else state.carried)
+        fake, read_terms = part.trainer.step(step_input, p, devices)
+        state.step = step.number
+        state.carried = carry_over(fake, step_input.carried, p.group_strides)
+
+        # Show how the training goes.
+        test_terms = _test_terms(part, step, devices) if monitor else {}
+        unlogged.append(partial(_log, state, monitor, step, read_terms, test_terms, training.p))
+        is_stopping = devices.any(bool(signals))
+        if monitor:
+            if step.number == last_step or step.number % p.preview_every == 0:
+                picture = preview(batch, fake, part.windows.kind, warping=p.generator.warping)
+                monitor.preview(picture, paths.preview(state.work, step.number), step.number)
+            is_whole_model = part is training.parts[-1] and step.phase.scales == p.generator.scales
+            if p.validation.every and is_whole_model and step.number % p.validation.every == 0:
+                _validate(training, state, monitor)
+            if p.checkpoints.keep and step.number % p.checkpoints.every == 0:
+                _keep_checkpoint(training, state)
+
+        # Log and save.
+        should_save = step.number in saved_anyway or is_stopping or step.number % p.save_every == 0
+        # On a GPU, log each step one step later, because reading its terms waits for the GPU. Before saving, log all.
+        delay = 0 if should_save or devices.device.type == "cpu" else 1
+        while len(unlogged) > delay:
+            unlogged.popleft()()
+        if should_save:
+            state.save()
+        if is_stopping:
+            devices.wait()  # if another process ended now, torchrun or Slurm would kill the one that still saves
+            if monitor:
+                monitor.stopped(step.number)
+            signals.append(signal.SIGTERM)  # for the processes that have not received the signal
+            break
+        del batch, step_input, fake  # the next batch needs the memory
+    for log_step in unlogged:  # the steps of a trial end without a save
+        log_step()
+
+    # The last validation is not in the saved state, because a longer training would not have it.
+    is_validated = any(row["step"] == state.step for row in state.validation)
+    if monitor and training.p.validation.every and state.step == training.p.total_steps and not is_validated:
+        _validate(training, state, monitor)
+
+
+def _test_terms(part: Part, step: TrainingStep, devices: Devices) -> dict[str, float]:
+    """Returns the loss and the discriminators' AUC on test clips. Empty at steps at which they are not due."""
+    if not (part.test_windows and part.fixed_windows and diagnostics.is_due(step)):
+        return {}
+    trainer, p = part.trainer, part.windows.p
+    fixed_input = start_of_sequence(part.fixed_windows, diagnostics.fixed_window_number(step), devices)
+    terms = trainer.test_loss(fixed_input, p, devices)
+    if step.phase.discriminators:
+        terms |= trainer.aucs(start_of_sequence(part.test_windows, step.number, devices), p, devices)
+    return terms
+
+
+def _log(
+    state: TrainingState,
+    monitor: Monitor | None,
+    step: TrainingStep,
+    read_terms: Callable[[], dict[str, float]],
+    test_terms: Row,
+    p: params.Train,
+) -> None:
+    terms = {**read_terms(), **test_terms}
+    state.log(step.number, terms, p.log_every)
+    if monitor:
+        monitor.step(step, terms)
+        monitor.write_status(step.number, state.loss_table)
+        if test_terms and step.number % diagnostics.TEST_CYCLE == 0:
+            warn(diagnostics.rise_remarks(state.loss_table(), p), monitor.name)
+
+
+def _validate(training: Training, state: TrainingState, monitor: Monitor) -> None:
+    """Computes loss terms on the held-out clips. Saves the generator if `validation.measure` is the lowest so far."""
+    terms = training.parts[-1].validation.run()
+    measure = training.p.validation.measure
+    monitor.validation(state.step, terms)
+    if terms[measure] < min((row[measure] for row in state.validation), default=math.inf):
+        _replace_saved_generator(training, paths.best_generator(state.work), state.step)
+    state.validation.append({"step": state.step, **terms})
+
+
+def _replace_saved_generator(training: Training, folder: Path, step: int) -> None:
+    shutil.rmtree(folder, ignore_errors=True)  # the phase cache has links to the old files
+    training.save_model(folder, step)
+
+
+def _keep_checkpoint(training: Training, state: TrainingState) -> None:
+    """Saves a copy of the generator, and deletes all but the last copies."""
+    p = training.p
+    folder = paths.checkpoint(state.work, state.step)
+    _replace_saved_generator(training, folder, state.step)
+    saved_steps.mark_unfinished(folder, p, state.step)
+    for old in sorted(paths.checkpoints(state.work).iterdir())[: -p.checkpoints.keep]:
+        shutil.rmtree(old)
+
+
+def warn(warnings: list[str], stage: str) -> None:
+    notice_all(f"warning: {stage}: {warning}" for warning in warnings)

@@ -1,0 +1,175 @@
+"""Builds what a training consists of: the generator, the refiner, or one after the other, each with its windows."""
+
+import shutil
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from functools import cached_property
+from itertools import groupby
+from pathlib import Path
+from typing import Any
+
+import pandas as pd
+
+from pipeline import params, paths
+from pipeline.conditions.maps import MapKind, Maps
+from pipeline.errors import InputError
+from pipeline.io.split_table import read_index
+from pipeline.progress import notice
+from pipeline.runtime import gpu_checks
+from pipeline.trained.generator import Network, save_generator
+from pipeline.training import diagnostics, memory_probe, setup
+from pipeline.training.batch import Batch, batches
+from pipeline.training.devices import Devices
+from pipeline.training.phase_cache import PhaseCache
+from pipeline.training.refiner_windows import BaseFrames, CoarseWindows, RefinerWindows
+from pipeline.training.schedule import Schedule, TrainingStep
+from pipeline.training.trainer import Trainer
+from pipeline.training.training_state import TrainingState
+from pipeline.training.validation import Validation, hold_out
+from pipeline.training.windows import Windows
+
+
+@dataclass(frozen=True)
+class TrainingData:
+    """The outputs of the earlier stages, and the tables of the clips for training, validation and testing."""
+
+    clips: Path
+    maps: Maps
+    optical_flow: Path | None
+    training: pd.DataFrame
+    validation: pd.DataFrame
+    test: pd.DataFrame
+
+    @classmethod
+    def read(
+        cls, clips: Path, maps: Maps, optical_flow: Path | None, dataset: Path, p: params.TrainingValidation
+    ) -> "TrainingData":
+        training, validation = hold_out(read_index(dataset, "train"), p)
+        return cls(clips, maps, optical_flow, training, validation, read_index(dataset, "test"))
+
+    @cached_property
+    def kind(self) -> MapKind:
+        return self.maps.for_clip(self.training["clip"].iloc[0]).kind
+
+
+@dataclass(frozen=True, eq=False)
+class Part:
+    """A network that successive phases train, with its data. `windows.p` are its settings."""
+
+    trainer: Trainer
+    windows: Windows
+    validation: Validation
+    test_windows: Windows | None
+    fixed_windows: Windows | None
+    """The test windows on which the test loss is computed each time."""
+
+
+@dataclass(frozen=True)
+class Training:
+    p: params.Train
+    devices: Devices
+    work: Path
+    """The folder for saved states."""
+    generator: Part | None
+    refiner: Part | None
+
+    @property
+    def parts(self) -> list[Part]:
+        return [part for part in (self.generator, self.refiner) if part]
+
+    @cached_property
+    def schedule(self) -> Schedule:
+        """The phases of all parts. The lengths of their sequences are in the schedule of each part's windows."""
+        return Schedule(self.p.phases(), max_frames=1, stop_at=self.p.stop_at)
+
+    def part_of(self, step: int) -> Part:
+        """Returns the part that the step with this number trains."""
+        return self.parts[0 if step <= self.p.generator_steps else -1]
+
+    def batches(self, numbers: Iterable[int]) -> Iterator[tuple[TrainingStep, Batch]]:
+        """Yields the steps with these numbers. No batch of a part is read before the earlier part has ended."""
+        for part, own_numbers in groupby(numbers, self.part_of):
+            yield from batches(part.windows, list(own_numbers), self.devices)
+
+    def new_state(self, cache: PhaseCache | None) -> TrainingState:
+        of_generator = self.generator.trainer.stateful() if self.generator else {}
+        of_refiner = self.refiner.trainer.stateful() if self.refiner else {}
+        later = {setup.REFINER + name: component for name, component in of_refiner.items()}
+        starts = dict.fromkeys(later, self.p.generator_steps)
+        return TrainingState(self.work, of_generator | later, self.devices, cache, starts)
+
+    def model(self, step: int) -> Any:
+        """Returns the networks that have begun to train by this step. They share their weights with the parts."""
+        generator = self.generator.trainer.result() if self.generator else None
+        refiner = self.refiner.trainer.result() if self.refiner and step > self.p.generator_steps else None
+        return setup.whole_model(self.p, generator, refiner)
+
+    def save_model(self, folder: Path, step: int) -> None:
+        trainer = self.parts[0].trainer
+        save_generator(folder, self.model(step), trainer.arguments, trainer.kind)
+
+    @contextmanager
+    def temporary_files(self) -> Iterator[None]:
+        """Removes the refiner's base frames after the block, and before it those of a killed run."""
+        self._remove_base_frames()
+        self.devices.wait()
+        try:
+            yield
+        finally:
+            self._remove_base_frames()
+
+    def _remove_base_frames(self) -> None:
+        if self.devices.is_main:
+            shutil.rmtree(_folder_of_base_frames(self.work), ignore_errors=True)
+
+
+def build(
+    p: params.Train,
+    data: TrainingData,
+    device: str,
+    work: Path,
+    *,
+    image: params.TrainImageGenerator | None,
+    network: type[Network],
+    reader: type[Windows],
+    is_trial: bool,
+) -> Training:
+    """Builds the networks and their windows. See `train.run` for the arguments."""
+    devices = Devices(device)
+    if device == "cuda" and p.precision == "bfloat16" and gpu_checks.half_precision() != "bfloat16":
+        notice("warning: this GPU only emulates bfloat16, which needs far more memory: set train.precision to float16")
+    may_need_much_memory = device == "cuda" and reader is Windows and not image and not is_trial
+    if may_need_much_memory and not devices.any(paths.training_state(work).is_file()):
+        memory_probe.require_memory(p, data.training, data.kind, devices, network)
+    generator, refiner, base_frames = None, None, None
+    if p.generator_steps:
+        trainer = setup.generator_trainer(p, data.kind, devices, image.generator if image else None, network)
+        generator = _part(trainer, CoarseWindows if p.refiner else reader, p.of_generator(), data, devices)
+    if p.trains_refiner:
+        if generator and p.refiner and p.refiner.coarse_side:
+            own_clips = list(data.training["clip"])[devices.rank :: devices.world_size]
+            folder = _folder_of_base_frames(work)
+            base_frames = BaseFrames(folder, generator.trainer, data.maps, p.refiner.coarse_side, own_clips)
+        trainer = setup.refiner_trainer(p.of_refiner(), data.kind, devices)
+        refiner = _part(trainer, RefinerWindows, p.of_refiner(), data, devices, base_frames=base_frames)
+    return Training(p, devices, work, generator, refiner)
+
+
+def _part(
+    trainer: Trainer, reader: type[Windows], p: params.Train, data: TrainingData, devices: Devices, **options: Any
+) -> Part:
+    options |= {"past_frames": trainer.generator.past_frames, "rank": devices.rank, "world_size": devices.world_size}
+    windows = reader(data.clips, data.optical_flow, data.maps, data.training, p, **options)
+    test_windows = diagnostics.test_windows(windows, data.test) if reader.reads_test_clips else None
+    if test_windows and test_windows.kind != data.kind:
+        raise InputError(
+            f"the maps of the test clips are {test_windows.kind}, but those of the training clips are {data.kind}"
+        )
+    fixed_windows = diagnostics.fixed_windows(test_windows) if test_windows else None
+    return Part(trainer, windows, Validation(windows, data.validation, trainer), test_windows, fixed_windows)
+
+
+def _folder_of_base_frames(work: Path) -> Path:
+    """It is beside the work folder, because the phase cache keeps all that is inside."""
+    return work.with_name(f".{work.name}.base")

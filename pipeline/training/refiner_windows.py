@@ -1,0 +1,145 @@
+"""Training windows for high resolution: downscaled whole frames for the generator, and crops for the refiner."""
+
+from collections.abc import Iterator, Sequence
+from copy import deepcopy
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from math import ceil
+from pathlib import Path
+from threading import Lock
+from typing import Any
+
+import cv2
+import numpy as np
+import pandas as pd
+import torch
+from jaxtyping import UInt8
+from torch import Tensor
+
+from models.refiner import downscale, downscaling_factor
+from models.video_generator import State
+from pipeline import params
+from pipeline.conditions.maps import Maps
+from pipeline.conditions.tensors import maps_as_tensors, network_input, tensor_to_frames
+from pipeline.conditions.transform import Transform
+from pipeline.io import arrays, outputs
+from pipeline.progress import track
+from pipeline.training.augmentation import random_transform
+from pipeline.training.schedule import TrainingStep
+from pipeline.training.trainer import Trainer
+from pipeline.training.windows import Excerpt, Window, Windows
+
+
+def coarse_size(size: Sequence[int], coarse_side: int) -> tuple[int, int]:
+    """Returns the size of the generator's frames, for clips of this size."""
+    factor = downscaling_factor(tuple(size), coarse_side)
+    return ceil(size[0] / factor), ceil(size[1] / factor)
+
+
+class CoarseWindows(Windows):
+    """Whole frames, downscaled to `train.refiner.coarse_side`."""
+
+    def _random_excerpt(self, random: np.random.Generator, step: TrainingStep, *, from_nothing: bool) -> Excerpt:
+        assert self.p.refiner and self.p.refiner.coarse_side
+        excerpt = super()._random_excerpt(random, step, from_nothing=from_nothing)
+        size = coarse_size(excerpt.transform.size, self.p.refiner.coarse_side)
+        return replace(excerpt, transform=replace(excerpt.transform, size=size, averages=True))
+
+    def _flow(self, excerpt: Excerpt, step: TrainingStep, strides: Sequence[int]) -> Window:
+        is_only_first_frame = step.sequence_frames == 1 and not excerpt.past_frames
+        return _no_flow(excerpt, step) if is_only_first_frame else super()._flow(excerpt, step, strides)
+
+
+@dataclass
+class BaseFrames:
+    """The frames that the trained coarse generator makes from the maps of each clip. Each clip is generated once.
+
+    They are kept in files, which the processes of a training share. A resumed training generates them again.
+    """
+
+    folder: Path
+    trainer: Trainer
+    """That of the coarse generator, whose phases must have ended before the first frame is read."""
+    maps: Maps
+    coarse_side: int
+    own_clips: list[str]
+    """This process generates them at the first read. Others are generated when they are needed and missing."""
+    _lock: Lock = field(default_factory=Lock)
+
+    def read(self, clip: str, frames: list[int], size: tuple[int, int]) -> UInt8[np.ndarray, "t h w 3"]:
+        """Returns these frames, upscaled to this height and width as RefinedGenerator upscales them."""
+        with self._lock:
+            for own in track(self.own_clips, "generating the refiner's base frames", len(self.own_clips)):
+                self._write_if_missing(own)
+            self.own_clips = []
+            small = arrays.reading(self._write_if_missing(clip))["rgb"].take(frames)
+        factor = downscaling_factor(size, self.coarse_side)
+        large = [cv2.resize(frame, None, fx=factor, fy=factor, interpolation=cv2.INTER_CUBIC) for frame in small]
+        return np.stack(large)[:, : size[0], : size[1]]
+
+    def _write_if_missing(self, clip: str) -> Path:
+        file = self.folder / f"{clip}.zip"
+        if not file.is_file():
+            with outputs.replacing(file) as new:
+                arrays.write(new, {}, rgb=self._generate(self.maps.for_clip(clip)))
+        return file
+
+    @cached_property
+    def _generator(self) -> Any:
+        return deepcopy(self.trainer.result())  # batch norms would change their running statistics
+
+    @torch.no_grad()
+    def _generate(self, maps: Maps) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
+        device = next(self._generator.parameters()).device
+        state, window = State(None), list[Tensor]()
+        for stored in maps.read_each_frame(range(len(maps))):
+            tensors = {name: values.to(device) for name, values in maps_as_tensors(stored).items()}
+            channels = network_input(tensors, self.trainer.kind)[None]
+            small = downscale(channels, downscaling_factor(channels.shape[-2:], self.coarse_side))
+            has_past = window and not self._generator.each_alone
+            window = [*window[1:], small] if has_past else [small] * (self._generator.past_frames + 1)
+            frame, state = self._generator.step(torch.stack(window, dim=1), None, state)
+            yield tensor_to_frames(frame.image[0])
+
+
+class RefinerWindows(Windows):
+    """Crops at the full resolution. Each sequence gives several, because reading a frame costs more than a crop."""
+
+    def __init__(self, *arguments: Any, base_frames: BaseFrames | None = None, **named: Any) -> None:
+        """Takes the arguments of Windows, with `Train.of_refiner`. Without `base_frames`, the input is the base."""
+        super().__init__(*arguments, **named)
+        self.base_frames = base_frames
+
+    def with_clips(self, index: pd.DataFrame, p: params.Train) -> Windows:
+        folders = self.clips, self.optical_flow, self.maps
+        return RefinerWindows(*folders, index, p, past_frames=self.past_frames, base_frames=self.base_frames)
+
+    def _samples(self, excerpt: Excerpt, step: TrainingStep) -> list[Window]:
+        assert self.p.refiner
+        whole = self._read(excerpt, step)
+        if self.base_frames:
+            frames = excerpt.frames(range(step.first_frame, step.first_frame + step.phase.window_frames))
+            base = self.base_frames.read(excerpt.clip, frames, excerpt.transform.size)
+            whole["base"] = torch.from_numpy(excerpt.transform.rgb(base))
+        # All steps of a sequence must draw the same crops, in any process.
+        random = np.random.default_rng([self.p.seed, step.sequence_start, excerpt.start, *excerpt.clip.encode()])
+        crop = self.p.augmentation.off().model_copy(update={"crop": [self.p.refiner.crop] * 2})
+        transforms = [random_transform(random, crop, *excerpt.transform.size) for _ in range(self.p.refiner.crops)]
+        return [_cropped(whole, transform) for transform in transforms]
+
+    def _flow(self, excerpt: Excerpt, step: TrainingStep, strides: Sequence[int]) -> Window:
+        is_used = step.sequence_frames > 1 and (self.p.weights.temporal_warp or self.p.own_terms())
+        return super()._flow(excerpt, step, strides) if is_used else _no_flow(excerpt, step)
+
+
+def _cropped(window: Window, crop: Transform) -> Window:
+    cropped = {name: x if name == "faces" else x[:, crop.rows, crop.columns] for name, x in window.items()}
+    confidence = crop.confidence(window["confidence"].numpy(), cropped["optical_flow"].float().numpy())
+    return cropped | {"confidence": torch.from_numpy(confidence)}
+
+
+def _no_flow(excerpt: Excerpt, step: TrainingStep) -> Window:
+    """Returns optical flow without any confidence, for steps whose losses do not need the stored flow."""
+    shape = step.phase.window_frames, *excerpt.transform.size
+    flow, confidence = np.zeros((*shape, 2), np.float16), np.zeros(shape, np.uint8)
+    return {"optical_flow": torch.from_numpy(flow), "confidence": torch.from_numpy(confidence)}

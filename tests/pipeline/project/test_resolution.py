@@ -1,0 +1,147 @@
+"""`vid2vid new --resolution` and `--gpus`, and the resolution of what the models generate."""
+
+import json
+from pathlib import Path
+
+import cv2
+import pytest
+
+import vid2vid
+from pipeline import paths
+from pipeline.__main__ import main
+from pipeline.params.file import load
+from pipeline.project import machine, resolution
+from pipeline.project.resolution import Resolution
+from pipeline.trained.onnx.run_model import Model
+from tests.conftest import PARAMS_TEXT, change_params
+from tests.pipeline.project.test_new_from_pairs import colour, grey, new, run, save, save_splits
+
+SHORT = {"single_frame_steps": 1, "steps": 2, "width": 8}
+TINY = {"earlier_phases": [], "steps": 1, "window_frames": 2, "generator": {"width": 4, "blocks": 1}}
+
+
+@pytest.fixture(autouse=True)
+def settings(project):
+    paths.PARAMS.write_text(PARAMS_TEXT)
+
+
+def scaled(frames, width, height):
+    return [cv2.resize(frame, (width, height), interpolation=cv2.INTER_AREA) for frame in frames]
+
+
+def size_of_result(model, width, height):
+    save("new", scaled(colour(2, 3), width, height))
+    main(f"synthesize --model {model} --video raw/new --out out.mp4 --lossless {model}-{width}".split())
+    return cv2.imread(str(next(Path(f"{model}-{width}").iterdir()))).shape[1::-1]
+
+
+@pytest.mark.parametrize(
+    ("wanted", "footage", "low", "expected"),
+    [
+        ("480p", (1280, 720), (208, 120), Resolution((854, 480), 120)),
+        ("720p", (1080, 1920), (192, 336), Resolution((720, 1280), 180)),
+        ("1080p", (853, 479), (680, 384), Resolution((853, 479), None)),
+        ("source", (321, 181), (208, 120), Resolution((321, 181), 90)),
+        ("low", (1280, 720), (208, 120), Resolution((208, 120), None)),
+    ],
+)
+def test_the_shorter_side_is_chosen_and_never_upscaled(wanted, footage, low, expected):
+    assert resolution.choose(wanted, footage, low) == expected
+
+
+@pytest.mark.parametrize(
+    ("options", "problem"),
+    [
+        ("--task street --resolution 720p", "only works with --task edges, pairs or depth"),
+        ("--task edges --resolution 1280x720", "write the shorter side in pixels, as in 720p, or source or low"),
+        ("--task edges --resolution 720p --size 64x32", "choose one"),
+        ("--task edges --resolution 720p --clip-frames 5", "at least 10 frames"),
+        ("--task edges --gpus 0", "it must be 1 to"),
+        ("--task edges --gpus 2 --quick", "without --quick"),
+    ],
+)
+def test_wrong_options_are_named(options, problem):
+    with pytest.raises(SystemExit, match=problem):
+        new(options)
+    assert paths.PARAMS.read_text() == PARAMS_TEXT
+
+
+@pytest.mark.slow
+def test_the_test_split_stays_beside_the_options_for_clips(capsys):
+    save("a.mp4", scaled(colour(0, 30), 384, 256) * 4)
+    entry = new("--task edges --quick --resolution 192p --fps 5 --clip-frames 12")
+    assert (entry.clips.width, entry.clips.height, entry.clips.frames) == (288, 192, 12)
+    assert entry.source.frames_per_second == 5 and entry.source.test_frames >= 10 and not entry.clips.keep_rest
+    printed = capsys.readouterr().out
+    assert "a generator learns whole frames at 144x96" in printed and "  disk      about 0.2 GB" in printed
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("present", "option"), [(0, "--gpus 8"), (8, "")])
+def test_the_recipe_for_gpus_has_a_batch_for_all_in_every_phase(monkeypatch, present, option):
+    monkeypatch.setattr(machine, "count_gpus", lambda: present)
+    monkeypatch.setattr("pipeline.runtime.gpu_checks.half_precision", lambda: "bfloat16")
+    save("a.mp4", scaled(colour(0), 960, 640))
+    p = new(f"--task edges {option}").train
+    assert (p.generator.width, p.precision, p.refiner.coarse_side) == (64, "bfloat16", 320)
+    assert {phase.batch_size for phase in p.phases()} == {8}
+    assert load(paths.PARAMS).machine.devices == (present or 1)
+
+
+@pytest.mark.slow
+def test_an_upscaling_model_returns_its_input_times_the_ratio_of_its_pairs(capsys):
+    save_splits(lambda seed: scaled(colour(seed), 24, 16))
+    refiner = new().train.refiner
+    assert (refiner.coarse_side, refiner.input_scale) == (None, 2)
+    assert "so it is the base frame" in capsys.readouterr().out
+    run("report", refiner={**SHORT, "single_frame_steps": 1, "steps": 0, "learning_rate": 1e-9})
+    scores = json.loads((paths.stage("mine", "evaluate") / "metrics.json").read_text())
+    assert scores["vid2vid"]["psnr"] == pytest.approx(scores["unchanged_input"]["psnr"], abs=0.5)
+    main(["export", "mine", "model"])
+    (first, *_) = vid2vid.load("model").translate(small := scaled(colour(1), 37, 21))
+    assert abs(first - cv2.resize(small[0], (74, 42), interpolation=cv2.INTER_CUBIC).astype(int)).max() <= 1
+    assert size_of_result("mine", 21, 37) == (42, 74)
+    for command in ("export mine onnx --onnx", "run mine --stage tables --dry"):
+        with pytest.raises(SystemExit, match="--resolution low"):
+            main(command.split())
+
+
+@pytest.mark.slow
+def test_grey_to_colour_needs_a_coarse_generator_and_keeps_the_size_of_any_input():
+    save_splits(lambda seed: scaled(grey(seed), 288, 192), lambda seed: scaled(colour(seed), 288, 192))
+    refiner = new().train.refiner
+    assert (refiner.coarse_side, refiner.input_scale) == (96, 1)
+    run("synthesize", **TINY, refiner=SHORT)
+    assert size_of_result("mine", 101, 203) == (101, 203)
+
+
+@pytest.mark.slow
+def test_a_caption_is_beyond_the_residual_of_the_generator():
+    def with_caption(seed):
+        return [cv2.rectangle(rgb.copy(), (2, 2), (7, 4), (255, 255, 255), -1) for rgb in colour(seed)]
+
+    save_splits(with_caption)
+    assert new().train.refiner.coarse_side is None
+    paths.PARAMS.write_text(PARAMS_TEXT)
+    low = new("--task pairs --quick --resolution low").train
+    assert not low.refiner and not low.generator.residual
+
+
+@pytest.mark.slow
+def test_an_edge_model_with_a_refiner_works_with_the_other_commands(capsys):
+    save("a.mp4", scaled(colour(0, 30), 96, 64))
+    new("--task edges --quick")
+    train = {**TINY, "refiner": {**SHORT, "coarse_side": 32, "crop": 32}, "checkpoints": {"every": 1, "keep": 4}}
+    tables = {"methods": ["vid2vid", "covst", "prednet"]}
+    change_params(paths.PARAMS, {"datasets": {"mine": {"tables": tables, "evaluate": {"pairs": 1}}}})
+    run("report", **train)
+    assert size_of_result("mine", 192, 160) == (76, 64)
+    assert size_of_result("mine@1", 96, 64) == (96, 64)
+    assert "Its refiner is not trained yet" in capsys.readouterr().err
+    run("tables")
+    assert "shorter side of about 32 pixels" in (paths.stage("mine", "tables") / "index.html").read_text()
+    main(["export", "mine", "onnx", "--onnx"])
+    assert "runs without its refiner" in capsys.readouterr().err
+    edges = [cv2.Canny(frame, 100, 200)[..., None] for frame in scaled(grey(1, 3), 96, 64)]
+    exported, coarse = Model(Path("onnx")), vid2vid.load("mine@1").generate(edges)
+    assert all(abs(exported.frame(edge=edge).astype(int) - next(coarse)).mean() < 1 for edge in edges)

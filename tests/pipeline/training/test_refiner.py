@@ -1,0 +1,161 @@
+"""The refiner in the training loop, after a coarse generator."""
+
+import json
+import sys
+
+import numpy as np
+import pandas as pd
+import pytest
+import torch
+
+from models.refiner import RefinedGenerator
+from pipeline import paths
+from pipeline.conditions.tensors import frames_to_tensor
+from pipeline.errors import InputError
+from pipeline.io import arrays
+from pipeline.trained.generate import generate, generate_first_frames, read_frame_maps
+from pipeline.trained.generator import TrainedGenerator, TrainedImageGenerator
+from pipeline.training import memory_probe, parts, setup
+from pipeline.training.windows import Windows
+from tests.pipeline.training.test_train import call_in_step, files, short_perceptual_network
+from tests.pipeline.training.test_training_ranks import train_alone, train_in_two
+from tests.pipeline.training.tiny_trainings import TINY, VALIDATION, Folder, section, weights
+
+REFINER = {"coarse_side": 16, "width": 8, "crop": 16, "single_frame_steps": 2, "steps": 5, "sequence_frames": 3}
+SETTINGS = {
+    "generator": {**TINY["generator"], "foreground": False},
+    "refiner": REFINER,
+    "steps": 3,
+    "discriminators": False,
+    "checkpoints": {"every": 2, "keep": 5},
+}
+"""Steps 1 to 3 train the generator, 4 and 5 the refiner on single frames, and 6 to 10 on sequences."""
+
+
+@pytest.fixture(scope="module")
+def edges(tmp_path_factory):
+    return Folder(tmp_path_factory.mktemp("edges"), has=("canny",))
+
+
+@pytest.fixture(autouse=True)
+def quickly():
+    with short_perceptual_network():
+        yield
+
+
+def with_refiner(**changes):
+    return SETTINGS | {"refiner": REFINER | changes}
+
+
+def video_of(networks, edges, clip="a"):
+    generator, maps = TrainedGenerator(networks, "cpu"), edges.stages["maps"].for_clip(clip)
+    return np.array(list(generate(generator, read_frame_maps(maps, range(len(maps)), generator), "cpu")))
+
+
+def test_the_refiner_follows_the_other_phases_or_replaces_them():
+    assert [phase.steps for phase in section(**SETTINGS).phases()] == [3, 2, 5]
+    assert [phase.steps for phase in section(**with_refiner(coarse_side=None)).phases()] == [2, 5]
+    assert [phase.steps for phase in section(**SETTINGS).for_comparison().phases()] == [3]
+    own = section(**with_refiner(weights={"perceptual": 1.5}), step_share=0.5).of_refiner()
+    assert [phase.steps for phase in own.phases()] == [2, 1, 3] and own.weights.perceptual == 1.5
+    with pytest.raises(ValueError, match="unknown weight perceptal; did you mean perceptual"):
+        section(**with_refiner(weights={"perceptal": 1.0}))
+
+
+def test_crops_of_the_base_frames_are_what_the_refiner_sees_at_inference(edges, tmp_path):
+    p = section(**with_refiner(crop=32, crops=1, batch_size=1, sequence_frames=11, steps=11))
+    data = parts.TrainingData.read(**edges.stages, p=p.validation)
+    options = {"image": None, "network": setup.VideoGenerator, "reader": Windows, "is_trial": False}
+    training = parts.build(p, data, "cpu", tmp_path / "work", **options)
+    training.save_model(tmp_path / "coarse", step=1)
+    _, batch = next(training.batches([7]))
+    for clip in edges.index["clip"]:
+        real = frames_to_tensor(arrays.reading(edges.stages["clips"] / clip / "frames.zip")["rgb"][:])
+        crops = real.unfold(-1, 32, 1).movedim(-2, 1)
+        for t, left in (crops == batch.real[0, 0]).flatten(2).all(dim=2).nonzero().tolist():
+            upscaled = frames_to_tensor(video_of(tmp_path / "coarse", edges, clip))[t, ..., left : left + 32]
+            if (upscaled - batch.extra["base"][0, 0]).abs().mean() < 1 / 127.5:
+                return
+    pytest.fail("no frame of the coarse generator is the base of this crop")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("step", [4, 8])
+def test_an_interrupted_training_gives_exactly_the_same_result(edges, monkeypatch, step):
+    """It continues with the refiner's first step, or in the middle of a sequence."""
+    settings = with_refiner(discriminators=True) | {"ema_decay": 0.5, "validation": VALIDATION, "save_every": 1}
+    whole = edges.train(f"whole {step}", **settings)
+    with monkeypatch.context() as patched, pytest.raises(SystemExit):
+        call_in_step(step, sys.exit, patched)
+        edges.train(f"killed {step}", **settings)
+    assert edges.saved_step(f"killed {step}") == step - 1
+    assert files(edges.train(f"killed {step}", **settings)) == files(whole)
+    assert list(pd.read_csv(paths.training_validation(whole))["step"]) == [4, 6, 8, 10]
+    assert not list(edges.root.glob(".*.base"))
+
+
+@pytest.mark.slow
+def test_another_refiner_keeps_the_phases_of_the_generator(edges, monkeypatch, tmp_path):
+    changed = with_refiner(width=4, optimizer="adam", weights={"temporal_warp": 0.0})
+    first, expected = edges.train("first", phases=tmp_path, **SETTINGS), edges.train("uncached", **changed)
+    call_in_step(3, lambda: pytest.fail("the generator is trained again"), monkeypatch)
+    second = weights(edges.train("second", phases=tmp_path, **changed))
+    torch.testing.assert_close(second, weights(expected), rtol=0, atol=0)
+    assert all(torch.equal(weight, second[name]) for name, weight in weights(first).items() if "coarse." in name)
+
+
+@pytest.mark.slow
+def test_checkpoints_and_states_use_only_what_has_been_trained(edges, tmp_path):
+    out = edges.train("checkpoints", **SETTINGS)
+    saved = {step: paths.checkpoint(out, step) for step in (2, 4, 6)}
+    refiners = [json.loads((folder / "generator.json").read_text())["refiner"] for folder in saved.values()]
+    assert [refiner and refiner["each_alone"] for refiner in refiners] == [None, True, False]
+    for step, folder in saved.items():
+        stopped = edges.train(f"stop at {step}", **SETTINGS, stop_at=step)
+        assert video_of(folder, edges).shape == (12, 32, 48, 3)
+        assert np.array_equal(video_of(paths.networks(stopped), edges), video_of(folder, edges))
+    state = paths.training_state(edges.work("checkpoints"))
+    assert setup.write_generator_of_state(state, section(**SETTINGS), edges.kind, tmp_path) == 10
+    assert np.array_equal(video_of(tmp_path, edges), video_of(paths.networks(out), edges))
+
+
+@pytest.mark.slow
+def test_fine_tuning_starts_from_both_networks(edges, capsys):
+    start = edges.train("start", **SETTINGS)
+    still = {"initial_weights": str(paths.networks(start)), "learning_rate": 1e-9}
+    tuned = edges.train("tuned", **with_refiner(learning_rate=1e-9), **still)
+    torch.testing.assert_close(weights(tuned), weights(start))
+    edges.train("wider", **with_refiner(width=12), **still)
+    assert "another width or other input channels, so the refiner starts from random" in capsys.readouterr().err
+    with pytest.raises(InputError, match="has train.refiner.coarse_side 16: choose a model with the same"):
+        edges.train("alone", **with_refiner(coarse_side=None), **still)
+
+
+@pytest.mark.slow
+def test_pix2pix_hd_learns_at_the_coarse_resolution_and_is_upscaled(edges):
+    out = edges.train("image", stage="train_image_generator", **SETTINGS)
+    generator = TrainedImageGenerator(paths.networks(out), "cpu")
+    assert isinstance(generator.network, RefinedGenerator) and generator.network.refiner is None
+    assert generate_first_frames(generator, edges.stages["maps"].for_clip("a"), range(2), "cpu").shape == (2, 32, 48, 3)
+
+
+@pytest.mark.slow
+def test_two_processes_give_the_result_of_one(edges):
+    settings = SETTINGS | {"earlier_phases": []}
+    one, two = (weights(train(edges, train.__name__, **settings)) for train in (train_alone, train_in_two))
+    torch.testing.assert_close(
+        *({name: w[name] for name in w if "refiner" in name} for w in (one, two)), atol=1e-5, rtol=0
+    )
+
+
+def test_the_memory_probe_takes_steps_of_the_true_sizes(edges, monkeypatch):
+    shapes, step = [], setup.Trainer.step
+
+    def record(self, step_input, *arguments):
+        shapes.append(tuple(step_input.batch.real.shape))
+        return step(self, step_input, *arguments)
+
+    monkeypatch.setattr(setup.Trainer, "step", record)
+    for phase in (0, 2):
+        memory_probe.repeated_step(section(**SETTINGS), edges.kind, (48, 32), "cpu", phase=phase, max_frames=8)()
+    assert set(shapes) == {(1, 2, 3, 16, 24), (4, 1, 3, 16, 16)}
