@@ -3,6 +3,7 @@
 The refiner has no normalization, so it can be trained on crops and run on frames of any size.
 """
 
+from dataclasses import replace
 from typing import Any
 
 import torch
@@ -38,7 +39,7 @@ class Refiner(nn.Module):
         """`grey`: generate no colours. `each_alone`: ignore the previous output."""
         super().__init__()
         self.grey, self.each_alone = grey, each_alone
-        self.arguments = {"map_channels": map_channels, "width": width, "grey": grey}
+        self.arguments = {"map_channels": map_channels, "width": width, "grey": grey, "each_alone": each_alone}
         """They are saved with the weights."""
         inputs = 2 * (3 + map_channels)  # the base frame, the maps, and how each differs from its warped past
         outputs = 3 + 1  # the residual and the mask
@@ -121,9 +122,10 @@ class RefinedGenerator(nn.Module):
     ) -> Generated:
         """Generates base frames, for pix2pixHD and the methods that predict frames. These have no refiner."""
         assert self.refiner is None
-        factor = self._factor(maps)
+        factor, size = self._factor(maps), maps.shape[-2:]
         generated = self.coarse(downscale(maps, factor), None, None if past is None else downscale(past, factor))
-        return Generated.without_warping(upscale(generated.image, factor, maps.shape[-2:]))
+        predicted_maps = None if generated.maps is None else upscale(generated.maps, factor, size).clamp(0, 1)
+        return replace(Generated.without_warping(upscale(generated.image, factor, size)), maps=predicted_maps)
 
     def start(self, past: Float[Tensor, "b past 3 h w"]) -> State:
         """Returns the state after these frames."""
@@ -140,7 +142,8 @@ class RefinedGenerator(nn.Module):
         if self.coarse is not None:
             factor = self._factor(maps)
             small_flow = [downscale(flow, factor) / factor for flow in real_flow]
-            small, state = self.coarse.step(downscale(maps, factor), None, state, *small_flow)
+            seen = maps[:, -1:].expand_as(maps) if self.coarse.each_alone else maps
+            small, state = self.coarse.step(downscale(seen, factor), None, state, *small_flow)
             base = upscale(small.image, factor, maps.shape[-2:])
             if self.refiner is None:
                 return GeneratedFrame.without_warping(base), state

@@ -159,7 +159,7 @@ def _synthesize(entry: params.Entry) -> None:
     first_frames = None
     with mock.patch.multiple(setup, path_of=mock.DEFAULT, load_weights=mock.DEFAULT):
         p = entry.train
-        refiner = setup.refiner_trainer(p.of_refiner(), kind, devices).generator if p.refiner else None
+        refiner = setup.refiner_trainer(p.refiner_settings(), kind, devices).generator if p.refiner else None
         video = SimpleNamespace(
             network=setup.whole_model(p, setup.vid2vid_trainer(p, kind, devices).generator, refiner), kind=kind
         )

@@ -12,6 +12,7 @@ import numpy as np
 
 from pipeline import params
 from pipeline.conditions.condition import Condition, FileFormat
+from pipeline.conditions.transform import Transform
 from pipeline.errors import InputError, as_input_error
 from pipeline.extraction.pose_map import NOTHING, DroppedBodyParts
 from pipeline.io import arrays
@@ -124,6 +125,11 @@ class ExtraMapCondition(Condition):
         if self.reverse:  # a frame without a map may be stored as zeros, which would be white
             return np.where(values.any(axis=(1, 2, 3), keepdims=True), values, np.nan)
         return values
+
+    def augment(self, maps: np.ndarray, transform: Transform) -> np.ndarray:
+        if transform.area_interpolation:  # a model averages levels, which are known everywhere
+            return self.values(transform.maps(self.levels(maps)))
+        return transform.maps(maps)
 
     def blank(self, height: int, width: int) -> np.ndarray:
         return np.zeros((height, width, self.channels), np.float32)

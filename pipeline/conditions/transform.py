@@ -17,7 +17,7 @@ class Transform:
     columns: slice
     size: tuple[int, int]
     flipped: bool
-    averages: bool = False
+    area_interpolation: bool = False
     """Whether it downscales by averaging pixels, also those of maps."""
 
     def rgb(self, frames: UInt8[np.ndarray, "t h w 3"]) -> UInt8[np.ndarray, "t height width 3"]:
@@ -75,7 +75,7 @@ class Transform:
         if changed.shape[1:3] != self.size:
             if changed.dtype == np.float16:  # OpenCV does not resize it
                 changed = np.stack([stored_flow.as_float32(frame) for frame in changed])
-            interpolation = cv2.INTER_AREA if self.averages else interpolation
+            interpolation = cv2.INTER_AREA if self.area_interpolation else interpolation
             resized = [cv2.resize(frame, self.size[::-1], interpolation=interpolation) for frame in changed]
             changed = np.stack(resized).reshape(-1, *self.size, *frames.shape[3:]).astype(frames.dtype, copy=False)
         if not self.flipped:

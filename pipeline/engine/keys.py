@@ -213,6 +213,8 @@ def stage_sections(stage: Stage, entry: params.Entry) -> dict[str, params.Sectio
     sections = {name: getattr(entry, params.section_name(cls)) for name, cls in stage.sections().items()}
     if stage.name == "train_image_generator":  # it uses only a part of the section `train`
         sections["p"] = entry.train_image_generator.apply_to(entry.train)
+    if stage.name == "methods":  # none of them has a refiner
+        sections["p"] = entry.train.generator_settings()
     return sections
 
 

@@ -41,7 +41,7 @@ def _unnamed_weights(dataset: str, all_params: Params, stages: set[str]) -> Iter
     if entry.has_maps and stages & {"evaluate", "tables"}:
         yield "resnet50.a1_in1k"
     train = entry.train
-    has_perceptual = train.has_perceptual_network or (train.refiner and train.of_refiner().has_perceptual_network)
+    has_perceptual = train.has_perceptual_network or (train.refiner and train.refiner_settings().has_perceptual_network)
     if has_perceptual and not (train.vgg_weights or train.mobilenet_weights) and stages & TRAININGS:
         yield TORCHVISION_MOBILENET
     model = labelled_by.segmentation_model

@@ -90,10 +90,8 @@ class Entry(Section):
 
     def models_for(self, method: str, seed: int) -> list[str]:
         """Returns the stages whose trained models this method of the tables takes."""
-        is_trained = (method, seed) == (
-            "vid2vid",
-            self.train.seed,
-        ) and self.train.of_generator() == self.train.for_comparison()
+        is_comparable = self.train.generator_settings() == self.train.for_comparison()
+        is_trained = (method, seed) == ("vid2vid", self.train.seed) and is_comparable
         has_first_frames = results.continues_frames(method) and self.synthesize.first_frame == "image_generator"
         taken = {"train": is_trained, "train_image_generator": has_first_frames}
         return [stage for stage in taken if taken[stage] and self.tables.from_train]
@@ -350,7 +348,7 @@ def _problems_of_clip_length(e: Entry) -> Iterator[str]:
         (available if phase.double_every else min(phase.sequence_frames, available))
         // phase.window_frames
         * phase.window_frames
-        for phase in p.of_generator().phases()
+        for phase in p.generator_settings().phases()
     )
     for stride in p.group_strides:
         if 2 * stride + 1 > longest:  # the discriminator sees three frames with this distance

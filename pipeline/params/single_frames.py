@@ -86,7 +86,7 @@ class TrainImageGenerator(Section):
             "double_every": None,
             "batch_size": self.batch_size,
         }
-        changed = _drop_past_frames(train.of_generator().model_copy(update=changes))
+        changed = _drop_past_frames(train.generator_settings().model_copy(update=changes))
         (last,) = changed.phases()
         earlier = [phase.apply_to(last) for phase in self.earlier_phases]
         return changed.model_copy(update={"earlier_phases": earlier})

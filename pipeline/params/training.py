@@ -135,8 +135,11 @@ class RefinerSettings(Section):
     """Crops of each sequence. A step has `batch_size` times as many."""
     optimizer: Literal["adam", "muon"] = "muon"
     weights: dict[str, NonNegativeFloat] = Field(default={})
-    """Those of `train.weights` that differ for the refiner. It uses `reconstruction`, `perceptual`, `temporal_warp`,
-    `image_gan`, `image_real` and `image_fake`."""
+    """Loss weights that replace those of `train.weights`. The refiner uses `reconstruction`, `perceptual`,
+    `temporal_warp`, `image_gan`, `image_real` and `image_fake`."""
+    input_scale: PositiveFloat | None = None
+    """For pairs: a generated video has this many times the width and height of its input.
+    null = it has the resolution of the clips."""
 
     @model_validator(mode="after")
     def _weights_are_known(self) -> "RefinerSettings":
@@ -148,6 +151,9 @@ class RefinerSettings(Section):
 class RefinerPhase(Phase, RefinerSettings):
     """A phase that trains the refiner. It holds the refiner's settings, so changing them keeps all earlier phases."""
 
+    has_discriminator: bool
+    """Whether any phase of the refiner has one. The saved states of all its phases depend on this."""
+
 
 class Refiner(RefinerSettings):
     """A small network that adds the detail of the clips' resolution to a base frame. It is trained on crops, after all
@@ -156,13 +162,10 @@ class Refiner(RefinerSettings):
     coarse_side: Pixels | None
     """The generator is trained on whole frames, downscaled to about this shorter side. Its upscaled output is the base
     frame. null = the input is the base frame, and the generator and its phases are not used."""
-    input_scale: PositiveFloat | None = None
-    """For pairs: a generated video has this many times the width and height of its input.
-    null = it has the resolution of the clips."""
     single_frame_steps: CountOrZero = 400
     """Steps without past frames, at a constant learning rate."""
     steps: CountOrZero = 1200
-    """Steps on sequences, each with one frame. If both numbers of steps are 0, base frames are only upscaled."""
+    """Steps on sequences, each with one frame. Without any steps, the generator's frames are only upscaled."""
     sequence_frames: Count = 8
     batch_size: Count = 2
     """Sequences in a step."""
@@ -175,6 +178,7 @@ class Refiner(RefinerSettings):
         """Returns its phases. `scales` are those of the generator."""
         shared = self.model_dump(include={*RefinerSettings.model_fields, "batch_size", "learning_rate"})
         shared |= {"window_frames": 1, "double_every": None, "scales": scales, "only_finest": False}
+        shared["has_discriminator"] = self.discriminators
         single = {"steps": self.single_frame_steps, "decay_from": 1.0, "sequence_frames": 1, "discriminators": False}
         sequences = {"decay_from": 0.5, **self.model_dump(include={"steps", "sequence_frames", "discriminators"})}
         return [RefinerPhase(**shared, **own) for own in (single, sequences) if own["steps"]]
@@ -362,14 +366,14 @@ class Train(PhaseSettings):
         """The number of steps before the refiner's."""
         return sum(phase.steps for phase in self.phases() if not isinstance(phase, RefinerPhase))
 
-    def of_generator(self) -> "Train":
+    def generator_settings(self) -> "Train":
         """Returns the settings with only the generator's phases. With a refiner, its frames are then only upscaled."""
         if not (self.refiner and self.refiner.coarse_side):
             return self
         upscaling = Refiner(coarse_side=self.refiner.coarse_side, single_frame_steps=0, steps=0)
         return self.model_copy(update={"refiner": upscaling})
 
-    def of_refiner(self) -> "Train":
+    def refiner_settings(self) -> "Train":
         """Returns the settings with which the training loop runs the refiner's phases, as if it were the generator."""
         assert self.refiner
         *earlier, last = self.phases()
@@ -417,7 +421,7 @@ class Train(PhaseSettings):
         """Turns off the settings that only some methods of the tables support."""
         validation = self.validation.model_copy(update={"every": None, "take": "last"})
         changes = {"appearance": None, "initial_weights": None, "validation": validation}
-        return self.of_generator().model_copy(update=changes)
+        return self.generator_settings().model_copy(update=changes)
 
     def work(self, phase: Phase) -> float:
         """Returns a measure of the time that a step takes: the frames that it generates.
@@ -491,6 +495,9 @@ class Train(PhaseSettings):
             and self.weights.perceptual == 0
         ):
             raise ValueError("validation.measure is perceptual, so weights.perceptual must be above 0")
+        if self.validation.every and self.refiner and self.refiner.weights.get(self.validation.measure) == 0:
+            measure = self.validation.measure
+            raise ValueError(f"validation.measure is {measure}, so refiner.weights.{measure} must be above 0")
         if self.stop_at and self.stop_at > self.total_steps:
             raise ValueError(f"stop_at is {self.stop_at}, but the training has {self.total_steps} steps: remove it")
         if self.checkpointing and self.generator.norm == "batch":

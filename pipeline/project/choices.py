@@ -14,7 +14,7 @@ from pipeline.project.resolution import LOW, SMALLEST_SIDE, SOURCE
 
 SHORTEST_CLIP = 3
 """The generator needs two past frames."""
-MOST_GPUS = 1024
+MAX_GPUS = 1024
 
 
 @dataclass(frozen=True)
@@ -49,8 +49,8 @@ class Choices:
             raise InputError(
                 f"--clip-frames {self.clip_frames}: with --resolution, a clip has at least {FEWEST} frames"
             )
-        if self.gpus is not None and not 1 <= self.gpus <= MOST_GPUS:
-            raise InputError(f"--gpus {self.gpus}: it must be 1 to {MOST_GPUS}")
+        if self.gpus is not None and not 1 <= self.gpus <= MAX_GPUS:
+            raise InputError(f"--gpus {self.gpus}: it must be 1 to {MAX_GPUS}")
         if self.frames_per_second is not None and not 0.01 <= self.frames_per_second <= 1000:
             raise InputError(f"--frames-per-second {self.frames_per_second:g}: it must be 0.01 to 1000")
 

@@ -75,7 +75,8 @@ class Draft:
         """Adds the recipe's refiner, and the settings of other sections that suit large frames."""
         refiner = {"coarse_side": self.resolution.coarse_side, **self.recipe.refiner, **settings}
         refiner["crop"] = min(refiner["crop"], *self.resolution.size)
-        self.sections["train"] = self.sections.get("train", {}) | self.recipe.coarse | {"refiner": refiner}
+        self.sections["train"] = self.sections.get("train", {}) | self.recipe.coarse
+        self.sections["train"]["refiner"] = params.training.Refiner(**refiner).model_dump()  # all, for `dvc exp run`
         if min(self.resolution.size) >= resolution.CHEAP_FLOW_SIDE:
             self.sections["optical_flow"] = dict(resolution.CHEAP_FLOW)
 
@@ -181,8 +182,8 @@ def make_draft(
     chosen = footage_source.with_face(source, all_params) if task == "face" else source
     captioned = captions.with_own_captions(source, {sequence.name: sequence.files[0] for sequence in usable}, files)
     tested &= footage.keys()
-    about = (left_out, sizes, tested, choices, captioned)
-    draft = Draft(name, chosen, footage, (width, height), recipe, sections, *about, resolution=sizing)
+    size = width, height
+    draft = Draft(name, chosen, footage, size, recipe, sections, left_out, sizes, tested, choices, captioned, sizing)
     if sizing.coarse_side:
         draft.add_refiner(**recipes.GENERATING)
     return draft

@@ -57,6 +57,8 @@ def _choose_networks(draft: Draft, first: "_FirstFrames | None", ratio: float) -
     """Chooses the refiner and its base frame. `ratio`: the size of the targets, relative to the inputs."""
     may_refine = draft.choices.resolution != LOW and not draft.choices.keeps_all
     scale = _input_scale(draft, ratio)
+    if first and first.white and first.resemble_each_other():
+        draft.sections["extra_maps"][INPUT]["range"] = [0.0, first.white]
     if may_refine and first and first.match():
         draft.add_refiner(**RESTORING, **draft.recipe.refiner_alone, coarse_side=None, input_scale=scale)
         return
@@ -120,6 +122,8 @@ class _FirstFrames:
 
     inputs: Float[np.ndarray, "n side side 3"]
     targets: Float[np.ndarray, "n side side 3"]
+    white: float | None = None
+    """The input value of level 1, if 16-bit or float inputs are as bright as their targets on their usual scale."""
 
     def resemble_each_other(self) -> bool:
         """Returns whether their brightness correlates, and small changes turn nearly all pixels into the target's."""
@@ -163,8 +167,12 @@ def _read_first_frames(draft: Draft, files: list[str]) -> tuple[_FirstFrames | N
     if not (np.ptp(seen) and np.ptp(wanted)):
         notice("warning: the first inputs or targets have one value in all pixels: check how they were saved")
         return None, ratio
-    levels = seen / 255 if seen.dtype == np.uint8 else (seen - seen.min()) / np.ptp(seen)
-    return _FirstFrames(levels, wanted), ratio
+    if seen.dtype == np.uint8:
+        return _FirstFrames(seen / 255, wanted), ratio
+    for white in (1.0, 65535.0):
+        if abs(seen.mean() / white - wanted.mean()) < MATCHING_DIFFERENCE:
+            return _FirstFrames(seen / white, wanted, white), ratio
+    return _FirstFrames((seen - seen.min()) / np.ptp(seen), wanted), ratio
 
 
 def _input_scale(draft: Draft, ratio: float) -> float:

@@ -28,11 +28,11 @@ class Recipe:
     train: dict[str, Any]
     """Settings of the training."""
     coarse: dict[str, Any] = field(default_factory=dict)
-    """Those that differ if a refiner follows the generator."""
+    """Changes to `train` if a refiner follows the generator."""
     refiner: dict[str, Any] = field(default_factory=dict)
     """`train.refiner`, without its loss."""
     refiner_alone: dict[str, Any] = field(default_factory=dict)
-    """What differs if the input is the base frame. The refiner then also has the generator's time."""
+    """Changes to `refiner` if the input is the base frame. The refiner then also has the generator's time."""
     resolution: str = "low"
     """The default of --resolution for edges."""
     train_pixels: int | None = None

@@ -145,7 +145,8 @@ def run(
     chosen = METHODS[method]
     full = p
     p = chosen.change(full)
-    if method != "vid2vid" and chosen.network is VideoGenerator and p == full:
+    is_unused = method == "no_video_discriminator" and p.refiner and not any(one.discriminators for one in p.phases())
+    if method != "vid2vid" and chosen.network is VideoGenerator and (p == full or is_unused):
         raise InputError(
             f"tables.methods: {method} is the same as vid2vid here, because `train` does not use this part: remove it"
         )

@@ -23,7 +23,7 @@ SEED = 9001
 """The seed of a street of that city which the model has not seen."""
 FRAMES = 45
 """Maximum length of an example."""
-MOST_PIXELS = 20_000_000
+MAX_PIXELS = 20_000_000
 """Of all frames of an example together, for a model with a refiner."""
 OBJECTS_EVERY = 9
 """After this many frames, the street shows other cars."""
@@ -76,7 +76,7 @@ def from_dataset(dataset: str, kind: MapKind) -> ExampleMaps:
     maps, real = Maps.of_clip(dataset, test), arrays.reading(clips / test / "frames.zip")
     still = arrays.reading(clips / train / "frames.zip")["rgb"][0]
     p = load(paths.PARAMS).entry(dataset).train
-    length = min(FRAMES, MOST_PIXELS // still[..., 0].size) if p.refiner else FRAMES
+    length = min(FRAMES, MAX_PIXELS // still[..., 0].size) if p.refiner else FRAMES
     read = maps.read(maps.usable_frames(len(maps))[:length] or range(1))
     names = [row["clip"] for row in manifest.clips(clips, "train")]
     augmentation = p.augmentation

@@ -93,7 +93,7 @@ def repeated_step(
     crops = 1
     if p.refiner and isinstance(late.phase, RefinerPhase):
         size, crops = (p.refiner.crop, p.refiner.crop), p.refiner.crops
-        p = p.of_refiner()
+        p = p.refiner_settings()
         trainer = setup.refiner_trainer(p, kind, devices)
     else:
         if p.refiner and p.refiner.coarse_side:
@@ -164,8 +164,9 @@ def refuse_too_large(p: params.Train, take_steps: Callable[[params.Train, int], 
             settings = ", ".join(f"train.{name} {str(value).lower()}" for name, value in changes.items())
             everywhere = " (also in train.earlier_phases)" if "batch_size" in changes and p.earlier_phases else ""
             raise InputError(f"this training needs more memory than the GPU has; it fits with {settings}{everywhere}")
+    frames = "train.refiner.crop, crops or coarse_side" if p.refiner else "clips"
     raise InputError(
-        "this training needs more memory than the GPU has: try smaller clips, or a smaller train.window_frames"
+        f"this training needs more memory than the GPU has: try smaller {frames}, or a smaller train.window_frames"
     )
 
 

@@ -145,14 +145,14 @@ def build(
     generator, refiner, base_frames = None, None, None
     if p.generator_steps:
         trainer = setup.generator_trainer(p, data.kind, devices, image.generator if image else None, network)
-        generator = _part(trainer, CoarseWindows if p.refiner else reader, p.of_generator(), data, devices)
+        generator = _part(trainer, CoarseWindows if p.refiner else reader, p.generator_settings(), data, devices)
     if p.trains_refiner:
         if generator and p.refiner and p.refiner.coarse_side:
             own_clips = list(data.training["clip"])[devices.rank :: devices.world_size]
             folder = _folder_of_base_frames(work)
             base_frames = BaseFrames(folder, generator.trainer, data.maps, p.refiner.coarse_side, own_clips)
-        trainer = setup.refiner_trainer(p.of_refiner(), data.kind, devices)
-        refiner = _part(trainer, RefinerWindows, p.of_refiner(), data, devices, base_frames=base_frames)
+        trainer = setup.refiner_trainer(p.refiner_settings(), data.kind, devices)
+        refiner = _part(trainer, RefinerWindows, p.refiner_settings(), data, devices, base_frames=base_frames)
     return Training(p, devices, work, generator, refiner)
 
 

@@ -144,7 +144,7 @@ class PhaseCache:
         advice = self._advice_to_keep(state, phase) if stage == "train" and state.shared == self._shared else ""
         return (
             f"phase {phase + 1} is trained anew{since}, because {'; '.join(self._describe_changes(state))}. "
-            f"This loses {with_unit(state.step - begin, 'step')} of the earlier training{advice}"
+            f"{with_unit(state.step - begin, 'step')} of an earlier training on these clips cannot be reused{advice}"
         )
 
     def _first_changed_phase(self, state: CachedState) -> int:

@@ -43,7 +43,7 @@ class CoarseWindows(Windows):
         assert self.p.refiner and self.p.refiner.coarse_side
         excerpt = super()._random_excerpt(random, step, from_nothing=from_nothing)
         size = coarse_size(excerpt.transform.size, self.p.refiner.coarse_side)
-        return replace(excerpt, transform=replace(excerpt.transform, size=size, averages=True))
+        return replace(excerpt, transform=replace(excerpt.transform, size=size, area_interpolation=True))
 
     def _flow(self, excerpt: Excerpt, step: TrainingStep, strides: Sequence[int]) -> Window:
         is_only_first_frame = step.sequence_frames == 1 and not excerpt.past_frames
@@ -59,7 +59,7 @@ class BaseFrames:
 
     folder: Path
     trainer: Trainer
-    """That of the coarse generator, whose phases must have ended before the first frame is read."""
+    """Trains the coarse generator. Its phases must have ended before the first frame is read."""
     maps: Maps
     coarse_side: int
     own_clips: list[str]
@@ -106,7 +106,7 @@ class RefinerWindows(Windows):
     """Crops at the full resolution. Each sequence gives several, because reading a frame costs more than a crop."""
 
     def __init__(self, *arguments: Any, base_frames: BaseFrames | None = None, **named: Any) -> None:
-        """Takes the arguments of Windows, with `Train.of_refiner`. Without `base_frames`, the input is the base."""
+        """Takes the arguments of Windows, with `refiner_settings`. Without `base_frames`, the input is the base."""
         super().__init__(*arguments, **named)
         self.base_frames = base_frames
 

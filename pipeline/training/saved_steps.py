@@ -73,11 +73,11 @@ def mark_unfinished(folder: Path, p: params.Train, step: int) -> None:
         return
     description = json.loads(file.read_text()) | {"step": step}
     if description.get("coarse_class", description["class"]) == "VideoGenerator":
-        description["generator"] |= _trained_parts(p.of_generator(), step)
+        description["generator"] |= _trained_parts(p.generator_settings(), step)
     if description.get("refiner"):
         ends = accumulate(phase.steps for phase in p.phases())
         current = next(phase for phase, end in zip(p.phases(), ends, strict=True) if step <= end)
-        description["refiner"]["each_alone"] = current.sequence_frames == 1
+        description["refiner"]["each_alone"] |= current.sequence_frames == 1 and p.initial_weights is None
     with outputs.replacing(file) as new:
         new.write_text(json.dumps(description, indent=1, sort_keys=True))
 

@@ -94,7 +94,7 @@ def load_initial_weights(generator: VideoGenerator, p: params.Train, maps: MapKi
 
 
 def refiner_trainer(p: params.Train, maps: MapKind, devices: Devices) -> Trainer:
-    """Sets up the training of the refiner. `p` must come from `Train.of_refiner`."""
+    """Sets up the training of the refiner. `p` must come from `Train.refiner_settings`."""
     torch.manual_seed(p.seed)
     return _build_trainer(initial_refiner(p, maps), {}, p, maps, devices)
 
@@ -113,7 +113,8 @@ def initial_refiner(p: params.Train, maps: MapKind) -> Refiner:
 
 def _new_refiner(p: params.Train, maps: MapKind) -> Refiner:
     assert p.refiner
-    return Refiner(map_channels=maps.channels, width=p.refiner.width, grey=p.generator.grey)
+    each_alone = p.phases()[-1].sequence_frames == 1
+    return Refiner(map_channels=maps.channels, width=p.refiner.width, grey=p.generator.grey, each_alone=each_alone)
 
 
 def whole_model(p: params.Train, generator: Network | Refiner | None, refiner: Network | Refiner | None) -> Any:
@@ -174,12 +175,6 @@ def _build_trainer(
     devices.average_gradients([*generator.parameters(), *discriminators.parameters()])
     if p.compile:
         _compile(generator, discriminators, perceptual)
-    steps = p.last_step
-    if (share := p.ema_decay**steps) > MAX_FIRST_STEP_SHARE:
-        notice(
-            f"train.ema_decay is {p.ema_decay}, too high for {steps} steps: "
-            f"{share:.0%} of the result will be the weights of the first step"
-        )
     moving_average = get_ema_multi_avg_fn(p.ema_decay)  # type: ignore[no-untyped-call]
     optimizers = {
         "generator": OPTIMIZERS[p.optimizer](generator.parameters(), betas=BETAS, fused=True),
@@ -196,6 +191,16 @@ def _build_trainer(
         kind=maps,
         own_terms=own_losses.build_terms(p, devices.device),
     )
+
+
+def warn_of_slow_average(p: params.Train) -> None:
+    """Warns if the moving average of the generator or the refiner would keep much of its first step."""
+    for steps in (min(p.generator_steps, p.last_step), p.last_step - p.generator_steps):
+        if steps > 0 and (share := p.ema_decay**steps) > MAX_FIRST_STEP_SHARE:
+            notice(
+                f"train.ema_decay is {p.ema_decay}, too high for {steps} steps: "
+                f"{share:.0%} of the result will be the weights of the first step"
+            )
 
 
 def _build_discriminators(p: params.Train, maps: MapKind, perceptual: PerceptualNetwork | None) -> nn.ModuleDict:

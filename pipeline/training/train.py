@@ -26,6 +26,7 @@ from pipeline.training.monitor import Monitor, monitoring, preview, save_preview
 from pipeline.training.parts import Training, TrainingData, build
 from pipeline.training.phase_cache import PhaseCache
 from pipeline.training.rehearsal import Rehearsal, trial_settings
+from pipeline.training.setup import warn_of_slow_average
 from pipeline.training.training_state import TrainingState
 from pipeline.training.windows import Windows
 
@@ -58,6 +59,7 @@ def run(
     `unstopped`: with `stop_at`, the folders of the same training without it, whose steps are reused.
     """
     data = TrainingData.read(clips, maps, optical_flow, dataset, p.validation)
+    warn_of_slow_average(p)
     step_settings = trial_settings(p, int(data.training["num_frames"].max())) if trial else p
     training = build(
         step_settings, data, device, work, image=image, network=network, reader=reader, is_trial=bool(trial)
@@ -178,7 +180,8 @@ def _explain_too_large(p: params.Train, device: str) -> Iterator[None]:
     try:
         yield
     except Exception as error:
-        smaller = "a smaller batch_size or window_frames, smaller clips"
+        frames = "train.refiner.crop, crops or coarse_side" if p.refiner else "clips"
+        smaller = f"a smaller batch_size or window_frames, smaller {frames}"
         if exceeds_cuda_index(error):
             raise InputError(f"a batch has more values than CUDA can index: use more GPUs, {smaller}") from None
         if not is_out_of_memory(error):

@@ -35,7 +35,7 @@ class TrainingState:
     devices: Devices
     cache: PhaseCache | None = None
     starts: dict[str, int] = field(default_factory=dict)
-    """For those of `stateful` that begin later, the step after which they do. Earlier states do not have them."""
+    """The step after which a component of `stateful` begins to train, if not 0. Earlier states do not have it."""
     step: int = 0
     carried: CarriedState | None = None
     """Passed from the last step to the next one."""

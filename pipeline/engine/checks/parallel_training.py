@@ -19,7 +19,8 @@ def training_processes(stage: str, dataset: str, all_params: Params) -> int:
 def why_not_parallel(processes: int, stage: str, entry: params.Entry) -> str:
     """Returns the setting that keeps this many processes from training together, or an empty string."""
     if stage in ("train", "methods") and any(phase.batch_size % processes for phase in entry.train.phases()):
-        return f"train.batch_size must be a multiple of {processes}, the number of processes, also in earlier_phases"
+        others = "earlier_phases and refiner" if entry.train.refiner else "earlier_phases"
+        return f"train.batch_size must be a multiple of {processes}, the number of processes, also in {others}"
     image_model = entry.train_image_generator
     if stage == "train_image_generator" and image_model.enabled and image_model.batch_size % processes:
         return f"{stage}.batch_size must be a multiple of {processes}, the number of processes"

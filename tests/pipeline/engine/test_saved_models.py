@@ -89,7 +89,7 @@ def test_a_dry_run_says_where_the_training_goes_on(dry, changes, work):  # noqa:
 def test_a_dry_run_says_how_many_steps_are_lost(capsys):
     change(steps=8)
     main(["run", "tuned", "--dry"])
-    assert "because its steps is 8, and was 20. This loses 6 steps" in capsys.readouterr().out
+    assert "because its steps is 8, and was 20. 6 steps of an earlier training" in capsys.readouterr().out
 
 
 def test_stop_at_stays_out_of_the_key_of_pix2pix_hd():

@@ -9,6 +9,7 @@ import pytest
 import vid2vid
 from pipeline import paths
 from pipeline.__main__ import main
+from pipeline.errors import InputError
 from pipeline.params.file import load
 from pipeline.project import machine, resolution
 from pipeline.project.resolution import Resolution
@@ -101,9 +102,19 @@ def test_an_upscaling_model_returns_its_input_times_the_ratio_of_its_pairs(capsy
     (first, *_) = vid2vid.load("model").translate(small := scaled(colour(1), 37, 21))
     assert abs(first - cv2.resize(small[0], (74, 42), interpolation=cv2.INTER_CUBIC).astype(int)).max() <= 1
     assert size_of_result("mine", 21, 37) == (42, 74)
-    for command in ("export mine onnx --onnx", "run mine --stage tables --dry"):
-        with pytest.raises(SystemExit, match="--resolution low"):
-            main(command.split())
+    with pytest.raises(SystemExit, match="--resolution low"):
+        main(["export", "mine", "onnx", "--onnx"])
+    with pytest.raises(InputError, match="--resolution low"):
+        run("tables")
+
+
+@pytest.mark.slow
+def test_inputs_of_16_bits_are_base_frames_with_their_whole_range():
+    save_splits(colour)
+    for file in Path("raw").glob("*_A/**/*.png"):
+        cv2.imwrite(str(file), cv2.imread(str(file)).astype("uint16") * 257)
+    entry = new()
+    assert entry.train.refiner.coarse_side is None and entry.extra_maps["input_video"].range == [0, 65535]
 
 
 @pytest.mark.slow
@@ -132,7 +143,7 @@ def test_an_edge_model_with_a_refiner_works_with_the_other_commands(capsys):
     save("a.mp4", scaled(colour(0, 30), 96, 64))
     new("--task edges --quick")
     train = {**TINY, "refiner": {**SHORT, "coarse_side": 32, "crop": 32}, "checkpoints": {"every": 1, "keep": 4}}
-    tables = {"methods": ["vid2vid", "covst", "prednet"]}
+    tables = {"methods": ["vid2vid", "covst", "predicted_maps"]}
     change_params(paths.PARAMS, {"datasets": {"mine": {"tables": tables, "evaluate": {"pairs": 1}}}})
     run("report", **train)
     assert size_of_result("mine", 192, 160) == (76, 64)

@@ -10,7 +10,9 @@ import torch
 
 from models.refiner import RefinedGenerator
 from pipeline import paths
+from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.conditions.tensors import frames_to_tensor
+from pipeline.conditions.transform import Transform
 from pipeline.errors import InputError
 from pipeline.io import arrays
 from pipeline.trained.generate import generate, generate_first_frames, read_frame_maps
@@ -56,7 +58,7 @@ def test_the_refiner_follows_the_other_phases_or_replaces_them():
     assert [phase.steps for phase in section(**SETTINGS).phases()] == [3, 2, 5]
     assert [phase.steps for phase in section(**with_refiner(coarse_side=None)).phases()] == [2, 5]
     assert [phase.steps for phase in section(**SETTINGS).for_comparison().phases()] == [3]
-    own = section(**with_refiner(weights={"perceptual": 1.5}), step_share=0.5).of_refiner()
+    own = section(**with_refiner(weights={"perceptual": 1.5}), step_share=0.5).refiner_settings()
     assert [phase.steps for phase in own.phases()] == [2, 1, 3] and own.weights.perceptual == 1.5
     with pytest.raises(ValueError, match="unknown weight perceptal; did you mean perceptual"):
         section(**with_refiner(weights={"perceptal": 1.0}))
@@ -102,6 +104,26 @@ def test_another_refiner_keeps_the_phases_of_the_generator(edges, monkeypatch, t
     second = weights(edges.train("second", phases=tmp_path, **changed))
     torch.testing.assert_close(second, weights(expected), rtol=0, atol=0)
     assert all(torch.equal(weight, second[name]) for name, weight in weights(first).items() if "coarse." in name)
+
+
+@pytest.mark.slow
+def test_discriminators_can_be_added_to_a_trained_refiner(edges, tmp_path):
+    edges.train("without", phases=tmp_path, **SETTINGS)
+    changed = with_refiner(discriminators=True)
+    cached, expected = edges.train("added", phases=tmp_path, **changed), edges.train("at once", **changed)
+    torch.testing.assert_close(weights(cached), weights(expected), rtol=0, atol=0)
+
+
+def test_validation_needs_a_loss_that_the_refiner_has():
+    with pytest.raises(ValueError, match="refiner.weights.perceptual must be above 0"):
+        section(**with_refiner(weights={"perceptual": 0.0}), validation=VALIDATION | {"measure": "perceptual"})
+
+
+def test_unknown_depth_is_averaged_as_a_model_averages_it():
+    depth = ExtraMapCondition("depth", 1, "float32", 1.0, 4.0, True)
+    values = np.array([[1, np.nan], [0, 1]], np.float32).reshape(1, 2, 2, 1)
+    halving = Transform(slice(0, 2), slice(0, 2), (1, 1), flipped=False, area_interpolation=True)
+    assert depth.levels(depth.augment(values, halving)).item() == pytest.approx(0.5)
 
 
 @pytest.mark.slow

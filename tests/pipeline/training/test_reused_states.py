@@ -77,7 +77,7 @@ def test_the_lines_that_append_a_phase_keep_all_steps(work, share):
     save(work, first, [first.phases()[0].steps, first.total_steps])
     text = PhaseCache(work.with_name("phases"), section(**settings, steps=300), {}).explain_lost_steps("train")
     sentence, lines = text.split("\n", 1)
-    assert f"This loses {first.phases()[1].steps} steps" in sentence
+    assert f". {first.phases()[1].steps} steps of an earlier training on these clips cannot be reused" in sentence
     appended = section(**settings | yaml_file.values(lines, paths.PARAMS))
     cache = PhaseCache(work.with_name("phases"), appended, {})
     assert cache.latest_step() == first.total_steps and appended.total_steps == round(310 * share)
@@ -87,4 +87,4 @@ def test_the_lines_that_append_a_phase_keep_all_steps(work, share):
 def test_fewer_steps_point_to_stop_at(work):
     save(work, section(steps=100), [45])
     text = PhaseCache(work.with_name("phases"), section(steps=60), {}).explain_lost_steps("train")
-    assert "loses 45 steps" in text and text.endswith("train.steps back to 100, and train.stop_at to 45")
+    assert ". 45 steps of an earlier" in text and text.endswith("train.steps back to 100, and train.stop_at to 45")
