@@ -27,6 +27,7 @@ from unittest import mock
 
 import cv2
 import numpy as np
+import safetensors.numpy
 import torch
 import torch.nn.functional as F
 from torch.torch_version import TorchVersion
@@ -133,9 +134,14 @@ def limits() -> Iterator[dict[str, Any]]:
 
 
 def on_fake_gpu(work: Callable[[], object]) -> dict[str, Any]:
-    with FakeGpu() as gpu:
+    with FakeGpu() as gpu, mock.patch("pipeline.io.torch_files.load_file", _shapes_in_safetensors):
         work()
         return {"gigabytes": round(gpu.peak / 1e9, 1), "waits": dict(gpu.waits), "problems": sorted(gpu.problems)}
+
+
+def _shapes_in_safetensors(file: Path) -> dict[str, torch.Tensor]:
+    """Replaces `safetensors.torch.load_file`, which cannot make fake tensors."""
+    return {name: torch.empty(values.shape) for name, values in safetensors.numpy.load_file(file).items()}
 
 
 def small() -> Iterator[dict[str, Any]]:

@@ -136,6 +136,7 @@ def test_checkpoints_and_states_use_only_what_has_been_trained(edges, tmp_path):
         stopped = edges.train(f"stop at {step}", **SETTINGS, stop_at=step)
         assert video_of(folder, edges).shape == (12, 32, 48, 3)
         assert np.array_equal(video_of(paths.networks(stopped), edges), video_of(folder, edges))
+    assert not TrainedGenerator(paths.networks(out), "cpu").network.refiner.each_alone
     state = paths.training_state(edges.work("checkpoints"))
     assert setup.write_generator_of_state(state, section(**SETTINGS), edges.kind, tmp_path) == 10
     assert np.array_equal(video_of(tmp_path, edges), video_of(paths.networks(out), edges))
