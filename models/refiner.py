@@ -55,8 +55,9 @@ class Refiner(nn.Module):
         **_unused: Any,
     ) -> Generated:
         """Refines a video. Without `base`, the maps are the base frames. No gradient reaches past frames."""
-        state = past if isinstance(past, State) else State(None if past is None else (past[:, -1],))
-        previous = state.past[0] if state.past else None
+        if isinstance(past, Tensor):
+            past = State((past[:, -1],))
+        previous = past.past[0] if past is not None and past.past else None
         frames = []
         for t in range(maps.shape[1] - 1):
             frames.append(self.refine(maps[:, t : t + 2], None if base is None else base[:, t], previous))

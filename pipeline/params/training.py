@@ -155,7 +155,7 @@ class RefinerPhase(Phase, RefinerSettings):
     """Whether any phase of the refiner has one. The saved states of all its phases depend on this."""
 
 
-class Refiner(RefinerSettings):
+class RefinerTraining(RefinerSettings):
     """A small network that adds the detail of the clips' resolution to a base frame. It is trained on crops, after all
     other phases: first on single frames, then on sequences."""
 
@@ -184,7 +184,7 @@ class Refiner(RefinerSettings):
         return [RefinerPhase(**shared, **own) for own in (single, sequences) if own["steps"]]
 
     @model_validator(mode="after")
-    def _something_is_trained(self) -> "Refiner":
+    def _something_is_trained(self) -> "RefinerTraining":
         if not (self.coarse_side or self.single_frame_steps or self.steps):
             raise ValueError("nothing would be trained: set steps, or coarse_side")
         return self
@@ -257,7 +257,7 @@ class Train(PhaseSettings):
     not_in_key: ClassVar[frozenset[str]] = frozenset({"save_every", "checkpointing"})
 
     generator: Generator
-    refiner: Refiner | None = None
+    refiner: RefinerTraining | None = None
     """null = the generator is trained at the resolution of the clips."""
     appearance: Appearance | None
     """Needs instances; null = no encoder."""
@@ -370,7 +370,7 @@ class Train(PhaseSettings):
         """Returns the settings with only the generator's phases. With a refiner, its frames are then only upscaled."""
         if not (self.refiner and self.refiner.coarse_side):
             return self
-        upscaling = Refiner(coarse_side=self.refiner.coarse_side, single_frame_steps=0, steps=0)
+        upscaling = RefinerTraining(coarse_side=self.refiner.coarse_side, single_frame_steps=0, steps=0)
         return self.model_copy(update={"refiner": upscaling})
 
     def refiner_settings(self) -> "Train":

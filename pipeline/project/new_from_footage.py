@@ -76,7 +76,9 @@ class Draft:
         refiner = {"coarse_side": self.resolution.coarse_side, **self.recipe.refiner, **settings}
         refiner["crop"] = min(refiner["crop"], *self.resolution.size)
         self.sections["train"] = self.sections.get("train", {}) | self.recipe.coarse
-        self.sections["train"]["refiner"] = params.training.Refiner(**refiner).model_dump()  # all, for `dvc exp run`
+        self.sections["train"]["refiner"] = params.training.RefinerTraining(
+            **refiner
+        ).model_dump()  # all, for `dvc exp run`
         if min(self.resolution.size) >= resolution.CHEAP_FLOW_SIDE:
             self.sections["optical_flow"] = dict(resolution.CHEAP_FLOW)
 
