@@ -4,10 +4,12 @@
 finished data set.
 `python -m docs.picture demo-street`, `demo-edit` and `demo-portrait` use the results of these demos.
 `python -m docs.picture maps` uses a data set named maps, which has all five.
+`python -m docs.picture denoising MODEL VIDEO` uses the model of `benchmarks.resolution`, and the juggler of SAM 2.
 """
 
 import sys
 from collections.abc import Sequence
+from itertools import islice
 from pathlib import Path
 
 import cv2
@@ -17,6 +19,7 @@ from PIL import Image, ImageDraw, ImageOps
 from torchvision.utils import flow_to_image
 
 import vid2vid
+from benchmarks.resolution import add_noise
 from pipeline import paths, sample_world, visualize
 from pipeline.conditions.maps import Maps
 from pipeline.extraction import pose_map
@@ -140,18 +143,32 @@ def five_maps() -> None:
     grid([tiles[column::3] for column in range(3)]).save(FOLDER / "maps.webp", quality=80)
 
 
+def denoising() -> None:
+    """A crop of a video with added noise, beside the same crop of the model's output. It plays back and forth."""
+    noisy = add_noise(list(islice(vid2vid.read_video(sys.argv[3]), 10)))
+    videos = noisy, list(vid2vid.load(sys.argv[2]).translate(noisy))
+    columns = [[[video[t][40:380, 540:960] for t in (*range(3, 10), *range(8, 3, -1))]] for video in videos]
+    animate("denoising", columns, num_frames=12, frames_per_second=12, zoom=1, quality=85)
+
+
 def animate(
-    name: str, columns: Sequence[Sequence[Sequence[np.ndarray]]], *, num_frames: int, frames_per_second: int
+    name: str,
+    columns: Sequence[Sequence[Sequence[np.ndarray]]],
+    *,
+    num_frames: int,
+    frames_per_second: int,
+    zoom: int = 2,
+    quality: int = 60,
 ) -> None:
     frames = [grid([[video[t] for video in column] for column in columns]) for t in range(num_frames)]
-    larger = [frame.resize((2 * frame.width, 2 * frame.height), Image.Resampling.BICUBIC) for frame in frames]
+    larger = [frame.resize((zoom * frame.width, zoom * frame.height), Image.Resampling.BICUBIC) for frame in frames]
     larger[0].save(
         FOLDER / f"{name}.webp",
         save_all=True,
         append_images=larger[1:],
         duration=1000 // frames_per_second,
         loop=0,
-        quality=60,
+        quality=quality,
     )
 
 
@@ -165,6 +182,7 @@ if __name__ == "__main__":
     if special := {
         "maps": five_maps,
         "street": street,
+        "denoising": denoising,
         "demo-street": highway,
         "demo-edit": edit,
         "demo-portrait": portrait,

@@ -24,6 +24,7 @@ from pipeline.params.captions import SMOLVLM2
 from pipeline.params.file import load
 from pipeline.params.preprocessing import has_similar_shape
 from pipeline.params.sources import cuts_out
+from pipeline.params.training import RefinerTraining
 from pipeline.progress import track
 from pipeline.project import machine, new_dataset, recipes, resolution, summary, task_maps
 from pipeline.project.choices import Choices
@@ -75,10 +76,8 @@ class Draft:
         """Adds the recipe's refiner, and the settings of other sections that suit large frames."""
         refiner = {"coarse_side": self.resolution.coarse_side, **self.recipe.refiner, **settings}
         refiner["crop"] = min(refiner["crop"], *self.resolution.size)
-        self.sections["train"] = self.sections.get("train", {}) | self.recipe.coarse
-        self.sections["train"]["refiner"] = params.training.RefinerTraining(
-            **refiner
-        ).model_dump()  # all, for `dvc exp run`
+        refiner = RefinerTraining(**refiner).model_dump()  # `dvc exp run -S` only changes settings that are listed
+        self.sections["train"] = self.sections.get("train", {}) | self.recipe.coarse | {"refiner": refiner}
         if min(self.resolution.size) >= resolution.CHEAP_FLOW_SIDE:
             self.sections["optical_flow"] = dict(resolution.CHEAP_FLOW)
 

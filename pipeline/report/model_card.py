@@ -21,6 +21,7 @@ from pipeline.conditions.maps import Maps
 from pipeline.io import arrays, manifest, outputs
 from pipeline.io.images.pixels import fitting_size, resized
 from pipeline.io.split_table import read_index
+from pipeline.params import file as params_file
 from pipeline.params.metrics import METRICS
 from pipeline.trained import examples, provenance
 from pipeline.trained.loading import load
@@ -61,6 +62,7 @@ def write(dataset: str, folder: Path, licence: str | None, *, has_results: bool 
         "maps": " and ".join(kind.names()),
         "frames": sum(row["num_frames"] for row in seen),
         "seconds": sum(row["num_frames"] / float(Fraction(row["frames_per_second"])) for row in seen),
+        "has_generator": params_file.load(paths.PARAMS).entry(dataset).train.generator_steps > 0,
         "width": width,
         "height": height,
         "classes": list(kind.palette.names().values()) if kind.palette else [],

@@ -66,6 +66,8 @@ def run(
             for row in longest_first[: p.clips]
         ],
         "live": _live_input(kind),
+        "has_generator": bool(training.generator_steps),
+        "has_refiner": training.trains_refiner,
         "takes_video": not kind.palette,
         "classes": _classes_by_frequency(dataset, kind.palette) if kind.palette else [],
         "label_miou": _label_miou(clips, maps, clip),

@@ -23,6 +23,7 @@ from pipeline import log, params, paths, progress
 from pipeline.conditions.maps import MapKind
 from pipeline.conditions.tensors import maps_to_picture, tensor_to_frames
 from pipeline.io import outputs
+from pipeline.params.training import RefinerPhase
 from pipeline.trained.provenance import flat_settings
 from pipeline.training import curves, diagnostics
 from pipeline.training.batch import Batch
@@ -70,6 +71,8 @@ class Monitor:
         self._add_scalars("training", {**terms, "learning_rate": step.learning_rate}, step.number)
         totals = {name.removesuffix("_total"): value for name, value in terms.items() if name.endswith("_total")}
         note = _format_terms(totals)
+        if isinstance(step.phase, RefinerPhase):
+            note = note.replace("generator", "refiner")
         if step.done == 0:  # each phase has other windows
             self._test_losses.clear()
         if diagnostics.TEST_LOSS in terms:

@@ -98,7 +98,10 @@ def test_an_upscaling_model_returns_its_input_times_the_ratio_of_its_pairs(capsy
     run("report", refiner={**SHORT, "single_frame_steps": 1, "steps": 0, "learning_rate": 1e-9})
     scores = json.loads((paths.stage("mine", "evaluate") / "metrics.json").read_text())
     assert scores["vid2vid"]["psnr"] == pytest.approx(scores["unchanged_input"]["psnr"], abs=0.5)
+    report = (paths.stage("mine", "report") / "index.html").read_text()
+    assert "train.refiner.steps" in report and "vid2vid play" not in report
     main(["export", "mine", "model"])
+    assert "vid2vid play" not in Path("model/README.md").read_text()
     (first, *_) = vid2vid.load("model").translate(small := scaled(colour(1), 37, 21))
     assert abs(first - cv2.resize(small[0], (74, 42), interpolation=cv2.INTER_CUBIC).astype(int)).max() <= 1
     assert size_of_result("mine", 21, 37) == (42, 74)
