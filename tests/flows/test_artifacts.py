@@ -109,5 +109,5 @@ def test_scores_are_shown_even_if_they_are_up_to_date(
     assert table.type == "table"
     assert json.loads(table.data) == [
         {"score": "PSNR ↑", "vid2vid": "14.1", "real video": "–"},
-        {"score": "FVD ↓", "vid2vid": "1230", "real video": "0"},
+        {"score": "FVD ↓", "vid2vid": "1234", "real video": "0"},
     ]
