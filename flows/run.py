@@ -131,7 +131,10 @@ def _show_result(target: Target) -> None:
 
 def _show_main_scores(dataset: str) -> None:
     """Prints the main scores of the model beside those of a baseline."""
-    scores = json.loads((paths.stage(dataset, "evaluate") / "metrics.json").read_text())
+    file = paths.stage(dataset, "evaluate") / "metrics.json"
+    if not file.is_file():  # only the report has been pulled
+        return
+    scores = json.loads(file.read_text())
     methods = [method for method in metrics.METHOD_LABELS if method in scores][:2]
     main = [metric for metric in metrics.METRICS if metric.is_main]
     title = f"Scores on {with_unit(scores['test']['frames'], 'test frame')} (arrows point to the better values):"

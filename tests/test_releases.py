@@ -46,6 +46,8 @@ errors."""
 FOLLOWED_OUTLINE = 20.0
 """The same for the clips of the person of 0.4.0.
 Without AVX-512, their background differs by 0.6 levels, and their frames by 0.2."""
+LAST_FLOW_LOSS = 15.0
+"""The same for the training of `base`. On another processor, its one optical flow loss differs by 2.2 %."""
 ATTRIBUTES = ("first_frame", "box", "keys", "stays", "coverage")
 """Attributes of array files that are results. Most others say how the file was made."""
 
@@ -174,6 +176,8 @@ def test_results_are_those_of_the_same_version(project, stored, stage):
     slack = TINY_NETWORKS if is_training and stored != STREETS else 1.0
     if (str(stored), stage) == ("0.4.0-person", "clips"):
         slack = FOLLOWED_OUTLINE
+    if (stored, stage) == (BASE, "train"):
+        slack = LAST_FLOW_LOSS
     written_by_runner = (paths.manifest(folder), folder / captions.FILE, *folder.glob(f"*/{extra.FILE}"))
     for file in sorted(folder.rglob("*")):
         if file.suffix in READERS and file not in written_by_runner and file.name != provenance.FILE:
@@ -182,8 +186,9 @@ def test_results_are_those_of_the_same_version(project, stored, stage):
 
 
 @pytest.mark.slow
-def test_a_run_ends_with_the_main_scores_beside_a_baseline(project, capsys):
+def test_a_run_ends_with_the_main_scores_beside_a_baseline(project, monkeypatch, capsys):
     open_copy(PAIRS)
+    monkeypatch.setattr("flows.run._run_stages", lambda *_: [])  # the copy has no DVC repository
     assert run("pairs", "report") == 0
     table = capsys.readouterr().out.partition("Scores on 10 test frames")[2].splitlines()
     scores = json.loads((paths.stage("pairs", "evaluate") / "metrics.json").read_text())

@@ -25,7 +25,7 @@ def computed(printed):
 def test_one_clone_preprocesses_another_trains_and_a_third_evaluates(server, tmp_path):
     def run(clone, *commands):
         printed = sh(clone, *commands)
-        assert not re.search(r"\berror\b|failed to|traceback", printed, re.IGNORECASE), printed
+        assert not re.search(r"(?<!warping )\berror\b|failed to|traceback", printed, re.IGNORECASE), printed
         return printed
 
     def deployment(flow):

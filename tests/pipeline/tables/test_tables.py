@@ -3,7 +3,7 @@ from typing import get_args
 import pandas as pd
 import pytest
 
-from pipeline import params
+from pipeline import params, paths
 from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError
 from pipeline.io import manifest
@@ -20,6 +20,9 @@ def test_the_page_shows_the_scores_of_all_methods(tmp_path):
     """The frames of covst have six times as much noise as those of vid2vid."""
     clips = SynthesizedClips(tmp_path, {"drive-1": 6, "drive-2": 12})
     manifest.write(clips.folder("methods"), [{"clip": f"{method}-1", "key": "0"} for method in ("vid2vid", "covst")])
+    networks = paths.networks(clips.folder("methods") / "vid2vid-1")
+    networks.mkdir(parents=True)
+    (networks / "generator.json").write_text("{}")
     tables.run(
         **clips.folders("clips", "optical_flow", "dataset", "methods"),
         maps=Maps(segmentation=clips.folder("segmentation")),

@@ -12,7 +12,7 @@ import pytest
 from starlette.testclient import TestClient
 
 import vid2vid
-from pipeline import paths, weights
+from pipeline import paths, progress, weights
 from pipeline.__main__ import main
 from pipeline.apps.portrait.training_frames import _has_hand
 from pipeline.clips.fit import with_bars
@@ -112,6 +112,7 @@ def test_an_exported_portrait_follows_a_video_and_a_camera(trained, project, mon
     model, driver = str(trained / "model"), trained / "driver.mp4"
     made = list(vid2vid.load(model).translate(driver))
     assert len(made) == 13 and np.array_equal(made[0], made[3]) and width_of_face(made[-1]) > 0.3
+    monkeypatch.setenv(progress.LOG_INTERVAL, "0")
     main(["synthesize", "--model", model, "--video", str(driver), "--whole-frame", "--out", "whole.mp4"])
     assert video.properties(Path("whole.mp4")) == video.VideoProperties(13, 204, 320, "50/1")
     assert "finding face landmarks" in capsys.readouterr().err
