@@ -80,8 +80,8 @@ def _coarse_settings(
 
 RESTORING = {"discriminators": False, "weights": {"perceptual": 0.0, "temporal_warp": 0.0}}
 """For the refiner of pairs whose input has the target's detail or colours. L1 alone gives the smallest error."""
-GENERATING = {"discriminators": True, "weights": {"temporal_warp": 2.0}}
-"""For a refiner that must invent detail."""
+GENERATING = {"discriminators": True, "weights": {"image_gan": 0.2, "temporal_warp": 2.0}}
+"""For a refiner that must invent detail. A higher `image_gan` leaves a regular pattern in flat areas."""
 
 QUICK = Recipe(
     pixels=25_000,
