@@ -132,7 +132,7 @@ def _show_result(target: Target) -> None:
 def _show_main_scores(dataset: str) -> None:
     """Prints the main scores of the model beside those of a baseline."""
     file = paths.stage(dataset, "evaluate") / "metrics.json"
-    if not file.is_file():  # only the report has been pulled
+    if not file.is_file():  # as after a `dvc pull` of the report alone
         return
     scores = json.loads(file.read_text())
     methods = [method for method in metrics.METHOD_LABELS if method in scores][:2]

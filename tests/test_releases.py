@@ -172,7 +172,7 @@ def test_results_are_those_of_the_same_version(project, stored, stage):
         worker.call(job, out)
         place = job_kind(STAGES[stage]).folder(folder, job.name)
         computed |= {place / file.relative_to(out): file for file in out.rglob("*")}
-    is_training = stage in ("segmentation_model", "train", "train_image_generator")
+    is_training = stage in ("train", "train_image_generator") or (stored, stage) == (FINE, "segmentation_model")
     slack = TINY_NETWORKS if is_training and stored != STREETS else 1.0
     if (str(stored), stage) == ("0.4.0-person", "clips"):
         slack = FOLLOWED_OUTLINE

@@ -165,7 +165,7 @@ class RefinerTraining(RefinerSettings):
     single_frame_steps: CountOrZero = 400
     """Steps without past frames, at a constant learning rate."""
     steps: CountOrZero = 1200
-    """Steps on sequences, each with one frame. Without any steps, the generator's frames are only upscaled."""
+    """Steps with past frames. If this and `single_frame_steps` are 0, the generator's frames are only upscaled."""
     sequence_frames: Count = 8
     batch_size: Count = 2
     """Sequences in a step."""
@@ -443,7 +443,7 @@ class Train(PhaseSettings):
 
     @property
     def coarse_pixels(self) -> float:
-        """The pixels of a frame of the generator below a refiner, if it has the usual shape: the unit of `work`."""
+        """The number of pixels of a 16:9 frame of the coarse generator. With a refiner, it is the unit of `work`."""
         side = self.refiner.coarse_side if self.refiner and self.refiner.coarse_side else 120
         return side**2 * 16 / 9
 

@@ -92,19 +92,18 @@ class Draft:
         length = self.choices.clip_frames
         if not self.tested:
             clips, test_frames = choose_clips_and_test_frames(self.footage, self.recipe, defaults, length)
-            most = self._most_test_frames(len(self.footage))
-            return clips.model_copy(
-                update={"max_test_frames": most if most and most < test_frames else None}
-            ), test_frames
+            limit = self._test_frame_limit(len(self.footage))
+            is_long = limit and test_frames > limit
+            return clips.model_copy(update={"max_test_frames": limit if is_long else None}), test_frames
         clips = choose_training_clips(self.training_footage, self.recipe, defaults, length)
-        most = self._most_test_frames(len(self.tested))
+        limit = self._test_frame_limit(len(self.tested))
         if self.recipe.is_quick:
-            most = min(most or QUICK.test_frames, QUICK.test_frames)
-        is_long = most and any(self.footage[name].num_frames > most for name in self.tested)
-        return clips.model_copy(update={"max_test_frames": most if is_long else None}), 0
+            limit = min(limit or QUICK.test_frames, QUICK.test_frames)
+        is_long = limit and any(self.footage[name].num_frames > limit for name in self.tested)
+        return clips.model_copy(update={"max_test_frames": limit if is_long else None}), 0
 
-    def _most_test_frames(self, num_sequences: int) -> int | None:
-        """Returns the frames of each sequence that the recipe's budget allows. Only a refiner has one."""
+    def _test_frame_limit(self, num_sequences: int) -> int | None:
+        """Returns how many frames of each sequence may be scored. Datasets without a refiner have no limit."""
         if not (self.recipe.test_pixels and "refiner" in self.sections.get("train", {})):
             return None
         return max(FEWEST, self.recipe.test_pixels // (self.resolution.pixels * num_sequences))

@@ -100,9 +100,8 @@ def _refiner_lines(entry: params.Entry) -> Lines:
         return
     size = f"{p.width}x{p.height}"
     if refiner.input_scale:
-        size = (
-            "the size of the input" if refiner.input_scale == 1 else f"{refiner.input_scale:g} times the input's size"
-        )
+        scale = refiner.input_scale
+        size = "the size of the input" if scale == 1 else f"{scale:g} times the input's size"
     yield "results", size
     if refiner.coarse_side:
         width, height = (round(side * refiner.coarse_side / min(p.width, p.height)) for side in (p.width, p.height))

@@ -71,14 +71,14 @@ def test_crops_of_the_base_frames_are_what_the_refiner_sees_at_inference(edges, 
     training = parts.build(p, data, "cpu", tmp_path / "work", **options)
     training.save_model(tmp_path / "coarse", step=1)
     _, batch = next(training.batches([7]))
+    differences = []  # at each place from which the crop may have been cut
     for clip in edges.index["clip"]:
         real = frames_to_tensor(arrays.reading(edges.stages["clips"] / clip / "frames.zip")["rgb"][:])
         crops = real.unfold(-1, 32, 1).movedim(-2, 1)
         for t, left in (crops == batch.real[0, 0]).flatten(2).all(dim=2).nonzero().tolist():
             upscaled = frames_to_tensor(video_of(tmp_path / "coarse", edges, clip))[t, ..., left : left + 32]
-            if (upscaled - batch.extra["base"][0, 0]).abs().mean() < 1 / 127.5:
-                return
-    pytest.fail("no frame of the coarse generator is the base of this crop")
+            differences.append((upscaled - batch.extra["base"][0, 0]).abs().mean())
+    assert min(differences) < 1 / 127.5
 
 
 @pytest.mark.slow
