@@ -6,6 +6,7 @@ import gc
 import os
 import shutil
 import socket
+import subprocess
 from collections.abc import Iterator
 from functools import lru_cache
 from pathlib import Path
@@ -158,3 +159,18 @@ def chromium() -> Iterator["Browser"]:
         browser = playwright.chromium.launch(executable_path=program, args=["--no-sandbox", "--disable-gpu"])
         yield browser
         browser.close()
+
+
+@pytest.fixture
+def run_ffmpeg_lines():
+    """Returns a function that runs the FFmpeg commands in a message, as a user would paste them."""
+    if not shutil.which("ffmpeg"):
+        (pytest.fail if os.environ.get("CI") == "true" else pytest.skip)("FFmpeg is not installed")
+
+    def run(message):
+        commands = [line for line in message.splitlines() if line.startswith("  ") and "ffmpeg " in line]
+        assert commands, message
+        for command in commands:
+            subprocess.run(command, shell=True, check=True, stdin=subprocess.DEVNULL, capture_output=True)
+
+    return run

@@ -30,7 +30,7 @@ from tests.pipeline.synthesis.untrained import save_untrained
 DOCUMENTS = sorted([*REPOSITORY.glob("*.md"), *REPOSITORY.glob("docs/**/*.md"), *REPOSITORY.glob("benchmarks/*.md")])
 NOT_IN_THE_CODE = re.compile(
     r"(backends|losses)/\w+\.py|.*/farneback\.py|pipeline\.py"  # examples of the reader's own files
-    r"|KillWait|spatial_correlation_sampler"  # names in other programs
+    r"|KillWait|sep_testlist.txt|spatial_correlation_sampler"  # names in other programs
     r"|\w+_k|first_changed|(fvd|pck)_(network|size|window)"  # keys that the code puts together
 )
 

@@ -53,7 +53,7 @@ def add_new(commands: Commands) -> None:
         metavar="NAME=PATTERN",
         help="the files of a map in PATH, as in 'depth={name}_depths.npz'; may be repeated",
     )
-    for option, usual in (("input", "train_A and test_A"), ("target", "train_B and test_B")):
+    for option, usual in (("input", "train_A, trainA or A"), ("target", "train_B, trainB or B")):
         help_text = f"for pairs: the folder, video or pattern in PATH with the {option}s; default: {usual}"
         new.add_argument(f"--{option}", dest=f"{option}s", default="", metavar="FILES", help=help_text)
     new.add_argument("--estimate-depth", action="store_true", help="use a model, even if files in PATH look like depth")

@@ -9,6 +9,7 @@ from pipeline.clips.given_maps import GivenMap
 from pipeline.clips.given_maps.files import find_map_files
 from pipeline.clips.sources import find_sequences
 from pipeline.errors import InputError
+from pipeline.params.extra_maps import INPUT
 
 GivenMaps = dict[tuple[str, str], GivenMap]
 """By the names of the map and of the sequence."""
@@ -31,6 +32,8 @@ def find_given_maps(entry: params.Entry, files: Sequence[str]) -> GivenMaps:
 
 
 def require_given(given_maps: GivenMaps, name: str, sequence: str) -> GivenMap:
+    if name == INPUT and (name, sequence) not in given_maps:
+        raise InputError(f"the target {sequence} has no input: add one that matches source.maps.{name}")
     if (name, sequence) not in given_maps:
         raise InputError(
             f"extra_maps.{name}.backend is given, but {sequence} is footage and has no such map of its own: "

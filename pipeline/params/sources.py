@@ -100,6 +100,9 @@ class OwnFiles(Section):
     maps: dict[str, Patterns] = {}  # noqa: RUF012
     """Patterns of the files of each given map, such as `{depth: '{name}_depth.npz'}`. `{name}` pairs them with their
     footage. They are never footage themselves, also if `extra_maps` does not use them."""
+    last_frames: dict[str, CountOrZero] = {}  # noqa: RUF012
+    """The last frame to use, counted from 0, by the name of a sequence. `vid2vid new` lists the targets that are a few
+    frames longer than their input."""
 
     @model_validator(mode="before")
     @classmethod

@@ -5,7 +5,7 @@ from itertools import product
 from pathlib import Path
 
 from pipeline import params, paths
-from pipeline.clips import given_maps, raw_files
+from pipeline.clips import raw_files
 from pipeline.clips.clip_count import plan_sequences
 from pipeline.clips.sources import SourceSequence, cityscapes, find_sequences
 from pipeline.engine import absent_footage, extra_maps, raw_scan
@@ -14,7 +14,9 @@ from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import all_up_to
 from pipeline.engine.trial import check_backends
 from pipeline.errors import BadFootage, InputError, prefix_name, with_unit
+from pipeline.params.extra_maps import INPUT
 from pipeline.params.file import load
+from pipeline.project import pair_checks
 
 SHOWN = 10
 """The number of problems that are listed."""
@@ -56,6 +58,8 @@ def run(dataset: str, backends: bool = False) -> int:
     for warning in split_warnings(dataset, entry, sequences, list(sizes)):
         print(warning)
     for warning in split_leaks.warnings(dataset, entry.source, with_copies, hashes):
+        print(warning)
+    for warning in pair_checks.alignment_warnings([files for (name, _), files in given.items() if name == INPUT]):
         print(warning)
     if backends and usable and check_backends.run(dataset, all_params, list(sizes), usable).show():
         return 1
@@ -109,6 +113,8 @@ def _problems_of_maps(
         try:
             given_map = extra_maps.require_given(given, name, sequence.name)
             if given_map.files:
-                given_maps.pair_with_frames(sequence, given_map.root, given_map.files)
+                pairs = given_map.paired()
+                last = len(pairs.numbers) - 1
+                pairs.require_input(min(last, sequence.parameters.get("frame_range", [0, last])[1]))
         except InputError as error:
             yield prefix_name(sequence.name, str(error))

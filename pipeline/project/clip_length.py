@@ -18,6 +18,8 @@ CLIP_FRAMES = (range(40, 19, -1), range(19, 9, -1))
 
 FEWEST = CLIP_FRAMES[-1][-1]
 """The frames of the shortest training clip."""
+FEWEST_OF_SNIPPETS = 6
+"""The same if all sequences are shorter, as in Vimeo-90K. A training step needs two past frames and four others."""
 SHORT = 5 * CLIP_FRAMES[0][-1]
 """Of footage with fewer frames, a fifth is for testing, even if test clips are then shorter than training clips."""
 
@@ -98,17 +100,23 @@ def choose_training_clips(
     longest = [
         max(map(len, scene_cuts.shot_ranges(sequence.shots, sequence.num_frames))) for sequence in footage.values()
     ]
-    if max(longest) < FEWEST:
+    are_snippets = all(sequence.num_frames < FEWEST for sequence in footage.values())
+    fewest = FEWEST_OF_SNIPPETS if are_snippets else FEWEST
+    if max(longest) < fewest:
         raise InputError(
-            f"{format_names([*footage])}: no {FEWEST} frames follow each other without a cut, as a training clip needs"
+            f"{format_names([*footage])}: no {fewest} frames follow each other without a cut, as a training clip needs"
         )
     lengths = CLIP_FRAMES[0] if median_high(longest) >= CLIP_FRAMES[0][-1] else CLIP_FRAMES[1]
+    if are_snippets:
+        lengths = range(max(longest), fewest - 1, -1)
     options = [
         shared.model_copy(update={"frames": frames, "stride": None}) for frames in ([length] if length else lengths)
     ]
     clips = max(
         options, key=lambda p: (sum(shot >= p.frames for shot in longest), count_training_frames(footage, 0, p))
     )
+    if are_snippets:  # each is one clip, so a stride would skip nothing
+        return clips
     return _with_stride_for_recipe(clips, count_training_frames(footage, 0, clips), recipe)
 
 

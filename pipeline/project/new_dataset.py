@@ -128,6 +128,7 @@ def _set_footage(
     for setting in ("mask", "frame_range"):  # they are about the other video
         entry["source"].pop(setting, None)
     if is_new:
+        entry["source"].pop("last_frames", None)
         (entry.get("captions") or {}).pop("corrections", None)
     if path.expanduser().is_dir() and copied.has_maps:
         entry["clips"] = entry.get("clips") or {}

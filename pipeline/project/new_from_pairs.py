@@ -7,23 +7,25 @@ from statistics import median_low
 import numpy as np
 from jaxtyping import Float
 
-from pipeline import paths
-from pipeline.clips import given_maps, raw_files
-from pipeline.clips.given_maps.files import MAP_FILES, find_map_files
-from pipeline.clips.sources import VIDEOS, find_sequences, pairing
-from pipeline.errors import InputError, format_names
-from pipeline.io import patterns
+from pipeline import params, paths
+from pipeline.clips import raw_files
+from pipeline.clips.given_maps import GivenMap
+from pipeline.clips.given_maps.files import find_map_files
+from pipeline.clips.given_maps.reading import clip_stuck_pixels
+from pipeline.clips.sources import find_sequences
+from pipeline.clips.trimming import keep_frame_range
+from pipeline.engine.checks import preflight
+from pipeline.errors import InputError, with_unit
 from pipeline.io.images.pixels import resized
-from pipeline.io.path_forms import place_of
 from pipeline.params.extra_maps import INPUT
-from pipeline.progress import notice
-from pipeline.project.choices import Choices, parse_pattern
+from pipeline.params.file import load
+from pipeline.progress import notice, notice_all, track
+from pipeline.project import pair_checks
+from pipeline.project.choices import Choices
 from pipeline.project.new_from_footage import GREY_LEVELS, Draft, add, make_draft
+from pipeline.project.raw_data import pair_layouts
 from pipeline.project.recipes import GENERATING, RESTORING
 from pipeline.project.resolution import LOW
-
-USUAL_SUFFIX = {"--input": "_A", "--target": "_B"}
-"""Of the folders of NVIDIA's code, such as train_A and test_B."""
 
 COMPARED_SEQUENCES = 8
 LEAST_CORRELATION = 0.5
@@ -41,15 +43,24 @@ def run(
     """Adds the data set. `inputs` and `targets` are the values of --input and --target."""
     if not path.expanduser().is_dir():
         raise InputError(f"{path} is not a folder: give the one that holds both --input and --target")
-    files = [file for file in raw_files.names(paths.as_setting(path)) if file.lower().endswith(MAP_FILES)]
-    input_pattern = _find_pattern("--input", inputs, path, files)
-    target_pattern = _find_pattern("--target", targets, path, files)
-    _check_partners(files, input_pattern, target_pattern)
-    choices = replace(choices or Choices(), footage=[target_pattern], maps={INPUT: [input_pattern]})
+    root = paths.as_setting(path)
+    files = raw_files.names(root)
+    layout = pair_layouts.find(root, files, inputs, targets)
+    pair_checks.require_wide_range(root, [*layout.targets.values()])
+    preflight.require_in_project(["extra_maps"])
+    choices = replace(choices or Choices(), footage=[layout.target_pattern], maps={INPUT: [layout.input_pattern]})
     draft = make_draft(name, path, "pairs", quick=quick, choices=choices)
+    _drop_extra_targets(draft, files)
+    given_inputs = _find_inputs(draft, files)
+    for given in track(given_inputs, "checking the inputs", len(given_inputs)):
+        given.paired()  # raises InputError for another shape
+    notice_all(pair_checks.alignment_warnings(given_inputs))
     options = {"smooth": True, "bicubic": True}
-    draft.sections["extra_maps"][INPUT] = {"backend": "given", "options": options, "meaning": "picture"}
-    _choose_networks(draft, *_read_first_frames(draft, files))
+    section = {"backend": "given", "options": options, "meaning": "picture"}
+    draft.sections.setdefault("extra_maps", {})[INPUT] = section
+    _choose_networks(draft, *_read_first_frames(draft, given_inputs))
+    if "range" not in section and next(given_inputs[0].paired().read([0], grey=False, name=INPUT)).dtype == np.uint16:
+        options["clip_stuck"] = True
     add(draft)
 
 
@@ -71,49 +82,30 @@ def _choose_networks(draft: Draft, first: "_FirstFrames | None", ratio: float) -
         notice("warning: the clips are smaller than the inputs, so the model cannot upscale: use --resolution source")
 
 
-def _find_pattern(option: str, text: str, path: Path, files: list[str]) -> str:
-    """Returns the pattern for a folder, a video or a pattern. Each sequence or split may have such a folder."""
-    typed, top = (Path(one).expanduser().resolve() for one in (text, path))
-    if text and typed.is_relative_to(top) and typed.parent.is_dir():  # as a shell completes it
-        text = typed.relative_to(top).as_posix()
-    if text.lower().endswith(VIDEOS) and patterns.NAME not in text:
-        text = text.replace("*", patterns.NAME)
-    given = parse_pattern(option, text, path).rstrip("/") or "{name}" + USUAL_SUFFIX[option]
-    videos = [file for file in files if file.lower().endswith(VIDEOS)]
-    for start in (given, "{name}/" + given):
-        for end, among in {"": files, "/{name}.*": videos, "/{name}/{frame}.*": files, "/{frame}.*": files}.items():
-            if patterns.match_maps(among, [start + end]):
-                return start + end
-    there = format_names(sorted({file.partition("/")[0] for file in files})) or "no videos or images"
-    raise InputError(
-        f"{path} has no {text or 'train' + USUAL_SUFFIX[option]}: "
-        f"name two folders, videos or patterns in it with --input and --target; it has {there}"
-    )
+def _drop_extra_targets(draft: Draft, files: list[str]) -> None:
+    """Ends each target with its input."""
+    last_frames = {}
+    for given in track(_find_inputs(draft, files), "comparing the lengths", len(draft.footage)):
+        name, targets = given.sequence.name, [*given.sequence.files]
+        if len(targets) > 1 and len(given.files) > 1:
+            length, extra = len(targets), len(pair_layouts.extra_at_end(targets, given.files))
+        else:
+            length = len(given.paired().numbers)
+            extra = length - given.paired().num_paired
+        if extra:
+            notice(
+                f"warning: {name}: dropping {with_unit(extra, 'frame')} at the end of the target, after its input ends"
+            )
+            last_frames[name] = length - extra - 1
+            draft.footage[name] = keep_frame_range(draft.footage[name], [0, last_frames[name]])
+    draft.source = draft.source.model_copy(update={"last_frames": last_frames})
 
 
-def _check_partners(files: list[str], input_pattern: str, target_pattern: str) -> None:
-    """Raises InputError for targets without an input. Warns of inputs without a target."""
-    if input_pattern == target_pattern:
-        raise InputError(f"--input and --target are both {input_pattern}: name two different ones")
-    inputs = patterns.group_by_name(patterns.match_maps(files, [input_pattern], [target_pattern]))
-    targets = patterns.group_by_name(patterns.match_footage(files, [target_pattern], {INPUT: [input_pattern]}))
-    if alone := _without_partner(targets, inputs):
-        raise InputError(
-            f"these targets have no input: {format_names(alone)}; add their inputs, or move them away. "
-            f"--input has the sequences {format_names(sorted(inputs))}"
-        )
-    if alone := _without_partner(inputs, targets):
-        notice(f"warning: these inputs have no target, and are not used: {format_names(alone)}")
-
-
-def _without_partner(sequences: dict[str, list[str]], others: dict[str, list[str]]) -> list[str]:
-    alone = []
-    for name, files in sequences.items():
-        if name not in others:
-            alone.append(files[0] if len(files) == 1 else place_of(files[0]))
-        elif len(others[name]) > 1 and (partners := pairing.partners(files, others[name])):
-            alone += [file for file in files if file not in partners]
-    return alone
+def _find_inputs(draft: Draft, files: list[str]) -> list[GivenMap]:
+    root, clips = Path(draft.source.path), load(paths.PARAMS).default_section(params.Clips)
+    sequences = [sequence for sequence in find_sequences(draft.source, files) if sequence.name in draft.footage]
+    input_files = find_map_files(INPUT, draft.source, sequences, root, files)
+    return [GivenMap(INPUT, sequence, root, input_files[sequence.name], clips) for sequence in sequences]
 
 
 @dataclass(frozen=True)
@@ -145,16 +137,14 @@ class _FirstFrames:
         return float(np.quantile(abs(self.inputs - self.targets), quantile))
 
 
-def _read_first_frames(draft: Draft, files: list[str]) -> tuple[_FirstFrames | None, float]:
+def _read_first_frames(draft: Draft, given_inputs: list[GivenMap]) -> tuple[_FirstFrames | None, float]:
     """Returns the thumbnails, or None if they cannot be compared, and the usual ratio of target to input size."""
-    root, footage = Path(draft.source.path), draft.training_footage
-    sequences = [sequence for sequence in find_sequences(draft.source, files) if sequence.name in footage]
-    map_files = find_map_files(INPUT, draft.source, sequences, root, files)
+    training = [given for given in given_inputs if given.sequence.name not in draft.tested]
     inputs, targets, ratios = [], [], []
-    for sequence in sequences[:COMPARED_SEQUENCES]:
-        opened = footage[sequence.name]
-        pairs = given_maps.pair_with_frames(sequence, root, map_files[sequence.name])
-        values = next(pairs.read([opened.numbers[0] if opened.numbers else 0], grey=False, name=INPUT))
+    for given in training[:COMPARED_SEQUENCES]:
+        opened, pairs = draft.footage[given.sequence.name], given.paired()
+        first = opened.numbers[0] if opened.numbers else 0
+        values = clip_stuck_pixels(next(pairs.read([first], grey=False, name=INPUT)))
         ratios.append(pairs.size[1] / len(values))
         if values.shape[2] in (1, 3):
             values = resized(values, pairs.size)[opened.picture.slices] if opened.picture else values

@@ -9,6 +9,7 @@ from jaxtyping import Float, Float16, UInt8
 from torch import Tensor
 
 from models.video_generator import Generated, State
+from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.conditions.maps import Maps
 from pipeline.conditions.tensors import (
     foreground_from_maps,
@@ -18,6 +19,7 @@ from pipeline.conditions.tensors import (
     tensor_to_frames,
 )
 from pipeline.errors import InputError
+from pipeline.params.extra_maps import INPUT
 from pipeline.prefetch import read_ahead
 from pipeline.trained.appearances import Appearances
 from pipeline.trained.generator import TrainedGenerator, TrainedImageGenerator
@@ -28,10 +30,13 @@ FrameMaps = dict[str, np.ndarray]
 
 
 def require_suitable(maps: Maps, generator: TrainedGenerator | TrainedImageGenerator, name: str) -> None:
-    """Raises InputError if the generator cannot use these maps."""
+    """Raises InputError if the generator cannot use these maps. Warns of an input outside its range."""
     if maps.kind != generator.kind:
         raise InputError(f"{name}: the maps are {maps.kind}, but the generator was trained on {generator.kind}")
     require_large_enough(maps.picture(0).shape, generator, name)
+    for kind in generator.kind:
+        if isinstance(kind, ExtraMapCondition) and kind.name == INPUT and kind.dtype != "uint8":
+            kind.warn_if_clipped(maps.folders[INPUT] / f"{INPUT}.zip")
 
 
 def require_large_enough(

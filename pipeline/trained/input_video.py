@@ -7,7 +7,7 @@ import cv2
 import numpy as np
 
 from pipeline.clips.fit import covering_size, fit_map
-from pipeline.clips.given_maps.reading import MapFiles, Values, as_map
+from pipeline.clips.given_maps.reading import MapFiles, Values, as_map, clip_stuck_pixels
 from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.conditions.maps import Maps
 from pipeline.conditions.preprocessing import Preprocessing
@@ -26,7 +26,7 @@ def store(
 
     `scale`: the factor by which the frames are scaled; None = to the resolution of the training.
     """
-    bicubic = preprocessing.section(kind.name).options.get("bicubic", False)
+    options = preprocessing.section(kind.name).options
     if isinstance(frames, Recording):
         files = [frames.path / file for file in frames.files] if isinstance(frames, FrameFolder) else [frames.path]
         exact = MapFiles(files).read(range(len(frames)), grey=False, name=kind.name)
@@ -36,11 +36,13 @@ def store(
         size: tuple[int, int] | None = None
         for t, frame in enumerate(frames):
             values = as_map(np.asarray(frame), f"frame {t}")
+            if options.get("clip_stuck"):
+                values = clip_stuck_pixels(values)
             height, width = values.shape[:2]
             if not size and scale:
                 size = round(width * scale), round(height * scale)
             size = size or kind.frame_size(width / height, preprocessing)
-            yield fit_input(values, kind, *size, bicubic=bicubic)
+            yield fit_input(values, kind, *size, bicubic=options.get("bicubic", False))
         if not size:
             raise InputError("the video has no frames")
 

@@ -12,8 +12,8 @@ import numpy as np
 
 from pipeline import params, sample_world
 from pipeline.clips.fit import centre_crop, fit_map
-from pipeline.clips.given_maps.paired_maps import pair_with_frames
-from pipeline.clips.given_maps.reading import Values
+from pipeline.clips.given_maps.paired_maps import PairedMaps, pair_with_frames
+from pipeline.clips.given_maps.reading import Values, clip_stuck_pixels
 from pipeline.clips.sources import Footage, SourceSequence, open_sequence
 from pipeline.io import arrays, folders
 from pipeline.vision.boxes import Box
@@ -29,7 +29,12 @@ class GivenMap:
     files: list[str]
     p: params.Clips
 
-    def read_for_clip(self, clip: arrays.ArrayFile, *, smooth: bool, bicubic: bool = False) -> Iterator[Values]:
+    def paired(self) -> PairedMaps:
+        return pair_with_frames(self.sequence, self.root, self.files, self.name)
+
+    def read_for_clip(
+        self, clip: arrays.ArrayFile, *, smooth: bool, bicubic: bool = False, clip_stuck: bool = False
+    ) -> Iterator[Values]:
         """Yields the map of each frame of a clip, in the size of the clip. `clip` is its frames.zip."""
         first = clip.attributes["first_frame"]
         frames = range(first, first + len(clip["rgb"]))
@@ -44,13 +49,13 @@ class GivenMap:
             whole = cv2.resize(values, size, interpolation=smoothly if smooth else cv2.INTER_NEAREST_EXACT)
             return fit_map(whole, box, self.p.width, self.p.height, self.p.full_size, smooth=smooth)
 
-        return map(fit_to_clip, range(len(frames)), maps)
+        return map(fit_to_clip, range(len(frames)), map(clip_stuck_pixels, maps) if clip_stuck else maps)
 
     def _read(self, frames: range) -> tuple[tuple[int, int], Iterator[Values]]:
         """Returns the width and height of the footage, and the maps of these frames."""
         if street := self.sequence.parameters.get("render"):
             return (street["width"], street["height"]), sample_world.render_depth(frames, **street)
-        pairs = pair_with_frames(self.sequence, self.root, self.files)
+        pairs = self.paired()
         return pairs.size, pairs.read(frames, grey=self.name in params.DEPTH_MAPS, name=self.name)
 
     def _find_crop(self, frames: range) -> dict[str, Any]:
@@ -73,7 +78,7 @@ class GivenMap:
         """
         if self.name != "depth":
             return False
-        return not self.files or not pair_with_frames(self.sequence, self.root, self.files).maps.is_colour_video
+        return not self.files or not self.paired().maps.is_colour_video
 
 
 @lru_cache(maxsize=1)

@@ -64,16 +64,15 @@ def _splits_of_folders(folders: Collection[str]) -> dict[str, str]:
 
 
 def _splits_from_lists(
-    all_lists: dict[str, list[lists.Column]], in_folders: dict[str, str]
+    all_lists: dict[str, list[lists.Column]], in_folders: dict[str, str], *, skip_folder: bool = False
 ) -> tuple[dict[str, str], set[str]]:
     """Returns the split of the files that lists name, and the lists that are used.
 
     Of folds that contradict each other, the first counts.
     """
     used = set()
-    index = PathIndex(
-        in_folders, {entry for columns in all_lists.values() for column in columns for _, entry in column}
-    )
+    entries = {entry for columns in all_lists.values() for column in columns for _, entry in column}
+    index = PathIndex(in_folders, entries, skip_folder=skip_folder)
     folds: dict[str, dict[str, str]] = {}  # by the path of their lists, with a star for the split
     for name, columns in all_lists.items():
         fold = folds.setdefault(WORD.sub("*", name), {})
@@ -85,6 +84,8 @@ def _splits_from_lists(
             for file in (file for path in paths for file in index.files[path]):
                 if len(paths) == 1 or not in_folders[file]:  # train/0002 and test/0002 are different sequences
                     fold[file] = most_held_out([split, fold.get(file, "")])
+    if all_lists and not (used or skip_folder):
+        return _splits_from_lists(all_lists, in_folders, skip_folder=True)
     splits: dict[str, str] = {}
     for name, fold in sorted(folds.items()):
         is_whole = has_train_and_other(fold.values())

@@ -21,6 +21,8 @@ HMDB_LIST = re.compile(r".+_test_split(\d)\.txt")
 HMDB_LINE = re.compile(r"^(.+\.\w+)[ \t]+([012])[ \t]*$", re.MULTILINE)
 HMDB_SPLITS = {"1": "train", "2": "test"}
 """HMDB51 has a list for each class and fold. A number follows each video; 0 means unused."""
+KAIST_LIST = re.compile(r"(train|test)-(all|day|night)-\d\d")
+"""The number is the distance between the listed frames. It may differ between training and test lists."""
 NAME_COLUMN = re.compile(r"[\w ]*(seq(uence)?|video|file|path|name|clip|image|frame|\bid|_id)s?", re.IGNORECASE)
 CLASS_COLUMN = re.compile("label|class|categ|action", re.IGNORECASE)
 
@@ -37,6 +39,7 @@ def read_all(root: Path, files: Sequence[str]) -> Iterator[tuple[str, list[Colum
             by_folder.setdefault(file.rpartition("/")[0], []).append(PurePosixPath(file))
     for lists in by_folder.values():
         split_of = splits_of_names(path.stem for path in lists)
+        split_of |= {path.stem: match[1] for path in lists if (match := KAIST_LIST.fullmatch(path.stem))}
         for path in lists:
             is_about_all = len(path.parts) <= 3 and (
                 path.suffix.lower() in (".csv", ".yaml", ".yml")

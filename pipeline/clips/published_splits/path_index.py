@@ -15,18 +15,22 @@ PathSegments = tuple[str, ...]
 class PathIndex:
     """Finds the files and folders that the entries of lists name."""
 
-    def __init__(self, files: Iterable[str], entries: Collection[str]) -> None:
+    def __init__(self, files: Iterable[str], entries: Collection[str], *, skip_folder: bool = False) -> None:
+        """`skip_folder` ignores the innermost folder: KAIST lists V000/visible/I00019.jpg as V000/I00019."""
         last_segments = {segment for entry in entries for form in _possible_paths(entry) for segment in form[-1:]}
         self.files: dict[PathSegments, list[str]] = {}
         """Path -> the files in it."""
         for file in files:
             segments = _split_path(file)
+            if skip_folder:
+                segments = segments[:-2] + segments[-1:]
             for depth, segment in enumerate(segments, start=1):
                 if segment in last_segments:
                     self.files.setdefault(segments[:depth], []).append(file)
+        self._may_be_moved = not skip_folder  # without both its first and its last folders, a path is ambiguous
         self._by_ending: dict[PathSegments, list[PathSegments]] = {}
         for path in self.files:
-            for start in range(len(path)):
+            for start in range(len(path) - 1 if skip_folder else len(path)):  # a frame's number alone says too little
                 self._by_ending.setdefault(path[start:], []).append(path)
 
     def find(self, entry: str, list_file: str) -> list[PathSegments]:
@@ -43,7 +47,7 @@ class PathIndex:
                 for start in range(len(segments))
                 for depth in range(len(folder) + 1)
             )
-            if path := next((path for path in moved if path in self.files), None):
+            if self._may_be_moved and (path := next((path for path in moved if path in self.files), None)):
                 return [path]
         return []
 

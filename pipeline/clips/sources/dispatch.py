@@ -25,8 +25,16 @@ def find_sequences(source: params.Source, files: list[str]) -> list[SourceSequen
     """Finds the sequences of a source. `files` are sorted paths relative to the source's path."""
     sequences: list[SourceSequence] = _source_function(source.kind, "find_sequences")(source, files)
     if isinstance(source, params.VideoFiles | params.Frames):  # other sources have folders with a fixed meaning
-        return _make_names_unique(_drop_linked_copies(sequences, folders.root(paths.raw(source.path))))
+        sequences = _make_names_unique(_drop_linked_copies(sequences, folders.root(paths.raw(source.path))))
+        return [_ending_at(sequence, source.last_frames.get(sequence.name)) for sequence in sequences]
     return sequences
+
+
+def _ending_at(sequence: SourceSequence, last_frame: int | None) -> SourceSequence:
+    if last_frame is None:
+        return sequence
+    first, last = sequence.parameters.get("frame_range", [0, last_frame])
+    return replace(sequence, parameters=sequence.parameters | {"frame_range": [first, min(last, last_frame)]})
 
 
 def open_sequence(sequence: SourceSequence, root: Path, in_parts: Callable[..., list[Path]] | None = None) -> Footage:

@@ -14,6 +14,7 @@ from pipeline.clips.given_maps import finding
 from pipeline.clips.sources import (
     Footage,
     SourceSequence,
+    first_frames,
     format_rate,
     image_files,
     masks,
@@ -148,6 +149,8 @@ def open_sequence(sequence: SourceSequence, root: Path) -> Footage:
         footage = shapes.draw_labels(image_files.open_images(replace(sequence, truth={}), root), sequence, root)
     else:
         footage = _open_with_label_images(sequence, root)
+    if frame_range := sequence.parameters.get("frame_range"):  # from `source.last_frames`, so it starts at 0
+        footage = first_frames(footage, frame_range[1] + 1)
     if shots.is_asked_for(sequence):
         search = shots.ShotSearch(
             lambda _: footage.pictures(), footage.num_frames, sequence.parameters["scene_threshold"]

@@ -64,7 +64,7 @@ class SequenceParameters(TypedDict, total=False):
 
     # Only videos. The last four are for the application in apps/person/.
     frame_range: list[int]
-    """The first and the last frame to use."""
+    """The first and the last frame to use. `source.last_frames` also sets it for folders of images."""
     cut_out: bool
     """Flag: clips show only the person."""
     real_pixels: bool

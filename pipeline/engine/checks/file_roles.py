@@ -19,6 +19,7 @@ from pipeline.io import path_forms, patterns, video_tables
 from pipeline.io.images.files import IMAGES, subfolder
 from pipeline.io.palettes import class_lists
 from pipeline.io.path_forms import without_ending
+from pipeline.params.extra_maps import INPUT
 from pipeline.progress import notice_all
 
 FOOTAGE = "footage"
@@ -60,8 +61,9 @@ def show(
             rows.append((path_forms.as_pattern(group[0]) if shows_file else pattern, f"{len(group):,}", role))
     widths = [max((len(row[column]) for row in rows), default=0) for column in (0, 1)]
     print(f"The files in {source.path}:")
+    words = {FOOTAGE: "targets", LEFT_OUT: "targets that are left out"} if INPUT in entry.extra_maps else {}
     for pattern, count, role in rows:
-        print(f"  {pattern:{widths[0]}}  {count:>{widths[1]}}  {role}")
+        print(f"  {pattern:{widths[0]}}  {count:>{widths[1]}}  {words.get(role, role)}")
     if with_options:
         _show_twins(source, roles)
     notice_all(_unread_splits(source, roles.get(UNUSED, []), files))
@@ -117,7 +119,7 @@ def _files_by_role(
     root = raw_files.root(paths.raw(source.path))
     yield FOOTAGE, (file for sequence in sequences for file in sequence.files)
     for (name, _), given in extra_maps.find_given_maps(entry, files).items():
-        yield f"the map {name}", given.files
+        yield "inputs" if name == INPUT else f"the map {name}", given.files
     yield "labels", (file for sequence in sequences for file in sequence.all_files)
     if isinstance(source, params.Frames) and source.labels:
         yield "labels", (file for file in files if _has_classes(file, source))

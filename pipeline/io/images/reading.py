@@ -176,9 +176,14 @@ def _black_and_white(files: Sequence[Path], pages: Sequence[int]) -> tuple[float
         return lowest, max(highest, lowest + 1)
     if highest < 16 and not are_whole:
         return 0.0, 1.0
+    return 0.0, white_level(highest)
+
+
+def white_level(highest: float) -> float:
+    """Returns the end of the smallest scale of 8, 10, 12 or more bits that holds this value."""
     bits = ceil(log2(max(highest, 1)))
     even_bits = max(8, bits + bits % 2)
-    return 0.0, 2.0**even_bits
+    return 2.0**even_bits
 
 
 def _any_visible(files: Sequence[Path], pages: Sequence[int]) -> bool:

@@ -14,6 +14,7 @@ from pipeline.clips.given_maps.reading import Values
 from pipeline.clips.sources import SourceSequence
 from pipeline.engine.checks import preflight
 from pipeline.errors import InputError, format_names
+from pipeline.params.extra_maps import INPUT
 from pipeline.progress import notice, track
 from pipeline.project.choices import Choices
 from pipeline.project.raw_data import map_meaning
@@ -32,6 +33,8 @@ def settings(
     if task == "depth" and choices.maps and "depth" not in choices.maps and not choices.estimate_depth:
         notice("warning: no --map is called depth, so a model computes the depth")
     for word, map_files in beside.items():
+        if task == "pairs" and word == INPUT:  # new_from_pairs.py checks and adds it
+            continue
         if choices.estimate_depth and word.startswith("depth"):
             continue
         try:

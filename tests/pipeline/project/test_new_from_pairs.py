@@ -1,6 +1,7 @@
 """`vid2vid new --task pairs`, and what its model does with a video."""
 
 import json
+import re
 import shutil
 from pathlib import Path
 
@@ -13,8 +14,10 @@ from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.engine import raw_scan, runner
 from pipeline.engine.unused_stages import skip_if_unused
-from pipeline.io import arrays, manifest, video
+from pipeline.io import arrays, manifest, tables, video
 from pipeline.params.file import load
+from pipeline.progress import notice
+from pipeline.project import check_data
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
 from tests.gpu_cases import in_order
 
@@ -55,6 +58,7 @@ def save_splits(inputs, targets=colour):
 
 
 def new(options="--task pairs --quick"):
+    notice.cache_clear()
     main(f"new raw --name mine {options}".split())
     return load(paths.PARAMS).entry("mine")
 
@@ -102,7 +106,8 @@ def test_grey_targets_and_inverted_inputs_are_recognised(capsys):
     ("options", "problem"),
     [
         ("--task pairs", "these targets have no input: train_B/s/0003.png;"),
-        ("--task pairs --input a.mp4 --target b.mp4", "a.mp4: has 18 frames, but b.mp4 has 20"),
+        ("--task pairs --input a.mp4 --target b.mp4", "the input has 15 frames, but its target b.mp4 has 20"),
+        ("--task pairs --input square.mp4 --target b.mp4", "the input is 32x32, but its target is 48x32.*crop="),
         ("--task pairs --input c", "raw has no c: .* it has a.mp4"),
         ("--task edges --input a.mp4", "only work with --task pairs"),
         ("--like paired", "not a label image: use --task pairs"),
@@ -111,7 +116,8 @@ def test_grey_targets_and_inverted_inputs_are_recognised(capsys):
 def test_wrong_pairs_are_named(options, problem):
     save_splits(grey)
     Path("raw/train_A/s/0003.png").unlink()
-    save("a.mp4", grey(0, 18))
+    save("a.mp4", grey(0, 15))
+    save("square.mp4", [frame[:, :32] for frame in grey(0)])
     save("b.mp4", colour(0))
     with pytest.raises(SystemExit, match=problem):
         new(options)
@@ -144,8 +150,176 @@ def test_an_export_takes_a_video_of_16_bits_and_begins_anew_at_its_cut(capsys):
     for frames in ("raw/cut", thermal(0) + thermal(1)):
         assert abs(list(vid2vid.load("model").translate(frames))[20:] - expected).max() <= 2
 
+    assert "clipped" not in capsys.readouterr().err
+    for option, warming in (("--video", 1000), ("--scale-maps --maps", 1100)):
+        save("warmer", [frame + warming for frame in thermal(0)[:3]])
+        main(f"synthesize --model model {option} raw/warmer --frames-per-second 10 --out out.mp4".split())
+        assert re.search(
+            r"from 8\d+ to \d+, but the model was trained on 7\d+ to 7\d+, so 100%", capsys.readouterr().err
+        )
+
     save("large.mp4", [cv2.resize(frame, (96, 64)) for frame in grey(0, 3)])
     for options, height in {"--video": 32, "--scale-maps --maps": 32, "--maps": 64}.items():
         main(f"synthesize --model model {options} raw/large.mp4 --out out.mp4".split())
         assert video.properties(Path("out.mp4")) == video.VideoProperties(3, height, height * 3 // 2, "10/1")
         assert ("was trained at 48x32" in capsys.readouterr().err) == (height == 64)
+
+
+def splits():
+    return {row["sequence"]: row["split"] for row in tables.read(paths.sequences("mine"), ["sequence", "split"])}
+
+
+def use_converted():
+    shutil.rmtree("raw")
+    Path("converted").rename("raw")
+    paths.PARAMS.write_text(PARAMS_TEXT)
+
+
+@pytest.mark.parametrize(
+    ("inputs", "targets", "options"),
+    [
+        ("{0}A", "{0}B", ""),
+        ("{0}A", "{0}B", "--input trainA --target trainB"),
+        ("A/{0}", "B/{0}", ""),
+        ("{0}/{0}_sharp_bicubic/X4/000", "{0}/{0}_sharp/000", "--input train_sharp_bicubic/X4 --target train_sharp"),
+        ("{0}/{0}_blur/000", "{0}/{0}_sharp/000", "--input raw/train/train_blur --target raw/train/train_sharp"),
+    ],
+)
+def test_folders_keep_their_published_split(inputs, targets, options, capsys):
+    for seed, split in enumerate(["train", "val"]):
+        save(inputs.format(split), grey(seed))
+        save(targets.format(split), colour(seed))
+    assert new(f"--task pairs --quick {options}").source.test_frames == 0
+    assert {name.partition("/")[0]: split for name, split in splits().items()} == {"train": "train", "val": "test"}
+    assert "warning" not in capsys.readouterr().err
+
+
+def test_the_lists_of_kaist_name_frames_without_their_camera(capsys):
+    Path("raw/imageSets").mkdir(parents=True)
+    for seed, (name, listing) in enumerate([("set00/V000", "train-all-02"), ("set06/V000", "test-all-20")]):
+        save(f"images/{name}/lwir", thermal(seed))
+        save(f"images/{name}/visible", colour(seed))
+        Path(f"raw/imageSets/{listing}.txt").write_text(f"{name}/0019\n")
+    new("--task pairs --quick --input lwir --target visible")
+    assert splits() == {"images/set00/V000/visible": "train", "images/set06/V000/visible": "test"}
+    assert "warning" not in capsys.readouterr().err
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("inputs", [colour, grey])
+def test_the_septuplets_of_vimeo_train(inputs):
+    for seed, split in enumerate(["train", "test"]):
+        save(f"low_resolution/0000{seed}/0001", [cv2.resize(frame, (24, 16)) for frame in inputs(seed, 7)])
+        save(f"sequences/0000{seed}/0001", colour(seed, 7))
+        Path(f"raw/sep_{split}list.txt").write_text(f"0000{seed}/0001\n")
+    new("--task pairs --quick --input low_resolution --target sequences")
+    assert splits() == {"00000/0001": "train", "00001/0001": "test"}
+    run("synthesize", step_share=0.002)
+    (file,) = paths.stage("mine", "synthesize").glob("*/frames.zip")
+    assert arrays.reading(file)["rgb"].shape == (7, 32, 48, 3)
+
+
+def test_side_by_side_images_get_commands_that_split_them(run_ffmpeg_lines):
+    for seed, split in enumerate(["train", "test"]):
+        save(split, [np.hstack([255 - frame, frame]) for frame in colour(seed)])
+    with pytest.raises(SystemExit, match="side by side") as error:
+        new()
+    run_ffmpeg_lines(str(error.value))
+    use_converted()
+    new()
+    assert splits() == {"train": "train", "test": "test"}
+    assert np.array_equal(cv2.imread("raw/B/test/0005.png")[..., ::-1], colour(1)[5])
+    assert np.array_equal(cv2.imread("raw/A/test/0005.png")[..., ::-1], 255 - colour(1)[5])
+
+
+@pytest.mark.parametrize(
+    ("name", "input_start", "target_start", "words"),
+    [("it's 1.mp4", 8, 0, "8 frames later"), ("s", 0, 2, "2 frames earlier")],
+)
+def test_an_offset_in_time_gets_commands_that_remove_it(
+    name, input_start, target_start, words, run_ffmpeg_lines, capsys
+):
+    long = [np.roll(colour(0)[0], t, axis=1) for t in range(40)]
+    save(f"A/{name}", [255 - frame[..., 0] for frame in long[input_start:][:30]])
+    save(f"B/{name}", long[target_start:][:30])
+    new()
+    assert f"starts {words} than its target" in capsys.readouterr().err
+    check_data.run("mine")
+    run_ffmpeg_lines(capsys.readouterr().out)
+    use_converted()
+    new()
+    printed = capsys.readouterr()
+    assert f"{30 - input_start - target_start} frames, 0 cuts" in printed.out and "warning" not in printed.err
+
+
+def blobs():
+    texture = cv2.GaussianBlur(np.random.default_rng(0).normal(128, 300, (64, 116)), (0, 0), 2).clip(0, 255)
+    return [texture[:, t : t + 96].astype(np.uint8) for t in range(20)]
+
+
+def noisy(frames, seed):
+    return (frames + np.random.default_rng(seed).normal(0, 25, np.shape(frames))).clip(0, 255).astype(np.uint8)
+
+
+@pytest.mark.parametrize(
+    ("inputs", "targets", "warns"),
+    [
+        (grey(1), colour(0), True),
+        ([frame[8:56, 12:84] for frame in blobs()], blobs(), True),
+        (noisy(grey(0), 1), colour(0), False),
+        (noisy(grey(0)[:1] * 20, 1), noisy(colour(0)[:1] * 20, 2), False),
+    ],
+    ids=["unrelated", "zoomed", "noisy", "static"],
+)
+def test_only_pairs_that_do_not_line_up_get_a_warning(inputs, targets, warns, capsys):
+    save("A", inputs)
+    save("B", targets)
+    new()
+    printed = capsys.readouterr().err
+    assert printed.count("warning") == printed.count("do not line up") == warns
+
+
+@pytest.mark.parametrize(("name", "inputs", "targets"), [("s.mp4", 22, 20), ("s.mp4", 20, 22), ("s", 20, 22)])
+def test_a_few_extra_frames_at_the_end_are_dropped(name, inputs, targets, capsys):
+    save(f"A/{name}", grey(0, inputs))
+    save(f"B/{name}", colour(0, targets))
+    new()
+    assert f"2 frames at the end of the {'input' if inputs > targets else 'target'}" in capsys.readouterr().err
+    assert check_data.run("mine") == 0
+    run("extra_maps")
+    (test,) = manifest.clips(paths.stage("mine", "clips"), "test")
+    stored = arrays.reading(paths.stage("mine", "extra_maps") / "input_video" / test["clip"] / "input_video.zip")
+    assert abs(stored["input_video"][:][..., 0] - np.array(grey(0)[10:], float)).mean() < 3
+
+
+def test_a_longer_target_that_is_added_later_names_the_setting(capsys):
+    for seed, num_frames in enumerate([20, 22]):
+        save(f"A/{seed}.mp4", grey(seed))
+        save(f"B/{seed}.mp4", colour(seed, num_frames))
+        if seed == 0:
+            new()
+    assert check_data.run("mine") == 1
+    assert "source.last_frames, with the value 19" in capsys.readouterr().out
+
+
+def test_stuck_pixels_do_not_widen_the_range():
+    def with_stuck_pixel(seed):
+        frames = 7000 + np.array(grey(seed), np.uint16)
+        frames[:, 5, 7] = 16383
+        return frames
+
+    save_splits(with_stuck_pixel)
+    new()
+    run("extra_maps")
+    stored = json.loads((paths.stage("mine", "extra_maps") / "input_video/map.json").read_text())
+    assert (stored["low"] - 7000, stored["high"] - 7000) == (np.min(grey(0)), np.max(grey(0)))
+
+
+def test_narrow_16_bit_targets_get_commands_that_stretch_them(run_ffmpeg_lines):
+    save_splits(colour, thermal)
+    with pytest.raises(SystemExit, match=r"only the values 77\d\d to 79\d\d") as error:
+        new()
+    run_ffmpeg_lines(str(error.value))
+    low, high = map(int, re.search(r"(\d+) to (\d+)", str(error.value)).groups())
+    expected = np.interp(thermal(1)[4], [low, high], [0, 255])
+    assert abs(cv2.imread("converted/test_B/s/0004.png", cv2.IMREAD_UNCHANGED) - expected).max() <= 2

@@ -6,10 +6,16 @@ from pipeline.clips.given_maps import GivenMap
 from pipeline.errors import InputError
 from pipeline.extraction.backends.extra_maps import WholeClip
 from pipeline.io import arrays
+from pipeline.params.extra_maps import INPUT
 
 
 def build(
-    clips: Path, given: GivenMap, named: str | None = None, smooth: bool = False, bicubic: bool = False
+    clips: Path,
+    given: GivenMap,
+    named: str | None = None,
+    smooth: bool = False,
+    bicubic: bool = False,
+    clip_stuck: bool = False,
 ) -> WholeClip:
     """Returns the given maps of the clip, in the size of its frames.
 
@@ -18,9 +24,15 @@ def build(
     `smooth`: average pixels when scaling, which keeps thin lines. Otherwise, no new value is invented.
 
     `bicubic`: with `smooth`, upscale by bicubic interpolation, which is sharper than bilinear.
+
+    `clip_stuck`: clip a few stuck pixels of 16-bit frames, so that they do not widen the range.
     """
     try:
-        return given.read_for_clip(arrays.reading(clips / "frames.zip"), smooth=smooth, bicubic=bicubic)
+        return given.read_for_clip(
+            arrays.reading(clips / "frames.zip"), smooth=smooth, bicubic=bicubic, clip_stuck=clip_stuck
+        )
     except InputError as error:
+        if given.name == INPUT:
+            raise
         advice = f"to go on without it, move this map and its footage away, or remove extra_maps.{given.name}"
         raise InputError(f"{error}; {advice}") from None

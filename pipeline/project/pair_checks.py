@@ -1,0 +1,107 @@
+"""Checks the content of pairs on a bounded sample: their alignment, and the range of 16-bit targets."""
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from math import ceil
+from pathlib import Path
+from typing import TypeVar
+
+import numpy as np
+
+from pipeline.clips.given_maps import GivenMap
+from pipeline.clips.given_maps.reading import MapFiles, clip_stuck_pixels
+from pipeline.errors import InputError, format_names, with_unit
+from pipeline.io import video
+from pipeline.io.images.reading import white_level
+from pipeline.progress import track
+from pipeline.project import ffmpeg_commands
+from pipeline.vision import alignment
+
+T = TypeVar("T")
+
+SAMPLED = 8
+"""The number of sequences that are compared, and of frames from each that give the range of its values."""
+COMPARED_FRAMES = 64
+"""From the middle of a sequence. Offsets of less than half as many frames are found."""
+NARROW_RANGE = 0.1
+"""A target that uses a smaller share of its scale has fewer than 26 grey levels in the 8-bit clips."""
+
+
+def alignment_warnings(inputs: Sequence[GivenMap]) -> Iterator[str]:
+    """Yields a warning for each sampled pair with an offset in time, and one for all that show different views."""
+    sample = _evenly_spaced([given for given in inputs if "pages" not in given.sequence.parameters])  # no TIFF stacks
+    different = []
+    for given in track(sample, "comparing inputs and targets", len(sample)):
+        with suppress(InputError):  # other checks report unreadable files
+            gradients = _read_gradients(given)
+            if offset := alignment.time_offset(*gradients):
+                yield _offset_warning(given, offset)
+            elif alignment.show_different_views(*gradients):
+                different.append(given.sequence.name)
+    if different:
+        yield (
+            f"warning: the input and the target of {format_names(different)} do not line up "
+            f"({len(different)} of {len(sample)} compared): check that they show the same scene and field of view"
+        )
+
+
+def _read_gradients(given: GivenMap) -> tuple[alignment.Gradients, alignment.Gradients]:
+    pairs = given.paired()
+    start = max(0, pairs.num_paired - COMPARED_FRAMES) // 2
+    frames = range(start, pairs.num_paired)[:COMPARED_FRAMES]
+    targets, numbers = _open_target(given)
+    both = pairs.read(frames, grey=False, name=given.name), targets.read([numbers[t] for t in frames], grey=False)
+    first, second = (np.array([alignment.gradient_magnitude(frame) for frame in side]) for side in both)
+    return first, second
+
+
+def _open_target(given: GivenMap) -> tuple[MapFiles, Sequence[int]]:
+    """Returns the files of the target, and the number that each frame of the dataset has in them."""
+    targets = MapFiles([given.root / file for file in given.sequence.files])
+    if not targets.video:
+        return targets, range(len(targets))
+    return targets, video.numbers_in_file(targets.files[0], given.sequence.parameters["frames_per_second"]).tolist()
+
+
+def _offset_warning(given: GivenMap, offset: int) -> str:
+    """Returns the warning for an input whose frame t shows the target's frame t + `offset`."""
+    input_numbers = [n for n in given.paired().numbers if n is not None][max(0, -offset) :]
+    target_numbers = _open_target(given)[1][max(0, offset) :]
+    last = min(len(input_numbers), len(target_numbers)) - 1
+    commands = []
+    for files, numbers in ((given.files, input_numbers), (given.sequence.files, target_numbers)):
+        trim = f"trim=start_frame={numbers[0]}:end_frame={numbers[last] + 1},setpts=PTS-STARTPTS"
+        commands.append(ffmpeg_commands.convert(given.root, files, trim, renumber=True))
+    when = f"{with_unit(abs(offset), 'frame')} {'later' if offset > 0 else 'earlier'}"
+    return (
+        f"warning: the input of {given.sequence.name} starts {when} than its target: "
+        f"trim both, and use the results in their place:{ffmpeg_commands.as_lines(commands)}"
+    )
+
+
+def require_wide_range(root: Path, targets: Sequence[Sequence[str]]) -> None:
+    """Raises InputError if most targets are 16-bit grey with a narrow range. `targets`: the files of each sequence."""
+    ranges, narrow = [], []
+    for files in _evenly_spaced(targets):
+        with suppress(InputError):  # other checks report unreadable files
+            opened = MapFiles([root / file for file in files])
+            first = next(opened.read([0], grey=False))
+            if first.dtype != np.uint16 or np.ptp(first, axis=2).any():
+                return
+            frames = [next(opened.read([t], grey=True)) for t in _evenly_spaced(range(len(opened)))]
+            white = 2**16 if opened.video else white_level(float(np.max(frames)))
+            values = np.array([clip_stuck_pixels(frame) for frame in frames])
+            ranges += [values.min(), values.max()]
+            narrow.append(0 < np.ptp(values) < NARROW_RANGE * white)
+    if narrow and np.mean(narrow) >= 0.5:
+        low, high = min(ranges), max(ranges)
+        stretch = f"format=gray16le,lut=c0=(val-{low})*65535/{high - low},format=gray"
+        commands = [ffmpeg_commands.convert(root, files, stretch) for files in targets]
+        raise InputError(
+            f"{root}: the 16-bit targets use only the values {low} to {high}, so the 8-bit clips would be nearly flat: "
+            f"stretch all by this range, and use the results in their place:{ffmpeg_commands.as_lines(commands)}"
+        )
+
+
+def _evenly_spaced(items: Sequence[T]) -> Sequence[T]:
+    return items[:: max(1, ceil(len(items) / SAMPLED))]
