@@ -2,6 +2,7 @@
 
 import json
 import logging
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
@@ -11,10 +12,10 @@ from dvc.api import DVCFileSystem
 
 from flows.get_dataset import as_input_errors
 from pipeline import params, paths
-from pipeline.engine import model_status
+from pipeline.engine import model_status, records
 from pipeline.engine.model_records import portable_settings
 from pipeline.errors import InputError
-from pipeline.io import arrays, outputs
+from pipeline.io import arrays, dvc_lock, outputs
 from pipeline.params.file import load, parse
 from pipeline.report import comparison
 from pipeline.trained import provenance
@@ -47,7 +48,9 @@ class Experiment:
 
     def file(self, stage: str, name: str) -> Path:
         """Returns a file of a stage's output. It is missing if the output does not have it."""
-        path = paths.stage(self.dataset, stage) / name
+        return self._fetch(paths.stage(self.dataset, stage) / name)
+
+    def _fetch(self, path: Path) -> Path:
         if not self.revision:
             return path
         project, copy = self._project, self.copies / path
@@ -59,19 +62,40 @@ class Experiment:
         return copy
 
     @cached_property
+    def _has_recorded_results(self) -> bool:
+        return model_status.lock_has_own_results(self.dataset, self._fetch)
+
+    def _recorded_entry(self) -> params.Entry:
+        """Returns the entry with the settings that have made its videos and scores."""
+        if not self._has_recorded_results:
+            return self._entry
+        sections = {}
+        for stage in model_status.RESULTS:
+            locked = dvc_lock.read_entry(self._fetch(paths.DVC_LOCK), stage, self.dataset)
+            with suppress(KeyError, ValueError):  # the lock of an older release may have other settings
+                sections[stage] = params.SECTIONS[stage](
+                    **records.locked_settings(locked, [stage], self.dataset)[stage]
+                )
+        return self._entry.model_copy(update=sections)
+
+    @cached_property
     def scores(self) -> dict[str, Any]:
         if self._entry.task == "edit":
             raise InputError(f"{self.label} is an edit: compare its result with `vid2vid score`")
         file = self.file("evaluate", "metrics.json")
-        if not file.is_file() or not (self.revision or model_status.has_own_results(self.dataset)):
-            raise InputError(f"{self.label} has no scores of its model: `vid2vid run {self.dataset}` computes them")
+        are_own = self._has_recorded_results if self.revision else model_status.has_own_results(self.dataset)
+        if not (file.is_file() and are_own):
+            where = " at that revision" if self.revision else ""
+            raise InputError(
+                f"{self.label} has no scores of its model: `vid2vid run {self.dataset}`{where} computes them"
+            )
         return dict(json.loads(file.read_bytes()))
 
     @cached_property
     def settings(self) -> dict[str, Any]:
         """The recorded settings override params.yaml, which may have changed since the training."""
         record = provenance.read(self.file("train", f"networks/{provenance.FILE}").parent)
-        sections = portable_settings(self._entry, self.dataset) | record.get("settings", {})
+        sections = portable_settings(self._recorded_entry(), self.dataset) | record.get("settings", {})
         compared = {name: values for name, values in sections.items() if name not in UNCOMPARED}
         hashes = record.get("own_files", {}) | record.get("edited_code", {})
         return provenance.flat_settings(compared) | {f"hash of {name}": sha256[:8] for name, sha256 in hashes.items()}
@@ -90,11 +114,12 @@ def compare(names: list[str], out: Path | None) -> None:
         for number, label in enumerate(names):
             revision, dataset = _split(label, datasets, set(named))
             experiments.append(Experiment(label, dataset, revision, copies / str(number)))
+        is_default = out is None
         out = out or paths.REPORTS / f"{experiments[0].dataset}.compare"
-        if out.exists() and any(out.iterdir()) and not (out / comparison.TABLE).is_file():
-            raise InputError(f"{out} exists, and is no comparison: choose a new folder with --out")
-        with outputs.replacing(out) as new:
+        with outputs.writing_folder(out, comparison.written_files) as new:
             lines = comparison.write(experiments, new)
+            if is_default:  # in another folder, it would hide the user's files from git
+                (new / ".gitignore").write_text("*\n")
     print(*lines, f"\nOpen this page in a browser: {(out / 'index.html').absolute().as_uri()}", sep="\n")
 
 

@@ -18,24 +18,28 @@ from dvc.repo import Repo
 from pipeline import paths
 from pipeline.dataset.finished import REQUIRED, SPLITS, STAGES, FinishedDataset
 from pipeline.errors import InputError, is_machine_fault, one_line
-from pipeline.io import outputs
+from pipeline.io import captions, manifest, outputs
+from pipeline.io.store import walk_files
 from pipeline.params.file import check_name
 from pipeline.paths import ORIGIN
 from pipeline.progress import track
 
 DOWNLOADS = 8
 """The number of parallel downloads."""
+FILE_LIST = ".fetched.json"
+"""It lists the files that the next version replaces."""
 
 
 @outputs.clean_up_on_signals()
 def run(repository: str, dataset: str, rev: str, out: Path | None, remote: str | None, subfolder: str = "") -> None:
     """Fetches the data set to `out`.
 
-    Replaces a version that was fetched before, but no other folder.
+    Replaces a version that was fetched before, and keeps all other files.
     """
     check_name(dataset, dataset)
     out = out or paths.DATA / dataset
-    _require_replaceable(out)
+    if _fetched_files(out.resolve()) is None:  # before a long download
+        outputs.require_free(out, map(Path, [*STAGES, ORIGIN, ".gitignore"]))
     logging.getLogger("dvc").setLevel(logging.CRITICAL)
     shown = re.sub(r"(?<=://)[^/@]*@", "", repository)  # without a password
     with as_input_errors(f"{shown} cannot be opened at {rev}: check its address, and that this revision is pushed"):
@@ -50,15 +54,16 @@ def run(repository: str, dataset: str, rev: str, out: Path | None, remote: str |
         raise InputError(f"{shown} has no finished data set {dataset} at {rev} (it has {others}): {advice}")
     project = projects[having[0]]
     commit = project.get_rev()
-    with outputs.replacing(out) as new:
+    with outputs.writing_folder(out, _fetched_files) as new:
         advice = "run `dvc push` there, or give the address of its remote with --remote"
         with as_input_errors(f"{shown}: the files of {dataset} cannot be fetched: {advice}"):
             _download(DVCFileSystem(repo=project), dataset, new)
         counts = [f"{len(FinishedDataset(new).clips(split))} {split}" for split in SPLITS]
         origin = {"repository": shown, "subfolder": having[0], "dataset": dataset, "rev": rev, "commit": commit}
         (new / ORIGIN).write_text(json.dumps(origin, indent=1) + "\n")
-        (new / ".gitignore").write_text("".join(f"/{stage}/\n" for stage in STAGES))
-        _require_replaceable(out)
+        (new / ".gitignore").write_text("".join(f"/{stage}/\n" for stage in STAGES) + f"/{FILE_LIST}\n")
+        files = sorted(str(file.relative_to(new)) for file in walk_files(new))
+        (new / FILE_LIST).write_text(json.dumps({"files": files}))
     print(
         f"{out} has {dataset} at {rev} ({commit[:8]}): {' and '.join(counts)} clips. "
         f"{out / ORIGIN} records this version."
@@ -103,12 +108,18 @@ def _remote_arguments(remote: str | None) -> dict[str, Any]:
     return {"remote": "given", "config": {"remote": {"given": {"url": url}}}}
 
 
-def _require_replaceable(out: Path) -> None:
-    if out.exists() and not (out / ORIGIN).is_file():
-        raise InputError(f"{out} exists already, and get-dataset did not create it: choose a new folder with --out")
-    replaceable = (*STAGES, ORIGIN, ".gitignore", ".DS_Store")
-    if own := sorted(entry for entry in out.glob("*") if entry.name not in replaceable):
-        raise InputError(f"{own[0]} would be lost: move it away, or choose a new folder with --out")
+def _fetched_files(out: Path) -> list[str] | None:
+    """Returns the files of the version in `out`, or None if it was not fetched."""
+    if not outputs.read_marker(out / ORIGIN, ["repository", "dataset", "commit"]):
+        return None
+    if listed := outputs.read_marker(out / FILE_LIST, ["files"]):
+        return list(listed["files"])
+    files = []  # releases before 0.10 wrote no list
+    for folder in (out / stage for stage in STAGES if paths.manifest(out / stage).is_file()):
+        files += [paths.manifest(folder), paths.left_out(folder), folder / captions.FILE, folder / paths.EXTRA_MAPS]
+        for clip in (folder / row["clip"] for row in manifest.read(folder)):
+            files += [*clip.glob("*.zip"), clip / "frames.mp4", clip / "caption.txt", clip.parent / "map.json"]
+    return [str(file.relative_to(out)) for file in files]
 
 
 def _download(project: Any, dataset: str, out: Path) -> None:
@@ -117,9 +128,9 @@ def _download(project: Any, dataset: str, out: Path) -> None:
     used = {Path(output.def_path) for output in project.repo.index.outs if (output.meta.nfiles or 0) > 1}
     stages = [stage for stage in STAGES if stage in REQUIRED or paths.stage(dataset, stage) in used]
     files = [file for stage in stages for file in project.find(f"{top}/{stage}")]
-    for manifest in (f"{top}/{stage}/manifest.csv" for stage in stages):
-        if manifest not in files:  # DVC lists a folder that was not pushed as empty
-            raise FileNotFoundError(manifest)
+    for table in (f"{top}/{stage}/manifest.csv" for stage in stages):
+        if table not in files:  # DVC lists a folder that was not pushed as empty
+            raise FileNotFoundError(table)
 
     def download(file: str) -> None:
         path = out / Path(file).relative_to(top)

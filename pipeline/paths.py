@@ -25,6 +25,7 @@ VERSION = 1
 
 PARAMS = Path("params.yaml")
 DVC_YAML = Path("dvc.yaml")
+DVC_LOCK = Path("dvc.lock")
 TABLES_DVC_YAML = Path("tables/dvc.yaml")
 DATA = Path("data")
 REPORTS = Path("reports")

@@ -116,5 +116,3 @@ def test_another_repository_gets_a_version_by_its_tag(first, tmp_path, monkeypat
     sh(tmp_path, f"vid2vid get-dataset file://{tmp_path}/origin m --rev v1 --remote {first.parent}/remote")
     assert vid2vid.open_dataset("m")[1]["label"].equal(vid2vid.open_dataset(first / "data/m")[1]["label"])
     assert not Path("data/m/train").exists()
-    Path("data/m/notes.txt").touch()
-    assert "notes.txt would be lost" in sh(tmp_path, "! vid2vid get-dataset origin m --rev v1")

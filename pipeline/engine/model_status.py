@@ -1,5 +1,8 @@
 """Tells whether the model of a data set is that of the present settings, and whether the scores are its own."""
 
+from collections.abc import Callable
+from pathlib import Path
+
 from pipeline import paths
 from pipeline.clips import raw_files
 from pipeline.engine.dry_run import DryRun, table
@@ -7,8 +10,11 @@ from pipeline.engine.plan import plan
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target, with_upstream
 from pipeline.errors import InputError
+from pipeline.io import dvc_lock
 from pipeline.io.store import Store
 from pipeline.params.file import load
+
+RESULTS = ("synthesize", "evaluate")
 
 
 def why_outdated(dataset: str) -> str:
@@ -22,7 +28,28 @@ def why_outdated(dataset: str) -> str:
 
 def has_own_results(dataset: str) -> bool:
     """Returns whether the videos and the scores were made from the model in data/NAME/train."""
-    for stage in ("synthesize", "evaluate"):
+    return lock_has_own_results(dataset) or _results_are_up_to_date(dataset)
+
+
+def lock_has_own_results(dataset: str, fetch: Callable[[Path], Path] = Path) -> bool:
+    """Returns whether dvc.lock shows that the clips, the model, its videos and its scores belong together.
+
+    `fetch` returns the local copy of a file of the project, which may be from another revision.
+    """
+    lock = fetch(paths.DVC_LOCK)
+    chain = {paths.manifest(paths.stage(dataset, stage)) for stage in ("clips", "dataset", "train", *RESULTS)}
+    for stage in RESULTS:
+        if not (locked := dvc_lock.read_entry(lock, stage, dataset)):
+            return False
+        for recorded in (file for file in locked["deps"] + locked["outs"] if Path(file["path"]) in chain):
+            file = fetch(Path(recorded["path"]))
+            if not file.is_file() or dvc_lock.file_md5(file) != recorded["md5"]:
+                return False
+    return True
+
+
+def _results_are_up_to_date(dataset: str) -> bool:
+    for stage in RESULTS:
         try:
             planned = plan(STAGES[stage], dataset, load(paths.PARAMS), Store(paths.store()))
         except InputError:  # an earlier stage has no output

@@ -56,7 +56,7 @@ class RunRecord:
             record = cls(**json.loads(store.record(stage.name, dataset).read_text()))
             if record.keys == in_use:
                 return record
-        settings = _settings_in_lock(stage, dataset)
+        settings = locked_settings(stage_outputs.lock_entry(stage, dataset), stage.settings(), dataset)
         hashes = stage_outputs.lock_entry(stage, dataset).get("params", {}).get(paths.file_hashes(dataset).as_posix())
         recompute = int((hashes or {}).get(stage.name, {}).get(file_hashes.RECOMPUTE, 0))
         return cls(in_use, settings, recompute=recompute) if in_use or settings else None
@@ -69,10 +69,10 @@ class RunRecord:
                     new.write_text(text)
 
 
-def _settings_in_lock(stage: Stage, dataset: str) -> dict[str, Any]:
-    """Returns the sections with which the stage has last run, according to dvc.lock."""
-    locked = stage_outputs.lock_entry(stage, dataset).get("params", {}).get(str(paths.PARAMS), {})
-    own = {name: locked.get(f"datasets.{dataset}.{name}") for name in stage.settings()}
+def locked_settings(lock_entry: dict[str, Any], sections: list[str], dataset: str) -> dict[str, Any]:
+    """Returns the sections with which a stage has last run, according to its entry in dvc.lock."""
+    locked = lock_entry.get("params", {}).get(str(paths.PARAMS), {})
+    own = {name: locked.get(f"datasets.{dataset}.{name}") for name in sections}
     if whole_entry := locked.get(f"datasets.{dataset}"):  # DVC watches it in place of an optional section
         own = {name: whole_entry.get(name) or {} for name in own}
     return {name: merge(locked.get(name), values) for name, values in own.items() if values is not None}

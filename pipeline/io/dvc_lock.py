@@ -24,8 +24,10 @@ def input_hashes(locked: dict[str, Any]) -> dict[Path, str]:
 
 def has_other_inputs(locked: dict[str, Any], project: Path = Path()) -> bool:
     """Returns whether an input of the stage is there with another content. `locked`: see `read_entry`."""
-    return any((project / path).is_file() and _md5(project / path) != md5 for path, md5 in input_hashes(locked).items())
+    return any(
+        (project / path).is_file() and file_md5(project / path) != md5 for path, md5 in input_hashes(locked).items()
+    )
 
 
-def _md5(file: Path) -> str:
+def file_md5(file: Path) -> str:
     return hashlib.md5(file.read_bytes(), usedforsecurity=False).hexdigest()

@@ -1,20 +1,28 @@
-"""Writes the output of commands safely: never over their input, and each file or folder whole or not at all."""
+"""Writes the output of commands safely: never over their input, and each file or folder whole or not at all.
 
+Every folder that the user names is written with `writing_folder`, which never deletes a file of the user.
+"""
+
+import json
 import os
 import shutil
 import signal
 import threading
-from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from types import FrameType
+from typing import Any
 
 from pipeline.errors import InputError
 
 UNFINISHED = ".unfinished-"
 """The names of temporary folders beside an output begin with it.
 Only a process that is killed with SIGKILL leaves them behind."""
+
+EarlierFiles = Callable[[Path], Iterable[str | Path] | None]
+"""Returns the relative paths that the command has written to a folder, or None if that lacks its valid marker."""
 
 
 def require_file(option: str, out: Path, endings: tuple[str, ...], inputs: Iterable[Path]) -> None:
@@ -28,15 +36,94 @@ def require_file(option: str, out: Path, endings: tuple[str, ...], inputs: Itera
 
 
 def require_new_folder(option: str, out: Path) -> None:
-    if out.exists():
+    """For outputs that other programs read as a whole, where any other file would count as a part."""
+    if out.resolve().exists():
         raise InputError(f"{option}: {out} exists already; choose a new folder")
+
+
+def read_marker(file: Path, keys: Iterable[str]) -> dict[str, Any] | None:
+    """Returns the JSON object in a file that marks a folder as a command's own, if it has all these keys."""
+    with suppress(OSError, ValueError):
+        if isinstance(marker := json.loads(file.read_bytes()), dict) and marker.keys() >= set(keys):
+            return marker
+    return None
+
+
+@contextmanager
+def writing_folder(out: Path, earlier_files: EarlierFiles = lambda out: None) -> Iterator[Path]:
+    """Yields a path to write a folder to. Its files are moved to `out` at the end of the block.
+
+    In the command's own folder, they replace the `earlier_files`, and all other files stay.
+    In any other folder, a name that is taken raises InputError. After an error, `out` is as before.
+    """
+    target = out.resolve()
+    if target.exists() and not target.is_dir():
+        raise InputError(f"{out} is a file: choose a folder")
+    target.parent.mkdir(parents=True, exist_ok=True)
+    # An existing folder may be a mount point, and its parent may be read-only.
+    with TemporaryDirectory(dir=target if target.exists() else target.parent, prefix=UNFINISHED) as temporary:
+        new = Path(temporary, "new", target.name)
+        new.parent.mkdir()
+        yield new
+        if not target.exists():
+            move_finished(new, target)
+            return
+        names = [file.relative_to(new) for file in new.rglob("*") if not file.is_dir()]
+        earlier = earlier_files(target)
+        require_free(out, names, may_replace=earlier is not None)
+        replaced = {name for name in map(Path, [*(earlier or ()), *names]) if _is_file_in(target, name)}
+        _exchange_files(target, new, names, replaced, aside=Path(temporary, "old"))
+
+
+def require_free(out: Path, names: Iterable[Path], *, may_replace: bool = False) -> None:
+    """Raises InputError if a file cannot be written to `out` without deleting something else."""
+    target = out.resolve()
+    for name in sorted(names):
+        taken = [parent for parent in name.parents if _is_file_in(target, parent) and not (target / parent).is_dir()]
+        if os.path.lexists(target / name) and not (may_replace and _is_file_in(target, name)):
+            taken.append(name)
+        if taken:
+            raise InputError(f"{out / taken[0]} would be lost: move it away, or choose another folder")
+
+
+def _is_file_in(folder: Path, name: Path) -> bool:
+    """Returns whether it is a file or a link. A name from a marker must not lead out of the folder."""
+    path = folder / name
+    return (path.is_file() or path.is_symlink()) and path.parent.resolve().is_relative_to(folder)
+
+
+def _exchange_files(out: Path, new: Path, added: list[Path], removed: set[Path], *, aside: Path) -> None:
+    """Moves all old files away before any new one arrives, so that even a kill never mixes two versions."""
+
+    def by_depth(names: Iterable[Path]) -> list[Path]:
+        return sorted(names, key=lambda name: len(name.parts))  # the marker is at the top, and is missing only briefly
+
+    moves = [(out / name, aside / name) for name in reversed(by_depth(removed))]
+    moves += [(new / name, out / name) for name in by_depth(added)]
+    for name in added:
+        _flush(new / name)
+    with ExitStack() as undo:
+        for source, destination in moves:
+            destination.parent.mkdir(parents=True, exist_ok=True)
+            undo.callback(_move_back, destination, source)
+            shutil.move(source, destination)
+        undo.pop_all()
+    for folder in reversed(by_depth({parent for name in removed for parent in name.parents[:-1]})):
+        with suppress(OSError):  # it still has files
+            (out / folder).rmdir()
+    _flush(out)
+
+
+def _move_back(moved: Path, origin: Path) -> None:
+    if not os.path.lexists(origin):
+        shutil.move(moved, origin)
 
 
 @contextmanager
 def replacing(out: Path) -> Iterator[Path]:
     """Yields a path to write a file or folder to. It replaces `out` at the end of the block, with the same permissions.
 
-    After an error, or if the machine stops, `out` is as before.
+    After an error, or if the machine stops, `out` is as before. For a folder of the user, use `writing_folder`.
     """
     # DVC and git-annex link to read-only files
     is_cached = out.is_symlink() and out.is_file() and not out.stat().st_mode & 0o222

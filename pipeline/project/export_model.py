@@ -13,23 +13,28 @@ from pipeline.progress import notice
 from pipeline.report import model_card
 from pipeline.synthesis import pretrained
 from pipeline.trained import provenance
-from pipeline.trained.folder import ModelFolder
+from pipeline.trained.folder import CARD, ModelFolder
 from pipeline.web.play import page
 from pipeline.web.play.model import TrainedModel, parse_size
 
 
 @outputs.clean_up_on_signals()
 def export(model: str, folder: Path, onnx: bool, size: str | None, licence: str | None = None) -> None:
-    """Copies a trained model to a new folder, with a model card. With `onnx`, converts it and adds a web page."""
+    """Copies a trained model to a folder, with a model card. With `onnx`, converts it and adds a web page."""
     if onnx:
         return _export_onnx(model, folder, size, licence)
     if size:
         raise InputError("--size needs --onnx")
     source = ModelFolder.find(model)
-    pretrained.export(source, folder)
-    _copy_record(source, folder)
-    if source.entry:
-        _write_card(source, folder, licence)
+    with pretrained.exporting(source, folder) as new:
+        _copy_record(source, new)
+        if source.entry:
+            _write_card(source, new, licence)
+        has_card = (new / CARD).is_file()
+    sharing = f" To share it on the Hugging Face hub: hf upload OWNER/{source.name} {folder}" if has_card else ""
+    print(f"{folder} is ready.{sharing}")
+    if has_card and not licence:
+        print(f"{CARD} there names no licence yet: add one with --licence, or others may not use the model")
 
 
 def _write_card(source: ModelFolder, folder: Path, licence: str | None) -> None:
@@ -51,11 +56,9 @@ def _copy_record(source: ModelFolder, folder: Path) -> None:
     record = provenance.read(source.networks)
     if source.entry:
         record["commit"] = _commit()
-    (folder / provenance.FILE).unlink(missing_ok=True)  # that of another model
     if record:
         provenance.write(folder, record)
     own_files, copy = source.networks / provenance.OWN_FILES, folder / provenance.OWN_FILES
-    shutil.rmtree(copy, ignore_errors=True)
     if own_files.is_dir():
         shutil.copytree(own_files, copy, copy_function=shutil.copyfile)
 
@@ -73,7 +76,7 @@ def _export_onnx(model: str, folder: Path, size: str | None, licence: str | None
     outputs.require_new_folder("FOLDER", folder)
     trained = TrainedModel(model, parse_size(size), "onnx")
     print("converting the model to ONNX takes about a minute", flush=True)
-    with outputs.replacing(folder) as unfinished:
+    with outputs.writing_folder(folder) as unfinished:
         trained.write(unfinished)
         page.write(unfinished)
     print(f"{folder} is ready. Try it: python -m http.server --directory {folder}, then open http://localhost:8000")

@@ -1,6 +1,7 @@
 """The page and the table of `vid2vid compare`: the settings that differ, scores, test losses and videos."""
 
 import json
+import re
 import textwrap
 from collections.abc import Sequence
 from functools import partial
@@ -8,6 +9,7 @@ from itertools import chain
 from math import ceil
 from pathlib import Path
 from typing import Any, NamedTuple, Protocol, runtime_checkable
+from urllib.parse import unquote
 
 import numpy as np
 import pandas as pd
@@ -15,6 +17,7 @@ import pandas as pd
 from pipeline.evaluation import perceptual_distance
 from pipeline.io import arrays
 from pipeline.io.split_table import read_index
+from pipeline.io.tables import escape_formula
 from pipeline.params.metrics import METRICS, Metric
 from pipeline.progress import track
 from pipeline.report import page
@@ -65,8 +68,8 @@ def write(experiments: Sequence[Evaluated], out: Path) -> list[str]:
         notes.append("With one seed, a small lead can be chance. A clip is won by the lowest distance.")
     rows = [*settings, *scores]
     out.mkdir()
-    (out / ".gitignore").write_text("*\n")
-    pd.DataFrame([row.cells for row in rows], [row.name for row in rows], labels).to_csv(out / TABLE)
+    table = pd.DataFrame([["", *labels], *([row.name, *row.cells] for row in rows)])
+    table.map(_escape_cell).to_csv(out / TABLE, header=False, index=False)
     values = {
         "name": " and ".join(labels),
         "labels": labels,
@@ -82,10 +85,26 @@ def write(experiments: Sequence[Evaluated], out: Path) -> list[str]:
     return [*as_lines(labels, rows), *textwrap.wrap(" ".join(["* marks the best.", *notes]), WIDTH)]
 
 
+def written_files(out: Path) -> list[str] | None:
+    """Returns the files of the comparison in a folder, or None if it has none."""
+    page_file = out / "index.html"
+    text = page_file.read_text(encoding="utf-8", errors="replace") if page_file.is_file() else ""
+    if not re.search(r"<h1>\d+ experiments side by side</h1>", text):
+        return None
+    return [page_file.name, TABLE, *map(unquote, re.findall(r'(?:src|poster)="(media/[^"]+)"', text))]
+
+
+def _escape_cell(cell: str) -> object:
+    return (
+        cell if re.fullmatch(r"-[\d.]+(e[-+]\d+)?", cell) else escape_formula(cell)
+    )  # a negative number is no formula
+
+
 def _differing_settings(experiments: Sequence[Evaluated]) -> list[TableRow]:
     rows = []
     for name in dict.fromkeys(name for one in experiments for name in one.settings):
-        cells = [json.dumps(one.settings.get(name, "–"), ensure_ascii=False).strip('"') for one in experiments]
+        values = (one.settings.get(name, "–") for one in experiments)
+        cells = [value if isinstance(value, str) else json.dumps(value, ensure_ascii=False) for value in values]
         if len(set(cells)) > 1:
             rows.append(TableRow(name, cells))
     return rows
@@ -174,7 +193,7 @@ def _chart(experiments: Sequence[Evaluated]) -> dict[str, Any]:
     for number, curve in curves.items():
         x, y = 100 * curve.index / steps, 100 * (high - curve) / (high - low or 1)
         points[number] = " ".join(f"{a:.1f},{b:.1f}" for a, b in zip(x, y, strict=True))
-    return {"points": points, "low": low, "high": high, "steps": steps, "window": window}
+    return {"points": points, "ticks": np.linspace(high, low, 5).tolist(), "steps": steps, "window": window}
 
 
 def as_lines(labels: list[str], rows: list[TableRow]) -> list[str]:

@@ -18,16 +18,17 @@ from pipeline import paths, visualize
 from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.conditions.landmarks import Landmarks
 from pipeline.conditions.maps import Maps
-from pipeline.io import arrays, manifest, outputs
+from pipeline.io import arrays, manifest
 from pipeline.io.images.pixels import fitting_size, resized
 from pipeline.io.split_table import read_index
 from pipeline.params import file as params_file
 from pipeline.params.metrics import METRICS
 from pipeline.trained import examples, provenance
+from pipeline.trained.folder import CARD, CARD_PICTURE
 from pipeline.trained.loading import load
 from pipeline.trained.model import Model
 
-CARD = Path(__file__).with_name("model_card.md.j2")
+TEMPLATE = Path(__file__).with_name("model_card.md.j2")
 COLUMNS = 4
 """Number of frames in the picture."""
 
@@ -46,10 +47,8 @@ def write(dataset: str, folder: Path, licence: str | None, *, has_results: bool 
         example.save(folder)
     generated = paths.stage(dataset, "synthesize")
     has_results = has_results and generated.is_dir()
-    (folder / "picture.jpg").unlink(missing_ok=True)
     if has_results:
-        with outputs.replacing(folder / "picture.jpg") as file:
-            Image.fromarray(_picture(dataset, generated, model)).save(file, quality=90)
+        Image.fromarray(_picture(dataset, generated, model)).save(folder / CARD_PICTURE, quality=90)
     metrics = paths.stage(dataset, "evaluate") / "metrics.json"
     scores = json.loads(metrics.read_text()) if has_results and metrics.is_file() else {"vid2vid": {}}
     seen = manifest.clips(paths.stage(dataset, "clips"), "train")
@@ -58,7 +57,7 @@ def write(dataset: str, folder: Path, licence: str | None, *, has_results: bool 
         "name": dataset,
         "licence": licence,
         "licence_id": licence_id(licence) if licence else licence,
-        "picture": "picture.jpg" if has_results else None,
+        "picture": CARD_PICTURE if has_results else None,
         "maps": " and ".join(kind.names()),
         "frames": sum(row["num_frames"] for row in seen),
         "seconds": sum(row["num_frames"] / float(Fraction(row["frames_per_second"])) for row in seen),
@@ -74,11 +73,14 @@ def write(dataset: str, folder: Path, licence: str | None, *, has_results: bool 
         "shows_person": kind.shows_person,
     }
     template = Environment(trim_blocks=True, lstrip_blocks=True, keep_trailing_newline=True, undefined=StrictUndefined)
-    with outputs.replacing(folder / "README.md") as card:
-        card.write_text(template.from_string(CARD.read_text(encoding="utf-8")).render(values), encoding="utf-8")
-    print(f"{folder} is ready. To share it on the Hugging Face hub: hf upload OWNER/{dataset} {folder}")
-    if not licence:
-        print("README.md there names no licence yet: add one with --licence, or others may not use the model")
+    template.filters["text"] = _escape_markdown
+    text = template.from_string(TEMPLATE.read_text(encoding="utf-8")).render(values)
+    (folder / CARD).write_text(text, encoding="utf-8")
+
+
+def _escape_markdown(text: object) -> str:
+    """Returns text that Markdown shows as it is, also in a table. An underscore inside a word has no meaning."""
+    return re.sub(r"[\\`*\[\]<>|~&$]|(?<![^\W_])_|_(?![^\W_])", r"\\\g<0>", " ".join(str(text).split()))
 
 
 def licence_id(licence: str) -> str:

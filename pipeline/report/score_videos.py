@@ -102,7 +102,7 @@ def run(
             scores["test"]["given_frames"] = (given_frames or 0) * len(paired)
             scores["pairing"] = _summarize_pairings(paired)
         if out:
-            with outputs.replacing(out) as new:
+            with outputs.writing_folder(out) as new:
                 new.mkdir()
                 (new / "metrics.json").write_text(json.dumps(scores, indent=1) + "\n")
                 if clips and not only:

@@ -36,7 +36,7 @@ def make(folders: Sequence[Path], out: Path, seed: int, mturk: str | None) -> No
     if len(videos) < 2 or not clips:
         raise InputError(f"{folders[0]} and {folders[1]}: need to be two folders with mp4 files of the same names")
     pairs = random_pairs(clips, methods, seed)
-    with outputs.replacing(out) as new:
+    with outputs.writing_folder(out) as new:
         media = new / "page" / "media"
         media.mkdir(parents=True)
         for pair in pairs.to_dict("records"):

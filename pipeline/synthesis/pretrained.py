@@ -1,7 +1,8 @@
 """Use a trained generator from Python, and export it to share it."""
 
 import shutil
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 
 import numpy as np
@@ -9,8 +10,20 @@ from jaxtyping import Integer, UInt8
 from safetensors.torch import load_file, save_file
 
 from pipeline.errors import InputError
+from pipeline.hashing import file_sha256
 from pipeline.io import outputs
-from pipeline.trained.folder import FIRST_FRAMES, ModelFolder
+from pipeline.progress import notice
+from pipeline.trained import examples, provenance
+from pipeline.trained.folder import (
+    CARD,
+    CARD_PICTURE,
+    FIRST_FRAMES,
+    LABELLER,
+    PREPROCESSING_FILE,
+    REFERENCES,
+    STATISTICS_FILE,
+    ModelFolder,
+)
 from pipeline.trained.generator import TrainedGenerator, TrainedImageGenerator
 from pipeline.trained.loading import load
 
@@ -43,25 +56,56 @@ def export(train: str | Path | ModelFolder, folder: Path) -> None:
     The generator of the stage train_image_generator makes single frames, and has files with other names.
     """
     model = train if isinstance(train, ModelFolder) else ModelFolder.find(train)
-    networks = model.networks
-    makes_single_frames = (networks / "image_generator.json").is_file()
-    stem = "image_generator" if makes_single_frames else "generator"
-    generator_class = TrainedImageGenerator if makes_single_frames else TrainedGenerator
-    kind = generator_class(networks, "cpu").kind
-    if folder.exists() and folder.samefile(networks):
+    with exporting(model, folder):
+        pass
+
+
+@contextmanager
+def exporting(model: ModelFolder, folder: Path) -> Iterator[Path]:
+    """Yields a temporary folder with the exported model. With all that the block adds, it then moves to `folder`."""
+    if folder.resolve() == model.networks.resolve():
         raise InputError(f"{folder} is the trained model itself: choose another folder")
-    with (
-        outputs.replacing(folder / f"{stem}.json") as description_file,
-        outputs.replacing(folder / f"{stem}.safetensors") as weights_file,
-    ):
-        shutil.copyfile(networks / f"{stem}.json", description_file)
-        weights = load_file(networks / f"{stem}.safetensors")
-        save_file({name: weight.half() for name, weight in weights.items()}, weights_file)
-        shutil.copymode(description_file, weights_file)  # safetensors lets only the owner read the file
-        if not makes_single_frames:
-            if model.first_frames:
-                export(model.first_frames, folder / FIRST_FRAMES)
-            else:
-                for file in (folder / FIRST_FRAMES).glob("image_generator.*"):  # of another model
-                    file.unlink()
-            model.complete(kind, folder)
+    has_old_card = (folder / CARD).is_file() and _exported_files(folder, _stem(model)) is not None
+    has_new_card = False
+    with outputs.writing_folder(folder, lambda out: _exported_files(out, _stem(model), with_card=has_new_card)) as new:
+        _write(model, new)
+        yield new
+        has_new_card = (new / CARD).is_file()
+    if has_old_card and not has_new_card:
+        notice(f"warning: {folder / CARD} is unchanged, so it may describe the model that was there before")
+
+
+def _stem(model: ModelFolder) -> str:
+    return "image_generator" if (model.networks / "image_generator.json").is_file() else "generator"
+
+
+def _write(model: ModelFolder, out: Path) -> None:
+    stem = _stem(model)
+    kind = (TrainedGenerator if stem == "generator" else TrainedImageGenerator)(model.networks, "cpu").kind
+    out.mkdir()
+    shutil.copyfile(model.networks / f"{stem}.json", out / f"{stem}.json")
+    weights = load_file(model.networks / f"{stem}.safetensors")
+    save_file({name: weight.half() for name, weight in weights.items()}, out / f"{stem}.safetensors")
+    shutil.copymode(out / f"{stem}.json", out / f"{stem}.safetensors")  # safetensors lets only the owner read the file
+    if stem == "generator":
+        if first_frames := model.first_frames:
+            _write(ModelFolder.find(first_frames), out / FIRST_FRAMES)
+        model.complete(kind, out)
+
+
+def _exported_files(folder: Path, stem: str, *, with_card: bool = False) -> list[str] | None:
+    """Returns the files that belong to the model in `folder`, or None if it has none."""
+    if not outputs.read_marker(folder / f"{stem}.json", ["generator", "maps"]):
+        return None
+    if stem != "generator":
+        return []
+    names = [PREPROCESSING_FILE, STATISTICS_FILE, LABELLER, REFERENCES, examples.FILE, provenance.FILE]
+    names += [f"{FIRST_FRAMES}/image_generator.{ending}" for ending in ("json", "safetensors")]
+    if with_card and (folder / CARD).is_file() and f"]({CARD_PICTURE})".encode() in (folder / CARD).read_bytes():
+        names.append(CARD_PICTURE)
+    record = outputs.read_marker(folder / provenance.FILE, ["own_files"]) or {}
+    for name, sha256 in record.get("own_files", {}).items():
+        copy = f"{provenance.OWN_FILES}/{name}"
+        if (folder / copy).is_file() and file_sha256(folder / copy) == sha256:  # an edited copy stays
+            names.append(copy)
+    return names

@@ -98,7 +98,7 @@ def run(
 
     def write(made: Iterable[np.ndarray], file: Path, images: Path | None) -> None:
         with (
-            outputs.replacing(images) if images else nullcontext() as folder,
+            outputs.writing_folder(images) if images else nullcontext() as folder,
             writing(file, frames_per_second=frames_per_second, generated=trained.folder.is_trained()) as append,
         ):
             for rgb in saving_images(folder, made, original, is_edit=is_edit) if folder else made:

@@ -49,6 +49,7 @@ LABELLER = "segmentation_model/network.safetensors"
 """The network that finds the label maps of a new video."""
 REFERENCES = "references.npz"
 FIRST_FRAMES = "first_frames"
+CARD, CARD_PICTURE = "README.md", "picture.jpg"
 
 
 @dataclass(frozen=True)
@@ -85,7 +86,8 @@ class ModelFolder:
         networks = find_networks(model)
         if not networks.is_dir():
             raise InputError(f"{model} is neither a data set nor the folder of a model{did_you_mean(model, datasets)}")
-        return cls(path.name, networks, None)
+        name = path.resolve().name if path.name in ("", "..") else path.name  # it also names a folder of the cache
+        return cls(name, networks, None)
 
     @classmethod
     def _of_saved_step(cls, dataset: str, name: str) -> "ModelFolder":
@@ -227,9 +229,6 @@ class ModelFolder:
         has_data = not self.entry or paths.stage(self.name, "clips").is_dir()
         preprocessing = self.preprocessing(kind) if has_data else None
         statistics = self.training_statistics(kind) if has_data else {}
-        # Remove the files of another model that was exported here.
-        for name in (PREPROCESSING_FILE, STATISTICS_FILE, LABELLER, REFERENCES):
-            (out / name).unlink(missing_ok=True)
         if (self.networks / REFERENCES).is_file():
             with outputs.replacing(out / REFERENCES) as file:
                 shutil.copyfile(self.networks / REFERENCES, file)
@@ -238,13 +237,13 @@ class ModelFolder:
                 "only share the model if you may publish them"
             )
             person_warning = "a real person: only share the model with their consent"
-            notice(f"{out / REFERENCES} holds photographs of {place_warning if kind.palette else person_warning}")
+            notice(f"{out.name}/{REFERENCES} holds photographs of {place_warning if kind.palette else person_warning}")
         if not preprocessing:
-            return notice(f"{out} takes maps, but no video: that needs the data set of the model, with its clips")
+            return notice(f"{out.name} takes maps, but no video: that needs the data set of the model, with its clips")
         preprocessing = preprocessing.without_code()
         if preprocessing.unavailable:
             notice(
-                f"{out} takes maps, but no video, "
+                f"{out.name} takes maps, but no video, "
                 f"because your own back-end finds its {' and '.join(preprocessing.unavailable)}"
             )
         if statistics:

@@ -39,7 +39,7 @@ def run(folder: Path, out: Path, palette: str) -> None:
             arguments["map_channels"] = kind.channels
         generator = VideoGenerator(**arguments)
         generator.load_state_dict(weights)
-    with outputs.replacing(out) as unfinished:
+    with outputs.writing_folder(out) as unfinished:
         save_generator(unfinished, generator, arguments, kind)
     first_frames = "" if kind.has(PoseCondition) else " --first-frames IMAGES"
     print(

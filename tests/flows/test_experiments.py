@@ -115,6 +115,9 @@ def test_a_loss_is_tried_compared_exported_and_trained_again(capsys, monkeypatch
     assert "PSNR" not in Path("early/README.md").read_text()
     with pytest.raises(SystemExit, match="base has no scores of its model"):
         main(["compare", "base", "plain"])
+    sh(Path(), *commit, "git tag unscored")
+    with pytest.raises(SystemExit, match="unscored:base has no scores of its model"):
+        main(["compare", "unscored:base", "plain"])
 
     main(["run", "base"])
     lock = Path("dvc.lock").read_text()
@@ -125,6 +128,10 @@ def test_a_loss_is_tried_compared_exported_and_trained_again(capsys, monkeypatch
     scores = json.loads(Path("data/base/evaluate/metrics.json").read_text())["vid2vid"]
     assert float(table["base"]["PSNR ↑"]) == pytest.approx(scores["psnr"], abs=0.01)
     assert table.loc["clips won, of 2"].astype(int).sum() == 2
+    settings = paths.PARAMS.read_text()
+    change_params(paths.PARAMS, {"datasets": {"base": {"synthesize": {"crf": 33}}}})
+    assert "crf" not in printed(capsys, "compare base plain")  # the videos still have the old setting
+    paths.PARAMS.write_text(settings)
 
     sh(Path(), *commit)
     main(["export", "base", "../model"])

@@ -18,4 +18,4 @@ def write(dataset: str, folder: Path, licence: str | None) -> None:
                 f"---\nlicense: {licence_id(licence)}\n---\n\n# {dataset}\n\n{about}\n\nLicence: {licence}\n",
                 encoding="utf-8",
             )
-    print(f"{folder} is ready. It holds the keyframes and any masks, so whoever gets it can see these original frames.")
+    print("The export holds the keyframes and any masks, so whoever gets it can see these original frames.")

@@ -50,7 +50,7 @@ def run(
         raise InputError(
             f"--skeleton dwpose: {dataset} has no keypoints: set pose.backend to mediapipe, and run it again"
         )
-    with outputs.replacing(folder) as out:
+    with outputs.writing_folder(folder) as out:
         out.mkdir()
         export = Export(dataset, clips, out, folder, workers)
         if trainer == "nvidia":
