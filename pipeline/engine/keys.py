@@ -8,6 +8,7 @@ data set. So a result that was finished with others is kept, and an unfinished t
 """
 
 from collections.abc import Iterator
+from contextlib import suppress
 from functools import cached_property
 from itertools import chain, product
 from pathlib import Path
@@ -27,6 +28,7 @@ from pipeline.params.file import Params
 from pipeline.params.metrics import METRICS
 from pipeline.params.section import MOST_THREADS
 from pipeline.params.tasks import Application
+from pipeline.training.saved_steps import stopped_step
 
 DEVICES = ("cpu", "cuda")
 
@@ -111,7 +113,7 @@ class StageKeys:
 
         Of several stored results, the one in use stays: later stages have been computed from it.
         """
-        candidates = [self.key_fields(inputs, version) for version in self.kept_versions]
+        candidates = [fields for version in self.kept_versions for fields in self._accepted_fields(inputs, version)]
         other_machines = chain.from_iterable(map(self._keys_on_other_machines, candidates))
         stored = []
         for key in chain(map(key_of, candidates), (key for key in other_machines if key in self._stored)):
@@ -124,15 +126,14 @@ class StageKeys:
     def version_in_use(self, inputs: Inputs) -> CodeVersion | None:
         """Returns the version that has made the output, if it was made from these inputs and the present settings."""
         for version in reversed(self.versions):
-            fields = self.key_fields(inputs, version)
-            if not self.in_use.isdisjoint(chain([key_of(fields)], self._keys_on_other_machines(fields))):
+            if not self.in_use.isdisjoint(self._accepted_keys(inputs, version)):
                 return version
         return None
 
     def unfinished_key(self, inputs: Inputs) -> str | None:
         """Returns the key of a training that has saved its state, preferably on this machine."""
-        saved, fields = self.store.unfinished(), self.key_fields(inputs)
-        candidates = chain([key_of(fields)], self._keys_on_other_machines(fields)) if saved else ()
+        saved = self.store.unfinished()
+        candidates = self._accepted_keys(inputs, self.versions[-1]) if saved else ()
         return next((key for key in candidates if key in saved), None)
 
     def training_folders(self, inputs: Inputs) -> list[Path]:
@@ -144,13 +145,21 @@ class StageKeys:
         return folders
 
     def unstopped(self, inputs: Inputs) -> list[Path]:
-        """Returns the folders of the same training without `stop_at`. Empty if it does not stop early."""
+        """Returns the folders of the same training without `stop_at`, or with a later one.
+
+        Empty if it does not stop early.
+        """
         p = self.sections.get("p")
-        if not isinstance(p, params.Train) or p.last_step == p.total_steps:
+        if not isinstance(p, params.Train) or not p.early_stop:
             return []
-        entry = self.entry.model_copy(update={"train": p.model_copy(update={"stop_at": None})})
-        all_params = self.all_params.with_entry(self.dataset, entry)
-        return StageKeys(self.stage, self.dataset, all_params, self.store).training_folders(inputs)
+        results = [paths.stage(self.dataset, self.stage.name), *map(self.store.path, self._stored)]
+        stops = {stopped_step(result) for result in results if paths.checkpoint(result, p.early_stop).is_dir()}
+        folders = []
+        for stop_at in (*sorted(stop for stop in stops if stop and stop > p.early_stop), None):
+            entry = self.entry.model_copy(update={"train": p.model_copy(update={"stop_at": stop_at})})
+            all_params = self.all_params.with_entry(self.dataset, entry)
+            folders += StageKeys(self.stage, self.dataset, all_params, self.store).training_folders(inputs)
+        return folders
 
     def phases(self, inputs: Inputs) -> Path:
         """Returns the folder for the states of phases. Its name leaves out what the phase cache compares."""
@@ -163,6 +172,27 @@ class StageKeys:
             return with_all_settings
         sections["image"] = sections["image"]["generator"]  # all its other settings are also in `p`
         return self.store.phases / key_of(fields | left_out)
+
+    def _accepted_fields(self, inputs: Inputs, version: CodeVersion) -> Iterator[dict[str, Any]]:
+        """Yields the fields of release 0.9, which has counted custom losses with weight 0, then the present ones."""
+        fields, p = self.key_fields(inputs, version), self.sections.get("p")
+        if isinstance(p, params.Train) and 0 < len(p.own_terms()) < len(p.losses):
+            older = p.key_fields() | {"losses": {name: loss.key_fields() for name, loss in p.losses.items()}}
+            with suppress(InputError):  # an unused loss may name weights that are missing
+                hashes = {
+                    name: weights.sha256_of(value) for name, value in needed_weights.weight_settings("train", older)
+                }
+                yield fields | {
+                    "parameters": fields["parameters"] | {"p": older},
+                    "weights": fields["weights"] | hashes,
+                }
+        yield fields
+
+    def _accepted_keys(self, inputs: Inputs, version: CodeVersion) -> Iterator[str]:
+        """Yields all keys that the result may have, beginning with that of a new one."""
+        for fields in reversed([*self._accepted_fields(inputs, version)]):
+            yield key_of(fields)
+            yield from self._keys_on_other_machines(fields)
 
     def _version_fields(self, version: CodeVersion) -> dict[str, Any]:
         backend = {"backend_version": version.backend} if version.backend > 1 else {}

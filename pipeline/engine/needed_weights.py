@@ -68,10 +68,10 @@ def _unnamed_weights(dataset: str, all_params: Params, stages: set[str]) -> Iter
         yield from fnmatch.filter(weights.table(), pattern)
 
 
-def weight_settings(name: str, values: dict[str, Any]) -> Iterator[tuple[str, str]]:
+def weight_settings(name: str, values: dict[Any, Any]) -> Iterator[tuple[str, str]]:
     """Yields all settings that end in `weights`, with their values."""
     for key, value in values.items():
         if isinstance(value, dict):
             yield from weight_settings(f"{name}.{key}", value)
-        elif key.endswith("weights") and isinstance(value, str):
+        elif str(key).endswith("weights") and isinstance(value, str):
             yield f"{name}.{key}", value

@@ -47,6 +47,8 @@ class Job:
     """What the key is a hash of. Only a job that takes `for_clips` has it."""
     code: dict[str, str] = field(default_factory=dict)
     """The hash of each module, as it was when the key was made."""
+    loss_hashes: dict[str, str] = field(default_factory=dict)
+    """The same for the file of each custom loss."""
     processes: int = 1
     """With more, torchrun computes it in one process for each device."""
     is_trial: bool = False
@@ -168,6 +170,6 @@ def _job_maker(keys: StageKeys) -> Callable[[str, str, Inputs, dict[str, Any]], 
         arguments = {name: value for name, value in offered.items() if name in passed}
         key_fields = keys.key_fields(inputs) if "for_clips" in passed else None
         job = Job(stage, name, key, store, called, arguments, keys.libraries, device, keys.threads, key_fields)
-        return replace(job, code=keys.code, processes=processes)
+        return replace(job, code=keys.code, loss_hashes=keys.shared.get("own_losses", {}), processes=processes)
 
     return make_job

@@ -34,7 +34,7 @@ def steps_done(keys: StageKeys, inputs: Inputs) -> int:
     if not isinstance(p, params.Train):
         return own_step
     saved = find_saved_steps(cache, keys.unstopped(inputs))
-    usable = [step for step in saved if step == p.stop_at or (step <= p.last_step and not saved[step].generator)]
+    usable = [step for step in saved if step == p.early_stop or (step <= p.last_step and not saved[step].generator)]
     return max([own_step, *usable])
 
 

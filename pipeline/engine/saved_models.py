@@ -4,7 +4,6 @@ It only reads and links files, and takes no lock, so a running training is not d
 """
 
 import csv
-import json
 import shutil
 from contextlib import suppress
 from dataclasses import replace
@@ -21,7 +20,7 @@ from pipeline.params.file import load
 from pipeline.progress import notice
 from pipeline.trained import provenance
 from pipeline.training.phase_cache import PhaseCache
-from pipeline.training.saved_steps import SavedStep, checkpoints_in, find_saved_steps, mark_unfinished
+from pipeline.training.saved_steps import SavedStep, checkpoints_in, find_saved_steps, mark_unfinished, stopped_step
 
 LATEST = "latest"
 WITHOUT_EARLY_MODELS = ("edit", "portrait")
@@ -40,8 +39,7 @@ class SavedModels:
         self.of_settings: dict[int, SavedStep] = {}
         self.of_output = checkpoints_in(output)
         self._is_output_current = False
-        is_last_step = self.entry.train.validation.take == "last" or self.entry.train.stop_at
-        if is_last_step and (last := _step_of_result(output)):
+        if last := _step_of_result(output, self.entry.train.validation.take):
             self.of_output[last] = SavedStep(output, paths.networks(output))
         if self.entry.task in WITHOUT_EARLY_MODELS:
             return
@@ -141,11 +139,18 @@ def describe(dataset: str) -> str:
     return "\n".join([*lines, f"{dataset}@{LATEST} is step {models.latest()}."])
 
 
-def _step_of_result(output: Path) -> int:
-    """Returns the last step of a finished training, or 0."""
-    with suppress(FileNotFoundError, IndexError), paths.losses(output).open(newline="") as losses:
-        description = json.loads((paths.networks(output) / "generator.json").read_text())
-        return int(description.get("step") or [*csv.DictReader(losses)][-1]["step"])
+def _step_of_result(output: Path, take: str) -> int:
+    """Returns the last step of a finished training, or 0 if the result may be the model of another step.
+
+    `take`: the present `validation.take`, for a result that has no record of its own settings.
+    """
+    if step := stopped_step(output):
+        return step
+    with suppress(KeyError):
+        take = provenance.read(paths.networks(output))["settings"]["train"]["validation"]["take"]
+    if take == "last" and (paths.networks(output) / "generator.json").is_file():
+        with suppress(FileNotFoundError, IndexError), paths.losses(output).open(newline="") as losses:
+            return int([*csv.DictReader(losses)][-1]["step"])
     return 0
 
 

@@ -17,7 +17,7 @@ The parameters of a function say what the stage needs:
     out                      the folder for the result
     work                     a folder for checkpoints; it is kept if the run is interrupted
     phases                   a folder for states that trainings with other settings of `train` share; it stays
-    unstopped                with train.stop_at, the work folder and the result of the same training without it
+    unstopped                with train.stop_at, the work folders and results of the same training that go further
     watch                    a folder for progress, such as the curves of a training
     made_by                  the provenance: all that the result depends on, to be saved with it
     for_clips                computes and stores a subjob for each clip, on all workers: see workers/subjobs.py

@@ -2,7 +2,7 @@
 
 from typing import Annotated, Any, ClassVar, Literal
 
-from pydantic import AfterValidator, BaseModel, ConfigDict, Field
+from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field
 
 Count = Annotated[int, Field(gt=0, le=1_000_000_000)]
 CountOrZero = Annotated[int, Field(ge=0, le=1_000_000_000)]
@@ -24,6 +24,8 @@ def _ascending(values: list[float]) -> list[float]:
 
 
 Ascending = AfterValidator(_ascending)
+MayBeEmpty = BeforeValidator(lambda value: {} if value is None else value)
+"""For a mapping: YAML reads a name with nothing after it as null."""
 FrameRange = Annotated[list[CountOrZero], Field(min_length=2, max_length=2), Ascending]
 """The numbers of the first and the last frame."""
 

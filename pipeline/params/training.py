@@ -1,11 +1,13 @@
 """The training sections of params.yaml: loss weights, phases, data augmentation. The networks are in networks.py."""
 
+import json
+import re
 from collections.abc import Callable
 from math import ceil
 from pathlib import Path
 from typing import Annotated, Any, ClassVar, Literal
 
-from pydantic import Field, NonNegativeFloat, PositiveFloat, model_validator
+from pydantic import AfterValidator, Field, NonNegativeFloat, PositiveFloat, field_validator, model_validator
 
 from pipeline.errors import did_you_mean
 from pipeline.params.networks import (
@@ -15,7 +17,7 @@ from pipeline.params.networks import (
     Generator,
     VideoDiscriminator,
 )
-from pipeline.params.section import Ascending, Count, CountOrZero, Few, Fraction, Pixels, Section, Size
+from pipeline.params.section import Ascending, Count, CountOrZero, Few, Fraction, MayBeEmpty, Pixels, Section, Size
 
 HUB_MOBILENET = "mobilenetv2_100.ra_in1k"
 TORCHVISION_MOBILENET = "mobilenet_v2-imagenet"
@@ -64,12 +66,39 @@ class OwnLoss(Section):
     file: Annotated[str, Field(pattern=r"\.py$")]
     """A Python file with a function `build`."""
     weight: NonNegativeFloat
-    options: dict[str, Any] = Field(default={})
+    options: Annotated[dict[str, Any], MayBeEmpty] = Field(default={})
     """Keyword arguments of `build`."""
 
     @property
     def path(self) -> Path:
         return Path(self.file).expanduser()
+
+    def key_fields(self) -> dict[str, Any]:
+        return _with_text_keys(super().key_fields())
+
+    @field_validator("options")
+    @classmethod
+    def _options_fit_a_cache_key(cls, options: dict[str, Any]) -> dict[str, Any]:
+        for name, value in _with_text_keys(options).items():
+            try:
+                json.dumps(value, sort_keys=True)
+            except TypeError:
+                raise ValueError(
+                    f"{name} has a value that JSON cannot store, such as a date: write it in quotes"
+                ) from None
+        return options
+
+
+def _with_text_keys(values: dict[Any, Any]) -> dict[str, Any]:
+    """Renames the key 3 to `<3>`. JSON would not distinguish it from "3", but a loss does."""
+    renamed = {key if isinstance(key, str) else f"<{key}>": value for key, value in values.items()}
+    return {key: _with_text_keys(value) if isinstance(value, dict) else value for key, value in renamed.items()}
+
+
+def _check_loss_name(name: str) -> str:
+    if not re.fullmatch(r"[a-z][a-z0-9_]*", name):
+        raise ValueError("the name of a loss has only lowercase letters, digits and _, and begins with a letter")
+    return name
 
 
 FACE_WEIGHTS = ("face_gan", "face_feature_matching", "face_real", "face_fake")
@@ -287,7 +316,7 @@ class Train(PhaseSettings):
     gan: Literal["lsgan", "hinge"]
     """The loss function for all discriminators; with `features`, it is always hinge."""
     weights: Weights
-    losses: dict[Annotated[str, Field(pattern=r"^[a-z][a-z0-9_]*$")], OwnLoss] = Field(default={})
+    losses: Annotated[dict[Annotated[str, AfterValidator(_check_loss_name)], OwnLoss], MayBeEmpty] = Field(default={})
     """Loss terms of your own, by their names."""
     vgg_weights: str | None
     """Path or name of torchvision's VGG19 weights for the perceptual term; null = MobileNetV2."""
@@ -402,14 +431,20 @@ class Train(PhaseSettings):
         """The step with which the training ends."""
         return min(self.stop_at or self.total_steps, self.total_steps)
 
+    @property
+    def early_stop(self) -> int | None:
+        """`stop_at`, unless it is the last step, where it has no effect."""
+        return self.stop_at if self.last_step < self.total_steps else None
+
     def key_fields(self) -> dict[str, Any]:
         """Also leaves out settings that have no effect."""
         fields = super().key_fields()
         if not self.initial_weights:
             fields.pop("initial_channels", None)
-        if not self.own_terms():
-            fields.pop("losses", None)
-        if self.last_step == self.total_steps:
+        fields["losses"] = {name: loss.key_fields() for name, loss in self.losses.items() if loss.weight}
+        if not fields["losses"]:
+            del fields["losses"]
+        if not self.early_stop:
             fields.pop("stop_at", None)
         return fields
 

@@ -5,10 +5,11 @@ import subprocess
 from contextlib import suppress
 from pathlib import Path
 
-from pipeline import applications
+from pipeline import applications, paths
 from pipeline.engine import model_status
 from pipeline.errors import InputError
 from pipeline.io import outputs
+from pipeline.params.file import load
 from pipeline.progress import notice
 from pipeline.report import model_card
 from pipeline.synthesis import pretrained
@@ -47,6 +48,9 @@ def _write_card(source: ModelFolder, folder: Path, licence: str | None) -> None:
     has_results = not source.step and model_status.has_own_results(dataset)
     if not has_results:
         advice = f"set train.stop_at to {source.step}, run" if source.step else "run"
+        p = load(paths.PARAMS).entry(dataset).train
+        if source.step == p.total_steps and p.validation.take == "best":
+            advice = "set train.validation.take to last, which retrains the model, run"
         notice(f"the card has no scores, because this model is not evaluated: {advice} {command}, and export {dataset}")
     model_card.write(dataset, folder, licence, has_results=has_results)
 

@@ -73,7 +73,8 @@ class ModelFolder:
         if step and name in datasets and not path.exists():
             return cls._of_saved_step(name, step)
         for name in datasets:
-            if path.is_dir() and path.resolve().parent == paths.checkpoints(paths.stage(name, "train")).resolve():
+            is_step = path.is_dir() and path.resolve().name.isdecimal()
+            if is_step and path.resolve().parent == paths.checkpoints(paths.stage(name, "train")).resolve():
                 return cls(name, path, _stored_settings(name, load(paths.PARAMS).entry(name)), int(path.resolve().name))
         if dataset in datasets:
             networks = find_networks(paths.stage(dataset, "train"))

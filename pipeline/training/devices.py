@@ -93,6 +93,20 @@ class Devices:
         """Joins the shares of a batch from all processes."""
         return self._accelerator.gather(batch) if self._accelerator else batch
 
+    def rng_states(self) -> dict[str, Tensor]:
+        """Returns the states of torch's random number generators by device type, with a row for each process."""
+        states = {"cpu": torch.get_rng_state()}
+        if self.device.type == "cuda":
+            states["cuda"] = torch.cuda.get_rng_state(self.device)
+        return {name: self.gather(state[None].to(self.device)).cpu() for name, state in states.items()}
+
+    def set_rng_states(self, states: dict[str, Tensor]) -> None:
+        """Restores `rng_states`, which may be those of another device or number of processes."""
+        own = {name: rows[self.rank % len(rows)].clone() for name, rows in states.items()}
+        torch.set_rng_state(own["cpu"])
+        if self.device.type == "cuda" and "cuda" in own:
+            torch.cuda.set_rng_state(own["cuda"], self.device)
+
     def any(self, flag: bool) -> bool:
         """Returns whether `flag` is true in any process. It does not wait for GPUs."""
         if self.world_size == 1:

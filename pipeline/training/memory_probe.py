@@ -15,7 +15,7 @@ from pipeline.errors import InputError, exceeds_cuda_index, is_out_of_memory
 from pipeline.params.training import RefinerPhase
 from pipeline.runtime import gpu_checks
 from pipeline.trained.generator import Network
-from pipeline.training import setup
+from pipeline.training import own_losses, setup
 from pipeline.training.batch import Batch, CarriedState, StepInput, carry_over
 from pipeline.training.devices import Devices
 from pipeline.training.refiner_windows import coarse_size
@@ -180,6 +180,10 @@ def _fits(p: params.Train, take_steps: Callable[[params.Train, int], object]) ->
     try:
         for phase in range(len(p.phases())):
             take_steps(p, phase)
+    except own_losses.LossFailed as error:
+        raise InputError(
+            f"{error} (in the memory probe, whose frames and maps are blank: the loss must accept them)"
+        ) from None
     except Exception as error:
         if not (is_out_of_memory(error) or exceeds_cuda_index(error)):
             raise

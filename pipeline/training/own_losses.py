@@ -3,6 +3,7 @@
 import inspect
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from contextvars import ContextVar
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -19,6 +20,12 @@ from pipeline.params.training import OwnLoss
 from pipeline.training.batch import Batch
 from pipeline.training.losses import Losses
 
+_expected_hashes = ContextVar[dict[str, str]]("expected_hashes")
+
+
+class LossFailed(InputError):
+    """A custom loss has raised an error on a batch."""
+
 
 @dataclass(frozen=True)
 class OwnTerm:
@@ -29,12 +36,23 @@ class OwnTerm:
 
     def __call__(self, batch: Batch, fake: Generated) -> Losses:
         maps = batch.maps[:, -batch.real.shape[1] :]
-        with _naming_the_line(self.file):
+        with _naming_the_line(self.file, LossFailed):
             value = self.function(fake.image, batch.real, maps, batch.optical_flow)
         if not isinstance(value, Tensor) or value.ndim:
             raise InputError(f"{self.file}: the loss must return a tensor with a single number, such as `x.mean()`")
+        value = value.to(fake.image.device)
         # A term that is constant in this step, such as one of motion in a single frame, has no gradient of its own.
         return Losses({self.name: value.float() if value.requires_grad else value + 0 * fake.image.mean()})
+
+
+@contextmanager
+def expecting(hashes: dict[str, str]) -> Iterator[None]:
+    """In the block, a loss file is imported only if it has this sha256. An edit after the import does no harm."""
+    token = _expected_hashes.set(hashes)
+    try:
+        yield
+    finally:
+        _expected_hashes.reset(token)
 
 
 def check_options(p: params.Train) -> None:
@@ -55,6 +73,9 @@ def build_terms(p: params.Train, device: torch.device) -> list[OwnTerm]:
 
 
 def _bind_build(loss: OwnLoss, device: str) -> Callable[[], Callable[..., Any]]:
+    expected = _expected_hashes.get({}).get(loss.file)
+    if expected and expected != _own_files.sha256(loss.path):
+        raise InputError(f"{loss.file} was edited during the run: run again")
     build = _own_files.import_file(loss.path).build
     signature = inspect.signature(build)
     options = loss.options | ({"device": device} if "device" in signature.parameters else {})
@@ -66,10 +87,10 @@ def _bind_build(loss: OwnLoss, device: str) -> Callable[[], Callable[..., Any]]:
 
 
 @contextmanager
-def _naming_the_line(file: Path) -> Iterator[None]:
+def _naming_the_line(file: Path, raised: type[InputError] = InputError) -> Iterator[None]:
     try:
         yield
     except Exception as error:
         if is_out_of_memory(error):
             raise
-        raise InputError(_own_files.describe_error(error, file)) from None
+        raise raised(_own_files.describe_error(error, file)) from None

@@ -97,7 +97,9 @@ class Training:
         of_refiner = self.refiner.trainer.stateful() if self.refiner else {}
         later = {setup.REFINER + name: component for name, component in of_refiner.items()}
         starts = dict.fromkeys(later, self.p.generator_steps)
-        return TrainingState(self.work, of_generator | later, self.devices, cache, starts)
+        return TrainingState(
+            self.work, of_generator | later, self.devices, cache, starts, saves_rng=bool(self.p.own_terms())
+        )
 
     def model(self, step: int) -> Any:
         """Returns the networks that have begun to train by this step. They share their weights with the parts."""

@@ -7,6 +7,7 @@ A phase keeps its newest state, and the one at which its learning rate begins to
 """
 
 import json
+import re
 import shutil
 from bisect import bisect_left
 from collections.abc import Iterator
@@ -125,6 +126,7 @@ class PhaseCache:
             machine = {name: value for name, value in first.items() if name.startswith(MACHINE)}
             # Releases before 0.9 have also written some of NOT_COMPARED.
             shared = {name: first[name] for name in first.keys() - machine if name.split(".")[1] not in NOT_COMPARED}
+            shared = _without_unused_losses(shared)
             with suppress(ValidationError):  # a newer release may share the store
                 phases = [_phase_class(values).model_validate(values) for values in others]
                 same = same_steps(phases, self._phases) if shared == self._shared else 0
@@ -183,6 +185,13 @@ class PhaseCache:
         return "\n".join([intro, "      earlier_phases:", *lines, f"      steps: {p.steps - old_steps}"])
 
 
+def _without_unused_losses(settings: Settings) -> Settings:
+    """Removes custom losses with weight 0, which release 0.9 has written."""
+    weights = (name for name in settings if re.fullmatch(r"train\.losses\.\w+\.weight", name))
+    unused = tuple(name.removesuffix("weight") for name in weights if not settings[name])
+    return {name: value for name, value in settings.items() if not name.startswith(unused)}
+
+
 def _settings_of_phase(phase: params.Phase) -> Settings:
     """A phase of the refiner also lists its default settings, by which `_phase_class` recognizes it."""
     return phase.model_dump() if isinstance(phase, RefinerPhase) else phase.key_fields()
@@ -202,7 +211,7 @@ def saved_step(work: Path) -> int:
 
 
 def _state_folders(folder: Path) -> list[Path]:
-    return sorted(folder.glob("[0-9]*"))
+    return sorted(path for path in folder.glob("*") if path.name.isdecimal())
 
 
 def link_folder(source: Path, destination: Path) -> None:

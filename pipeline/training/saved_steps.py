@@ -25,7 +25,15 @@ class SavedStep:
 def checkpoints_in(folder: Path) -> dict[int, SavedStep]:
     """Leaves out one that is being written: its description comes last."""
     descriptions = paths.checkpoints(folder).glob("[0-9]*/generator.json")
-    return {int(file.parent.name): SavedStep(folder, file.parent) for file in descriptions}
+    return {
+        int(file.parent.name): SavedStep(folder, file.parent) for file in descriptions if file.parent.name.isdecimal()
+    }
+
+
+def stopped_step(result: Path) -> int | None:
+    """Returns the step of a result that `stop_at` has ended early."""
+    file = paths.networks(result) / "generator.json"
+    return json.loads(file.read_text()).get("step") if file.is_file() else None
 
 
 def find_saved_steps(cache: PhaseCache | None, folders: Iterable[Path]) -> dict[int, SavedStep]:
@@ -51,9 +59,9 @@ def restore(
 ) -> SavedStep | None:
     """Puts the latest state up to the last step into `work`, or returns the checkpoint of the step `stop_at`.
 
-    `unstopped`: the folders of the same training without `stop_at`. They stay as they are.
+    `unstopped`: the folders of the same training without `stop_at`, or with a later one. They stay as they are.
     """
-    saved = find_saved_steps(cache, unstopped) if p.stop_at else {}
+    saved = find_saved_steps(cache, unstopped) if p.early_stop else {}
     if p.stop_at in saved and saved[p.stop_at].generator:
         notice(f"{stage}: takes the checkpoint of step {p.stop_at}")
         return saved[p.stop_at]

@@ -56,7 +56,7 @@ def run(
     `image` is given only for the stage train_image_generator.
     Another `network`, such as a baseline, may need another `reader`.
     `trial`: the log of a trial, which takes only a few steps: see rehearsal.py.
-    `unstopped`: with `stop_at`, the folders of the same training without it, whose steps are reused.
+    `unstopped`: with `stop_at`, the folders of the same training that go further, whose steps are reused.
     """
     data = TrainingData.read(clips, maps, optical_flow, dataset, p.validation)
     warn_of_slow_average(p)
@@ -136,13 +136,18 @@ def _write_result(training: Training, state: TrainingState, out: Path, *, is_ear
     if is_early:
         saved_steps.mark_unfinished(paths.networks(out), p, state.step)
     elif p.validation.take == "best":  # it replaces the last generator
-        shutil.copytree(paths.best_generator(state.work), paths.networks(out), dirs_exist_ok=True)
+        _copy_writable(paths.best_generator(state.work), paths.networks(out))
     if paths.previews(state.work).is_dir():
-        shutil.copytree(paths.previews(state.work), paths.previews(out), dirs_exist_ok=True)
+        _copy_writable(paths.previews(state.work), paths.previews(out))
     # The state may be that of a training with more checkpoints.
     for checkpoint in sorted(paths.checkpoints(state.work).glob("*"), reverse=True)[: p.checkpoints.keep]:
-        shutil.copytree(checkpoint, paths.checkpoints(out) / checkpoint.name)
+        _copy_writable(checkpoint, paths.checkpoints(out) / checkpoint.name)
     state.write_tables(out)
+
+
+def _copy_writable(source: Path, destination: Path) -> None:
+    """Copies a folder without the modes of its files, which may be links to read-only files of the store."""
+    shutil.copytree(source, destination, copy_function=shutil.copyfile, dirs_exist_ok=True)
 
 
 def _write_findings(training: Training, state: TrainingState, stage: str, out: Path) -> None:
@@ -172,6 +177,9 @@ def _write_remarks(out: Path, state: TrainingState, p: params.Train, stage: str)
     loop.warn(warnings, stage)
     for remark in remarks:
         log.say(f"{stage}: {remark}")
+    if p.validation.take == "best" and not p.early_stop:
+        best = min(state.validation, key=lambda row: row[p.validation.measure])
+        log.say(f"{stage}: the result is the model of step {best['step']}, because train.validation.take is best")
 
 
 @contextmanager

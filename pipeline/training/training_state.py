@@ -36,6 +36,8 @@ class TrainingState:
     cache: PhaseCache | None = None
     starts: dict[str, int] = field(default_factory=dict)
     """The step after which a component of `stateful` begins to train, if not 0. Earlier states do not have it."""
+    saves_rng: bool = False
+    """Only custom losses draw from torch's global random number generators during a step."""
     step: int = 0
     carried: CarriedState | None = None
     """Passed from the last step to the next one."""
@@ -57,6 +59,8 @@ class TrainingState:
                 component.load_state_dict(saved["parts"][name])
                 if isinstance(component, torch.optim.Optimizer):
                     match_memory_layouts(component)
+            if "rng" in saved:
+                self.devices.set_rng_states(saved["rng"])
             if saved["carried"]:  # the whole batch, of which each process takes its share
                 frames, *past = (
                     x.chunk(self.devices.world_size)[self.devices.rank].to(self.devices.device)
@@ -86,7 +90,8 @@ class TrainingState:
         for folder in (paths.previews, paths.checkpoints):
             shutil.rmtree(folder(self.work), ignore_errors=True)
             for path in folder(saved.folder).glob("[0-9]*"):
-                if int(path.stem) <= self.step:
+                number = path.name if path.is_dir() else path.stem
+                if number.isdecimal() and int(number) <= self.step:
                     for file in path.iterdir() if path.is_dir() else [path]:
                         link_or_copy(file, self.work / file.relative_to(saved.folder))
 
@@ -99,10 +104,11 @@ class TrainingState:
         carried = None
         if self.carried:
             carried = [self.devices.gather(x) for x in (self.carried.frames, *(self.carried.state.past or ()))]
+        rng = {"rng": self.devices.rng_states()} if self.saves_rng else {}
         if self.devices.is_main:
             saved = {name: getattr(self, name) for name in ("step", "recent", "losses", "validation")}
             state_dicts = {name: component.state_dict() for name, component in self._begun().items()}
-            save_state(paths.training_state(self.work), {**saved, "parts": state_dicts, "carried": carried})
+            save_state(paths.training_state(self.work), {**saved, **rng, "parts": state_dicts, "carried": carried})
             if self.cache:
                 self.cache.keep(self.work, self.step)
 

@@ -88,7 +88,7 @@ def _describe_training(step: StageForecast) -> str:
     (inputs,) = step.missing.values()
     done, p = resuming.steps_done(step.keys, inputs), step.keys.sections.get("p")
     of_all = f" of {p.last_step}" if isinstance(p, params.Train) else ""
-    if isinstance(p, params.Train) and done == p.stop_at:
+    if isinstance(p, params.Train) and done == p.early_stop:
         return f"stop_at takes the saved step {done}"
     if done:
         return f"goes on after step {done}{of_all}"

@@ -3,7 +3,7 @@
 import sys
 import time
 import traceback
-from contextlib import nullcontext
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field
 from importlib import import_module
 from pathlib import Path
@@ -96,7 +96,7 @@ def call(job: Job, out: Path) -> None:
         with allocator.fast_imports():
             function = job.called.load()
         _require_code_of_key(job)  # before a long training
-        with log.in_stage(job.stage.name):
+        with log.in_stage(job.stage.name), _only_losses_of_key(job):
             function(**job.arguments, **work, out=out)
     if job.record and paths.networks(out).is_dir():  # of several processes, only the first one writes a result
         job.record.write(paths.networks(out))
@@ -110,6 +110,14 @@ def import_stages(stages: list[Stage]) -> None:
             stage.load()
         if "torch" in sys.modules and any(stage.name in TRAININGS for stage in stages):
             import_module("torch._dynamo")  # the first optimizer would import it
+
+
+def _only_losses_of_key(job: Job) -> AbstractContextManager[None]:
+    if not job.loss_hashes:
+        return nullcontext()
+    from pipeline.training import own_losses  # it imports torch
+
+    return own_losses.expecting(job.loss_hashes)
 
 
 def _require_code_of_key(job: Job) -> None:
