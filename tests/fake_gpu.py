@@ -248,6 +248,8 @@ class CpuAsGpu(TorchFunctionMode):
             "device_count": 1,
             "is_bf16_supported": True,
             "is_current_stream_capturing": False,
+            "get_rng_state": torch.zeros(16, dtype=torch.uint8),
+            "set_rng_state": None,
         }
         cuda = {name: lambda *_, answer=answer, **__: answer for name, answer in answers.items()}
         with (

@@ -61,6 +61,9 @@ def segformer() -> None:
 
 
 def own_loss() -> None:
+    Path("zero.py").write_text(
+        "import torch\ndef build():\n    return lambda *_: torch.zeros((), requires_grad=True)\n"
+    )
     Path("loss.py").write_text(
         "import torch\n"
         "def build(device):\n"
@@ -195,7 +198,14 @@ CASES = {
     ),
     "own_loss": Case(
         ["train"],
-        {**GIVEN, "train": {**SHORT, "steps": 1, "losses": {"own": {"file": "loss.py", "weight": 1.0}}}},
+        {
+            **GIVEN,
+            "train": {
+                **SHORT,
+                "steps": 1,
+                "losses": {name: {"file": f"{name}.py", "weight": 1.0} for name in ("loss", "zero")},
+            },
+        },
         prepare=own_loss,
     ),
     "segformer": Case(

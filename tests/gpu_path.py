@@ -41,11 +41,13 @@ from benchmarks.measure import PARAMS
 from models.maps import halve_size
 from pipeline import paths
 from pipeline.__main__ import main
+from pipeline.hashing import file_sha256
 from pipeline.io import video
 from pipeline.params import yaml_file
 from pipeline.params.file import load
 from pipeline.project import new_from_footage
 from pipeline.project.choices import Choices
+from pipeline.training.training_state import TrainingState
 from tests import gpu_cases, gpu_networks
 
 SMALL = {"width": 64, "height": 64}
@@ -79,13 +81,19 @@ def resumed() -> Iterator[dict[str, Any]]:
         settings["machine"]["device"] = "cuda"
         settings["datasets"]["drive"]["train"]["seed"] = 1
         paths.PARAMS.write_text(json.dumps(settings))
+        output = paths.stage("drive", "train")
+        steps, weights = [], []
         with redirect_stdout(sys.stderr), redirect_stderr(StringIO()) as printed:
             gpu_cases.run("drive", "train")
             for changes in ({"checkpoints": {"every": 1, "keep": 5}, "seed": 2}, {"stop_at": 4}):
                 settings["datasets"]["drive"]["train"] |= changes
                 paths.PARAMS.write_text(json.dumps(settings))
-                gpu_cases.run("drive", "train")
-        yield {"operations": gpu.operations, "printed": printed.getvalue()}
+                with mock.patch.object(TrainingState, "log", autospec=True, side_effect=TrainingState.log) as logged:
+                    gpu_cases.run("drive", "train")
+                steps.append(logged.call_count)
+                folder = paths.networks(output) if "stop_at" in changes else paths.checkpoint(output, 4)
+                weights.append(file_sha256(folder / "generator.safetensors"))
+        yield {"steps": steps, "weights": weights, "operations": gpu.operations, "printed": printed.getvalue()}
 
 
 def mistakes() -> Iterator[dict[str, Any]]:

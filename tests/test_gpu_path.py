@@ -92,6 +92,13 @@ def test_a_training_that_has_begun_on_a_cpu_goes_on():
 
 
 @pytest.mark.slow
+def test_stop_at_takes_a_checkpoint_without_training():
+    (found,) = results("resumed")
+    checkpoint, result = found["weights"]
+    assert found["steps"] == [5, 0] and result == checkpoint
+
+
+@pytest.mark.slow
 def test_the_gpu_with_values_refuses_what_cuda_refuses():
     (found,) = results("mistakes")
     assert found["accepted"] == []

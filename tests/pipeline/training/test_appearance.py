@@ -1,3 +1,6 @@
+import shutil
+import stat
+
 import numpy as np
 import pandas as pd
 import pytest
@@ -75,3 +78,13 @@ def test_a_generator_with_an_encoder_can_start_from_the_weights_of_one_without(f
     )
     frames = with_encoder(torch.cat([maps, torch.rand(1, 4, 3, 32, 48)], dim=2), foreground, past).image
     torch.testing.assert_close(frames, plain.generator(maps, foreground, past).image)
+
+
+@pytest.mark.slow
+def test_read_only_checkpoints_get_their_mixtures(folder):
+    settings = {"appearance": ENCODER, "steps": 1, "checkpoints": {"every": 1, "keep": 1}}
+    shutil.rmtree(folder.train("read_only", **settings))
+    for file in paths.checkpoint(folder.work("read_only"), 1).iterdir():
+        file.chmod(0o444)  # as links into the store are
+    checkpoint = paths.checkpoint(folder.train("read_only", **settings), 1)
+    assert {file.stat().st_mode & stat.S_IWUSR for file in checkpoint.iterdir()} == {stat.S_IWUSR}

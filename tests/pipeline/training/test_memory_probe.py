@@ -99,3 +99,12 @@ def test_a_batch_that_cuda_cannot_index_does_not_fit():
 
     with pytest.raises(InputError, match=r"it fits with .*train.batch_size 1"):
         memory_probe.refuse_too_large(section(batch_size=5), take_step, Devices("cpu"))
+
+
+@pytest.mark.slow
+def test_a_loss_that_fails_on_blank_frames_is_told_why(folder, tmp_path):
+    file = tmp_path / "bright.py"
+    file.write_text("def build():\n    return lambda fake, real, *_: fake[real > 0].max()\n")
+    p = section(losses={"bright": {"file": str(file), "weight": 1.0}})
+    with pytest.raises(InputError, match=r"bright.py, line 2: .* frames and maps are blank"):
+        memory_probe.require_memory(p, folder.index, folder.kind, Devices("cpu"), VideoGenerator)
