@@ -3,6 +3,7 @@
 sources/            reads each kind of footage
 shots.py            finds the shots: with transitions.py, and trimming.py and black_bars.py for fades and bars
 scene_cuts.py       finds only hard cuts: for edits, for videos that drive a model, and without `source.reading: 2`
+telecine.py         warns of 3:2 pulldown
 parts.py            divides a long video among the workers
 fit.py              crops and scales frames; clip_files.py writes them
 splits.py           decides what is for testing, with published_splits/

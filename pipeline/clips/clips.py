@@ -12,7 +12,7 @@ from tempfile import SpooledTemporaryFile
 from typing import Any
 
 from pipeline import params, paths
-from pipeline.clips import clip_files, overlaps, repeats
+from pipeline.clips import clip_files, overlaps, repeats, telecine
 from pipeline.clips.fit import centre_crop, fit
 from pipeline.clips.parts import PART_FRAMES, InParts, divide
 from pipeline.clips.sources import Footage, SourceFrame, SourceSequence, open_sequence
@@ -64,6 +64,9 @@ def run_sequence(
         if footage.covering and not (footage.crop or p.crop):
             footage = replace(footage, frames=footage.covering(p.width, p.height))
         rows = write_clips(sequence, footage, planned, out=out, p=p, made_by=made_by)
+    is_video = sequence.kind in ("videos", "faceforensics") and sequence.files
+    if is_video and telecine.warn_of_pulldown(root, sequence.files[0]):
+        return
     if sequence.kind == "videos" and sequence.files and any(row["has_repeats"] for row in rows):
         repeats.warn_of_padding(root / sequence.files[0], footage.frames_per_second)
 

@@ -11,10 +11,9 @@ import numpy as np
 from pipeline.clips.given_maps import GivenMap
 from pipeline.clips.given_maps.reading import MapFiles, clip_stuck_pixels
 from pipeline.errors import InputError, format_names, with_unit
-from pipeline.io import video
+from pipeline.io import ffmpeg_commands, video
 from pipeline.io.images.reading import white_level
 from pipeline.progress import track
-from pipeline.project import ffmpeg_commands
 from pipeline.vision import alignment
 
 T = TypeVar("T")

@@ -9,13 +9,12 @@ from pipeline.clips.given_maps.files import MAP_FILES
 from pipeline.clips.given_maps.paired_maps import have_similar_length
 from pipeline.clips.sources import VIDEOS, pairing
 from pipeline.errors import BadFootage, InputError, format_names
-from pipeline.io import images, patterns
+from pipeline.io import ffmpeg_commands, images, patterns
 from pipeline.io.file_order import sort_by_number
 from pipeline.io.images.files import group_by_folder
 from pipeline.io.path_forms import place_of
 from pipeline.params.extra_maps import INPUT
 from pipeline.progress import notice
-from pipeline.project import ffmpeg_commands
 from pipeline.project.choices import parse_pattern
 
 USUAL_FOLDERS = {"--input": ("{name}_A", "trainA", "A"), "--target": ("{name}_B", "trainB", "B")}
