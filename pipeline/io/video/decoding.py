@@ -1,6 +1,7 @@
 """Opens video files and decodes their frames with PyAV. Its errors become InputError, with their cause."""
 
 import errno
+import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 from itertools import chain, islice
@@ -22,6 +23,8 @@ MANY_FRAMES = 1000
 """Only the times of a longer video are cached."""
 REFERENCE_PACKETS = 20
 """How many packets after a keyframe may refer to earlier frames. H.264 has up to 16 B-frames in a row."""
+IDR_SLICE = 5
+"""The type of NAL unit that begins a closed GOP in H.264."""
 
 _last_long_file: dict[tuple[Path, int, int], timestamps.Times] = {}
 
@@ -98,15 +101,40 @@ def decode(container: Any, stream: Any) -> Iterator[Any]:
         except av.InvalidDataError:
             if not has_keyframe or is_shown_earlier:
                 continue
-            if decoder.name != "h264" or len(first_packets) > REFERENCE_PACKETS:
+            if decoder.name != "h264" or len(first_packets) > REFERENCE_PACKETS or _is_idr(first_packets[0], decoder):
                 raise
-            for frame in islice(_decode_open_gop(container, stream, chain(first_packets, packets)), num_decoded, None):
+            checked = _check_packets(packets, decoder, num_lenient=REFERENCE_PACKETS - len(first_packets))
+            for frame in islice(_decode_open_gop(container, stream, chain(first_packets, checked)), num_decoded, None):
                 if frame.is_corrupt:
                     raise
                 yield frame
             return
         num_decoded += len(frames)
         yield from frames
+
+
+def _is_idr(packet: Any, decoder: Any) -> bool:
+    """Returns whether an H.264 keyframe begins a closed GOP, which refers to no earlier frame."""
+    data, extradata = bytes(packet), decoder.extradata or b""
+    if extradata[:1] != b"\1":  # Annex B: a start code precedes each NAL unit
+        return any(header[0] & 0x1F == IDR_SLICE for header in re.findall(rb"\0\0\x01(.)", data, re.DOTALL))
+    length_size = (extradata[4] & 3) + 1  # AVCC: its length precedes each NAL unit
+    while len(data) > length_size:
+        if data[length_size] & 0x1F == IDR_SLICE:
+            return True
+        data = data[length_size + int.from_bytes(data[:length_size], "big") :]
+    return False
+
+
+def _check_packets(packets: Iterator[Any], strict_decoder: Any, *, num_lenient: int) -> Iterator[Any]:
+    """Yields the packets. After the first `num_lenient`, raises the errors of the strict decoder."""
+    for number, packet in enumerate(packets):
+        try:
+            strict_decoder.decode(packet)
+        except av.InvalidDataError:
+            if number >= num_lenient:
+                raise
+        yield packet
 
 
 def _decode_open_gop(container: Any, stream: Any, packets: Iterator[Any]) -> Iterator[Any]:

@@ -287,3 +287,17 @@ def test_each_cut_of_an_open_gop_with_a_pyramid_of_b_frames_is_read_exactly(tmp_
         cut = copy(path, tmp_path / f"{start}.mp4", after=(start - 1) / 30)
         np.testing.assert_array_equal(list(video.frames(cut)), whole[start:])
     assert video.Video(path).allows_exact_jumps()
+
+
+@pytest.mark.parametrize(("start", "damaged", "bit"), [(0, 5, 74), (25, 41, 54)])
+def test_a_flipped_bit_is_reported_outside_the_start_of_an_open_gop(tmp_path, start, damaged, bit):
+    def prepare(stream):
+        stream.options = {"bf": "3", "b_strategy": "0", "x264-params": "open-gop=1:scenecut=0:keyint=25"}
+
+    path = copy(encode(tmp_path / "whole.mp4", range(150), prepare=prepare), tmp_path / "a.mp4", after=(start - 1) / 30)
+    data = bytearray(path.read_bytes())
+    with av.open(str(path)) as container:
+        data[[*container.demux()][damaged].pos + bit // 8] ^= 1 << bit % 8  # in the slice header
+    path.write_bytes(data)
+    with pytest.raises(InputError, match="is damaged"):
+        list(video.frames(path))
