@@ -1,6 +1,7 @@
 """The conditions of a model together, and their stored maps. tensors.py turns them into the networks' input."""
 
 import re
+import unicodedata
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
@@ -88,6 +89,7 @@ class MapKind:
         for condition in self:
             if isinstance(condition, LabelCondition):
                 classes = (condition.palette.names().get(id_, "no class") for id_ in range(condition.channels))
+                classes = (unicodedata.normalize("NFC", name) for name in classes)
                 names += (re.sub(r"[\s_-]+", " ", name).strip().casefold() for name in classes)
             else:
                 names += [str(condition)] * condition.channels

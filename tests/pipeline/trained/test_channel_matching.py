@@ -63,3 +63,7 @@ def test_by_position_another_order_gets_a_warning_and_another_number_an_error(fi
     assert "warning: train.initial_weights: car gets the weights of sky" in capsys.readouterr().err
     with pytest.raises(InputError, match="3 channels, not 4, so set train.initial_channels to by_name"):
         fine_tune(kind_of([*FIRST, "bike"]), [0, 1, 2], by_name=False)
+
+
+def test_composed_and_decomposed_accents_name_one_class():
+    assert kind_of(["Geb\u00e4ude"]).channel_names() == kind_of(["Geba\u0308ude"]).channel_names()
