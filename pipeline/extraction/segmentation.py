@@ -5,13 +5,15 @@ from itertools import chain
 from pathlib import Path
 from typing import Any
 
+import numpy as np
+
 from pipeline import params
 from pipeline.clips.scene_cuts import shots_of_clip
 from pipeline.errors import InputError
 from pipeline.extraction import backends
 from pipeline.extraction.backends.segmentation import Labels
 from pipeline.io import arrays
-from pipeline.io.palettes import Palette
+from pipeline.io.palettes import VOID, Palette
 from pipeline.prefetch import background_writer, read_ahead
 from pipeline.progress import track
 from pipeline.vision.label_votes import Label, steady_labels
@@ -49,6 +51,8 @@ def run_clip(
             )
         known = set(true.attributes["labelled_frames"])
         merged = ((true if t in known else predicted)["label"][t] for t in range(len(frames["rgb"])))
+        if p.fill_unlabelled:
+            merged = (np.where(label == VOID, predicted["label"][t], label) for t, label in enumerate(merged))
         arrays.write(out / "segmentation.zip", attributes, label=merged)
 
 

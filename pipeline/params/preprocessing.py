@@ -216,6 +216,8 @@ class Segmentation(Map):
     keep_given: bool = False
     """Frames with true labels keep them, and the back-end labels only the others. false = it labels all, which flickers
     less."""
+    fill_unlabelled: bool = False
+    """With `keep_given`, pixels without a label in a labelled frame get the predicted label."""
     votes: Annotated[int, Field(ge=0, le=30)] = 0
     """Against flicker, this many frames before and after each frame vote on its labels, along the optical flow.
     True labels do not change."""

@@ -71,7 +71,7 @@ def _street_settings(
         given = {"backend": "given", "weights_from": name, "votes": VOTES}  # the model labels only new videos
         return {"segmentation_model": {**FINE_MODEL}, "segmentation": given, **instances, **street}
     if params.has_labels(source):
-        filling = {"weights_from": weights_from or name, "keep_given": True, "votes": VOTES}
+        filling = {"weights_from": weights_from or name, "keep_given": True, "fill_unlabelled": True, "votes": VOTES}
         return {
             "segmentation_model": {**FINE_MODEL, "label_every": 1},
             "segmentation": filling,

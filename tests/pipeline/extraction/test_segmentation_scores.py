@@ -2,6 +2,7 @@ import json
 from dataclasses import replace
 
 import numpy as np
+import pytest
 
 from pipeline import params
 from pipeline.extraction import segmentation
@@ -55,3 +56,21 @@ def test_true_labels_are_kept_but_not_scored_against_themselves(tmp_path, monkey
     np.testing.assert_array_equal(arrays.reading(out / "segmentation.zip")["label"][:], [shifted, HALF])
     run(clips, tmp_path / "labels", tmp_path)
     assert json.loads((tmp_path / "metrics.json").read_text())["miou"] == 0.333333
+
+
+@pytest.mark.parametrize("fill", [False, True])
+def test_unlabelled_pixels_can_get_the_predicted_label(tmp_path, monkeypatch, fill):
+    partial, predicted = HALF.copy(), np.roll(HALF, 2, axis=1)
+    partial[0] = 255
+    clips = write_clips(tmp_path / "clips", [("b", "test", "s", 0, [HALF], [0])], PALETTE)
+    given = clips / "b" / "segmentation.zip"
+    arrays.write(given, dict(arrays.ArrayFile(given).attributes), label=[partial])
+    monkeypatch.setattr(
+        "pipeline.extraction.backends.load", lambda *_, **__: Labels(PALETTE, lambda _: predicted[None])
+    )
+    p = params.Segmentation(
+        backend="trained", options={}, weights_from="x", batch_size=1, keep_given=True, fill_unlabelled=fill
+    )
+    segmentation.run_clip(clips / "b", tmp_path, tmp_path, p, {}, "cpu")
+    expected = [predicted[0], *HALF[1:]] if fill else partial
+    np.testing.assert_array_equal(arrays.reading(tmp_path / "segmentation.zip")["label"][0], expected)
