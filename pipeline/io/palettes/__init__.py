@@ -4,6 +4,7 @@ It is a YAML file: a built-in one in this folder, or one given by its path in pa
 
 palette.py       the classes `Palette` and `Class`
 files.py         loads and saves the YAML files
+class_tables.py  reads the names, colours and ids in a table
 class_lists.py   makes a palette from the list of classes of a labelling tool
 colours.py       chooses colours for new classes
 """

@@ -3,6 +3,7 @@
 labelmap.txt       CVAT: a line `NAME:RED,GREEN,BLUE:PARTS:ACTIONS` for each class
 class_names.txt    labelme: a name on each line, which begin with id 0. Its label images have the colours of Pascal VOC.
 colors.txt         Virtual KITTI 2: a line `NAME RED GREEN BLUE` for each class. The name may also come last.
+*.csv              a table: see class_tables.py
 *.json             VSPW: the id of each name
 """
 
@@ -14,7 +15,7 @@ from pathlib import Path
 
 from pipeline.errors import InputError, as_input_error, short_repr
 from pipeline.io import palettes, tables
-from pipeline.io.palettes import VOID, Class, Palette, colours
+from pipeline.io.palettes import VOID, Class, Palette, class_tables, colours
 from pipeline.io.palettes.colours import Colour
 from pipeline.progress import notice
 
@@ -22,8 +23,6 @@ LABELMAP, CLASS_NAMES = "labelmap.txt", "class_names.txt"
 COLOUR_LISTS = ("colors.txt", "label_colors.txt", "class_dict.csv")
 LISTS = (LABELMAP, CLASS_NAMES, *COLOUR_LISTS, "label_num_dic_final.json")
 """The names of the files that are looked for."""
-RGB = r"(?P<red>\d+)[\s,;]+(?P<green>\d+)[\s,;]+(?P<blue>\d+)"
-COLOUR_LINES = re.compile(rf"(?P<name>.+?)[\s,;]+{RGB}"), re.compile(rf"{RGB}[\s,;]+(?P<name>.+)")
 LINE = re.compile(r"(.+?)\s*:\s*(?:(\d+)\s*,\s*(\d+)\s*,\s*(\d+))?\s*(?::.*)?")
 
 BACKGROUND = "background"
@@ -39,8 +38,8 @@ def read(path: Path, void: Sequence[int] = ()) -> Palette:
     lines = [line for line in map(str.strip, tables.read_text(path).split("\n")) if line and not line.startswith("#")]
     if path.name.lower() == LABELMAP:
         return _parse_labelmap(lines, path)
-    if palette := _parse_colour_list(lines, path):
-        return palette
+    if rows := class_tables.read(path):
+        return _palette_from_table(rows, path)
     if path.suffix.lower() == ".csv":
         raise InputError(f"{path}: a table of classes needs the columns name, red, green and blue")
     return _parse_class_names(lines, path)
@@ -62,15 +61,13 @@ def _parse_labelmap(lines: list[str], path: Path) -> Palette:
     return _make_palette(classes, str(path))
 
 
-def _parse_colour_list(lines: list[str], path: Path) -> Palette | None:
-    """Returns None unless the lines have a name and a colour each."""
-    for form in COLOUR_LINES:
-        rows = [row for line in lines if (row := form.fullmatch(line.replace('"', "")))]
-        if len(rows) >= max(2, len(lines) - 1):  # the first line may name the columns
-            with as_input_error(f"{path}: a colour or an id is above 255"):
-                classes = [(row["name"], (int(row["red"]), int(row["green"]), int(row["blue"]))) for row in rows]
-                return _use_ids_in_names(_make_palette(classes, str(path)))
-    return None
+def _palette_from_table(rows: list[class_tables.ClassRow], path: Path) -> Palette:
+    palette = _make_palette([(row.name, row.colour) for row in rows], str(path))
+    ids = [number if row.id is None else row.id for number, row in enumerate(rows)]
+    if twice := [id_ for id_ in ids if ids.count(id_) > 1 and (id_ != VOID or min(ids) == VOID)]:
+        raise InputError(f"{path}: several classes have the id {twice[0]}: give each its own")
+    classes = (replace(c, id=id_) for c, id_ in zip(palette.classes, ids, strict=True) if id_ != VOID)
+    return replace(palette, classes=tuple(classes))
 
 
 def _parse_class_names(lines: list[str], path: Path) -> Palette:
@@ -79,20 +76,6 @@ def _parse_class_names(lines: list[str], path: Path) -> Palette:
     if names and names[0].lower() != BACKGROUND:  # black would look like no label
         table[0] = colours.distinct_colours(1, table)[0]
     return _make_palette(list(zip(names, table, strict=True)), str(path))
-
-
-def _use_ids_in_names(palette: Palette) -> Palette:
-    """Takes the ids out of the names, if each name begins with a different number."""
-    matches = [match for c in palette.classes if (match := re.fullmatch(r"(\d+)[\s,;]+(.+)", c.name))]
-    if len({int(match[1]) for match in matches}) < len(palette.classes):
-        return palette
-    things = _names_of_things()
-    classes = (
-        Class(int(match[1]), match[2], c.colour, thing=match[2].lower() in things)
-        for c, match in zip(palette.classes, matches, strict=True)
-        if int(match[1]) != VOID
-    )
-    return replace(palette, classes=tuple(classes))
 
 
 def palette_from_names(names: Sequence[str], where: str) -> Palette:

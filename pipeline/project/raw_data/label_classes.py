@@ -89,9 +89,11 @@ def _has_colours(palette: Palette, survey: LabelSurvey) -> bool:
 
 def uses_listed_colours(path: Path, survey: LabelSurvey) -> bool:
     """Returns whether the label images use any colour of this list. Grey ids cannot be named by it."""
-    with suppress(InputError):
+    try:
         return not (survey.colours - {BLACK}).isdisjoint(class_.colour for class_ in class_lists.read(path).classes)
-    return False
+    except InputError as error:
+        notice(f"warning: a class table is not used: {error}")
+        return False
 
 
 def find_street_reading(survey: LabelSurvey, packing: params.Packing | None) -> LabelReading | None:

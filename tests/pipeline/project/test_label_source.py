@@ -9,10 +9,13 @@ import pytest
 from PIL import Image
 
 from pipeline import paths
+from pipeline.__main__ import main
 from pipeline.clips import raw_files
 from pipeline.clips.sources import find_sequences, open_sequence
 from pipeline.engine import raw_scan
 from pipeline.errors import InputError
+from pipeline.io import palettes
+from pipeline.io.palettes import class_lists
 from pipeline.io.palettes.colours import voc_colour
 from pipeline.params.file import load
 from pipeline.progress import notice
@@ -253,3 +256,48 @@ def test_flat_colours_are_not_taken_for_footage_without_a_word(raw, capsys, endi
     new_from_footage.run("mine", raw, "edges", quick=True)
     said = capsys.readouterr().err
     assert sentence in said and "camera has" not in said
+
+
+def test_new_takes_the_ids_of_a_class_table_and_fills_partial_labels(raw):
+    write_frames(raw / "images")
+    for t in SOME:
+        save(truth(t), raw / "labels" / f"frame {t}.png")
+    (raw / "a.csv").write_text("name,id,r,g,b\nsky,0,1,2,3\ncar,2,4,5,6\nroad,1,7,8,9\n")
+    main(["new", str(raw), "--palette", str(raw / "a.csv"), "--task", "street", "--quick", "--name", "mine"])
+    entry = load(paths.PARAMS).entry("mine")
+    assert palettes.load(entry.source.palette).names() == {0: "sky", 1: "road", 2: "car"}
+    assert entry.segmentation.fill_unlabelled
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "name,r,g,b,id|car,4,5,6,1|wet road,1,2,3,0",
+        "name,r,g,b,a|wet road,1,2,3,255|car,4,5,6,255",
+        "id r g b name|1 4 5 6 car|0 1 2 3 wet road",
+        "sep=;|My classes|Class;B;G;R;note|wet road;3.0;2;1;x;|car;6;5;4",
+        "wet road,1,2,3,|car,4,5,6,",
+        "1 2 3\twet road|4 5 6\t\tcar",
+        "1 car 4 5 6|0 wet road 1 2 3",
+    ],
+)
+def test_class_tables_are_read_in_any_column_order(tmp_path, text):
+    (path := tmp_path / "a.csv").write_text(text.replace("|", "\n"))
+    assert {c.id: (c.name, *c.colour) for c in class_lists.read(path).classes} == {
+        0: ("wet road", 1, 2, 3),
+        1: ("car", 4, 5, 6),
+    }
+
+
+@pytest.mark.parametrize(
+    ("text", "problem"),
+    [
+        ("sky,1,2|road,1,2,3|car,4,5,6", "sky.*as its blue"),
+        ("road,0,1,2,3|car,1,4,5,6", "add a header"),
+        ("name,id,r,g,b|road,1,1,2,3|car,1,4,5,6", "have the id 1"),
+    ],
+)
+def test_an_unclear_class_table_is_rejected(tmp_path, text, problem):
+    (path := tmp_path / "a.csv").write_text(text.replace("|", "\n"))
+    with pytest.raises(InputError, match=problem):
+        class_lists.read(path)
