@@ -53,6 +53,14 @@ def add_new(commands: Commands) -> None:
         metavar="NAME=PATTERN",
         help="the files of a map in PATH, as in 'depth={name}_depths.npz'; may be repeated",
     )
+    new.add_argument(
+        "--exr-layer",
+        dest="exr_layers",
+        action="append",
+        default=[],
+        metavar="NAME=LAYER",
+        help="the layer or part of a map's EXR files; the input of pairs is named input_video; may be repeated",
+    )
     for option, usual in (("input", "train_A, trainA or A"), ("target", "train_B, trainB or B")):
         help_text = f"for pairs: the folder, video or pattern in PATH with the {option}s; default: {usual}"
         new.add_argument(f"--{option}", dest=f"{option}s", default="", metavar="FILES", help=help_text)
@@ -124,6 +132,7 @@ def new(
     labels: str = "",
     palette: str = "",
     packing: str = "",
+    exr_layers: Sequence[str] = (),
     size: str = "",
     clip_frames: int | None = None,
     frames_per_second: float | None = None,
@@ -140,7 +149,15 @@ def new(
 ) -> None:
     """Checks the options, and adds the data set. `masks`: the files of --remove, --cut-out and --blur."""
     from pipeline.project import add_dataset
-    from pipeline.project.choices import Choices, parse_maps, parse_packing, parse_pattern, parse_resolution, parse_size
+    from pipeline.project.choices import (
+        Choices,
+        parse_exr_layers,
+        parse_maps,
+        parse_packing,
+        parse_pattern,
+        parse_resolution,
+        parse_size,
+    )
     from pipeline.project.create import create_if_missing
 
     person_mask = _person_mask(task, masks)
@@ -161,6 +178,8 @@ def new(
         raise InputError(
             "--task pairs takes --input and --target, not --footage, --map, --frames, --labels, --for or --weights-from"
         )
+    if exr_layers and task in WITHOUT_CHOICES:
+        raise InputError("--exr-layer only works with --task street, person, face, edges, depth or pairs")
     if caption and task in WITHOUT_CHOICES:
         raise InputError("--caption only works with --task street, person, face, edges or depth")
     if like and quick:
@@ -174,6 +193,7 @@ def new(
         labels=labels,
         footage=[parse_pattern("--footage", pattern, path) for pattern in footage],
         maps=parse_maps(maps, path),
+        exr_layers=parse_exr_layers(exr_layers),
         palette=palette,
         packing=parse_packing(packing),
         size=parse_size(size),

@@ -48,6 +48,10 @@ class Preprocessing(Section):
         return [name for name in self.stages if name not in params.SECTIONS]
 
     @property
+    def exr_layers(self) -> dict[str, str | None]:
+        return {name: self.section(name).options.get("layer") for name in self.extra_maps}
+
+    @property
     def video_is_map(self) -> bool:
         """Whether the model has learned from given pictures alone, so that nothing has to be found in a video."""
         return [(p["backend"], p.get("meaning")) for p in self.stages.values()] == [("given", "picture")]

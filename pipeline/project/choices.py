@@ -26,6 +26,8 @@ class Choices:
     footage: list[str] = field(default_factory=list)
     maps: dict[str, list[str]] = field(default_factory=dict)
     """The patterns of --footage and --map."""
+    exr_layers: dict[str, str] = field(default_factory=dict)
+    """The EXR layer of each map."""
     palette: str = ""
     packing: params.Packing | None = None
     few_sequences: bool = False
@@ -130,6 +132,16 @@ def parse_resolution(text: str) -> str:
     if not (side.isdecimal() and SMALLEST_SIDE <= int(side) <= 16_384):
         raise InputError(f"--resolution {text}: write the shorter side in pixels, as in 720p, or {SOURCE} or {LOW}")
     return f"{int(side)}p"
+
+
+def parse_exr_layers(values: Sequence[str]) -> dict[str, str]:
+    layers = {}
+    for value in values:
+        name, _, layer = value.partition("=")
+        if not (name and layer):
+            raise InputError(f"--exr-layer {value}: write NAME=LAYER, as in normals=ViewLayer.Normal")
+        layers[name] = layer
+    return layers
 
 
 def parse_packing(text: str) -> params.Packing | None:

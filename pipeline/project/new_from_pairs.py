@@ -55,7 +55,9 @@ def run(
     for given in track(given_inputs, "checking the inputs", len(given_inputs)):
         given.paired()  # raises InputError for another shape
     notice_all(pair_checks.alignment_warnings(given_inputs))
-    options = {"smooth": True, "bicubic": True}
+    options: dict[str, bool | str] = {"smooth": True, "bicubic": True}
+    if layer := choices.exr_layers.get(INPUT):
+        options["layer"] = layer
     section = {"backend": "given", "options": options, "meaning": "picture"}
     draft.sections.setdefault("extra_maps", {})[INPUT] = section
     _choose_networks(draft, *_read_first_frames(draft, given_inputs))
@@ -105,7 +107,8 @@ def _find_inputs(draft: Draft, files: list[str]) -> list[GivenMap]:
     root, clips = Path(draft.source.path), load(paths.PARAMS).default_section(params.Clips)
     sequences = [sequence for sequence in find_sequences(draft.source, files) if sequence.name in draft.footage]
     input_files = find_map_files(INPUT, draft.source, sequences, root, files)
-    return [GivenMap(INPUT, sequence, root, input_files[sequence.name], clips) for sequence in sequences]
+    layer = draft.choices.exr_layers.get(INPUT)
+    return [GivenMap(INPUT, sequence, root, input_files[sequence.name], clips, layer) for sequence in sequences]
 
 
 @dataclass(frozen=True)

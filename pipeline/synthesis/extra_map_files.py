@@ -28,11 +28,20 @@ Size = Sequence[int] | None
 
 
 def add(
-    stored: Maps, kinds: Sequence[ExtraMapCondition], given: Path, out: Path, *, size: Size, full_size: Size
+    stored: Maps,
+    kinds: Sequence[ExtraMapCondition],
+    given: Path,
+    out: Path,
+    *,
+    size: Size,
+    full_size: Size,
+    layers: dict[str, str | None],
 ) -> Maps:
     """Writes these maps to `out`, and returns them together with those that are `stored` already."""
     for kind in kinds:
-        files = MapFiles(_find(given, kind.name, is_alone=len(kinds) == 1 and not stored.folders))
+        files = MapFiles(
+            _find(given, kind.name, is_alone=len(kinds) == 1 and not stored.folders), layers.get(kind.name)
+        )
         if stored.folders:
             size = stored.picture(0).shape[1::-1]
             if len(files) != len(stored):

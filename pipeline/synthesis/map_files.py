@@ -75,6 +75,7 @@ def store(
     min_pixels: int,
     palette: str = "",
     full_size: tuple[int, int] | None = None,
+    exr_layers: dict[str, str | None] | None = None,
 ) -> Maps:
     """Converts the files in `folder` to the format of the stages, in the folder `out`.
 
@@ -83,6 +84,7 @@ def store(
     `size`: width and height to scale the maps to; None = their own size.
     `palette`: that of the label images; by default the model's, unless they only look like a street in another.
     `full_size`: see `clips.full_size`.
+    `exr_layers`: the option `layer` of each extra map.
     """
     extra = [condition for condition in trained_on if isinstance(condition, ExtraMapCondition)]
     if extra:
@@ -92,7 +94,7 @@ def store(
             raise InputError(f"{folder}: the model needs {' and '.join(trained_on.names())}: give a folder with all")
         others = MapKind(*(condition for condition in trained_on if condition not in extra))
         stored = store(folder, out, others, size, min_pixels, palette, full_size) if others.conditions else Maps()
-        return extra_map_files.add(stored, extra, folder, out, size=size, full_size=full_size)
+        return extra_map_files.add(stored, extra, folder, out, size=size, full_size=full_size, layers=exr_layers or {})
     files = _files(folder, trained_on, out)
     images = next(files[name] for name in IMAGE_FOLDERS if name in files)  # without images/, a folder of maps stands in
     own_size = read_size(Path(images[0]))

@@ -137,7 +137,9 @@ def _store_map_files(model: MapModel, maps: Path, out: Path, palette: str, *, sc
     size = model.map_size or (trained_size if scale else None)
     instances = entry.instances if entry else load_or_released().default_section(params.Instances)
     palette = palette or _mislabelled_palette(model)
-    stored = map_files.store(maps, out, model.kind, size, instances.min_pixels, palette, model.full_size)
+    preprocessing = model.folder.preprocessing(model.kind)
+    layers = preprocessing.exr_layers if preprocessing else None
+    stored = map_files.store(maps, out, model.kind, size, instances.min_pixels, palette, model.full_size, layers)
     _warn_of_unseen_classes(model, stored)
     height, width = stored.picture(0).shape[:2]
     if trained_size and not 1 / FAR_SIZE < min(width, height) / min(trained_size) < FAR_SIZE:

@@ -29,7 +29,9 @@ def store(
     options = preprocessing.section(kind.name).options
     if isinstance(frames, Recording):
         files = [frames.path / file for file in frames.files] if isinstance(frames, FrameFolder) else [frames.path]
-        exact = MapFiles(files).read(range(len(frames)), grey=False, name=kind.name)
+        exact = MapFiles(files, is_video=not isinstance(frames, FrameFolder)).read(
+            range(len(frames)), grey=False, name=kind.name
+        )
         frames = track(exact, "reading the video", len(frames))
 
     def fitted() -> Iterator[Values]:

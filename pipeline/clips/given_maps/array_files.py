@@ -31,6 +31,8 @@ LARGEST_NPZ = 32 * 10**9
 PFM_HEADER = re.compile(rb"P([Ff])\s+(\d+)\s+(\d+)\s+(\S+)(?:[ \t]*\r?\n| )")
 EXR_CHANNELS = ("XYZ", "XY", "Z", "Y", "RGB")
 """What a layer shows, by the first of these that it has: a direction, motion, depth, grey, or colours."""
+MAIN_LAYER = "rgba"
+"""The name for the channels that belong to no layer, as in Nuke."""
 
 
 class NoMap(InputError):
@@ -43,16 +45,17 @@ def _is_in_colours(map_name: str) -> bool:
     return bool(is_usual) and not any(word in map_name for word in DEPTH_MAPS)
 
 
-def read(file: Path, *, name: str | None = "") -> np.ndarray:
+def read(file: Path, *, name: str | None = "", layer: str | None = None) -> np.ndarray:
     """Returns colours as RGB. In PFM and EXR, infinity means unknown, and becomes NaN.
 
     `name`: that of the map, which chooses the layer of an EXR file. None = any channel, if only the size is needed.
+    `layer`: the layer, part or channel of an EXR file, whatever the name.
     """
     ending = file.suffix.lower()
     readers = {".npy": _read_npy, ".npz": _read_npz, ".pfm": _read_pfm}
     try:
         with as_input_error(f"{file}: is damaged, or not a map"):
-            values = _read_exr(file, name) if ending == ".exr" else readers.get(ending, _read_image)(file)
+            values = _read_exr(file, name, layer) if ending == ".exr" else readers.get(ending, _read_image)(file)
     except Exception as error:
         if not is_out_of_memory(error):
             raise
@@ -114,7 +117,7 @@ def _read_pfm(file: Path) -> np.ndarray:
     return values.reshape(shape)[::-1].astype(np.float32)
 
 
-def _read_exr(file: Path, map_name: str | None) -> np.ndarray:
+def _read_exr(file: Path, map_name: str | None, layer: str | None) -> np.ndarray:
     """Returns the channels of the map in the display window. Pixels outside of the data window are 0."""
     headers = [dict(part.header) for part in OpenEXR.File(str(file), header_only=True).parts]
     for first, last in (header[window] for header in headers for window in ("dataWindow", "displayWindow")):
@@ -122,53 +125,66 @@ def _read_exr(file: Path, map_name: str | None) -> np.ndarray:
     parts = OpenEXR.File(str(file), separate_channels=True).parts
     if len(parts) < len(headers):  # the library leaves out what it cannot read
         raise ValueError("some of its pixels are missing")
-    part_of = {name: part for part in parts for name in part.channels}
-    names = [min(part_of)] if map_name is None else _map_channels(file, _named_channels(file, [*part_of], map_name))
-    values = np.dstack([part_of[name].channels[name].pixels for name in names])
-    return _in_display_window(values, part_of[names[0]].header)
+    all_names = [name for part in parts for name in part.channels]
+    pixels, header_of = {}, {}
+    for part in parts:
+        for name, channel in part.channels.items():
+            needs_part = len(parts) > 1 and ("." not in name or all_names.count(name) > 1)
+            full_name = f"{part.name()}.{name}" if needs_part else name
+            pixels[full_name], header_of[full_name] = channel.pixels, part.header
+    names = [min(pixels)] if map_name is None else _choose_channels(file, [*pixels], map_name, layer)
+    return _in_display_window(np.dstack([pixels[name] for name in names]), header_of[names[0]])
 
 
-def _named_channels(file: Path, names: list[str], map_name: str) -> list[str]:
-    """Returns the channels that suit the name of a map: ViewLayer.Normal.X and so on for `normals`."""
+def _choose_channels(file: Path, names: list[str], map_name: str, layer: str | None) -> list[str]:
+    """Returns the channels of `layer`, or else those of the only layer that matches the name of the map."""
     layers: dict[str, list[str]] = {}
     for name in names:
-        layers.setdefault(name.rpartition(".")[0], []).append(name)
-    wanted = "combined" if map_name == INPUT else map_name.removeprefix("given_").removesuffix("s")
-    last_words = re.compile(rf"(^|\.){wanted.replace('_', '.')}s?$", re.IGNORECASE)
-    fitting = [layer for layer in layers if layer and last_words.search(layer)]
-    if wanted == "normal":
-        fitting = fitting or [layer for layer in layers if layer == "N" or "normal" in layer.lower()]
-    if len(fitting) == 1:
-        return layers[fitting[0]]
-    if not _is_in_colours(map_name):
-        return names
-    if not fitting and {*names} >= {*"RGB"}:
-        return [*"RGB"]
-    if len(layers) > 1:
+        layers.setdefault(name.rpartition(".")[0] or MAIN_LAYER, []).append(name)
+    listed = ", ".join(layers)
+    if layer and layer not in layers:
+        if layer in names:
+            return [layer]
+        raise InputError(f"{file}: has no layer {layer}: choose one of {listed}")
+    matches = [layer] if layer else _matching_layers(layers, map_name)
+    if len(matches) != 1:
         raise InputError(
-            f"{file}: cannot tell which of the layers {format_names([*filter(None, layers)], 8)} is {map_name}: "
-            "name the map after its layer, in small letters and with _ for a dot"
+            f"{file}: cannot tell which of the layers {listed} is {map_name or 'the map'}: give `new` the option "
+            f"--exr-layer {map_name or 'NAME'}=LAYER, or set the option `layer` of this map in extra_maps"
         )
-    return names
+    channels = layers[matches[0]]
+    colours = [name for name in channels if name.rpartition(".")[2] in {*"RGB"}]
+    return _map_channels(file, colours if len(colours) == 3 and (layer or _is_in_colours(map_name)) else channels)
+
+
+def _matching_layers(layers: dict[str, list[str]], map_name: str) -> list[str]:
+    """Returns the layers that match the name of a map best: ViewLayer.Normal or WorldNormal for `normals`."""
+    if len(layers) == 1:
+        return [*layers]
+    wanted = "combined" if map_name == INPUT else map_name.removeprefix("given_").removesuffix("s") or "depth"
+    words = "(?i:" + ".?".join(map(re.escape, wanted.split("_"))) + "s?)$"
+    patterns = [rf"(^|\.){words}", rf"([_ ]|(?<=[a-z])(?=[A-Z])){words}"]
+    patterns += {"normal": ["^N$|(?i:normal)"], "combined": ["(?i)^rgba?$"]}.get(wanted, [])
+    for pattern in patterns:
+        if matches := [layer for layer in layers if re.search(pattern, layer)]:
+            return matches
+    if not any(word in wanted for word in DEPTH_MAPS):
+        return []
+    named = [layer for layer, channels in layers.items() if "depth" in " ".join(channels).lower()]
+    letters = {layer: {name.rpartition(".")[2] for name in channels} for layer, channels in layers.items()}
+    return named or [layer for layer in layers if letters[layer] & {*"XYZ"} in ({"Z"}, {"Y"})]
 
 
 def _map_channels(file: Path, names: list[str]) -> list[str]:
-    """Chooses among channels such as R and ViewLayer.Depth.Z: the only one, or else depth, or else the only layer."""
+    """Chooses among the channels of a layer: depth, or the only one, or else the first of EXR_CHANNELS."""
     names = [name for name in names if "depth" in name.lower()] or names
-    if len(without_alpha := [name for name in names if name != "A"] or names) == 1:
+    if len(without_alpha := [name for name in names if name.rpartition(".")[2] != "A"] or names) == 1:
         return without_alpha
-    kinds = {}
-    for layer in {name[: name.rfind(".") + 1] for name in names}:
-        if kind := next((kind for kind in EXR_CHANNELS if all(layer + letter in names for letter in kind)), None):
-            kinds[layer] = kind
-    layers = [layer for layer in kinds if kinds[layer] in ("Z", "Y")] or [*kinds]
-    if "" in layers:
-        layers = [""]
-    if len(layers) != 1:
-        raise InputError(
-            f"{file}: cannot tell which of the channels {format_names(names, 8)} are the map: save it alone"
-        )
-    return [layers[0] + letter for letter in kinds[layers[0]]]
+    name_of = {name.rpartition(".")[2]: name for name in names}
+    for letters in EXR_CHANNELS:
+        if name_of.keys() >= {*letters}:
+            return [name_of[letter] for letter in letters]
+    raise InputError(f"{file}: cannot tell which of the channels {format_names(names, 8)} are the map: save it alone")
 
 
 def _in_display_window(values: np.ndarray, header: dict[str, Any]) -> np.ndarray:

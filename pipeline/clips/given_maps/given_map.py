@@ -28,9 +28,10 @@ class GivenMap:
     root: Path
     files: list[str]
     p: params.Clips
+    layer: str | None = None
 
     def paired(self) -> PairedMaps:
-        return pair_with_frames(self.sequence, self.root, self.files, self.name)
+        return pair_with_frames(self.sequence, self.root, self.files, self.name, self.layer)
 
     def read_for_clip(
         self, clip: arrays.ArrayFile, *, smooth: bool, bicubic: bool = False, clip_stuck: bool = False

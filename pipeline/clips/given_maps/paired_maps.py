@@ -65,7 +65,9 @@ class PairedMaps(NamedTuple):
         return (unknown if n is None else next(maps) for n in numbers)
 
 
-def pair_with_frames(sequence: SourceSequence, root: Path, files: list[str], name: str = "") -> PairedMaps:
+def pair_with_frames(
+    sequence: SourceSequence, root: Path, files: list[str], name: str = "", layer: str | None = None
+) -> PairedMaps:
     """Opens the files of the map `name`, and finds the map of each frame of the sequence.
 
     Raises InputError if the maps in these files have another length or shape than the footage.
@@ -74,18 +76,27 @@ def pair_with_frames(sequence: SourceSequence, root: Path, files: list[str], nam
     versions = folders.file_version(footage), folders.file_version(root / files[0])
     rate = sequence.parameters["frames_per_second"]
     last = sequence.parameters.get("frame_range", [0, len(sequence.files)])[1]
-    return _pair_cached(root, sequence.files[: last + 1], tuple(files), rate, versions, is_input=name == INPUT)
+    return _pair_cached(
+        root, sequence.files[: last + 1], tuple(files), rate, versions, is_input=name == INPUT, layer=layer
+    )
 
 
 @lru_cache(maxsize=1)
 def _pair_cached(
-    root: Path, frames: tuple[str, ...], files: tuple[str, ...], rate: Any, versions: object, *, is_input: bool
+    root: Path,
+    frames: tuple[str, ...],
+    files: tuple[str, ...],
+    rate: Any,
+    versions: object,
+    *,
+    is_input: bool,
+    layer: str | None,
 ) -> PairedMaps:
     """Does the work of `pair_with_frames`, once for all clips of a sequence, which follow each other.
 
     `versions` is only part of the cache's key.
     """
-    maps, path = MapFiles([root / file for file in files]), root / frames[0]
+    maps, path = MapFiles([root / file for file in files], layer), root / frames[0]
     match_in_order = _match_input if is_input else _match_in_order
     numbers: Sequence[int | None]
     if path.name.lower().endswith(VIDEOS):

@@ -37,9 +37,10 @@ class _ExactVideo(video.Video):
 class MapFiles:
     """The files of one map of a sequence. Its length is the number of frames in them."""
 
-    def __init__(self, files: Sequence[Path]) -> None:
-        self.files = files
-        self.video = _ExactVideo(files[0]) if files[0].name.lower().endswith(VIDEOS) else None
+    def __init__(self, files: Sequence[Path], layer: str | None = None, *, is_video: bool = False) -> None:
+        """`layer`: see `array_files.read`. `is_video`: also if its ending is unusual, such as .gif."""
+        self.files, self.layer = files, layer
+        self.video = _ExactVideo(files[0]) if is_video or files[0].name.lower().endswith(VIDEOS) else None
         self._array = None
         if len(files) == 1 and files[0].suffix.lower() in array_files.ARRAYS:
             self._array = np.atleast_1d(array_files.read(files[0]))
@@ -77,7 +78,7 @@ class MapFiles:
             for values, count in zip(self.video.read(range(frames[0], frames[-1] + 1)), counts, strict=True):
                 yield from repeat(values, count)
         elif self._array is None:
-            yield from (array_files.read(self.files[t], name=name) for t in frames)
+            yield from (array_files.read(self.files[t], name=name, layer=self.layer) for t in frames)
         else:
             yield from (np.asarray(self._array[t]) for t in frames)
 

@@ -30,6 +30,8 @@ def settings(
 ) -> dict[str, dict[str, Any]]:
     """Returns `extra_maps` for the maps `beside` the footage. The generator sees only the map that is the task."""
     maps: dict[str, dict[str, Any]] = {}
+    if unknown := sorted(choices.exr_layers.keys() - beside.keys()):
+        raise InputError(f"--exr-layer: there is no map {unknown[0]}; the maps are: {', '.join(beside) or 'none'}")
     if task == "depth" and choices.maps and "depth" not in choices.maps and not choices.estimate_depth:
         notice("warning: no --map is called depth, so a model computes the depth")
     for word, map_files in beside.items():
@@ -37,18 +39,21 @@ def settings(
             continue
         if choices.estimate_depth and word.startswith("depth"):
             continue
+        layer = choices.exr_layers.get(word)
         try:
             _require_usable(sequences, root, map_files)
-            frames, is_picture = _sample_frames(sequences, root, map_files, name=word)
+            frames, is_picture = _sample_frames(sequences, root, map_files, name=word, layer=layer)
         except InputError as problem:
-            if word in choices.maps or (word.startswith(task) and task == "depth"):
-                other = "" if word in choices.maps else "; with --estimate-depth, a model computes the depth"
+            if word in choices.maps or layer or (word.startswith(task) and task == "depth"):
+                other = "" if word in choices.maps or layer else "; with --estimate-depth, a model computes the depth"
                 raise InputError(f"the {word} maps cannot be used: {problem}{other}") from None
             notice(f"warning: the {word} maps are not used: {problem}")
             continue
         name = "depth" if word.startswith("depth") and "depth" not in maps else re.sub(r"\W", "_", word)
         name = f"given_{name}" if params.TAKEN_NAMES.fullmatch(name) else name
         options: dict[str, Any] = {} if name == word else {"named": word}
+        if layer:
+            options["layer"] = layer
         telling_name = map_files[sequences[0].name][0].lower() if word == CONTROL else name
         if any(depth in telling_name for depth in params.DEPTH_MAPS):
             meaning = map_meaning.guess_for_depth(name, frames, is_picture=is_picture)
@@ -76,12 +81,12 @@ def _require_usable(sequences: Sequence[SourceSequence], root: Path, map_files: 
 
 
 def _sample_frames(
-    sequences: Sequence[SourceSequence], root: Path, map_files: MapsOfSequences, *, name: str
+    sequences: Sequence[SourceSequence], root: Path, map_files: MapsOfSequences, *, name: str, layer: str | None
 ) -> tuple[list[Values], bool]:
     """Returns a few maps of a few sequences, and whether all are pictures: of 8 bits, or from a video in colours."""
     frames, is_picture = [], True
     for n in _sample_indices(len(sequences)):
-        _, maps, _ = given_maps.pair_with_frames(sequences[n], root, map_files[sequences[n].name])
+        _, maps, _ = given_maps.pair_with_frames(sequences[n], root, map_files[sequences[n].name], layer=layer)
         own = [next(maps.read([t], grey=False, name=name)) for t in _sample_indices(len(maps))]
         is_picture &= own[0].dtype == np.uint8 or maps.is_colour_video
         frames += own

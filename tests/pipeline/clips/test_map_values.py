@@ -10,13 +10,13 @@ import numpy as np
 import OpenEXR
 import pytest
 
-from pipeline import params
+from pipeline import params, paths
 from pipeline.__main__ import main
 from pipeline.clips.given_maps.frame_names import numbers_of_maps
 from pipeline.clips.given_maps.reading import MapFiles
 from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.errors import InputError
-from pipeline.io import video
+from pipeline.io import arrays, video
 from pipeline.project.raw_data import map_meaning
 from tests.pipeline.clips.test_given_maps import OPTIONS, as_images
 from tests.pipeline.dataset.test_export import build
@@ -38,6 +38,11 @@ BLENDER = " ".join(
     f"ViewLayer.{layer}.{letter}"
     for layer, letters in {"Combined": "RGBA", "Depth": "Z", "Normal": "XYZ"}.items()
     for letter in letters
+)
+UNREAL = "R G B " + " ".join(
+    f"FinalImageMovieRenderQueue_{layer}.{letter}"
+    for layer in ("WorldDepth", "WorldNormal", "MotionVectors")
+    for letter in "RGB"
 )
 
 
@@ -98,7 +103,8 @@ def test_exr_gives_its_depth_among_other_channels(depth, others):
         ("depth", BLENDER, [32]),
         ("viewlayer_combined", BLENDER, [0, 8, 16]),
         ("normals", "R G B A normal.X normal.Y normal.Z", [32, 40, 48]),
-        ("light", "R G B motion.X motion.Y", [0, 8, 16]),
+        ("world_normal", UNREAL, [48, 56, 64]),
+        ("motion_vectors", UNREAL, [72, 80, 88]),
     ],
 )
 def test_exr_gives_other_maps_their_own_channels(name, channels, expected):
@@ -111,6 +117,25 @@ def test_exr_lists_its_layers_if_none_has_the_name_of_the_map():
     write_exr("0.exr", dict.fromkeys(BLENDER.split(), METRES[..., 0]))
     with pytest.raises(InputError, match="layers ViewLayer.Combined, ViewLayer.Depth, ViewLayer.Normal is albedo"):
         next(MapFiles([Path("0.exr")]).read([0], grey=False, name="albedo"))
+
+
+def test_new_and_the_stage_choose_among_exr_parts():
+    as_images("raw/rgb", pan(5))
+    Path("raw/passes").mkdir()
+    for frame in Path("raw/rgb").iterdir():
+        levels = {"N": 1, "albedo": 2, "C": 3}
+        parts = [OpenEXR.Part({}, {"RGB": np.full((24, 48, 3), levels[name], "f")}, name) for name in levels]
+        OpenEXR.File(parts).write(f"raw/passes/{frame.stem}.exr")
+    options = OPTIONS.replace("depth", "edges") + " --footage rgb/{frame}.png"
+    options += " --map normals=passes/{frame}.exr --map light=passes/{frame}.exr"
+    for wrong, problem in {"": "N, albedo, C is light", "--exr-layer light=D": "has no layer D"}.items():
+        with pytest.raises(SystemExit, match=problem):
+            new(f"{options} {wrong}")
+    new(f"{options} --exr-layer light=albedo")
+    build("x", {})
+    for name, level in {"normals": 1, "light": 2}.items():
+        (file,) = paths.stage("x", "extra_maps").glob(f"{name}/*/{name}.zip")
+        assert (arrays.reading(file)[name][:] == level).all()
 
 
 def test_exr_with_a_direction_gives_all_three_channels_and_unknown_ones_are_refused():

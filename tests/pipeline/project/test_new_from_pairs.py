@@ -7,7 +7,9 @@ from pathlib import Path
 
 import cv2
 import numpy as np
+import OpenEXR
 import pytest
+from PIL import Image
 
 import vid2vid
 from pipeline import paths
@@ -163,6 +165,28 @@ def test_an_export_takes_a_video_of_16_bits_and_begins_anew_at_its_cut(capsys):
         main(f"synthesize --model model {options} raw/large.mp4 --out out.mp4".split())
         assert video.properties(Path("out.mp4")) == video.VideoProperties(3, height, height * 3 // 2, "10/1")
         assert ("was trained at 48x32" in capsys.readouterr().err) == (height == 64)
+
+    first, *others = map(Image.fromarray, grey(0, 3))
+    first.save("a.gif", save_all=True, append_images=others, duration=100)
+    main(["synthesize", "--model", "model", "--video", "a.gif", "--out", "out.mp4"])
+    assert video.properties(Path("out.mp4")) == video.VideoProperties(3, 32, 48, "10/1")
+
+
+@pytest.mark.slow
+def test_the_chosen_exr_layer_is_the_input_of_training_and_inference():
+    save_splits(colour)
+    for file in [*Path("raw").glob("*_A/s/*.png")]:
+        rgb = np.asarray(Image.open(file), np.float32) / 255
+        OpenEXR.File({}, {"Composite.Combined": 0 * rgb, "ViewLayer.Combined": rgb}).write(
+            str(file.with_suffix(".exr"))
+        )
+        file.unlink()
+    with pytest.raises(SystemExit, match="--exr-layer input_video=LAYER"):
+        new()
+    new("--task pairs --quick --exr-layer input_video=ViewLayer.Combined")
+    run("train", step_share=0.002)
+    main(["synthesize", "--model", "mine", "--maps", "raw/test_A/s", "--frames-per-second", "10", "--out", "out.mp4"])
+    assert abs(np.array([*video.frames(Path("out.mp4"))], int) - colour(1)).mean() < 10
 
 
 def splits():
@@ -323,3 +347,22 @@ def test_narrow_16_bit_targets_get_commands_that_stretch_them(run_ffmpeg_lines):
     low, high = map(int, re.search(r"(\d+) to (\d+)", str(error.value)).groups())
     expected = np.interp(thermal(1)[4], [low, high], [0, 255])
     assert abs(cv2.imread("converted/test_B/s/0004.png", cv2.IMREAD_UNCHANGED) - expected).max() <= 2
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("field", "options"), [("top", ",setfield=tff -flags +ildct+ilme"), ("bottom", ",setfield=prog")]
+)
+def test_telecine_gets_a_command_that_restores_the_film(field, options, run_ffmpeg_lines, capsys):
+    texture = cv2.resize(np.random.default_rng(0).integers(40, 215, (8, 40), np.uint8), (320, 64))
+    film = np.array([texture[:, 2 * t : 2 * t + 96] for t in range(80)])
+    save("film", film)
+    run_ffmpeg_lines(
+        f"  ffmpeg -r 24 -i raw/film/%04d.png -vf format=yuv420p,telecine={field}{options} -crf 10 raw/a.mkv"
+    )
+    shutil.rmtree("raw/film")
+    new("--task edges --quick")
+    run("clips")
+    run_ffmpeg_lines(capsys.readouterr().err)
+    restored = np.array([*video.frames(Path("converted/a.mkv"))], int)[..., 1]
+    assert abs(restored - film).mean(axis=(1, 2)).max() < 2

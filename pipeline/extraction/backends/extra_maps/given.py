@@ -1,5 +1,6 @@
 """The maps beside the footage, or the exact depth of the rendered streets."""
 
+from dataclasses import replace
 from pathlib import Path
 
 from pipeline.clips.given_maps import GivenMap
@@ -16,6 +17,7 @@ def build(
     smooth: bool = False,
     bicubic: bool = False,
     clip_stuck: bool = False,
+    layer: str | None = None,
 ) -> WholeClip:
     """Returns the given maps of the clip, in the size of its frames.
 
@@ -26,9 +28,11 @@ def build(
     `bicubic`: with `smooth`, upscale by bicubic interpolation, which is sharper than bilinear.
 
     `clip_stuck`: clip a few stuck pixels of 16-bit frames, so that they do not widen the range.
+
+    `layer`: the layer, part or channel of EXR files. By default, the name of the map chooses it.
     """
     try:
-        return given.read_for_clip(
+        return replace(given, layer=layer).read_for_clip(
             arrays.reading(clips / "frames.zip"), smooth=smooth, bicubic=bicubic, clip_stuck=clip_stuck
         )
     except InputError as error:
