@@ -150,14 +150,18 @@ def monitoring(
 
     is_new = not paths.curves(folder).exists()
     # An interrupted run may have written curves of steps that it did not save. `purge_step` hides them.
+    # TensorBoard ignores the first purge in a folder, so the first run writes one, too.
     with (
         progress.Bar(name, schedule.steps if with_bar else 0, done) as bar,
-        SummaryWriter(str(paths.curves(folder)), purge_step=None if is_new else done + 1) as writer,
+        SummaryWriter(str(paths.curves(folder)), purge_step=1 if is_new else done + 1) as writer,
     ):
         if with_bar:
             log.note(f"{name}: TensorBoard's curves are in {paths.RUNS / folder.name}")
         if is_new:  # `add_hparams` would begin another run
-            settings = {key: json.dumps(value) for key, value in flat_settings(p.model_dump(mode="json")).items()}
+            settings = {
+                key: value if isinstance(value, int | float | str) else json.dumps(value)
+                for key, value in flat_settings(p.model_dump(mode="json")).items()
+            }
             for summary in hparams(settings, {f"training/{diagnostics.TEST_LOSS}": 0.0}):  # type: ignore[no-untyped-call]
                 writer.file_writer.add_summary(summary)
             for row in earlier_rows:
