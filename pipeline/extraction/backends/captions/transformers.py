@@ -17,25 +17,36 @@ PROMPT = (
     "These are frames of one video. "
     "Describe the video in one or two sentences: the main subject, what it does, and the place."
 )
+WITHOUT_PROMPT = ("blip", "blip-2", "git")
+"""These model types would continue a prompt instead of answering it."""
 THINKING = re.compile(r".*</think>|<think>.*", re.DOTALL)
 
 
 def build(device: str, weights: str, prompt: str | None = None, max_tokens: int = 60) -> Describe:
     """`weights`: OWNER/MODEL@COMMIT on the Hugging Face hub, or a folder that `save_pretrained` has written.
 
-    `prompt`: by default PROMPT, or none for a model that does not chat, because it would only continue the text.
+    `prompt`: by default PROMPT, or none for BLIP, BLIP-2 and GIT.
     """
     network, processor = load_once(_load, path_of(weights), device)
+    if prompt is None and network.config.model_type not in WITHOUT_PROMPT:
+        prompt = PROMPT
 
     def describe(rgb: UInt8[np.ndarray, "b h w 3"]) -> str:
         inputs = _prepare(processor, [*map(Image.fromarray, rgb)], prompt).to(device, network.dtype)
         tokens = network.generate(**inputs, max_new_tokens=max_tokens, do_sample=False)[0].tolist()
-        question = inputs["input_ids"][0].tolist() if "input_ids" in inputs else []
-        answer = tokens[len(question) :] if tokens[: len(question)] == question else tokens
+        answer = _answer_tokens(tokens, inputs, network.config)
         text = THINKING.sub("", processor.decode(answer, skip_special_tokens=True))
         return text if len(answer) < max_tokens else f"{text}..."  # tells the stage that it was cut off
 
     return describe
+
+
+def _answer_tokens(tokens: list[int], inputs: Any, config: Any) -> list[int]:
+    """Removes the prompt from the output. Without one, a model begins with any image tokens and one start token."""
+    if "input_ids" not in inputs:
+        return [token for token in tokens if token != getattr(config, "image_token_id", None)][1:]
+    question = inputs["input_ids"][0].tolist()
+    return tokens[len(question) :] if tokens[: len(question)] == question else tokens
 
 
 def _load(folder: Path, device: str) -> tuple[Any, Any]:
@@ -50,7 +61,6 @@ def _prepare(processor: Any, images: list[Image.Image], prompt: str | None) -> A
     """Returns the inputs of the network. A model that was not trained to chat takes only the middle frame."""
     if not processor.chat_template:
         return processor(images=images[len(images) // 2], text=prompt, return_tensors="pt")
-    prompt = PROMPT if prompt is None else prompt
     content = [*({"type": "image", "image": image} for image in images), {"type": "text", "text": prompt}]
     options = {"add_generation_prompt": True, "tokenize": True, "return_dict": True, "return_tensors": "pt"}
     if "enable_thinking" in processor.chat_template:

@@ -7,7 +7,6 @@ import torch
 
 from pipeline import params
 from pipeline.extraction import backends, captions
-from pipeline.extraction.backends.captions.transformers import THINKING
 from pipeline.io import arrays
 from pipeline.params.captions import SMOLVLM2
 from pipeline.weights import hub
@@ -17,21 +16,29 @@ WORDS = ["?", "<image>", "a", "dog", "runs", "far."]
 TEMPLATE = "{% for part in messages[0].content %}{{ part.text or '<image>' }} {% endfor %}"
 
 
-def save_tiny_captioner(folder, chat_template=TEMPLATE):
-    """Saves a LLaVA with random weights."""
+def tiny_tokenizer(vocabulary=WORDS, **tokens):
     import transformers
     from tokenizers import Tokenizer, models, pre_tokenizers
 
-    words = Tokenizer(models.WordLevel({word: n for n, word in enumerate(WORDS)}, unk_token="?"))
+    words = Tokenizer(models.WordLevel({word: n for n, word in enumerate(vocabulary)}, unk_token="?"))
     words.pre_tokenizer = pre_tokenizers.WhitespaceSplit()
-    tokenizer = transformers.PreTrainedTokenizerFast(tokenizer_object=words, extra_special_tokens=["<image>"])
+    return transformers.PreTrainedTokenizerFast(tokenizer_object=words, extra_special_tokens=["<image>"], **tokens)
+
+
+def save_tiny_captioner(folder, chat_template=TEMPLATE, vocabulary=WORDS):
+    """Saves a LLaVA with random weights."""
+    import transformers
+
+    tokenizer = tiny_tokenizer(vocabulary)
     images = transformers.CLIPImageProcessor(size={"shortest_edge": 16}, crop_size=16)
     options = {"patch_size": 8, "vision_feature_select_strategy": "default", "num_additional_image_tokens": 1}
     transformers.LlavaProcessor(images, tokenizer, chat_template=chat_template, **options).save_pretrained(folder)
     sizes = {"hidden_size": 16, "intermediate_size": 16, "num_hidden_layers": 2, "num_attention_heads": 2}
     config = transformers.LlavaConfig(
         vision_config=transformers.CLIPVisionConfig(image_size=16, patch_size=8, **sizes),
-        text_config=transformers.LlamaConfig(vocab_size=len(WORDS), eos_token_id=None, initializer_range=1.0, **sizes),
+        text_config=transformers.LlamaConfig(
+            vocab_size=len(vocabulary), eos_token_id=None, initializer_range=1.0, **sizes
+        ),
         image_token_index=1,
     )
     torch.manual_seed(0)
@@ -111,6 +118,60 @@ def test_blip_gets_no_prompt_to_repeat(tmp_path):
     assert backends.load(p, device="cpu")(np.zeros((1, 20, 30, 3), np.uint8)) == "dog dog..."
 
 
-@pytest.mark.parametrize("answer", ["<think>Hm.\nA cat?</think>A dog.", "Hm.</think>A dog.", "A dog.<think>Or"])
-def test_thinking_is_no_part_of_a_caption(answer):
-    assert THINKING.sub("", answer) == "A dog."
+def caption_by(folder, **options):
+    """Runs the stage on one black frame, with the model in `folder`."""
+    arrays.write(folder / "frames.zip", {}, rgb=np.zeros((1, 20, 30, 3), np.uint8))
+    p = params.Captions(backend="transformers", options={"weights": str(folder), **options})
+    captions.run_clip(folder, folder, p, "cpu")
+    return (folder / "caption.txt").read_text().strip()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("family", ["Blip2", "InstructBlip", "PaliGemma"])
+def test_a_model_without_a_chat_template_gives_its_complete_caption(tmp_path, family):
+    import transformers
+
+    tokenizer = tiny_tokenizer([*WORDS, "<s>", "</s>"], bos_token="<s>", eos_token="</s>")
+    dog, runs, start, end = tokenizer.convert_tokens_to_ids(["dog", "runs", "<s>", "</s>"])
+    images = transformers.BlipImageProcessor(size=16)
+    sizes = {"hidden_size": 16, "intermediate_size": 16, "num_hidden_layers": 1, "num_attention_heads": 2}
+    text = {"vocab_size": 8, "bos_token_id": start, "eos_token_id": end, "num_key_value_heads": 2, **sizes}
+    config = {
+        "text_config": text,
+        "vision_config": {"image_size": 16, "patch_size": 8, **sizes},
+        "image_token_index": 1,
+    }
+    if family == "PaliGemma":
+        images.image_seq_length = 4
+        processor = transformers.PaliGemmaProcessor(images, tokenizer)
+        config["projection_dim"] = 16
+    else:
+        tokenizers = [tokenizer] * (2 if family == "InstructBlip" else 1)
+        processor = getattr(transformers, f"{family}Processor")(images, *tokenizers, num_query_tokens=32)
+        config["qformer_config"] = sizes
+    processor.save_pretrained(tmp_path)
+    network_class = getattr(transformers, f"{family}ForConditionalGeneration")
+    network_class(network_class.config_class(**config)).save_pretrained(tmp_path)
+
+    answer = iter([dog, runs, end])
+
+    def dictate(module, inputs, logits):
+        if isinstance(module, torch.nn.Linear) and module.out_features == text["vocab_size"]:
+            logits[..., next(answer)] = 100
+
+    with torch.nn.modules.module.register_module_forward_hook(dictate):
+        assert caption_by(tmp_path, max_tokens=4).lower() == "dog runs"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("answer", ["<think> a \n ? </think> dog runs", "a </think> dog runs", "dog runs <think> a"])
+def test_thinking_is_turned_off_and_removed_from_a_caption(tmp_path, monkeypatch, answer):
+    words = [*WORDS, "<think>", "</think>", "\n"]
+    save_tiny_captioner(tmp_path, TEMPLATE + "{% if enable_thinking is false %}<think> </think>{% endif %}", words)
+
+    def generate(self, input_ids, **_):
+        assert words[input_ids[0, -1]] == "</think>"
+        return torch.tensor([[*input_ids[0], *map(words.index, answer.split(" "))]])
+
+    monkeypatch.setattr("transformers.LlavaForConditionalGeneration.generate", generate)
+    assert caption_by(tmp_path).lower() == "dog runs"
