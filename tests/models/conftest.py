@@ -28,18 +28,16 @@ class Parity:
 def parity() -> Callable[[str], Parity]:
     """Reads the inputs and outputs of a reference network by their name in index.json.
 
-    The repository has three of these files.
+    The repository has the losses, a sequence and three networks, all with random weights. The others are optional.
     """
-    folder = (
-        all_files if (all_files := SHARED / "reference" / "parity").is_dir() else Path(__file__).with_name("parity")
-    )
-    index = json.loads((folder / "index.json").read_text())
 
     def read(name: str) -> Parity:
-        if name not in index:
-            pytest.skip(f"no outputs of {name}; SHARED_DIR names the folder that holds reference/parity")
-        path = folder / f"{name}.safetensors"
-        return Parity(index[name], load_file(path) if path.exists() else {})
+        for folder in filter(Path.is_dir, [Path(__file__).with_name("parity"), SHARED / "reference" / "parity"]):
+            index = json.loads((folder / "index.json").read_text())
+            if name in index:
+                path = folder / f"{name}.safetensors"
+                return Parity(index[name], load_file(path) if path.exists() else {})
+        pytest.skip(f"no outputs of {name}; SHARED_DIR names the folder that holds reference/parity")
 
     return read
 
