@@ -72,7 +72,6 @@ def add(name, options, task="depth"):
     return load(paths.PARAMS).entry(name)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "seed", [seed if seed < 10 else pytest.param(seed, marks=pytest.mark.slow) for seed in range(30)]
 )

@@ -14,7 +14,7 @@ from pipeline.conditions.edges import EdgeCondition
 from pipeline.conditions.maps import MapKind
 from pipeline.errors import InputError
 from pipeline.project import export_model
-from pipeline.trained import examples
+from pipeline.trained import examples, provenance
 from pipeline.trained.onnx import export
 from pipeline.web import local_page
 from pipeline.web.play import page, play
@@ -98,6 +98,7 @@ def test_each_training_of_a_data_set_is_exported(project):
         export_model.export("smoke", Path("0"), onnx=False, size=None)
     save_untrained(paths.stage("smoke", "train"), kind)
     save_untrained_image_generator(paths.stage("smoke", "train_image_generator"), kind)
+    provenance.write(paths.stage("smoke", "train") / "networks", {"steps": 7})
     names = {
         "smoke": "generator",
         "data/smoke/train": "generator",
@@ -105,8 +106,10 @@ def test_each_training_of_a_data_set_is_exported(project):
     }
     for number, (model, name) in enumerate(names.items()):
         export_model.export(model, Path(f"{number}"), onnx=False, size=None)
-        files = {path.name for path in Path(f"{number}").iterdir()} - {"made_by.json"}
-        assert files == {f"{name}.json", f"{name}.safetensors"}
+        files = {path.name for path in Path(f"{number}").iterdir()}
+        record = {"made_by.json"} if name == "generator" else set()
+        assert files == {f"{name}.json", f"{name}.safetensors", *record}
+    assert provenance.read(Path("0")) == {"steps": 7, "commit": "unknown"}
 
 
 def test_models_without_a_data_set_begin_with_maps_of_their_kind(tmp_path):
