@@ -1,5 +1,6 @@
 """Gathers the record of what made a model: see trained/provenance.py."""
 
+import re
 import shutil
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -7,14 +8,20 @@ from importlib.metadata import version
 from pathlib import Path
 from typing import Any
 
+from pydantic_core import to_jsonable_python
+
 from pipeline import fingerprint, params, source_code
+from pipeline.clips import raw_files
 from pipeline.engine import file_hashes
 from pipeline.engine.job_kinds import Inputs
 from pipeline.engine.keys import StageKeys
 from pipeline.engine.stages import STAGES
 from pipeline.graphs import reachable
-from pipeline.hashing import file_sha256
+from pipeline.hashing import file_sha256, key_of
 from pipeline.trained import provenance
+
+ABSOLUTE_PATH = re.compile(r"(~([A-Za-z_][\w.-]*)?)?/")
+"""Matches /, ~/ and ~USER/."""
 
 
 @dataclass(frozen=True)
@@ -36,11 +43,13 @@ class ModelRecord:
         copied += filter(None, [params.palette_file(entry.source), params.other_paths(entry.source).get("sequences")])
         own_code = [file for file in named.values() if file.suffix == ".py"]
         weights = keys.shared["weights"].get("train.initial_weights")
+        machine = keys.all_params.machine
         values = {
             "steps": p.last_step,
             "dataset": {"key": inputs["dataset"].get("train", "")},
+            "footage": footage_hash(raw_files.last_scan(keys.dataset)),
             "initial_weights": {_portable(p.initial_weights): weights} if weights else {},
-            "machine": {"device": keys.all_params.machine.device, "threads": keys.threads},
+            "machine": {"device": machine.device, "threads": keys.threads, "devices": machine.devices},
             "versions": {"vid2vid": version("vid2vid-pipeline"), **keys.libraries},
             "own_files": {
                 _portable(str(file)): file_sha256(file) for file in sorted({*own_code, *copied}) if file.is_file()
@@ -65,11 +74,19 @@ class ModelRecord:
             copy.write_bytes(content)
 
 
+def footage_hash(scanned: Iterable[dict[str, Any]]) -> str:
+    """Hashes the names and contents of the scanned files in `source.path`. Files that are left out have no sha256."""
+    return key_of(
+        {row["path"]: row["sha256"] for row in scanned if row["sha256"] and raw_files.is_in_source(row["path"])}
+    )
+
+
 def portable_settings(
     entry: params.Entry, dataset: str, sections: Iterable[str] = params.SECTION_NAMES
 ) -> dict[str, Any]:
     """Returns all settings of these sections, without the paths of this machine and the name of the data set."""
-    settings = _portable(entry.model_dump(mode="json", include=set(sections)))
+    values = entry.model_dump(include=set(sections))  # mode="json" would turn an infinite option into None
+    settings = _portable(to_jsonable_python(values))
     if entry.segmentation.weights_from == dataset:
         del settings["segmentation"]["weights_from"]
     return dict(settings)
@@ -79,6 +96,8 @@ def _portable(value: Any) -> Any:
     """Shortens each path outside of the project to its last name."""
     if isinstance(value, dict):
         return {name: _portable(inner) for name, inner in value.items()}
-    if isinstance(value, str) and (value.startswith(("/", "~")) or ".." in Path(value).parts):
+    if isinstance(value, list):
+        return [_portable(inner) for inner in value]
+    if isinstance(value, str) and (ABSOLUTE_PATH.match(value) or ".." in Path(value).parts):
         return Path(value).name
     return value

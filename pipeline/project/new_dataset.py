@@ -10,10 +10,13 @@ from ruamel.yaml.comments import CommentedMap
 from pipeline import params, paths
 from pipeline.clips import raw_files, repeats
 from pipeline.clips.sources import find_sequences
+from pipeline.engine import raw_scan
+from pipeline.engine.model_records import footage_hash
 from pipeline.engine.replacements import replacement_for
 from pipeline.engine.saved_models import WITHOUT_EARLY_MODELS
 from pipeline.errors import InputError, format_names, short_repr
 from pipeline.extraction import backends
+from pipeline.hashing import file_sha256
 from pipeline.params import yaml_file
 from pipeline.params.file import Params, check_name, load, parse
 from pipeline.params.sources import raw_path
@@ -38,7 +41,8 @@ def run(
 ) -> None:
     """Adds the data set `name` as a copy of the entry `like`, for the footage in `path`.
 
-    `weights_from`: what labels the new one, a data set or a finished model; by default its own model.
+    `weights_from`: what labels the new one, a data set or a finished model. By default, a copy with the same footage
+    shares the segmentation model of `like`, and new footage gets its own.
     `palette` replaces that of the entry. By default, the label images decide.
     `gpus`: how many the training is to use.
     """
@@ -48,14 +52,15 @@ def run(
     in_catalog = like not in all_params.datasets()
     file = all_params.file_of_example(like) if in_catalog else paths.PARAMS
     entry = edit_params.copy_entry(yaml_file.text_and_encoding(file)[0], ["datasets", "catalog"], like)
+    is_new_footage = in_catalog or (path is not None and paths.as_setting(path) != raw_path(source))
     if path:
-        is_new_footage = in_catalog or paths.as_setting(path) != raw_path(source)
         _set_footage(name, entry, source, path, copied=all_params.entry(like), palette=palette, is_new=is_new_footage)
-    # By default, only replace the name of the copied entry: it may use the model of another data set.
     if pretrained := pretrained_weights(weights_from, all_params):
         entry.setdefault("segmentation_model", {})["pretrained_weights"] = pretrained
         weights_from = name
-    if weights_from or entry["segmentation"]["weights_from"] == like:
+    # `weights_from` counts in the cache keys of the labels, so a copy must keep it to share results.
+    shares_labels = not (is_new_footage or palette) and all_params.entry(like).segmentation.backend is not None
+    if weights_from or (entry["segmentation"]["weights_from"] == like and not shares_labels):
         entry["segmentation"]["weights_from"] = weights_from or name
     _replace_missing_backends(name, entry, all_params.entry(like))
     if gpus > 1 and in_catalog:
@@ -63,6 +68,9 @@ def run(
     if gpus and in_catalog and all_params.example(like).train.precision == "bfloat16":
         entry["train"]["precision"] = gpu_checks.half_precision()
     _insert(name, entry, is_copy=not in_catalog)
+    if not weights_from and shares_labels:
+        owner = entry["segmentation"]["weights_from"]
+        notice(f"{name} shares the segmentation model of {owner}: for its own, set segmentation.weights_from to {name}")
 
 
 def _replace_missing_backends(name: str, entry: CommentedMap, copied: params.Entry) -> None:
@@ -211,6 +219,18 @@ def add_from_model(name: str, path: Path | None, model: Path) -> None:
         settings["synthesize"] = {"first_frame": "given"}
     add(name, settings, is_copy=True)
     notice(f"{model} was trained with {provenance.summary(record)['versions']}")
+    _warn_of_differences(name, path, model, record)
+
+
+def _warn_of_differences(name: str, path: Path | None, model: Path, record: dict[str, Any]) -> None:
+    """Warns of footage, custom files and machine settings that differ from those in the model's record."""
+    if path and "footage" not in record:
+        notice(f"{model} has no hash of its footage, so {path} cannot be compared with it")
+    elif path and record["footage"] != footage_hash(raw_scan.list_raw_files(name, dry=True)):
+        notice(f"warning: {path} differs from the footage of {model}, in the names or contents of its files")
+    for file, sha256 in record["own_files"].items():
+        if file_sha256(Path(file)) != sha256:
+            notice(f"warning: {file} differs from the file that {model} was trained with")
     for setting, value in record.get("machine", {}).items():
         if getattr(load(paths.PARAMS).machine, setting, value) != value:
             notice(f"warning: for the same weights, bit for bit, set machine.{setting} to {value}")

@@ -75,7 +75,7 @@ def finished(tmp_path_factory):
 
     outside.project.mkdir()
     for name in ("smoke", "own"):
-        outside.python("-m", "pipeline", "new", "--like", "smoke", "--name", name)
+        outside.python("-m", "pipeline", "new", "--like", "smoke", "--name", name, "--weights-from", name)
     (outside.project / "mine.py").write_text(BACKEND)
     (outside.project / "level.txt").write_text("5")
     change_params(clone.code / "params.yaml", {"machine": IN_PROCESS, "datasets": {"smoke": ONLY_EDGES}})

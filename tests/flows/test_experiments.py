@@ -144,7 +144,7 @@ def test_a_loss_is_tried_compared_exported_and_trained_again(capsys, monkeypatch
     shutil.copytree(tmp_path / "model/own_files", tmp_path / "second")
     shutil.copytree("backends", tmp_path / "second/backends")
     monkeypatch.chdir(tmp_path / "second")
-    main(["new", "../first/footage/film", "--like", "../model", "--name", "again"])
+    assert "differs" not in printed(capsys, "new ../first/footage/film --like ../model --name again")
     change_params(paths.PARAMS, {"machine": IN_PROCESS})
     main(["run", "again", "--stage", "train"])
     weights = "train/networks/generator.safetensors"

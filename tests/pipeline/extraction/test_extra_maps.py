@@ -31,7 +31,7 @@ HEAT = {"heat": {"backend": "heat.py"}}
 
 @pytest.fixture(autouse=True)
 def street(empty_project):  # noqa: F811
-    main(["new", "--like", "smoke", "--name", "x"])
+    main(["new", "--like", "smoke", "--name", "x", "--weights-from", "x"])
     Path("heat.py").write_text(OWN)
     no_labels = {"segmentation": {"backend": None}, "instances": {"backend": None}}
     change(**no_labels, optical_flow={"backend": "given", "options": {}})

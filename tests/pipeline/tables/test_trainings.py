@@ -51,7 +51,7 @@ def video(stage, method=""):
 @pytest.fixture
 def mine(project):
     paths.PARAMS.write_text(PARAMS_TEXT)
-    new_dataset.run("mine", None, "smoke")
+    new_dataset.run("mine", None, "smoke", weights_from="mine")
     change(WITH_FIRST_FRAMES)
 
 
