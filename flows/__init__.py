@@ -6,6 +6,7 @@ dvc_records.py           records finished stages in dvc.lock; stage_locks.py kee
 logged_run.py            gives a run its log in runs/
 experiments.py           `vid2vid compare`
 recomputing.py           `vid2vid run --recompute`
+sync/                    `vid2vid run --sync`: git and DVC transfers before and after a run
 last_run.py              skips a run if no file has changed
 server.py                `vid2vid server`; run_deployments.py creates its deployments
 prefect_cli.py           the process of its Prefect server

@@ -7,11 +7,9 @@ import logging
 import signal
 import time
 from collections import Counter
-from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager, nullcontext, suppress
+from contextlib import nullcontext, suppress
 from dataclasses import dataclass
 from itertools import zip_longest
-from math import inf
 from pathlib import Path
 from threading import Lock
 from typing import Any, Literal
@@ -41,7 +39,7 @@ from pipeline.engine.unused_stages import is_unused
 from pipeline.errors import InputError, with_unit
 from pipeline.graphs import reachable
 from pipeline.io.manifest import WHOLE, Row
-from pipeline.io.store import InUse, Store
+from pipeline.io.store import Store
 from pipeline.params.file import load
 from pipeline.runtime import subprocesses
 
@@ -50,6 +48,8 @@ MAX_ERROR_LINES = 20
 OUTAGE_SECONDS = 24 * 3600.0
 """How long a run that has ended waits for its server to come back."""
 CANCELLED = "Cancelled, or interrupted by SIGTERM; finished work is kept"
+SUPERSEDED = "Superseded"
+"""State of a synced run whose results do not fit the branch any more. It triggers no deployment."""
 BUSY = "Busy"
 """State of a stage whose files are in use by another DVC command. It is tried again."""
 
@@ -81,37 +81,53 @@ class StageEnding:
 
 
 @flow(flow_run_name="preprocess {dataset}", task_runner=IN_PARALLEL)
-def preprocess(dataset: str, path: str | None = None, trial: bool = False) -> State[Any]:
+def preprocess(dataset: str, path: str | None = None, trial: bool = False, sync: bool = False) -> State[Any]:
     """Turns raw video into the data set that a model is trained on.
 
     Args:
         dataset: One of `datasets` in params.yaml. Each deployment is for one.
         path: Folder of the raw files. Needed once, to add a data set of the catalog to params.yaml.
         trial: Only rehearse the run on a few clips, to find faults, and its time, memory and disk space.
+        sync: Pull with git and DVC before the run. Commit and push its results afterwards.
     """
-    return run_up_to(all_up_to("dataset"), dataset, path, trial)
+    return run_up_to(all_up_to("dataset"), dataset, path, trial, sync=sync)
 
 
 @flow(flow_run_name="train {dataset}", task_runner=IN_PARALLEL)
-def train(dataset: str, path: str | None = None, trial: bool = False) -> State[Any]:
+def train(dataset: str, path: str | None = None, trial: bool = False, sync: bool = False) -> State[Any]:
     """Runs all stages up to the trained networks. The parameters are those of `preprocess`."""
-    return run_up_to(["train", "train_image_generator"], dataset, path, trial)
+    return run_up_to(["train", "train_image_generator"], dataset, path, trial, sync=sync)
 
 
 @flow(flow_run_name="evaluate {dataset}", task_runner=IN_PARALLEL)
-def evaluate(dataset: str, path: str | None = None, trial: bool = False) -> State[Any]:
-    """Runs all stages up to the scores and the report. The parameters are those of `preprocess`."""
-    return run_up_to(["report"], dataset, path, trial)
+def evaluate(
+    dataset: str, path: str | None = None, trial: bool = False, sync: bool = False, allow_training: bool = True
+) -> State[Any]:
+    """Runs all stages up to the scores and the report. The other parameters are those of `preprocess`.
+
+    Args:
+        allow_training: With false, a model that is out of date is an error.
+    """
+    return run_up_to(["report"], dataset, path, trial, sync=sync, allow_training=allow_training)
 
 
-def run_up_to(stages: list[str], dataset: str, path: str | None = None, trial: bool = False) -> State[Any]:
+def run_up_to(
+    stages: list[str],
+    dataset: str,
+    path: str | None = None,
+    trial: bool = False,
+    *,
+    sync: bool = False,
+    allow_training: bool = True,
+) -> State[Any]:
     """Runs these stages and all that they depend on. Returns a failed state if any stage fails."""
     display = RunDisplay(flow_run.name, environment.api_urls()[0], UUID(flow_run.id) if flow_run.id else None)
     if display.flow_run:
         display.start()
     try:
         with logged(dataset, f"the flow run {flow_run.name} of Prefect, {flow_run.id}") as ending:
-            state = _run(stages, dataset, Path(path) if path else None, display, trial=trial)
+            folder = Path(path) if path else None
+            state = _run(stages, dataset, folder, display, trial=trial, sync=sync, allow_training=allow_training)
             if state.is_failed():
                 log.note(state.message, logging.ERROR)
             ending.result = "Succeeded" if state.is_completed() else str(state.name)
@@ -130,37 +146,55 @@ def _wait_for_server(display: RunDisplay) -> None:
             continue
 
 
-def _run(stages: list[str], dataset: str, path: Path | None, display: RunDisplay, *, trial: bool) -> State[Any]:
+def _run(
+    stages: list[str],
+    dataset: str,
+    path: Path | None,
+    display: RunDisplay,
+    *,
+    trial: bool,
+    sync: bool,
+    allow_training: bool,
+) -> State[Any]:
     try:
         if trial:
             driver.require_added(dataset, path, "a trial")
-        driver.add_missing(dataset, path)
+        if sync:  # the pull may bring the dataset
+            driver.reject_path(dataset, path, "a synced run")
+        else:
+            driver.add_missing(dataset, path)
         subprocesses.terminate_when(display.cancelled.is_set)
-        with _waiting_for_earlier_run(f"{flow_run.flow_name}/{dataset}"):
-            return _rehearse(stages, dataset, display) if trial else _run_stages(stages, dataset, display)
+        deployment = f"{flow_run.flow_name}/{dataset}"
+        with stage_locks.taking_turn(deployment, f"an earlier run of {deployment}"):
+            if trial:
+                return _rehearse(stages, dataset, display)
+            run = _run_synced if sync else _run_stages
+            return run([Target(stage, dataset) for stage in stages], display, allow_training=allow_training)
     except InputError as error:
         return Failed(message=str(error))
     except TerminationSignal:
         return Cancelled(message=CANCELLED)
 
 
-@contextmanager
-def _waiting_for_earlier_run(deployment: str) -> Iterator[None]:
-    """Lets the runs of a deployment take turns."""
-    with ExitStack() as turn:
-        try:
-            turn.enter_context(stage_locks.file_lock(deployment))
-        except InUse:
-            log.say(f"waiting for an earlier run of {deployment} to end")
-            turn.enter_context(stage_locks.file_lock(deployment, wait_seconds=inf))
-        yield
+def _run_synced(targets: list[Target], display: RunDisplay, *, allow_training: bool) -> State[Any]:
+    from flows.sync.synced_run import synced  # it imports DVC
+
+    on_sigterm = signal.getsignal(signal.SIGTERM)
+    with synced(targets) as run:
+        state = _run_stages(targets, display, allow_training=allow_training)
+        if not state.is_cancelled():
+            run.result = "succeeded" if state.is_completed() else "failed"
+            signal.signal(signal.SIGTERM, on_sigterm)  # so that the push can be cancelled
+    name = SUPERSEDED if run.is_superseded else "Completed"
+    return Completed(name=name, message=f"{state.message}. {run.outcome}") if state.is_completed() else state
 
 
-def _run_stages(stages: list[str], dataset: str, display: RunDisplay) -> State[Any]:
-    prepared = driver.prepare([Target(stage, dataset) for stage in stages])
-    for line in prepared.rerun_messages():
-        log.say(line)
-    rows = _stage_table(prepared, _run_all(prepared, display) if prepared.steps else {})
+def _run_stages(targets: list[Target], display: RunDisplay, *, allow_training: bool) -> State[Any]:
+    with stage_locks.using_workspace():
+        prepared = driver.prepare(targets, allow_training=allow_training)
+        for line in prepared.rerun_messages():
+            log.say(line)
+        rows = _stage_table(prepared, _run_all(prepared, display) if prepared.steps else {})
     _show_artifacts(rows, prepared.targets[0], display)
     if display.cancelled.is_set():
         return Cancelled(message=CANCELLED)

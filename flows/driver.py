@@ -15,9 +15,9 @@ from flows.last_run import LastRun
 from pipeline import log, paths
 from pipeline.engine import file_hashes, raw_scan, stage_outputs
 from pipeline.engine.checks import preflight
-from pipeline.engine.dry_run import DryRun, StageForecast, table
+from pipeline.engine.dry_run import DryRun, StageForecast, causes, table
 from pipeline.engine.runner import StageSummary
-from pipeline.engine.stages import SCAN, STAGES, Stage
+from pipeline.engine.stages import SCAN, STAGES, TRAININGS, Stage
 from pipeline.engine.targets import Target, with_upstream
 from pipeline.engine.unused_stages import is_unused, skip_if_unused
 from pipeline.engine.workers import pool
@@ -49,6 +49,10 @@ def add_missing(dataset: str, path: Path | None) -> None:
 def require_added(dataset: str, path: Path | None, option: str) -> None:
     """Raises InputError if the data set or its path would have to be added, which this option does not do."""
     load(paths.PARAMS).require(dataset)
+    reject_path(dataset, path, option)
+
+
+def reject_path(dataset: str, path: Path | None, option: str) -> None:
     if path:
         raise InputError(f"{option} changes no setting: leave out --path, or set datasets.{dataset}.source.path")
 
@@ -124,7 +128,7 @@ class _StageFailed(Exception):
     """Keeps a stage from being recorded."""
 
 
-def prepare(targets: list[Target]) -> PreparedRun:
+def prepare(targets: list[Target], *, allow_training: bool = True) -> PreparedRun:
     """Scans the raw files, and finds what is out of date."""
     all_params = load(paths.PARAMS)
     stages = with_upstream(targets, all_params)
@@ -147,10 +151,33 @@ def prepare(targets: list[Target]) -> PreparedRun:
         steps = DryRun(all_params, files).steps(stages)
         if any(step.problem for step in steps if step.is_outdated):
             require_runnable(steps, all_params)
+        if not allow_training:
+            require_trained(steps)
     for step in steps:
         if step.record:  # results from `dvc pull` have none yet
             step.record.save(STAGES[step.target.stage], step.target.dataset, Store(paths.store()))
     return PreparedRun(targets, all_params, last_run, steps)
+
+
+def record_cached(targets: list[Target]) -> bool:
+    """Records the stages from cached results. Returns False, and changes nothing, if any would compute."""
+    if any(step.missing or step.rows is None for step in dry_run(targets)):
+        return False
+    prepared = prepare(targets)
+    with prepared.running():
+        return not any(summary and summary.failed for summary in map(prepared.run_stage, prepared.steps))
+
+
+def require_trained(steps: list[StageForecast]) -> None:
+    """Raises InputError with the cause if a run of these steps would train a generator."""
+    for step in steps:
+        if step.target.stage in TRAININGS and step.missing:
+            clips = next(other for other in steps if other.target == Target("clips", step.target.dataset))
+            why = [*causes.changed_training_data(step.target, clips.rows or []), *step.causes]
+            raise InputError(
+                f"{step.target} is out of date, but this run may not train: {'; '.join(dict.fromkeys(why))}. "
+                "Train it first, or pull its model"
+            )
 
 
 def _never_run(targets: list[Target], all_params: Params) -> list[Stage]:

@@ -1,6 +1,5 @@
 """`vid2vid get-dataset`: copies one version of a data set from the DVC remote of its project, without any model."""
 
-import hashlib
 import json
 import logging
 import re
@@ -18,7 +17,7 @@ from dvc.repo import Repo
 from pipeline import paths
 from pipeline.dataset.finished import REQUIRED, SPLITS, STAGES, FinishedDataset
 from pipeline.errors import InputError, is_machine_fault, one_line
-from pipeline.io import captions, manifest, outputs
+from pipeline.io import captions, dvc_lock, manifest, outputs
 from pipeline.io.store import walk_files
 from pipeline.params.file import check_name
 from pipeline.paths import ORIGIN
@@ -137,9 +136,7 @@ def _download(project: Any, dataset: str, out: Path) -> None:
         path.parent.mkdir(parents=True, exist_ok=True)
         project.get_file(file, str(path))
         _replace_link(path)
-        with path.open("rb") as fetched:
-            md5 = hashlib.file_digest(fetched, lambda: hashlib.md5(usedforsecurity=False)).hexdigest()
-        if md5 != (pushed := project.info(file)["dvc_info"]["md5"]):
+        if dvc_lock.file_md5(path) != (pushed := project.info(file)["dvc_info"]["md5"]):
             raise InputError(
                 f"{file[1:]} is not what was pushed, so nothing is replaced: try again, "
                 f"or remove files/md5/{pushed[:2]}/{pushed[2:]} from the remote and run `dvc push` in the project"

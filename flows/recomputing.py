@@ -29,12 +29,15 @@ def with_request(stage: str, targets: list[Target]) -> Params:
     return all_params.with_entry(dataset, entry.model_copy(update={"recompute": numbers}))
 
 
-def save_request(stage: str, targets: list[Target]) -> None:
+def save_request(stage: str, targets: list[Target], *, allow_training: bool = True) -> None:
     """Writes the number to params.yaml. Raises InputError first if the run would be refused."""
     if int(os.environ.get("SLURM_RESTART_COUNT") or 0):
         notice("Slurm has requeued this job, so it goes on with the stages that --recompute has begun")
         return
     requested, dataset = with_request(stage, targets), targets[0].dataset
-    driver.require_runnable(driver.dry_run(targets, requested), requested)
+    steps = driver.dry_run(targets, requested)
+    driver.require_runnable(steps, requested)
+    if not allow_training:
+        driver.require_trained(steps)
     numbers = requested.entry(dataset).recompute
     edit_params.edit(lambda text: edit_params.put_nested(text, ["datasets", dataset], "recompute", numbers))

@@ -5,7 +5,7 @@ import logging
 import sys
 from pathlib import Path
 
-from flows import driver, environment, recomputing
+from flows import driver, environment, recomputing, stage_locks
 from flows.logged_run import logged
 from pipeline import log, paths, progress
 from pipeline.dataset.page_address import quality_page_hint
@@ -20,6 +20,8 @@ from pipeline.older_releases.projects import warn_of_older_blur
 from pipeline.params import metrics
 from pipeline.params.file import Params, load
 
+SAME_COMMAND = "the same command again"
+
 
 def run(
     dataset: str,
@@ -28,6 +30,8 @@ def run(
     dry: bool = False,
     trial: bool = False,
     recompute: str | None = None,
+    sync: bool = False,
+    allow_training: bool = True,
 ) -> int:
     """Runs a stage after all stages that it depends on, if they are out of date. Returns the exit status.
 
@@ -41,29 +45,46 @@ def run(
     if dry or trial:
         driver.require_added(dataset, path, "--dry" if dry else "--trial")
     if dry:
-        return _show_dry_run(targets, recomputing.with_request(recompute, targets) if recompute else load(paths.PARAMS))
+        all_params = recomputing.with_request(recompute, targets) if recompute else load(paths.PARAMS)
+        return _show_dry_run(targets, all_params, allow_training=allow_training)
     if trial:
         if recompute:
             raise InputError("--trial computes its sample anew anyway: leave out --recompute")
         from pipeline.engine.trial import command  # a run with nothing to do must not wait for its imports
 
         return command.run(dataset, stages).show()
+    if sync and (recompute or path):
+        raise InputError("--sync needs committed settings, which --recompute and --path change: run them without it")
     with logged(dataset) as ending:
-        driver.add_missing(dataset, path)
-        if recompute:
-            recomputing.save_request(recompute, targets)
-        plain_run = f"`vid2vid run {dataset}{f' --stage {stage}' if stage else ''}`, without --recompute"
-        if status := _run_up_to(targets, to_continue=plain_run if recompute else "the same command again"):
+        if sync:
+            status = _run_synced(targets, allow_training=allow_training)
+        else:
+            driver.add_missing(dataset, path)
+            if recompute:
+                recomputing.save_request(recompute, targets, allow_training=allow_training)
+            plain_run = f"`vid2vid run {dataset}{f' --stage {stage}' if stage else ''}`, without --recompute"
+            status = _run_up_to(targets, plain_run if recompute else SAME_COMMAND, allow_training=allow_training)
+        if status:
             ending.result = "Failed"
     return status
 
 
-def _run_up_to(targets: list[Target], to_continue: str) -> int:
+def _run_synced(targets: list[Target], *, allow_training: bool) -> int:
+    from flows.sync.synced_run import synced  # it imports DVC
+
+    with synced(targets) as synced_run:
+        status = _run_up_to(targets, SAME_COMMAND, allow_training=allow_training)
+        synced_run.result = "failed" if status else "succeeded"
+    return status
+
+
+def _run_up_to(targets: list[Target], to_continue: str, *, allow_training: bool) -> int:
     """Runs the targets, and shows the result of the first. `to_continue`: what to run after an interruption."""
     target = targets[0]
     stage, dataset = target
-    prepared = driver.prepare(targets)
-    summaries = _run_stages(prepared, to_continue) if prepared.steps else []
+    with stage_locks.using_workspace():
+        prepared = driver.prepare(targets, allow_training=allow_training)
+        summaries = _run_stages(prepared, to_continue) if prepared.steps else []
     status = 1 if any(summary.failed for summary in summaries) else 0
     if is_unused(*target, prepared.all_params):
         print(f"{target} is not used: see {paths.PARAMS}")
@@ -76,7 +97,7 @@ def _run_up_to(targets: list[Target], to_continue: str) -> int:
     return status
 
 
-def _show_dry_run(targets: list[Target], all_params: Params) -> int:
+def _show_dry_run(targets: list[Target], all_params: Params, *, allow_training: bool) -> int:
     target, steps = targets[0], driver.dry_run(targets, all_params, count_clips=True)
     print(*table.lines(steps), *table.lost_steps(steps), sep="\n")
     if is_unused(*target, all_params):
@@ -87,6 +108,8 @@ def _show_dry_run(targets: list[Target], all_params: Params) -> int:
         print(f"Not part of this run: {', '.join(used)}; see --stage")
     sys.stdout.flush()  # before an error
     driver.require_runnable(steps, all_params)
+    if not allow_training:
+        driver.require_trained(steps)
     return 0
 
 

@@ -81,6 +81,7 @@ def _run_stage(target: Target, abandoned: Callable[[], bool], *, is_under_dvc: b
         with (
             outputs.clean_up_on_signals(),
             torchrun.failing_together(paths.store() / "tmp"),
+            stage_locks.using_workspace() if stage_locks.DVC_TMP.parent.is_dir() else nullcontext(),
             stage_locks.file_lock(target.folder, WAIT_SECONDS) if is_under_dvc else nullcontext(),
         ):
             if _is_kept_without_footage(target, is_under_dvc=is_under_dvc):

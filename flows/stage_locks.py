@@ -10,12 +10,13 @@ import os
 import time
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
+from math import inf
 from pathlib import Path
 from typing import NamedTuple
 
 import psutil  # type: ignore[import-untyped]
 
-from pipeline import paths
+from pipeline import log, paths
 from pipeline.engine.targets import Target
 from pipeline.io.store import InUse, Store
 
@@ -50,11 +51,30 @@ class Claim(NamedTuple):
         return overlap and "write" in (self.mode, other.mode)
 
 
-def file_lock(name: object, wait_seconds: float = 0.0) -> AbstractContextManager[None]:
+def file_lock(name: object, wait_seconds: float = 0.0, *, shared: bool = False) -> AbstractContextManager[None]:
     """Holds a lock of this project, such as that of an output folder. Raises InUse if another process has it."""
     if has_locks():
-        return Store(DVC_TMP).locked(str(name), wait_seconds)
-    return Store(paths.store()).locked(f"{name} of {Path.cwd()}", wait_seconds)  # other projects may share the store
+        return Store(DVC_TMP).locked(str(name), wait_seconds, shared=shared)
+    # Other projects may share the store.
+    return Store(paths.store()).locked(f"{name} of {Path.cwd()}", wait_seconds, shared=shared)
+
+
+@contextmanager
+def taking_turn(name: str, holder: str, *, shared: bool = False) -> Iterator[None]:
+    """Holds a lock. If another process has it, says that this one waits for the `holder`."""
+    with ExitStack() as turn:
+        try:
+            turn.enter_context(file_lock(name, shared=shared))
+        except InUse:
+            log.say(f"waiting for {holder} to end")
+            turn.enter_context(file_lock(name, inf, shared=shared))
+        yield
+
+
+def using_workspace(*, alone: bool = False) -> AbstractContextManager[None]:
+    """All runs share this lock. A synced run needs it `alone` to pull or push, so no files change under a stage."""
+    holder = "the other runs in this clone" if alone else "the transfer of a synced run"
+    return taking_turn("workspace", holder, shared=not alone)
 
 
 def has_locks() -> bool:

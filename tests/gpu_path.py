@@ -1,6 +1,7 @@
 """Runs the code for GPUs on a machine that has none: see fake_gpu.py. Prints a line of JSON for each result.
 
 python -m tests.gpu_path stages [DATASET ...]   # the stages and commands of gpu_cases.py
+python -m tests.gpu_path command ARGUMENT ...   # a command of vid2vid, in the current project
 python -m tests.gpu_path resumed  # a training that has begun on a CPU
 python -m tests.gpu_path mistakes # wrong code that the pretended GPU must refuse
 python -m tests.gpu_path limits   # code that breaks each of CUDA's limits
@@ -70,6 +71,13 @@ def stages(*datasets: str) -> Iterator[dict[str, Any]]:
                     main(name.split()) if name in case.commands else gpu_cases.run(dataset, name)
                 if name in (*case.stages, *case.commands):
                     yield {"what": f"{dataset}: {name}", "operations": gpu.operations}
+
+
+def command(*arguments: str) -> Iterator[dict[str, Any]]:
+    with CpuAsGpu().installed() as gpu:
+        gpu_checks.require_gpus_for_others = gpu_checks.require_gpus
+        main([*arguments])
+        yield {"operations": gpu.operations}
 
 
 def resumed() -> Iterator[dict[str, Any]]:
@@ -203,7 +211,7 @@ def recipe() -> Iterator[dict[str, Any]]:
 
 
 if __name__ == "__main__":
-    checks = {check.__name__: check for check in (stages, resumed, mistakes, limits, small, large, recipe)}
+    checks = {check.__name__: check for check in (stages, command, resumed, mistakes, limits, small, large, recipe)}
     for name, *arguments in map(str.split, " ".join(sys.argv[1:]).split(" + ")):
         for line in checks[name](*arguments):
             print(json.dumps(line), flush=True)

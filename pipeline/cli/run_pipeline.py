@@ -36,6 +36,12 @@ def _add_run(commands: Commands) -> None:
         "--recompute", metavar="STAGE", help="compute this stage and the later ones again; it deletes nothing"
     )
     run.add_argument(
+        "--sync", action="store_true", help="pull with git and DVC before the run; commit and push its results"
+    )
+    run.add_argument(
+        "--no-training", dest="allow_training", action="store_false", help="fail if the model is out of date"
+    )
+    run.add_argument(
         "--path",
         type=Path,
         help="folder of the raw files; needed once, to add a data set of the catalog, such as cityscapes",

@@ -13,7 +13,7 @@ from pydantic_core import to_jsonable_python
 from pipeline import fingerprint, params, source_code
 from pipeline.clips import raw_files
 from pipeline.engine import file_hashes
-from pipeline.engine.job_kinds import Inputs
+from pipeline.engine.job_kinds import Inputs, Upstream
 from pipeline.engine.keys import StageKeys
 from pipeline.engine.stages import STAGES
 from pipeline.graphs import reachable
@@ -34,7 +34,7 @@ class ModelRecord:
     """The output of that stage."""
 
     @classmethod
-    def of_training(cls, keys: StageKeys, inputs: Inputs, dataset: Path) -> "ModelRecord":
+    def of_training(cls, keys: StageKeys, inputs: Inputs, upstream: Upstream) -> "ModelRecord":
         entry, p = keys.entry, keys.entry.train
         stages = reachable(["train"], lambda name: STAGES[name].reads())
         sections = {name for stage in stages for name in STAGES[stage].settings()}
@@ -46,7 +46,7 @@ class ModelRecord:
         machine = keys.all_params.machine
         values = {
             "steps": p.last_step,
-            "dataset": {"key": inputs["dataset"].get("train", "")},
+            "dataset": {"key": inputs["dataset"].get("train", ""), "videos": count_training_videos(upstream.clips)},
             "footage": footage_hash(raw_files.last_scan(keys.dataset)),
             "initial_weights": {_portable(p.initial_weights): weights} if weights else {},
             "machine": {"device": machine.device, "threads": keys.threads, "devices": machine.devices},
@@ -57,7 +57,8 @@ class ModelRecord:
             "edited_code": fingerprint.edited_modules(source_code.all_modules()),
             "settings": portable_settings(entry, keys.dataset, sections),
         }
-        return cls(values, {_portable(str(file)): file.read_bytes() for file in copied if file.is_file()}, dataset)
+        own_files = {_portable(str(file)): file.read_bytes() for file in copied if file.is_file()}
+        return cls(values, own_files, upstream.folders["dataset"])
 
     def write(self, networks: Path) -> None:
         """Writes the record beside the weights."""
@@ -72,6 +73,11 @@ class ModelRecord:
             copy = networks / provenance.OWN_FILES / name
             copy.parent.mkdir(parents=True, exist_ok=True)
             copy.write_bytes(content)
+
+
+def count_training_videos(clips: Iterable[dict[str, Any]]) -> int:
+    """`clips`: the manifest of that stage."""
+    return len({row["item_key"] for row in clips if row["split"] == "train"})
 
 
 def footage_hash(scanned: Iterable[dict[str, Any]]) -> str:

@@ -91,7 +91,7 @@ class StagePlan:
         return [replace(job, record=self.model_record()) if job.stage.files == VIDEO_MODEL else job for job in jobs]
 
     def model_record(self) -> ModelRecord:
-        return ModelRecord.of_training(self.keys, self.inputs[manifest.WHOLE], self.kind.upstream.folders["dataset"])
+        return ModelRecord.of_training(self.keys, self.inputs[manifest.WHOLE], self.kind.upstream)
 
 
 def plan(stage: Stage, dataset: str, all_params: Params, store: Store) -> StagePlan:

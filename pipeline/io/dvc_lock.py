@@ -30,4 +30,5 @@ def has_other_inputs(locked: dict[str, Any], project: Path = Path()) -> bool:
 
 
 def file_md5(file: Path) -> str:
-    return hashlib.md5(file.read_bytes(), usedforsecurity=False).hexdigest()
+    with file.open("rb") as opened:
+        return hashlib.file_digest(opened, lambda: hashlib.md5(usedforsecurity=False)).hexdigest()

@@ -13,11 +13,14 @@ from pipeline import params, paths, source_code
 from pipeline.engine import stage_outputs
 from pipeline.engine.job_kinds import Inputs
 from pipeline.engine.keys import StageKeys, stage_sections
+from pipeline.engine.model_records import count_training_videos
 from pipeline.engine.records import RunRecord
 from pipeline.engine.stages import STAGES, Stage
-from pipeline.errors import format_names
+from pipeline.engine.targets import Target
+from pipeline.errors import format_names, with_unit
 from pipeline.io.manifest import Row
 from pipeline.params.file import Params
+from pipeline.trained import provenance
 
 LOST = "a file of its output is lost or changed"
 NOT_PULLED = "its output is missing, but `dvc pull` may have it"
@@ -47,6 +50,14 @@ def changed_sequences(now: RunRecord, missing: list[str], clips: list[Row]) -> l
     sequences = {row["sequence"] for row in clips}
     added = _clause([name for name in missing if name not in sequences], "is new", "are new")
     return added + _clause(sorted(sequences - set(now.inputs or ())), "is gone", "are gone")
+
+
+def changed_training_data(target: Target, clips: list[Row]) -> list[str]:
+    """Compares the number of training videos with the record of the model. A pulled model has no other history."""
+    trained = provenance.read(paths.networks(target.folder)).get("dataset", {}).get("videos")
+    added = count_training_videos(clips) - trained if trained else 0
+    count = with_unit(added, "new video") if added > 0 else f"{with_unit(-added, 'video')} fewer"
+    return [f"the training data has {count}"] if added else []
 
 
 def possible_causes(keys: StageKeys, now: RunRecord, missing: list[str]) -> str:

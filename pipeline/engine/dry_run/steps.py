@@ -224,7 +224,8 @@ class DryRun:
             return [causes.NOT_PULLED]
         if not stage_outputs.is_whole(plan.keys.stage, step.target.dataset):
             return [causes.LOST, *causes.raised_version(plan.keys, inputs_before, kept=True)]
-        return [causes.possible_causes(plan.keys, now, list(step.missing))]
+        other_data = causes.changed_training_data(step.target, plan.kind.upstream.clips)
+        return other_data or [causes.possible_causes(plan.keys, now, list(step.missing))]
 
     def _inputs_before(self, target: Target, plan: StagePlan) -> dict[str, Inputs]:
         """Returns the inputs that the jobs have before the run. Empty if an earlier stage has no output for them."""

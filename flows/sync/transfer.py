@@ -1,0 +1,110 @@
+"""Transfers the outputs of stages with DVC. The footage is no output, so it never reaches the DVC remote."""
+
+import sys
+from pathlib import Path
+from typing import Any
+
+from dvc.config import Config
+from dvc.repo import Repo
+
+from flows.dvc_records import Recorder
+from flows.get_dataset import as_input_errors
+from flows.last_run import LOCK_FILES
+from flows.sync.git import git, run_unattended
+from pipeline import log, params
+from pipeline.clips import raw_files
+from pipeline.engine import raw_scan
+from pipeline.engine.stages import STAGES
+from pipeline.engine.targets import Target
+from pipeline.errors import InputError
+from pipeline.io import dvc_lock
+from pipeline.io.store import walk_files
+from pipeline.params import yaml_file
+from pipeline.params.file import Params
+from pipeline.progress import waiting
+
+
+def prepare() -> None:
+    """Repairs the locks that a killed run has left. Raises InputError if there is no DVC remote."""
+    Recorder()
+    with as_input_errors("DVC's settings cannot be read"):
+        config = Config.from_cwd()
+    if config["core"].get("remote") not in config["remote"]:
+        raise InputError("a synced run needs a default DVC remote: run `dvc remote add -d NAME URL`, and commit it")
+
+
+def pull(stages: list[Target]) -> None:
+    """Pulls those that have run before. DVC stops at a changed output that is not in its cache."""
+    locked = _locked_stages()
+    advice = "check that the DVC remote has all outputs, and move away any that have changed here"
+    _dvc("pull", [_address(stage) for stage in stages if stage in locked], advice)
+
+
+def push(stages: list[Target], all_params: Params) -> None:
+    """Also pushes the stages that other runs have recorded since the last commit, because they share dvc.lock."""
+    committed = _locked_stages("HEAD")
+    needed = (stage for stage, entry in _locked_stages().items() if stage in stages or entry != committed.get(stage))
+    _dvc(
+        "push", [_address(stage) for stage in needed if stage.dataset in all_params.datasets()], "check the DVC remote"
+    )
+
+
+def footage_file(entry: params.Entry) -> Path | None:
+    """Returns the .dvc file of the footage, or of a folder that holds it."""
+    path = params.raw_path(entry.source)
+    if not path or path.is_absolute() or ".." in path.parts:
+        return None
+    return next(filter(Path.is_file, (Path(f"{folder}.dvc") for folder in (path, *path.parents[:-1]))), None)
+
+
+def is_imported(file: Path) -> bool:
+    """Returns whether `dvc import-url` has written this .dvc file."""
+    return any("repo" not in source for source in yaml_file.read(file).get("deps", []))
+
+
+def update_footage(file: Path) -> None:
+    """Runs `dvc update`, unless it would delete a file that is neither at the source nor in DVC's cache."""
+    with as_input_errors(f"the source of {file} cannot be read: check its address and credentials"), Repo() as repo:
+        stage = repo.stage.load_one(str(file))
+        source, folder = stage.deps[0], Path(stage.outs[0].fs_path)
+        at_source = {folder / source.fs.relpath(path, source.fs_path) for path in source.fs.find(source.fs_path)}
+        for local in sorted(set(walk_files(folder)) - at_source):
+            is_download = local.suffix == ".tmp"  # of a killed update
+            if not (is_download or repo.cache.local.exists(dvc_lock.file_md5(local))):
+                raise InputError(f"`dvc update` would delete {local}: move it to {source.def_path}, or elsewhere")
+    _dvc("update", [str(file)], "check the source of the footage")
+
+
+def require_current_footage(dataset: str, entry: params.Entry) -> None:
+    """Raises InputError if this machine seems to have older footage, from which the run would rebuild the dataset."""
+    scans = raw_files.last_scan(dataset), raw_scan.list_raw_files(dataset, dry=True)
+    listed, present = ({row["path"] for row in rows if raw_files.is_in_source(row["path"])} for rows in scans)
+    file = footage_file(entry)
+    if different := listed ^ present if file and is_imported(file) and listed else listed - present:
+        raise InputError(
+            f"the footage of {dataset} on this machine differs from the preprocessed one in {min(different)}: "
+            f"move an old copy away, or take in the change with `vid2vid run {dataset} --sync --stage dataset`"
+        )
+
+
+def _locked_stages(revision: str = "") -> dict[Target, Any]:
+    """Returns the entries of the lock files, by default of those in the workspace."""
+    entries = {}
+    for file in LOCK_FILES:
+        if revision and git("ls-tree", revision, "--", str(file)):
+            entries |= yaml_file.values(git("show", f"{revision}:./{file}"), file).get("stages", {})
+        elif not revision and file.is_file():
+            entries |= yaml_file.read(file).get("stages", {})
+    return {Target(*name.split("@")): entry for name, entry in entries.items() if name.rpartition("@")[0] in STAGES}
+
+
+def _address(target: Target) -> str:
+    return f"{STAGES[target.stage].dvc_file}:{target}"
+
+
+def _dvc(action: str, targets: list[str], advice: str) -> None:
+    if targets:  # without any, DVC would take all files, and the footage with them
+        command = [sys.executable, "-m", "dvc", "--wait-for-lock", action, *targets]
+        with waiting(f"`dvc {action}` is still transferring files"):
+            output = run_unattended(command, f"`dvc {action}` failed: {advice}")
+        log.say(f"dvc {action}: {(output.splitlines() or ['done'])[0 if action == 'update' else -1]}")
