@@ -25,6 +25,8 @@ from pipeline.progress import track
 
 DOWNLOADS = 8
 """The number of parallel downloads."""
+STORAGE_SCHEMES = ("s3://", "gs://", "azure://", "oss://", "gdrive://", "hdfs://", "webdav://", "webdavs://")
+"""Addresses of DVC remotes, which DVC would mistake for git hosts."""
 FILE_LIST = ".fetched.json"
 """It lists the files that the next version replaces."""
 
@@ -41,6 +43,8 @@ def run(repository: str, dataset: str, rev: str, out: Path | None, remote: str |
         outputs.require_free(out, map(Path, [*STAGES, ORIGIN, ".gitignore"]))
     logging.getLogger("dvc").setLevel(logging.CRITICAL)
     shown = re.sub(r"(?<=://)[^/@]*@", "", repository)  # without a password
+    if repository.lower().startswith(STORAGE_SCHEMES):
+        raise InputError(f"{shown} is not a git repository: name the project's repository, and a bucket with --remote")
     with as_input_errors(f"{shown} cannot be opened at {rev}: check its address, and that this revision is pushed"):
         projects = _projects(repository, rev, remote, subfolder)
         finished = {folder: _datasets(project) for folder, project in projects.items()}

@@ -1,5 +1,6 @@
 """The options of `vid2vid new`, and which of them go together. pipeline/project/add_dataset.py does the work."""
 
+import re
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
@@ -160,6 +161,7 @@ def new(
     )
     from pipeline.project.create import create_if_missing
 
+    _reject_url(path)
     person_mask = _person_mask(task, masks)
     if (edited and task != "edit") or (weights_from and task in ("edit", "portrait")):
         raise InputError("--edited only works with --task edit, and --weights-from only with --task street or --like")
@@ -229,6 +231,15 @@ def new(
     else:
         raise InputError("--task needs the path of a video, or of a folder of videos")
     add_dataset.print_next_steps(name, choices, is_copy=bool(like))
+
+
+def _reject_url(path: Path | None) -> None:
+    if path and re.match(r"\w{2,}:/", str(path)) and not path.exists():
+        url = str(path).replace(":/", "://", 1)  # Path drops the second slash
+        raise InputError(
+            f"{url} is not a local path: in a project (`vid2vid new --like smoke --name smoke` creates one), "
+            f"run `dvc import-url {url} raw`, then `vid2vid new raw` with the same options"
+        )
 
 
 def _person_mask(task: str | None, masks: dict[str, list[Path]]) -> Path | None:
