@@ -7,7 +7,8 @@ from pathlib import Path
 from pipeline import params, paths
 from pipeline.clips import raw_files
 from pipeline.clips.sources import VIDEOS
-from pipeline.engine.stages import Stage
+from pipeline.engine import stage_outputs
+from pipeline.engine.stages import STAGES, Stage
 from pipeline.errors import format_names
 from pipeline.io.folders import is_hidden
 from pipeline.io.images.files import IMAGES
@@ -16,22 +17,23 @@ from pipeline.io.images.files import IMAGES
 def is_absent(dataset: str, entry: params.Entry) -> bool:
     """Returns whether the last scan has listed footage, but none is here.
 
-    A folder without videos and images counts as absent: git may have brought its captions or tables.
+    A folder without the source's kind of media counts as absent: git may have brought captions, tables or a poster.
     """
     path = params.raw_path(entry.source)
     if path is None or path.is_file():
         return False
-    if _has_media(name for _, _, names in os.walk(path) for name in names):  # it stops at the first
+    suffixes = (*VIDEOS,) if isinstance(entry.source, params.VideoFiles) else (*IMAGES, *VIDEOS)
+    if _has_media((name for _, _, names in os.walk(path) for name in names), suffixes):  # it stops at the first
         return False
     scanned = [row["path"] for row in raw_files.last_scan(dataset) if raw_files.is_in_source(row["path"])]
     names = raw_files.names(path)  # this also follows links
     if not names:
         return bool(scanned)
-    return _has_media(scanned) and not _has_media(names)
+    return _has_media(scanned, suffixes) and not _has_media(names, suffixes)
 
 
-def _has_media(names: Iterable[str]) -> bool:
-    return any(name.lower().endswith((*IMAGES, *VIDEOS)) and not is_hidden(name) for name in names)
+def _has_media(names: Iterable[str], suffixes: tuple[str, ...]) -> bool:
+    return any(name.lower().endswith(suffixes) and not is_hidden(name) for name in names)
 
 
 def is_read_by(stage: Stage, entry: params.Entry) -> bool:
@@ -50,6 +52,11 @@ def refusal(stage: str, dataset: str, entry: params.Entry, causes: list[str]) ->
         return (
             f"datasets.{dataset}.source.path: {path} is not a folder or file with footage: {get_footage}, "
             "or get what a colleague has pushed with `dvc pull --allow-missing`"
+        )
+    if not stage_outputs.is_whole(STAGES[stage], dataset):
+        return (
+            f"{paths.stage(dataset, stage)} differs from dvc.lock, and {path} has no footage to recompute it: "
+            "run `dvc pull --allow-missing`"
         )
     return (
         f"{stage}@{dataset} needs the footage, because {format_names(causes)}, "

@@ -4,10 +4,10 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from pipeline import paths
+from pipeline import params, paths
 from pipeline.clips import raw_files
 from pipeline.clips.sources import find_sequences
-from pipeline.engine import raw_scan
+from pipeline.engine import absent_footage, raw_scan
 from pipeline.engine.checks import duplicates, file_roles, preflight, sequence_checks, split_leaks
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import all_up_to
@@ -37,6 +37,10 @@ def copy_entry(name: str, path: Path | None, like: str, weights_from: str | None
     if gpus and chosen.device == "cuda" and chosen.devices > 1:
         gpus = chosen.devices
     all_params = load(paths.PARAMS)
+    if path and not path.expanduser().exists():
+        raise InputError(f"{path}: no such folder or file")
+    if not path and like in all_params.datasets():
+        _require_footage(like, all_params.entry(like))
     if like not in (*all_params.datasets(), *all_params.catalog()) and Path(like, "generator.json").is_file():
         new_dataset.add_from_model(name, path, Path(like))
     else:
@@ -45,6 +49,12 @@ def copy_entry(name: str, path: Path | None, like: str, weights_from: str | None
     print(f"{paths.PARAMS} has {name} now.")
     if like in PAPER_ENTRIES:
         _print_training_length(name)
+
+
+def _require_footage(like: str, entry: params.Entry) -> None:
+    path = params.raw_path(entry.source)
+    if path and (not path.exists() or absent_footage.is_absent(like, entry)):
+        raise InputError(f"--like {like} needs the footage, but {path} has none: run this on a machine that has it")
 
 
 def from_footage(name: str, path: Path, task: Any, choices: Choices, *, quick: bool, options: dict[str, Any]) -> None:

@@ -122,3 +122,26 @@ def test_a_trial_takes_stored_clips_and_their_given_maps(project, capsys):
     assert run("film", trial=True) == 0
     lines = {line.split()[0]: line for line in capsys.readouterr().out.splitlines() if line}
     assert "up to date" in lines["extra_maps"] and "s a frame" in lines["evaluate"]
+
+
+def test_a_poster_is_no_footage(base):
+    shutil.rmtree("footage/film")
+    Path("footage/film").mkdir()
+    Path("footage/film/poster.jpg").write_bytes(b"poster")
+    before = files(paths.DATA)
+    main(["scan", "base"])
+    assert files(paths.DATA) == before
+
+
+def test_a_newer_lock_file_asks_for_dvc_pull(base):
+    shutil.rmtree("footage")
+    paths.DVC_LOCK.write_text(paths.DVC_LOCK.read_text().replace(" size: ", " size: 1"))
+    with pytest.raises(InputError, match=r"clips differs from dvc.lock.*`dvc pull --allow-missing`"):
+        run("base")
+
+
+def test_a_copy_without_footage_leaves_no_entry(base):
+    shutil.rmtree("footage")
+    with pytest.raises(SystemExit, match="--like base needs the footage"):
+        main(["new", "--like", "base", "--name", "other"])
+    assert paths.PARAMS.read_text() == (BASE.folder / paths.PARAMS).read_text()
