@@ -18,7 +18,7 @@ from pathlib import Path
 
 import psutil  # type: ignore[import-untyped]
 
-from pipeline import fingerprint, log, paths, progress, source_code
+from pipeline import fingerprint, log, machine_variables, paths, progress, source_code
 from pipeline.engine.run_log import RunLog
 from pipeline.errors import InputError, format_names, storage_problem
 from pipeline.params.file import load
@@ -90,6 +90,8 @@ def _header(command: str) -> list[str]:
         f"Host: {socket.gethostname()}, in {Path.cwd()}",
         f"Devices: {', '.join(f'{name} {value}' for name, value in machine)}",
     ]
+    if variables := machine_variables.read():
+        lines[-1] += f"; overridden by {', '.join(variables)}"
     if edited := fingerprint.edited_modules(source_code.all_modules()):
         lines[1] += f"; edited: {format_names(sorted(edited), most=20)}"
     if machine.device == "cuda":

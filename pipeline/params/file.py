@@ -9,7 +9,7 @@ from typing import Any, TypeVar
 
 from pydantic import ValidationError
 
-from pipeline import params, paths
+from pipeline import machine_variables, params, paths
 from pipeline.errors import InputError, did_you_mean, short_repr
 from pipeline.params import yaml_file
 
@@ -167,11 +167,12 @@ def _released_entries(group: str) -> dict[str, Any]:
 
 
 def load(path: Path) -> Params:
+    """Reads params.yaml, and applies the V2V_MACHINE_* variables."""
     if not path.is_file():
         raise InputError(
             f"{path} is not in this folder ({Path.cwd()}): change to your project, or start one with `vid2vid new`"
         )
-    return _load(path.resolve(), path, path.stat().st_mtime_ns)
+    return _load(path.resolve(), path, path.stat().st_mtime_ns, tuple(machine_variables.read().items()))
 
 
 def load_or_released() -> Params:
@@ -180,16 +181,30 @@ def load_or_released() -> Params:
 
 
 @lru_cache(maxsize=8)
-def _load(absolute: Path, path: Path, mtime_ns: int) -> Params:
+def _load(absolute: Path, path: Path, mtime_ns: int, variables: tuple[tuple[str, str], ...]) -> Params:
     """Reads the file.
 
     `absolute` and `mtime_ns` are part of the cache key, so that another or changed file is read again.
     """
-    return Params(yaml_file.read(path), path)
+    all_params = Params(yaml_file.read(path), path)
+    for variable, text in variables:
+        all_params.machine = _override(all_params.machine, variable, text)
+    return all_params
+
+
+def _override(machine: params.Machine, variable: str, text: str) -> params.Machine:
+    settings = {machine_variables.variable(setting): setting for setting in params.Machine.model_fields}
+    if variable not in settings:
+        raise InputError(f"unknown environment variable {variable}{did_you_mean(variable.upper(), settings)}")
+    values = machine.model_dump() | {settings[variable]: None if text == "null" else text}
+    try:
+        return params.Machine.model_validate(values, strict=False)
+    except ValidationError as error:
+        raise InputError(format_error(variable, {**error.errors()[0], "loc": ()})) from None
 
 
 def parse(text: str, path: Path) -> Params:
-    """Parses the text of params.yaml. `path` is used in error messages."""
+    """Parses the text of params.yaml, without the V2V_MACHINE_* variables. `path` is used in error messages."""
     return Params(yaml_file.values(text, path), path)
 
 

@@ -14,6 +14,7 @@ import psutil  # type: ignore[import-untyped]
 
 from pipeline import params, paths
 from pipeline.errors import InputError, with_unit
+from pipeline.machine_variables import is_overridden, setting_name
 from pipeline.params.file import load, parse
 from pipeline.progress import notice
 from pipeline.project import edit_params
@@ -54,7 +55,7 @@ def warn_of_too_many_threads(machine: params.Machine) -> None:
     """The threads were chosen where the project was created, which may not be where it runs."""
     if machine.task_runner == "local" and machine.threads > (available := cores()):
         notice(
-            f"warning: machine.threads in {paths.PARAMS} is {machine.threads}, but this run may use only "
+            f"warning: {setting_name('threads')} is {machine.threads}, but this run may use only "
             f"{with_unit(available, 'core')}, which makes a training slow: lower it, or ask for more cores, "
             "with Slurm by --cpus-per-task"
         )
@@ -83,15 +84,18 @@ def use_gpus(*, replace_single_gpu: bool = False, wanted: int | None = None) -> 
         old = parse(text, paths.PARAMS).machine
         if old.device == "cpu" or (replace_single_gpu and old.devices == 1):
             for name, value in {"device": "cuda", "devices": gpus, "workers": max(old.workers, gpus)}.items():
-                text = edit_params.put(text, "machine", name, value)
+                if not is_overridden(name):
+                    text = edit_params.put(text, "machine", name, value)
         return text
 
     present = count_gpus()
-    if gpus := min(present, wanted or present):
+    gpus = min(present, wanted or present)
+    if gpus and not is_overridden("device"):  # other machines share params.yaml
         edit_params.edit(change)
     now = load(paths.PARAMS).machine
     if wanted and (now.device, now.devices) != ("cuda", wanted):
-        notice(f"To train on {with_unit(wanted, 'GPU')}, set machine.device to cuda and machine.devices to {wanted}.")
+        device, devices = setting_name("device"), setting_name("devices")
+        notice(f"To train on {with_unit(wanted, 'GPU')}, set {device} to cuda and {devices} to {wanted}.")
 
 
 def fit_training(entry: dict[str, Any], example: params.Entry, gpus: int) -> None:

@@ -5,7 +5,12 @@ from concurrent.futures import ProcessPoolExecutor
 from multiprocessing import get_context
 
 from pipeline.errors import InputError
+from pipeline.machine_variables import setting_name
 from pipeline.runtime.subprocesses import hiding_main_module
+
+
+def _use_cpu() -> str:
+    return f"set {setting_name('device')} to cpu"
 
 
 def require_gpus(number: int) -> None:
@@ -14,12 +19,10 @@ def require_gpus(number: int) -> None:
 
     if not torch.cuda.is_available():
         if torch.__version__.endswith("+cpu"):
-            raise InputError(
-                "this build of torch is for CPUs: run `make install TORCH=cuda`, or set machine.device to cpu"
-            )
-        raise InputError("torch finds no GPU with a working driver: set machine.device to cpu")
+            raise InputError(f"this build of torch is for CPUs: run `make install TORCH=cuda`, or {_use_cpu()}")
+        raise InputError(f"torch finds no GPU with a working driver: {_use_cpu()}")
     if (available := torch.cuda.device_count()) < number:
-        raise InputError(f"machine.devices is {number}, but torch finds {available} GPUs")
+        raise InputError(f"{setting_name('devices')} is {number}, but torch finds {available} GPUs")
     gpu = int(os.environ.get("LOCAL_RANK", 0))
     try:  # is_available() is also true for a GPU that this build of torch has no kernels for
         torch.ones(1, device=f"cuda:{gpu}").add(1).item()
@@ -52,7 +55,7 @@ def _why_unusable(gpu: int, error: str) -> str:
     import torch
 
     if "no kernel image" not in error:
-        return f"torch cannot compute on GPU {gpu} ({error}): check it with nvidia-smi, or set machine.device to cpu"
+        return f"torch cannot compute on GPU {gpu} ({error}): check it with nvidia-smi, or {_use_cpu()}"
     major, minor = torch.cuda.get_device_capability(gpu)
     if (major, minor) < (5, 0):
         advice = "no supported version of torch has any, so"
@@ -65,4 +68,4 @@ def _why_unusable(gpu: int, error: str) -> str:
     else:
         advice = "install a build for a newer CUDA (https://pytorch.org/get-started/locally), or"
     card = f"{torch.cuda.get_device_name(gpu)} (compute capability {major}.{minor})"
-    return f"torch {torch.__version__} has no kernels for {card}: {advice} set machine.device to cpu"
+    return f"torch {torch.__version__} has no kernels for {card}: {advice} {_use_cpu()}"

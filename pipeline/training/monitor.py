@@ -23,6 +23,7 @@ from pipeline import log, params, paths, progress
 from pipeline.conditions.maps import MapKind
 from pipeline.conditions.tensors import maps_to_picture, tensor_to_frames
 from pipeline.io import outputs
+from pipeline.machine_variables import setting_name
 from pipeline.params.training import RefinerPhase
 from pipeline.trained.provenance import flat_settings
 from pipeline.training import curves, diagnostics
@@ -112,7 +113,7 @@ class Monitor:
             progress.notice(
                 f"{self.name}: the {threads} threads wait for each other most of the time, "
                 "because they have too few cores, or share them with other programs. "
-                f"Fewer threads (machine.threads in {paths.PARAMS}) can be faster. The training keeps its steps.",
+                f"Fewer threads ({setting_name('threads')}) can be faster. The training keeps its steps.",
                 logging.WARNING,
             )
 

@@ -19,6 +19,7 @@ from pipeline.engine.unused_stages import has_own_model
 from pipeline.errors import InputError
 from pipeline.extraction import backends
 from pipeline.graphs import reachable
+from pipeline.machine_variables import setting_name
 from pipeline.older_releases.dvc_yaml import project_has_stage
 from pipeline.params import yaml_file
 from pipeline.params.file import Params
@@ -84,7 +85,7 @@ def _say_what_is_slow(dataset: str, all_params: Params, *, trains: bool) -> None
     entry, machine = all_params.entry(dataset), all_params.machine
     is_large = entry.clips.width * entry.clips.height > GPU_PIXELS and not entry.train.refiner
     if entry.optical_flow.backend and is_large and machine.device == "cpu":
-        notice(f"the frames of {dataset} need a GPU, but machine.device in {paths.PARAMS} is cpu: set it to cuda")
+        notice(f"the frames of {dataset} need a GPU, but {setting_name('device')} is cpu: set it to cuda")
     if trains:
         training_processes("train", dataset, all_params)
 

@@ -13,6 +13,7 @@ from pipeline.engine.checks.disk_space import DiskForecast
 from pipeline.engine.plan import Job
 from pipeline.engine.workers import multi_gpu, pool
 from pipeline.engine.workers.worker import Outcome, SubjobsMissing
+from pipeline.machine_variables import setting_name
 from pipeline.runtime import gpu_checks, torchrun
 
 
@@ -107,7 +108,7 @@ def start(jobs: list[Job], machine: params.Machine, observer: Observer) -> Gener
         return cluster.compute_all(jobs, machine, observer.started, observer.is_cancelled)
     if machine.task_runner != "dask" and (address := os.environ.get("DASK_SCHEDULER_ADDRESS")):
         progress.notice(
-            f"warning: the Dask cluster at {address} is not used, because machine.task_runner in {paths.PARAMS} is "
+            f"warning: the Dask cluster at {address} is not used, because {setting_name('task_runner')} is "
             f"{machine.task_runner}: set it to dask"
         )
     if jobs[0].uses_gpu and "torch" in jobs[0].libraries and not jobs[0].key_fields:
