@@ -10,6 +10,20 @@ services:
     command: vid2vid server --host 0.0.0.0
     ports: ["127.0.0.1:4200-4201:4200-4201"]  # Prefect UI, reports
     volumes: ["${PROJECT:-..}:/project", "weights:/home/vid2vid/.cache/vid2vid"]
+    environment:  # each is passed on only if it is set
+      - AWS_ACCESS_KEY_ID
+      - AWS_SECRET_ACCESS_KEY
+      - AWS_SESSION_TOKEN
+      - AWS_DEFAULT_REGION
+      - AWS_ENDPOINT_URL
+      - AWS_EC2_METADATA_DISABLED
+      - V2V_MACHINE_DEVICE
+      - V2V_MACHINE_THREADS
+      - V2V_MACHINE_DEVICES
+      - V2V_MACHINE_WORKERS
+      - V2V_MACHINE_TASK_RUNNER
+      - V2V_MACHINE_WORKERS_PER_GPU
+      - V2V_MACHINE_STALL_SECONDS
     init: true
     stop_grace_period: 60s  # time to stop running stages
     shm_size: 8gb  # GPUs that train together exchange data through shared memory

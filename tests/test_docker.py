@@ -14,6 +14,7 @@ from packaging.utils import canonicalize_name
 from ruamel.yaml import YAML
 
 from pipeline.hashing import file_sha256
+from pipeline.params import Machine
 from tests.conftest import REPOSITORY
 
 
@@ -51,7 +52,8 @@ def test_pip_accepts_the_requirements(tmp_path):
     dry_run = ["--isolated", "--dry-run", "--ignore-installed", "--no-index", "--find-links", "."]
     done = subprocess.run([sys.executable, "-m", *install, *dry_run], cwd=tmp_path, capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
-    assert " ptlflow-" in done.stdout.partition("Would install")[2]
+    installed = done.stdout.partition("Would install")[2].replace("_", "-")
+    assert " ptlflow-" in installed and " dvc-s3-" in installed
 
 
 @pytest.mark.parametrize(
@@ -76,6 +78,12 @@ def test_only_the_image_for_gpus_keeps_triton(service, keeps_triton):
         f'pip() {{ echo "$@"; }}; {command_with("triton")}', shell=True, env=arguments, text=True
     )
     assert ("uninstall" not in printed) == keeps_triton
+
+
+def test_compose_passes_on_credentials_and_all_machine_settings():
+    passed = YAML(typ="safe").load(REPOSITORY / "docker/compose.yaml")["services"]["vid2vid"]["environment"]
+    machine = [f"V2V_MACHINE_{name.upper()}" for name in Machine.model_fields]
+    assert set(passed) >= {"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", *machine}
 
 
 def test_compose_and_the_old_path_lead_to_the_one_dockerfile():
