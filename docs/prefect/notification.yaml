@@ -1,0 +1,17 @@
+# Sends one notification when a run of a deployment fails or crashes.
+# Put in the ID of your notification block (`prefect block ls`), and run once:
+# prefect automation create --from-file notification.yaml
+name: Notify when a run of vid2vid fails
+trigger:
+  type: event
+  posture: Reactive
+  expect: [prefect.flow-run.Failed, prefect.flow-run.Crashed]
+  match_related:
+    - {prefect.resource.id: prefect.tag.vid2vid}
+    - {prefect.resource.role: deployment}  # leaves out the subflows of the stages
+  for_each: [prefect.resource.id]
+actions:
+  - type: send-notification
+    block_document_id: BLOCK_ID
+    subject: "vid2vid: {{ flow.name }}/{{ deployment.name }}"
+    body: "{{ flow_run.name }}: {{ flow_run.state.name }}. {{ flow_run.state.message }}"
