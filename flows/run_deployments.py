@@ -57,11 +57,13 @@ CRASH_DETECTION = AutomationCore(
 
 @dataclass(frozen=True)
 class DeploymentNaming:
-    """How the deployments of this project are told from others."""
+    """How the deployments of this project are told from others, and which datasets have them."""
 
     prefix: str = ""
     is_shared: bool = False
     """Whether the server may have deployments of other projects."""
+    only: str | None = None
+    """The one dataset to serve. None: all, including the catalog."""
 
 
 async def serve(names: DeploymentNaming, command: str) -> None:
@@ -94,7 +96,7 @@ async def serve(names: DeploymentNaming, command: str) -> None:
 async def deploy_new(runner: Runner, deployed: list[str], names: DeploymentNaming) -> None:
     """Creates deployments for the data sets that are not in `deployed` yet, and adds them there."""
     all_params = load(paths.PARAMS)
-    datasets = dict.fromkeys([*all_params.datasets(), *all_params.catalog()])
+    datasets = [names.only] if names.only else dict.fromkeys([*all_params.datasets(), *all_params.catalog()])
     new = [dataset for dataset in datasets if dataset not in deployed]
     if new and names.is_shared:
         await _require_own([names.prefix + dataset for dataset in new])
@@ -107,14 +109,14 @@ async def deploy_new(runner: Runner, deployed: list[str], names: DeploymentNamin
 async def _require_own(names: list[str]) -> None:
     """Raises InputError if another project has a deployment with one of these names.
 
-    Either project would get its runs.
+    Either project would get its runs. The error has the first such name: the user's datasets precede the catalog.
     """
     flows = FlowFilter(name=FlowFilterName(any_=[flow.name for flow in FLOWS]))
     async with get_client() as client:
         deployments = await client.read_deployments(
             flow_filter=flows, deployment_filter=DeploymentFilter(name=DeploymentFilterName(any_=names))
         )
-    for deployment in deployments:
+    for deployment in sorted(deployments, key=lambda deployment: names.index(deployment.name)):
         if _owner() not in (deployment.description or ""):
             raise InputError(
                 f"another project has deployments named {deployment.name} on this server: "

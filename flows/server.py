@@ -38,11 +38,13 @@ WATCHDOG_SECONDS = 2.0
 """How often to check that the Prefect server is still running."""
 
 
-def serve(port: int, host: str, existing: bool = False, prefix: str = "") -> None:
+def serve(port: int, host: str, existing: bool = False, prefix: str = "", only: str | None = None) -> None:
     """Runs Prefect on `port`, unless an `existing` server is used, and serves the reports on the next port."""
     if not re.fullmatch(r"[\w.-]*", prefix):
         raise InputError(f"--prefix {prefix}: use only letters, digits, dots, dashes and underscores")
-    load(paths.PARAMS)  # before the server takes a minute to start
+    all_params = load(paths.PARAMS)  # before the server takes a minute to start
+    if only is not None and only not in all_params.catalog():
+        all_params.entry(only)  # rejects an unknown name
     if not existing:
         _require_free(port)
     _require_free(port + 1)
@@ -68,7 +70,8 @@ def serve(port: int, host: str, existing: bool = False, prefix: str = "") -> Non
             kwargs={"host": host, "port": port + 1, "log_level": "error"},
             daemon=True,
         ).start()
-        asyncio.run(run_deployments.serve(run_deployments.DeploymentNaming(prefix, is_shared=existing), command))
+        names = run_deployments.DeploymentNaming(prefix, is_shared=existing, only=only)
+        asyncio.run(run_deployments.serve(names, command))
 
 
 def _require_free(port: int) -> None:

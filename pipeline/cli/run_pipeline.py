@@ -64,6 +64,7 @@ def _add_server(commands: Commands) -> None:
     server.add_argument(
         "--prefix", default="", help="put this before the names of the deployments, if several projects share a server"
     )
+    server.add_argument("--only", metavar="NAME", help="serve only the deployments of this dataset")
 
 
 def _add_check(commands: Commands) -> None:

@@ -30,6 +30,11 @@ def test_a_port_in_use_is_an_error() -> None:
             main(["server", "--port", str(port)])
 
 
+def test_only_needs_a_known_dataset() -> None:
+    with pytest.raises(SystemExit, match=r"smokee.*smoke\b"):
+        main(["server", "--only", "smokee"])
+
+
 def test_requests_to_this_machine_avoid_a_proxy(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "environ", {"http_proxy": f"http://127.0.0.1:{free_port()}", "NO_PROXY": "example.org"})
     monkeypatch.setattr(urllib.request, "_opener", None)  # it would keep the proxy for later tests

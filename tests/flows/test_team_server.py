@@ -87,7 +87,7 @@ def test_deployments_are_served_there_and_its_end_costs_only_the_display(project
     serving.send_signal(signal.SIGINT)
     assert serving.wait() == 0 and environment.server_answers(url)
     other = Project(Path(shutil.copytree(project.root, tmp_path / "other")), project.variables)
-    assert "another project has deployments named my-" in other.run(*serve).stderr
+    assert f"another project has deployments named my-{DATASET} " in other.run(*serve).stderr
 
     write_slow_clip(project)
     stage, printed = start(project, "dvc", "repro", f"clips@{DATASET}")
@@ -108,11 +108,13 @@ def test_schedules_survive_a_restart_and_start_runs(server, project, start):
 
     def serve():
         command = ["flows.server", "--existing", "--prefix", "nightly-", "--port", str(free_port())]
-        serving, printed = start(project, *command)
+        serving, printed = start(project, *command, "--only", IN_CATALOG)
         wait_for(lambda: "Ready" in printed(), 300, printed)
         return serving
 
     serving = serve()
+    names = [deployment.name for deployment in client.read_deployments() if deployment.name.startswith("nightly-")]
+    assert names == 3 * [f"nightly-{IN_CATALOG}"]
     created = project.run("prefect", "deployment", "schedule", "create", name, "--interval", "86400")
     assert created.returncode == 0, created.stdout
     deployment = client.read_deployment_by_name(name).id
