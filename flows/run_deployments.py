@@ -25,7 +25,7 @@ from prefect.runner import Runner
 from prefect.utilities.annotations import freeze
 
 from flows import environment
-from flows.deployments import evaluate, preprocess, train
+from flows.deployments import SUPERSEDED, evaluate, preprocess, train
 from flows.run_display import HEARTBEAT
 from pipeline import paths
 from pipeline.errors import InputError, one_line
@@ -40,7 +40,10 @@ CRASH_DETECTION = AutomationCore(
     description="A killed process cannot report its end: after 90 seconds without a heartbeat, its run has crashed.",
     trigger=EventTrigger(
         after={HEARTBEAT},
-        expect={HEARTBEAT, *(f"prefect.flow-run.{state}" for state in ("Completed", "Failed", "Cancelled", "Crashed"))},
+        expect={
+            HEARTBEAT,
+            *(f"prefect.flow-run.{state}" for state in ("Completed", SUPERSEDED, "Failed", "Cancelled", "Crashed")),
+        },
         match={"prefect.resource.id": "prefect.flow-run.*"},
         # other flows may send fewer heartbeats
         match_related={"prefect.resource.id": f"prefect.tag.{environment.TAG}"},

@@ -74,8 +74,7 @@ def stages(*datasets: str) -> Iterator[dict[str, Any]]:
 
 
 def command(*arguments: str) -> Iterator[dict[str, Any]]:
-    with CpuAsGpu().installed() as gpu:
-        gpu_checks.require_gpus_for_others = gpu_checks.require_gpus
+    with CpuAsGpu().installed() as gpu, mock.patch("pipeline.engine.workers.pool.computes_here", return_value=True):
         main([*arguments])
         yield {"operations": gpu.operations}
 

@@ -9,6 +9,7 @@ trigger:
   expect:
     - prefect.flow-run.heartbeat
     - prefect.flow-run.Completed
+    - prefect.flow-run.Superseded
     - prefect.flow-run.Failed
     - prefect.flow-run.Cancelled
     - prefect.flow-run.Crashed

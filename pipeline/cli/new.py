@@ -237,8 +237,8 @@ def _reject_url(path: Path | None) -> None:
     if path and re.match(r"\w{2,}:/", str(path)) and not path.exists():
         url = str(path).replace(":/", "://", 1)  # Path drops the second slash
         raise InputError(
-            f"{url} is not a local path: in a project (`vid2vid new --like smoke --name smoke` creates one), "
-            f"run `dvc import-url {url} raw`, then `vid2vid new raw` with the same options"
+            f"{url} is not a local path: run `dvc import-url {url} raw`, then `vid2vid new raw`; "
+            "see docs/guide/several-machines.md"
         )
 
 

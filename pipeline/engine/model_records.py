@@ -8,7 +8,7 @@ from importlib.metadata import version
 from pathlib import Path
 from typing import Any
 
-from pydantic_core import to_jsonable_python
+from pydantic import ConfigDict, TypeAdapter
 
 from pipeline import fingerprint, params, source_code
 from pipeline.clips import raw_files
@@ -92,7 +92,9 @@ def portable_settings(
 ) -> dict[str, Any]:
     """Returns all settings of these sections, without the paths of this machine and the name of the data set."""
     values = entry.model_dump(include=set(sections))  # mode="json" would turn an infinite option into None
-    settings = _portable(to_jsonable_python(values))
+    settings = _portable(
+        TypeAdapter(Any, config=ConfigDict(ser_json_inf_nan="constants")).dump_python(values, mode="json")
+    )
     if entry.segmentation.weights_from == dataset:
         del settings["segmentation"]["weights_from"]
     return dict(settings)
