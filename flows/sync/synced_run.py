@@ -24,6 +24,7 @@ ABANDON = f"To abandon that run, delete {UNFINISHED}"
 OWN_FILES = (
     *LOCK_FILES,
     paths.TABLES_DVC_YAML,
+    paths.stage("*", "train") / "remarks.txt",  # the report shows it, but it is no output for DVC
     *(table("*") for table in (paths.files_table, paths.file_hashes, paths.clip_list)),
     *(folder / ".gitignore" for folder in (paths.DATA / "*", paths.stage("*", "*"), paths.REPORTS)),
 )
