@@ -175,7 +175,7 @@ def require_trained(steps: list[StageForecast]) -> None:
             clips = next(other for other in steps if other.target == Target("clips", step.target.dataset))
             why = [*causes.changed_training_data(step.target, clips.rows or []), *step.causes]
             raise InputError(
-                f"{step.target} is out of date, but this run may not train: {'; '.join(dict.fromkeys(why))}. "
+                f"{step.target} needs training, but this run may not train: {'; '.join(dict.fromkeys(why))}. "
                 "Train it first, or pull its model"
             )
 

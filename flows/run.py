@@ -44,6 +44,8 @@ def run(
     targets = [Target(name, dataset) for name in stages]
     if dry or trial:
         driver.require_added(dataset, path, "--dry" if dry else "--trial")
+        if sync:
+            progress.notice("--dry and --trial pull nothing, so they show the state of this clone")
     if dry:
         all_params = recomputing.with_request(recompute, targets) if recompute else load(paths.PARAMS)
         return _show_dry_run(targets, all_params, allow_training=allow_training)

@@ -121,7 +121,8 @@ def test_a_failed_push_is_finished_and_other_settings_leave_a_results_branch(lab
     ("command", "problem"),
     [
         ("git switch -q --detach", "needs a branch"),
-        ("git remote remove origin", "has no git remote"),
+        ("git remote remove origin", "has no upstream"),
+        ("mv ../remote ../unmounted", "mount its drive"),
         ("git config --unset user.email", "needs a git identity"),
         ("dvc remote remove lab && git commit -qam m && git push -q", "needs a default DVC remote"),
         ("echo >> params.yaml", "commit and push params.yaml"),

@@ -63,7 +63,9 @@ class Branch:
         name = git(
             "symbolic-ref", "-q", "--short", "HEAD", problem="a synced run needs a branch: run `git switch NAME`"
         )
-        no_upstream = f"the branch {name} has no git remote: add one, and run `git push -u origin {name}`"
+        no_upstream = (
+            f"the branch {name} has no upstream: run `git push -u origin {name}`, after `git remote add` if needed"
+        )
         remote, ref = (git("config", f"branch.{name}.{key}", problem=no_upstream) for key in ("remote", "merge"))
         try:
             for role in ("AUTHOR", "COMMITTER"):

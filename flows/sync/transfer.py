@@ -27,10 +27,17 @@ from pipeline.progress import waiting
 def prepare() -> None:
     """Repairs the locks that a killed run has left. Raises InputError if there is no DVC remote."""
     Recorder()
+    _require_remote()
+
+
+def _require_remote() -> None:
     with as_input_errors("DVC's settings cannot be read"):
         config = Config.from_cwd()
     if config["core"].get("remote") not in config["remote"]:
         raise InputError("a synced run needs a default DVC remote: run `dvc remote add -d NAME URL`, and commit it")
+    folder = Path(config["remote"][config["core"]["remote"]]["url"])
+    if folder.is_absolute() and not folder.exists() and _locked_stages("HEAD"):  # DVC would create an empty remote
+        raise InputError(f"the DVC remote {folder} is missing: mount its drive, or create the folder if it is new")
 
 
 def pull(stages: list[Target]) -> None:
@@ -42,6 +49,7 @@ def pull(stages: list[Target]) -> None:
 
 def push(stages: list[Target], all_params: Params) -> None:
     """Also pushes the stages that other runs have recorded since the last commit, because they share dvc.lock."""
+    _require_remote()
     committed = _locked_stages("HEAD")
     needed = (stage for stage, entry in _locked_stages().items() if stage in stages or entry != committed.get(stage))
     _dvc(

@@ -51,7 +51,7 @@ def refusal(stage: str, dataset: str, entry: params.Entry, causes: list[str]) ->
     if not paths.manifest(paths.stage(dataset, stage)).is_file():
         return (
             f"datasets.{dataset}.source.path: {path} is not a folder or file with footage: {get_footage}, "
-            "or get what a colleague has pushed with `dvc pull --allow-missing`"
+            "or get what a colleague has pushed with `dvc pull --allow-missing` or `vid2vid run --sync`"
         )
     if not stage_outputs.is_whole(STAGES[stage], dataset):
         return (
