@@ -15,8 +15,8 @@ from benchmarks.full_size import python
 from benchmarks.measure import median_seconds, print_table
 from pipeline import paths
 from pipeline.clips.sources.cityscapes import SNIPPET, TRAIN, VAL
-from pipeline.engine.keys import StageKeys
 from pipeline.engine.stages import STAGES
+from pipeline.engine.training_keys import keys_for
 from pipeline.io.store import Store
 from pipeline.params.file import load
 from pipeline.progress import track
@@ -54,7 +54,7 @@ def main() -> None:
 def look_for_training() -> None:
     """The training is not in the store, so all keys are tried."""
     inputs = {stage: {f"{number:030d}": f"{number:064d}" for number in range(SNIPPETS[TRAIN])} for stage in "abcde"}
-    StageKeys(STAGES["train"], "tiny", load(paths.PARAMS), Store(paths.store())).choose(inputs)
+    keys_for(STAGES["train"], "tiny", load(paths.PARAMS), Store(paths.store())).choose(inputs)
 
 
 def tiny_snippets(project: Path, checkout: Path) -> None:

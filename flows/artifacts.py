@@ -15,10 +15,9 @@ from prefect.client.schemas.actions import ArtifactCreate
 from flows import environment
 from flows.training_view import TrainingView
 from pipeline import paths
+from pipeline.engine.stages import STAGES
 from pipeline.params.metrics import METHOD_LABELS, METRICS, format_score
 
-PAGES = {"quality_page": "Data quality", "report": "Report", "tables": "Comparison with other methods"}
-"""Stages that make a web page, with the text of the link."""
 TRAINING_SECONDS = 10.0
 """How often the page of a training is renewed."""
 
@@ -68,7 +67,7 @@ class Artifacts:
             )
 
     def show_page(self, stage: str, dataset: str) -> None:
-        self.show_link((stage, dataset), f"{PAGES[stage]}: {dataset}", paths.stage(dataset, stage))
+        self.show_link((stage, dataset), f"{STAGES[stage].page_title}: {dataset}", paths.stage(dataset, stage))
 
     def show_link(self, name: tuple[str, ...], text: str, folder: Path) -> None:
         """Links to the page in this folder on the reports server, or to the file if there is no such server."""

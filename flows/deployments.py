@@ -25,7 +25,7 @@ from prefect.task_runners import TaskRunner, ThreadPoolTaskRunner
 from prefect.utilities.annotations import quote
 
 from flows import driver, environment, stage_locks
-from flows.artifacts import PAGES, Artifacts
+from flows.artifacts import Artifacts
 from flows.logged_run import logged
 from flows.run_display import RunDisplay
 from flows.stage_locks import FilesInUse
@@ -227,7 +227,7 @@ def _show_artifacts(rows: dict[Target, Row], last: Target, display: RunDisplay) 
     for target, row in rows.items():
         if row["result"] not in ("ran", "unchanged"):
             continue
-        if target.stage in PAGES and (target.folder / "index.html").is_file():
+        if STAGES[target.stage].page_title and (target.folder / "index.html").is_file():
             display.show(Artifacts.show_page, *target)
         if target.stage == "segmentation_scores":
             display.show(Artifacts.show_label_scores, target.dataset)

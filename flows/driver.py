@@ -15,9 +15,10 @@ from flows.last_run import LastRun
 from pipeline import log, paths
 from pipeline.engine import file_hashes, raw_scan, stage_outputs
 from pipeline.engine.checks import preflight
+from pipeline.engine.declaration import Stage
 from pipeline.engine.dry_run import DryRun, StageForecast, causes, table
 from pipeline.engine.runner import StageSummary
-from pipeline.engine.stages import SCAN, STAGES, TRAININGS, Stage
+from pipeline.engine.stages import SCAN, STAGES, TRAININGS
 from pipeline.engine.targets import Target, with_upstream
 from pipeline.engine.unused_stages import is_unused, skip_if_unused
 from pipeline.engine.workers import pool

@@ -17,6 +17,7 @@ from pipeline.engine.model_records import portable_settings
 from pipeline.errors import InputError
 from pipeline.io import arrays, dvc_lock, outputs
 from pipeline.params.file import load, parse
+from pipeline.params.tasks import require_ability
 from pipeline.report import comparison
 from pipeline.trained import provenance
 
@@ -80,8 +81,7 @@ class Experiment:
 
     @cached_property
     def scores(self) -> dict[str, Any]:
-        if self._entry.task == "edit":
-            raise InputError(f"{self.label} is an edit: compare its result with `vid2vid score`")
+        require_ability(self._entry.task, "compare", self.label)
         file = self.file("evaluate", "metrics.json")
         are_own = self._has_recorded_results if self.revision else model_status.has_own_results(self.dataset)
         if not (file.is_file() and are_own):

@@ -136,7 +136,7 @@ def _run_and_report(target: Target, observer: "Observer | None", *, is_checked: 
         from pipeline.project import machine
 
     with log.in_stage(target.stage):
-        if STAGES[target.stage].takes("work"):
+        if STAGES[target.stage].has_checkpoints:
             machine.warn_of_too_many_threads(load(paths.PARAMS).machine)
         try:
             summary = runner.run(*target, observer, is_checked=is_checked)
@@ -190,7 +190,7 @@ def _restore_output(target: Target) -> bool:
         advice = f"`dvc pull {_dvc_name(target)}` may bring it back"
         log.warn(f"DVC has removed {target.folder}, and its cache lacks it: {advice} ({error})")
     has_output = paths.manifest(target.folder).is_file()
-    if has_output and target.stage == "clips":  # DVC does not cache this list
+    if has_output and STAGES[target.stage].per == "sequence":  # DVC does not cache this list
         clip_table.write(target.dataset)
     return has_output
 

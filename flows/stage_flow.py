@@ -14,13 +14,14 @@ from prefect import Flow, State, Task
 from prefect.states import Cancelled, Completed, Crashed, Failed, Pending, Retrying, Running
 
 from flows import environment
-from flows.artifacts import PAGES, Artifacts
+from flows.artifacts import Artifacts
 from flows.logged_run import describe_interruption
 from flows.run_display import RunDisplay
 from flows.training_view import TrainingView
 from pipeline.engine import run_log, runner
 from pipeline.engine.plan import Job
 from pipeline.engine.runner import StageSummary
+from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target
 from pipeline.engine.workers import worker
 from pipeline.engine.workers.dispatch import Observer
@@ -43,7 +44,7 @@ def open_display(target: Target, url: str, parent: RunDisplay | None) -> Iterato
         summary = display.summary
         assert summary
         display.show(Artifacts.show_table, *target, rows=_summary_table(summary), description=str(summary))
-        if target.stage in PAGES and not summary.failed:
+        if STAGES[target.stage].page_title and not summary.failed:
             display.show(Artifacts.show_page, *target)
         state = Failed(message=summary.errors()) if summary.failed else Completed(message=str(summary))
     except (KeyboardInterrupt, SystemExit) as stop:
@@ -94,7 +95,7 @@ class StageDisplay(RunDisplay, Observer):
         for start in range(0, len(jobs), size):
             group = JobGroup([job.name for job in jobs[start : start + size]])
             self._group_of |= dict.fromkeys(group.names, group)
-        self._trainings_of_jobs |= {job.name: TrainingView(job) for job in jobs if job.stage.takes("work")}
+        self._trainings_of_jobs |= {job.name: TrainingView(job) for job in jobs if job.stage.has_checkpoints}
 
     def started(self, name: str) -> None:
         self._updates.append(partial(self._show_start, self._group_of[name], name))

@@ -14,6 +14,7 @@ from typing import Any
 from PIL import Image
 
 from pipeline import paths
+from pipeline.context import TrainingContext
 from pipeline.engine.plan import Job
 
 LOG_LINES = 10
@@ -32,7 +33,8 @@ class TrainingView:
     """Reads the files that pipeline/training/monitor.py writes. Of other jobs with checkpoints, it shows the log."""
 
     def __init__(self, job: Job) -> None:
-        self._job = job
+        assert isinstance(job.context, TrainingContext)
+        self._job, self._watch = job, job.context.watch
         self._log: deque[str] = deque(maxlen=LOG_LINES)
 
     def add_to_log(self, record: logging.LogRecord) -> None:
@@ -65,8 +67,8 @@ class TrainingView:
         return headline, "\n\n".join(parts) or "It is starting."
 
     def _read_status(self) -> dict[str, Any]:
-        with suppress(OSError, ValueError, KeyError):
-            return dict(json.loads(paths.training_status(self._job.arguments["watch"]).read_text()))
+        with suppress(OSError, ValueError):
+            return dict(json.loads(paths.training_status(self._watch).read_text()))
         return {}
 
     def _newest_preview(self) -> Path | None:

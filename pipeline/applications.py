@@ -2,8 +2,7 @@
 
 The pipeline reaches an application only through this table.
 A hook with the name of a stage replaces the function of that stage.
-Its parameters say what it needs: see engine/stages.py.
-With `**others`, it also gets all arguments of the pipeline's function, to pass them on. The other hooks:
+It gets the same arguments: see engine/stages.py. The other hooks:
 
 new           `vid2vid new`
 demo          adds the data set of a demo, if `new` is not enough
@@ -84,6 +83,29 @@ class Needs:
     networks: Mapping[str, str] = field(default_factory=dict)
     """Stage -> a module that it imports by name.
     So the device and the threads only count in the keys of data sets that use it."""
+
+
+@dataclass(frozen=True)
+class Traits:
+    """How the stages of an application differ from their declarations."""
+
+    reads_footage_in: Sequence[str] = ()
+    """Later stages that open the footage, because the clips do not store it. They also get the argument `root`."""
+    single_cpu_job: Sequence[str] = ()
+    """Stages whose hooks use neither the device nor subjobs."""
+    has_predictable_clips: bool = True
+    """False if the number and the keys of the clips are known only after they are computed."""
+
+
+TRAITS: dict[str | None, Traits] = {
+    "edit": Traits(
+        reads_footage_in=("synthesize", "evaluate", "report"), single_cpu_job=("evaluate",), has_predictable_clips=False
+    ),
+}
+
+
+def traits(application: str | None) -> Traits:
+    return TRAITS.get(application, Traits())
 
 
 def hook_name(application: str | None, hook: str) -> str | None:

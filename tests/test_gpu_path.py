@@ -48,7 +48,7 @@ def results(check: str) -> list[dict[str, Any]]:
 
 
 def test_each_stage_and_backend_that_takes_a_device_has_a_case_or_a_reason():
-    needed = {name for name, stage in STAGES.items() if stage.takes("device")}
+    needed = {name for name, stage in STAGES.items() if stage.uses_device}
     for file in backends.FOLDER.glob("*/[!_]*.py"):
         if any(isinstance(node, ast.arg) and node.arg == "device" for node in ast.walk(ast.parse(file.read_text()))):
             needed.add(file.stem)

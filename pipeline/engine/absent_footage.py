@@ -4,11 +4,12 @@ import os
 from collections.abc import Iterable
 from pathlib import Path
 
-from pipeline import params, paths
+from pipeline import applications, params, paths
 from pipeline.clips import raw_files
 from pipeline.clips.sources import VIDEOS
 from pipeline.engine import stage_outputs
-from pipeline.engine.stages import STAGES, Stage
+from pipeline.engine.declaration import Stage
+from pipeline.engine.stages import STAGES
 from pipeline.errors import format_names
 from pipeline.io.folders import is_hidden
 from pipeline.io.images.files import IMAGES
@@ -40,7 +41,7 @@ def is_read_by(stage: Stage, entry: params.Entry) -> bool:
     """Returns whether a job of the stage opens the footage."""
     if stage.per == "map":
         return any(p.backend == "given" for p in entry.extra_maps.values())
-    return stage.per == "sequence" or (entry.task == "edit" and stage.for_application(entry.application).takes("root"))
+    return stage.per == "sequence" or stage.name in applications.traits(entry.application).reads_footage_in
 
 
 def refusal(stage: str, dataset: str, entry: params.Entry, causes: list[str]) -> str:

@@ -38,7 +38,7 @@ def write(dataset: str, entry: params.Entry) -> None:
     hashes: dict[str, dict[str, Any]] = {}
     for stage in STAGES.values():
         known = (before or {}).get(stage.name) or {}
-        files = {name: file for section in stage.settings() for name, file in named_files(entry, section)}
+        files = {name: file for section in stage.section_names() for name, file in named_files(entry, section)}
         current = {name: _sha256(file) if file.exists() else known.get(name) for name, file in files.items()}
         # those with a name in weights.csv are checked against it
         hashes[stage.name] = {

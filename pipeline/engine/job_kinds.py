@@ -20,7 +20,8 @@ from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.conditions.maps import Maps
 from pipeline.engine import extra_maps, page_notes
 from pipeline.engine.checks import duplicates, file_roles, sequence_checks, split_leaks
-from pipeline.engine.stages import STAGES, Stage
+from pipeline.engine.declaration import ALL_MAPS, MAPS, Need, Stage
+from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError, did_you_mean
 from pipeline.hashing import key_of
 from pipeline.io import captions, manifest
@@ -49,7 +50,7 @@ class Upstream:
     def read(cls, stage: Stage, dataset: str, folders: dict[str, Path]) -> "Upstream":
         """Reads the manifests and the hashes of own labels. Raises InputError if a folder has no manifest."""
         manifests = {name: manifest.read(folder) for name, folder in folders.items()}
-        own_labels = raw_files.read_own_labels(dataset) if stage.takes("own_labels") else {}
+        own_labels = raw_files.read_own_labels(dataset) if Need.OWN_LABELS in stage.needs else {}
         return cls({name: folder.resolve() for name, folder in folders.items()}, manifests, own_labels=own_labels)
 
     @property
@@ -66,6 +67,8 @@ class JobKind(ABC):
 
     unit: ClassVar[str]
     """What messages call one job."""
+    item: ClassVar[tuple[str, ...]] = ()
+    """The arguments that tell the function what one job works on."""
     reads_raw_files: ClassVar[bool] = False
 
     @cached_property
@@ -82,7 +85,7 @@ class JobKind(ABC):
         """Returns the inputs of each job, by its name."""
 
     def arguments(self, name: str, inputs: Inputs) -> dict[str, Any]:
-        """Returns what the job offers to the function of the stage, which takes only some of it."""
+        """Returns what the job offers. The function gets what its stage declares."""
         return self._shared_arguments
 
     @staticmethod
@@ -101,6 +104,10 @@ class JobKind(ABC):
     def add_files(self, output: Path) -> None:  # noqa: B027
         """Writes the files of the output that are outside of all keys. The manifest is there already."""
 
+    def has_outdated_files(self, output: Path) -> bool:
+        """Returns whether `add_files` would write something else, although no key has changed."""
+        return False
+
     def copies(self) -> dict[str, str]:
         """Returns what gets no job because it is a copy, each with the name of its original."""
         return {}
@@ -117,7 +124,7 @@ class JobKind(ABC):
         own_labels = paths.own_labels(self.dataset).resolve() if self.upstream.own_labels else None
         all_extra = {name: folders["extra_maps"] / name for name in self.entry.extra_maps if "extra_maps" in folders}
         all_maps = Maps(**{name: folders.get(name) for name in params.MAPS}, **all_extra)
-        others = {"maps": maps, "all_maps": all_maps, "own_labels": own_labels}
+        others = {MAPS: maps, ALL_MAPS: all_maps, "own_labels": own_labels}
         return {**dict.fromkeys(self.stage.reads()), **folders, **others}
 
     def _earlier_keys(self) -> dict[str, dict[str, str]]:
@@ -125,7 +132,7 @@ class JobKind(ABC):
         manifests = dict(self.upstream.manifests)
         map_rows = manifests.pop("extra_maps", None)
         keys = {read: {row["clip"]: row["key"] for row in rows} for read, rows in manifests.items()}
-        if map_rows is not None and self.stage.takes("all_maps"):
+        if map_rows is not None and ALL_MAPS in self.stage.inputs:
             keys["extra_maps"] = MapJobs.keys_of_pictures(map_rows, self.entry)
         elif map_rows is not None and self.entry.extra_inputs:
             keys["extra_maps"] = MapJobs.keys_of_clips(map_rows)
@@ -136,6 +143,7 @@ class SequenceJobs(JobKind):
     """A job for each video or folder of images. Its result has a folder for each clip, which the manifest lists."""
 
     unit = "sequence"
+    item = ("sequence",)
     reads_raw_files = True
 
     @cached_property
@@ -221,8 +229,8 @@ class ClipJobs(JobKind):
 
     def inputs(self) -> dict[str, Inputs]:
         keys = self._earlier_keys()
-        if self.entry.segmentation.backend == "given":
-            keys.pop("segmentation_model", None)  # given labels do not depend on the model
+        for name in self.stage.ignored_inputs(self.entry) if self.stage.ignored_inputs else ():
+            keys.pop(name, None)
         clips = [row["clip"] for row in self.clips]
         return {clip: {read: self._key_of_clip(clip, read, keys[read]) for read in keys} for clip in clips}
 
@@ -230,7 +238,7 @@ class ClipJobs(JobKind):
         clip_folders = {
             read: folder / name for read, folder in self.upstream.folders.items() if STAGES[read].clip_by_clip
         }
-        maps = {kind: self._shared_arguments[kind].for_clip(name) for kind in ("maps", "all_maps")}
+        maps = {kind: self._shared_arguments[kind].for_clip(name) for kind in (MAPS, ALL_MAPS)}
         return self._shared_arguments | clip_folders | maps
 
     @staticmethod
@@ -261,6 +269,9 @@ class CaptionJobs(ClipJobs):
     def add_files(self, output: Path) -> None:
         captions.write_stage_table(output, self.entry.captions)
 
+    def has_outdated_files(self, output: Path) -> bool:
+        return captions.is_outdated(output.parent, self.entry.captions)
+
 
 class MapJobs(JobKind):
     """A job called NAME/CLIP for each extra map and clip.
@@ -269,6 +280,7 @@ class MapJobs(JobKind):
     """
 
     unit = "map"
+    item = ("name", "given", "p")  # each map has its own settings
     reads_raw_files = True
 
     @cached_property
@@ -334,6 +346,7 @@ class SplitJobs(JobKind):
     """A job for the training split, and one for the test split."""
 
     unit = "split"
+    item = ("split",)
 
     def inputs(self) -> dict[str, Inputs]:
         keys, inputs = self._earlier_keys(), {}
@@ -358,6 +371,7 @@ class MethodJobs(JobKind):
     """A job called METHOD-SEED for each training that the tables compare."""
 
     unit = "training"
+    item = ("method", "seed")
 
     def inputs(self) -> dict[str, Inputs]:
         keys, tables, inputs = self._earlier_keys(), self.entry.tables, {}
@@ -388,8 +402,9 @@ class DatasetJob(JobKind):
         if self.stage.only_labelled:
             clips = [row for row in clips if row["labelled"]] or clips
         # A result has the name of its clip, split or method, or WHOLE.
-        inputs = _select_keys({WHOLE, *_clips_and_splits(clips), *keys.get("methods", ())}, keys)
-        if self.upstream.own_labels and self.stage.takes("own_labels"):
+        methods = (name for read in keys if STAGES[read].per == "method" for name in keys[read])
+        inputs = _select_keys({WHOLE, *_clips_and_splits(clips), *methods}, keys)
+        if self.upstream.own_labels and Need.OWN_LABELS in self.stage.needs:
             inputs["own_labels"] = self.upstream.own_labels
         return {WHOLE: inputs}
 

@@ -8,27 +8,23 @@ data set. So a result that was finished with others is kept, and an unfinished t
 """
 
 from collections.abc import Iterator
-from contextlib import suppress
 from functools import cached_property
 from itertools import chain, product
-from pathlib import Path
 from typing import Any, NamedTuple
 
 from pipeline import applications, fingerprint, params, paths, source_code, weights
 from pipeline.clips import sources
 from pipeline.engine import needed_weights, stage_outputs
+from pipeline.engine.declaration import Need, Stage
 from pipeline.engine.job_kinds import Inputs
-from pipeline.engine.stages import Stage
-from pipeline.errors import InputError
 from pipeline.extraction import backends
-from pipeline.hashing import file_sha256, key_of, keys_with
+from pipeline.hashing import key_of, keys_with
 from pipeline.io.store import Store
 from pipeline.older_releases.keys import version_in_key
 from pipeline.params.file import Params
 from pipeline.params.metrics import METRICS
 from pipeline.params.section import MOST_THREADS
 from pipeline.params.tasks import Application
-from pipeline.training.saved_steps import stopped_step
 
 DEVICES = ("cpu", "cuda")
 
@@ -48,7 +44,7 @@ class StageKeys:
         names = entry.extra_maps if stage.per == "map" and not extra_map else ()
         self.map_keys = {name: StageKeys(stage, dataset, all_params, store, name) for name in names}
         """Each extra map has its own back-end, and so its own keys."""
-        self.sections = {"p": entry.section(extra_map)} if extra_map else stage_sections(stage, entry)
+        self.sections = {"p": entry.section(extra_map)} if extra_map else stage.settings_of(entry)
         chosen = _chosen_modules(stage, entry, self.sections)
         self.backend = next(iter(chosen), "")
         """The name of the back-end, or of the source."""
@@ -82,7 +78,7 @@ class StageKeys:
             "weights": {setting: weights.sha256_of(value) for setting, value in self.weights().items()},
         }
         """The fields that the keys of all jobs have in common, except the version."""
-        if stage.takes("dataset_name"):
+        if Need.DATASET_NAME in stage.needs:
             self.shared["dataset_name"] = dataset
         if uses_torch:
             self.shared |= {"device": machine.device, "threads": self.threads}
@@ -90,8 +86,6 @@ class StageKeys:
             self.shared["edited"] = edited
         if own_file:
             self.shared["own_file"] = own_file
-        if isinstance(p := self.sections.get("p"), params.Train) and p.own_terms():
-            self.shared["own_losses"] = {loss.file: _sha256_of_loss(loss.path) for loss in p.own_terms().values()}
         if entry.recompute.get(stage.name):
             self.shared["recompute"] = entry.recompute[stage.name]
 
@@ -130,63 +124,9 @@ class StageKeys:
                 return version
         return None
 
-    def unfinished_key(self, inputs: Inputs) -> str | None:
-        """Returns the key of a training that has saved its state, preferably on this machine."""
-        saved = self.store.unfinished()
-        candidates = self._accepted_keys(inputs, self.versions[-1]) if saved else ()
-        return next((key for key in candidates if key in saved), None)
-
-    def training_folders(self, inputs: Inputs) -> list[Path]:
-        """Returns where the work and the result of a training are, if there are any."""
-        key = self.choose(inputs)
-        folders = [self.store.work_path(self.unfinished_key(inputs) or key), self.store.path(key)]
-        if self.stage.per == "dataset" and self.version_in_use(inputs):  # after `dvc pull`, it is not in the store
-            folders.append(paths.stage(self.dataset, self.stage.name).absolute())
-        return folders
-
-    def unstopped(self, inputs: Inputs) -> list[Path]:
-        """Returns the folders of the same training without `stop_at`, or with a later one.
-
-        Empty if it does not stop early.
-        """
-        p = self.sections.get("p")
-        if not isinstance(p, params.Train) or not p.early_stop:
-            return []
-        results = [paths.stage(self.dataset, self.stage.name), *map(self.store.path, self._stored)]
-        stops = {stopped_step(result) for result in results if paths.checkpoint(result, p.early_stop).is_dir()}
-        folders = []
-        for stop_at in (*sorted(stop for stop in stops if stop and stop > p.early_stop), None):
-            entry = self.entry.model_copy(update={"train": p.model_copy(update={"stop_at": stop_at})})
-            all_params = self.all_params.with_entry(self.dataset, entry)
-            folders += StageKeys(self.stage, self.dataset, all_params, self.store).training_folders(inputs)
-        return folders
-
-    def phases(self, inputs: Inputs) -> Path:
-        """Returns the folder for the states of phases. Its name leaves out what the phase cache compares."""
-        fields = self.key_fields(inputs)
-        sections = {**fields["parameters"], "p": None}
-        left_out = {"parameters": sections, "device": None, "threads": None}
-        with_all_settings = self.store.phases / key_of(fields | left_out)
-        # Releases before 0.9 used that name for pix2pixHD in one phase.
-        if "image" not in sections or with_all_settings.is_dir():
-            return with_all_settings
-        sections["image"] = sections["image"]["generator"]  # all its other settings are also in `p`
-        return self.store.phases / key_of(fields | left_out)
-
     def _accepted_fields(self, inputs: Inputs, version: CodeVersion) -> Iterator[dict[str, Any]]:
-        """Yields the fields of release 0.9, which has counted custom losses with weight 0, then the present ones."""
-        fields, p = self.key_fields(inputs, version), self.sections.get("p")
-        if isinstance(p, params.Train) and 0 < len(p.own_terms()) < len(p.losses):
-            older = p.key_fields() | {"losses": {name: loss.key_fields() for name, loss in p.losses.items()}}
-            with suppress(InputError):  # an unused loss may name weights that are missing
-                hashes = {
-                    name: weights.sha256_of(value) for name, value in needed_weights.weight_settings("train", older)
-                }
-                yield fields | {
-                    "parameters": fields["parameters"] | {"p": older},
-                    "weights": fields["weights"] | hashes,
-                }
-        yield fields
+        """Yields the fields under which a result may be stored. The last ones are those of a new result."""
+        yield self.key_fields(inputs, version)
 
     def _accepted_keys(self, inputs: Inputs, version: CodeVersion) -> Iterator[str]:
         """Yields all keys that the result may have, beginning with that of a new one."""
@@ -215,12 +155,6 @@ class StageKeys:
         return stage_outputs.keys_in_use(self.stage.name, self.dataset, self.store)
 
 
-def _sha256_of_loss(file: Path) -> str:
-    if not file.is_file():
-        raise InputError(f"train.losses: there is no file {file}: give its path from the folder of {paths.PARAMS}")
-    return file_sha256(file)
-
-
 def _versions(
     stage: Stage, application: Application | None, chosen: dict[str, str], all_params: Params
 ) -> tuple[list[CodeVersion], list[CodeVersion]]:
@@ -238,24 +172,14 @@ def _versions(
     return since(1, 1), since(in_project, all_params.version(f"{stage.name}_{name}", backend_version, unlisted=1))
 
 
-def stage_sections(stage: Stage, entry: params.Entry) -> dict[str, params.Section]:
-    """Returns the sections of params.yaml that the function of the stage takes, by the name of its parameter."""
-    sections = {name: getattr(entry, params.section_name(cls)) for name, cls in stage.sections().items()}
-    if stage.name == "train_image_generator":  # it uses only a part of the section `train`
-        sections["p"] = entry.train_image_generator.apply_to(entry.train)
-    if stage.name == "methods":  # none of them has a refiner
-        sections["p"] = entry.train.generator_settings()
-    return sections
-
-
 def root_modules(stage: Stage, application: str | None) -> list[str]:
     """Returns the modules with which the code of a stage begins.
 
-    A stage that takes `task` opens the trained model, so the application's model counts, too.
+    A stage that needs the task opens the trained model, so the application's model counts, too.
     """
-    hooks = [stage.name, "model"] if stage.takes("task") else [stage.name]
+    hooks = [stage.name, "model"] if Need.TASK in stage.needs else [stage.name]
     hook_modules = filter(None, (applications.hook_module(application, hook) for hook in hooks))
-    scores = METRICS if params.Evaluate in stage.sections().values() else ()
+    scores = METRICS if params.Evaluate in stage.settings.values() else ()
     return [stage.module, *hook_modules, *(module for metric in scores for module in metric.modules)]
 
 

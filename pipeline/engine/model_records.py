@@ -37,7 +37,7 @@ class ModelRecord:
     def of_training(cls, keys: StageKeys, inputs: Inputs, upstream: Upstream) -> "ModelRecord":
         entry, p = keys.entry, keys.entry.train
         stages = reachable(["train"], lambda name: STAGES[name].reads())
-        sections = {name for stage in stages for name in STAGES[stage].settings()}
+        sections = {name for stage in stages for name in STAGES[stage].section_names()}
         named = {name: file for section in sections for name, file in file_hashes.named_files(entry, section)}
         copied = [loss.path for loss in p.own_terms().values()]
         copied += filter(None, [params.palette_file(entry.source), params.other_paths(entry.source).get("sequences")])

@@ -17,8 +17,8 @@ from pipeline.weights import hub
 
 def section_names(stages: Collection[str], entry: params.Entry) -> list[str]:
     """Returns names for `Entry.section`."""
-    used = {cls for name in stages for cls in STAGES[name].sections().values()}
-    extra = list(entry.extra_maps) if "extra_maps" in stages else []
+    used = {cls for name in stages for cls in STAGES[name].settings.values()}
+    extra = list(entry.extra_maps) if any(STAGES[name].per == "map" for name in stages) else []
     return [name for name, cls in params.SECTIONS.items() if cls in used] + extra
 
 
@@ -38,14 +38,15 @@ def _unnamed_weights(dataset: str, all_params: Params, stages: set[str]) -> Iter
     """Yields the weights that a data set uses without a setting that names them."""
     entry = all_params.entry(dataset)
     labelled_by = all_params.entry(entry.segmentation.weights_from)
-    if entry.has_maps and stages & {"evaluate", "tables"}:
+    used = {cls for name in stages for cls in STAGES[name].settings.values()}
+    if entry.has_maps and params.Evaluate in used:
         yield "resnet50.a1_in1k"
     train = entry.train
     has_perceptual = train.has_perceptual_network or (train.refiner and train.refiner_settings().has_perceptual_network)
     if has_perceptual and not (train.vgg_weights or train.mobilenet_weights) and stages & TRAININGS:
         yield TORCHVISION_MOBILENET
     model = labelled_by.segmentation_model
-    uses_model = "segmentation_model" in stages and backends.uses_segmentation_model(entry.segmentation)
+    uses_model = params.SegmentationModel in used and backends.uses_segmentation_model(entry.segmentation)
     architecture = model.architecture if uses_model and not model.pretrained_weights else None
     if architecture in WITH_EFFICIENTNET:
         yield model.efficientnet
@@ -54,13 +55,13 @@ def _unnamed_weights(dataset: str, all_params: Params, stages: set[str]) -> Iter
         if not params.has_labels(labelled_by.source):
             yield from ("detr-resnet-50", "sam2.1-hiera-tiny")
     patterns: list[str] = []
-    if "clips" in stages:
+    if params.Clips in used:
         patterns += applications.needs(entry.application, entry.source).weights
         patterns += read_constant(module_name(entry.source.kind), "WEIGHTS", ())
     for section in backends.chosen(entry):
         if params.section_name(type(section)) in stages:
             patterns += read_constant(backends.backend_module(section), "WEIGHTS", ())
-    if stages & {"evaluate", "tables"}:
+    if params.Evaluate in used:
         patterns += [metric.weights for metric in entry.evaluate.asked_metrics()]
         if "pck" in entry.evaluate.metrics:
             patterns += read_constant(backends.built_in_modules()[f"pose_{entry.evaluate.pck_backend}"], "WEIGHTS", ())

@@ -8,13 +8,16 @@ from typing import Any
 
 from pipeline import params, paths
 from pipeline.clips import raw_files
+from pipeline.context import StageContext
 from pipeline.engine import raw_scan
 from pipeline.engine.checks import parallel_training, sequence_checks
+from pipeline.engine.declaration import Stage
 from pipeline.engine.job_kinds import Inputs, Upstream, job_kind
 from pipeline.engine.keys import StageKeys
 from pipeline.engine.model_records import ModelRecord
-from pipeline.engine.stages import STAGES, VIDEO_MODEL, Stage
+from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import input_folders
+from pipeline.engine.training_keys import TrainingKeys, keys_for
 from pipeline.errors import InputError
 from pipeline.io import manifest
 from pipeline.io.store import Store
@@ -38,13 +41,14 @@ class Job:
     called: Stage
     """The stage with the function to call, which may be that of an application."""
     arguments: dict[str, Any]
-    """All arguments of the function except `out` and `work`."""
+    context: StageContext
+    """The worker fills in its folder `out`."""
     libraries: dict[str, str]
     """Versions of the libraries that the stage computes with."""
     device: str
     threads: int
     key_fields: dict[str, Any] | None = None
-    """What the key is a hash of. Only a job that takes `for_clips` has it."""
+    """What the key is a hash of. Only a job with a subjob for each clip has it."""
     code: dict[str, str] = field(default_factory=dict)
     """The hash of each module, as it was when the key was made."""
     loss_hashes: dict[str, str] = field(default_factory=dict)
@@ -61,7 +65,7 @@ class Job:
 
     @property
     def uses_gpu(self) -> bool:
-        return self.arguments.get("device") == "cuda" and not GPU_LIBRARIES.isdisjoint(self.libraries)
+        return self.context.device == "cuda" and not GPU_LIBRARIES.isdisjoint(self.libraries)
 
 
 class StagePlan:
@@ -88,7 +92,7 @@ class StagePlan:
             make_job(name, self.chosen[name], inputs, self.kind.arguments(name, inputs))
             for name, inputs in self.inputs.items()
         ]
-        return [replace(job, record=self.model_record()) if job.stage.files == VIDEO_MODEL else job for job in jobs]
+        return [replace(job, record=self.model_record()) if job.stage.is_main_model else job for job in jobs]
 
     def model_record(self) -> ModelRecord:
         return ModelRecord.of_training(self.keys, self.inputs[manifest.WHOLE], self.kind.upstream)
@@ -104,12 +108,12 @@ def plan(stage: Stage, dataset: str, all_params: Params, store: Store) -> StageP
                 f"the tables take the model of {name}@{dataset}, which is not up to date: "
                 f"`vid2vid run {dataset} --stage tables` runs both"
             )
-    if stage.name in sequence_checks.NEED_TESTS:  # before an error asks for a training, which would not help
+    if stage.needs_tests:  # before an error asks for a training, which would not help
         _check_test_clips(stage, dataset, manifest.clips(paths.stage(dataset, "clips")))
     upstream = Upstream.read(stage, dataset, input_folders(stage, dataset, all_params))
     if job_kind(stage).reads_raw_files and params.raw_path(all_params.entry(dataset).source):
         upstream = replace(upstream, raw=_raw_hashes(dataset))
-    return StagePlan(StageKeys(stage, dataset, all_params, store), upstream)
+    return StagePlan(keys_for(stage, dataset, all_params, store), upstream)
 
 
 def _check_test_clips(stage: Stage, dataset: str, clips: list[manifest.Row]) -> None:
@@ -128,7 +132,7 @@ def job_maker(
     stage: Stage, dataset: str, all_params: Params, store: Store
 ) -> Callable[[str, Inputs, dict[str, Any]], Job]:
     """Returns a function that makes a job outside of any plan, from its name, its inputs and its arguments."""
-    keys = StageKeys(stage, dataset, all_params, store)
+    keys = keys_for(stage, dataset, all_params, store)
     make_job = _job_maker(keys)
     return lambda name, inputs, arguments: make_job(name, keys.for_job(inputs).choose(inputs), inputs, arguments)
 
@@ -138,38 +142,24 @@ def _job_maker(keys: StageKeys) -> Callable[[str, str, Inputs, dict[str, Any]], 
     if keys.map_keys:
         makers = {name: _job_maker(map_keys) for name, map_keys in keys.map_keys.items()}
         return lambda name, key, inputs, arguments: makers[inputs["map"]](name, key, inputs, arguments)
-    stage, dataset, store, all_params = keys.stage, keys.dataset, keys.store, keys.all_params
-    entry, device = keys.entry, all_params.machine.device
-    called = stage.for_application(entry.application)
-    passed = called.parameters() | (stage.parameters() if called.takes("others") else {})
+    stage, dataset, entry = keys.stage, keys.dataset, keys.entry
+    called, device = stage.for_application(entry.application), keys.all_params.machine.device
+    declared = {*called.inputs, *called.needs, *job_kind(stage).item}
     root = raw_files.root(params.raw_path(entry.source) or Path()).resolve()
+    of_dataset = {"root": root, "task": entry.task, "dataset_name": dataset}
     made_by = {**keys.shared, "version": stage.version_for(entry.application), "libraries": keys.libraries}
+    starts_processes = stage.trains_generator and torchrun.this_process().world_size == 1
+    processes = parallel_training.training_processes(stage.name, dataset, keys.all_params) if starts_processes else 1
 
-    is_alone = torchrun.this_process().world_size == 1
-    processes = (
-        parallel_training.training_processes(stage.name, dataset, all_params) if stage.distributed and is_alone else 1
-    )
-
-    def make_job(name: str, key: str, inputs: Inputs, arguments: dict[str, Any]) -> Job:
-        offered = {
-            **arguments,
-            **keys.sections,
-            "root": root,
-            "task": entry.task,
-            "made_by": {"key": key, **made_by, "inputs": inputs},
-            "device": device,
-            "stage": stage.name,
-            "dataset_name": dataset,
-        }
-        if "watch" in passed:
-            offered["watch"] = paths.watch(dataset, stage.name, key)
-        if "phases" in passed:
-            offered["phases"] = keys.phases(inputs)
-        if "unstopped" in passed:
-            offered["unstopped"] = keys.unstopped(inputs)
-        arguments = {name: value for name, value in offered.items() if name in passed}
-        key_fields = keys.key_fields(inputs) if "for_clips" in passed else None
-        job = Job(stage, name, key, store, called, arguments, keys.libraries, device, keys.threads, key_fields)
-        return replace(job, code=keys.code, loss_hashes=keys.shared.get("own_losses", {}), processes=processes)
+    def make_job(name: str, key: str, inputs: Inputs, offered: dict[str, Any]) -> Job:
+        arguments = {name: value for name, value in (offered | of_dataset).items() if name in declared} | keys.sections
+        provenance = {"key": key, **made_by, "inputs": inputs}
+        context = StageContext(Path(), device=device if called.uses_device else "cpu", made_by=provenance)
+        if isinstance(keys, TrainingKeys):
+            context = keys.add_folders(context, key, inputs)
+        key_fields = keys.key_fields(inputs) if called.has_clip_subjobs else None
+        job = Job(stage, name, key, keys.store, called, arguments, context, keys.libraries, device, keys.threads)
+        loss_hashes = keys.shared.get("own_losses", {})
+        return replace(job, key_fields=key_fields, code=keys.code, loss_hashes=loss_hashes, processes=processes)
 
     return make_job

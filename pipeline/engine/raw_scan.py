@@ -9,7 +9,8 @@ from pipeline.clips import raw_files, splits
 from pipeline.clips.sources import VIDEOS, find_sequences
 from pipeline.engine import absent_footage, extra_maps
 from pipeline.engine.stage_outputs import adopt_outputs
-from pipeline.errors import InputError, format_names
+from pipeline.engine.stages import STAGES
+from pipeline.errors import InputError, did_you_mean, format_names
 from pipeline.io.images.files import IMAGES
 from pipeline.io.manifest import Row
 from pipeline.io.store import walk_files
@@ -33,6 +34,10 @@ def list_raw_files(dataset: str, *, dry: bool = False, hashes_later: bool = Fals
     all_params = load(paths.PARAMS)
     all_params.require(dataset)
     entry = all_params.entry(dataset)
+    for name in sorted(entry.recompute.keys() - STAGES.keys()):  # the settings do not know the stages
+        raise InputError(
+            f"{paths.PARAMS}: datasets.{dataset}.recompute: unknown stage {name}{did_you_mean(name, STAGES)}"
+        )
     path, others = params.raw_path(entry.source), params.other_paths(entry.source)
     if absent_footage.is_absent(dataset, entry):
         if changed := raw_files.changed_beside_source(dataset, others):

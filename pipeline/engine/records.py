@@ -7,10 +7,11 @@ from typing import Any
 
 from pipeline import params, paths
 from pipeline.engine import file_hashes, stage_outputs
+from pipeline.engine.declaration import Stage
 from pipeline.engine.job_kinds import Inputs
 from pipeline.engine.keys import StageKeys
 from pipeline.engine.plan import StagePlan
-from pipeline.engine.stages import STAGES, Stage
+from pipeline.engine.stages import STAGES
 from pipeline.hashing import file_sha256, key_of
 from pipeline.io import outputs
 from pipeline.io.store import Store
@@ -36,7 +37,7 @@ class RunRecord:
     @classmethod
     def from_plan(cls, plan: StagePlan) -> "RunRecord":
         keys = plan.keys
-        settings = keys.entry.model_dump(mode="json", include=set(keys.stage.settings()))
+        settings = keys.entry.model_dump(mode="json", include=set(keys.stage.section_names()))
         edited: dict[str, str] = {}
         files: dict[str, str] = {}
         for own in (keys, *keys.map_keys.values()):
@@ -56,7 +57,7 @@ class RunRecord:
             record = cls(**json.loads(store.record(stage.name, dataset).read_text()))
             if record.keys == in_use:
                 return record
-        settings = locked_settings(stage_outputs.lock_entry(stage, dataset), stage.settings(), dataset)
+        settings = locked_settings(stage_outputs.lock_entry(stage, dataset), stage.section_names(), dataset)
         hashes = stage_outputs.lock_entry(stage, dataset).get("params", {}).get(paths.file_hashes(dataset).as_posix())
         recompute = int((hashes or {}).get(stage.name, {}).get(file_hashes.RECOMPUTE, 0))
         return cls(in_use, settings, recompute=recompute) if in_use or settings else None
@@ -91,6 +92,6 @@ def _file_hashes(keys: StageKeys) -> dict[str, str]:
     hashes |= keys.shared.get("own_losses", {})
     if "own_file" in keys.shared:
         hashes[keys.backend] = keys.shared["own_file"]
-    if "source" in keys.stage.settings() and (palette := params.palette_file(keys.entry.source)):
+    if "source" in keys.stage.section_names() and (palette := params.palette_file(keys.entry.source)):
         hashes[str(palette)] = file_sha256(palette)
     return hashes

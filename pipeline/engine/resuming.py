@@ -5,14 +5,14 @@ from contextlib import suppress
 
 from pipeline import params, paths
 from pipeline.engine.job_kinds import Inputs
-from pipeline.engine.keys import StageKeys
+from pipeline.engine.training_keys import TrainingKeys
 from pipeline.io.store import InUse
 from pipeline.progress import notice
 from pipeline.training.phase_cache import OTHER_MACHINE, PhaseCache, saved_step
 from pipeline.training.saved_steps import find_saved_steps
 
 
-def adopt_checkpoint(keys: StageKeys, inputs: Inputs, key: str) -> None:
+def adopt_checkpoint(keys: TrainingKeys, inputs: Inputs, key: str) -> None:
     """Moves the saved state and the curves of the same training on another machine to `key`."""
     old, store = keys.unfinished_key(inputs), keys.store
     if old in (None, key):
@@ -26,7 +26,7 @@ def adopt_checkpoint(keys: StageKeys, inputs: Inputs, key: str) -> None:
         notice(f"{keys.stage.name}@{keys.dataset}: {OTHER_MACHINE}")
 
 
-def steps_done(keys: StageKeys, inputs: Inputs) -> int:
+def steps_done(keys: TrainingKeys, inputs: Inputs) -> int:
     """Returns the step after which a training would go on, or 0."""
     key = keys.unfinished_key(inputs)
     own_step = saved_step(keys.store.work_path(key)) if key else 0
@@ -38,7 +38,7 @@ def steps_done(keys: StageKeys, inputs: Inputs) -> int:
     return max([own_step, *usable])
 
 
-def lost_steps(keys: StageKeys, inputs: Inputs) -> str:
+def lost_steps(keys: TrainingKeys, inputs: Inputs) -> str:
     """Returns how many steps of an earlier training cannot be reused, and why. Empty if there are none."""
     cache = _phase_cache(keys, inputs)
     if not cache or keys.unfinished_key(inputs) or steps_done(keys, inputs) > cache.latest_step():
@@ -46,8 +46,8 @@ def lost_steps(keys: StageKeys, inputs: Inputs) -> str:
     return cache.explain_lost_steps(keys.stage.name)
 
 
-def _phase_cache(keys: StageKeys, inputs: Inputs) -> PhaseCache | None:
+def _phase_cache(keys: TrainingKeys, inputs: Inputs) -> PhaseCache | None:
     p = keys.sections.get("p")
-    if keys.stage.takes("phases") and isinstance(p, params.Train):
+    if keys.stage.caches_phases and isinstance(p, params.Train):
         return PhaseCache(keys.phases(inputs), p, machine={})
     return None

@@ -21,6 +21,7 @@ from pipeline.engine.records import RunRecord
 from pipeline.engine.stage_outputs import require_complete
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target
+from pipeline.engine.training_keys import TrainingKeys
 from pipeline.engine.unused_stages import is_unused, skip_if_unused
 from pipeline.engine.workers import dispatch
 from pipeline.engine.workers.dispatch import Observer
@@ -132,7 +133,7 @@ def _compute(planned: StagePlan, missing: list[Job], observer: Observer) -> list
     keys = planned.keys
     stage, target = keys.stage, Target(keys.stage.name, keys.dataset)
     require_complete([*stage.reads(), *stage.models(keys.entry)], keys.dataset)
-    if stage.takes("work"):
+    if isinstance(keys, TrainingKeys):
         for job in missing:
             resuming.adopt_checkpoint(keys, planned.inputs[job.name], job.key)
     # The longest clips start first, so that the workers end at about the same time.
@@ -195,7 +196,7 @@ def _publish(planned: StagePlan, target: Target, bad_footage: tuple[Outcome, ...
         manifest.write_table(table, error.rows, list(error.rows[0]))
         raise InputError(f"{error}; {table} lists them") from None
     RunRecord.from_plan(planned).save(planned.keys.stage, target.dataset, planned.keys.store)
-    if target.stage == "clips":
+    if planned.keys.stage.per == "sequence":
         clip_table.write(target.dataset)
     return left_out
 

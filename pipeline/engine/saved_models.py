@@ -12,19 +12,19 @@ from pathlib import Path
 from pipeline import paths
 from pipeline.engine.plan import StagePlan, plan
 from pipeline.engine.stages import STAGES
+from pipeline.engine.training_keys import TrainingKeys
 from pipeline.errors import InputError, format_names
 from pipeline.io import outputs
 from pipeline.io.manifest import WHOLE
 from pipeline.io.store import Store
 from pipeline.params.file import load
+from pipeline.params.tasks import has_ability, require_ability
 from pipeline.progress import notice
 from pipeline.trained import provenance
 from pipeline.training.phase_cache import PhaseCache
 from pipeline.training.saved_steps import SavedStep, checkpoints_in, find_saved_steps, mark_unfinished, stopped_step
 
 LATEST = "latest"
-WITHOUT_EARLY_MODELS = ("edit", "portrait")
-"""For these tasks, a saved state is not a usable model."""
 ATTEMPTS = 3
 """A running training may delete a state between its listing and its reading."""
 
@@ -41,11 +41,12 @@ class SavedModels:
         self._is_output_current = False
         if last := _step_of_result(output, self.entry.train.validation.take):
             self.of_output[last] = SavedStep(output, paths.networks(output))
-        if self.entry.task in WITHOUT_EARLY_MODELS:
+        if not has_ability(self.entry.task, "saved_steps"):
             return
         with suppress(InputError):  # an earlier stage has not run
             self.planned = plan(STAGES["train"], dataset, all_params, Store(paths.store()))
             keys, inputs = self.planned.keys, self.planned.inputs[WHOLE]
+            assert isinstance(keys, TrainingKeys)
             cache = PhaseCache(keys.phases(inputs), self.entry.train, machine={})
             self.of_settings = find_saved_steps(cache, [*keys.training_folders(inputs), *keys.unstopped(inputs)])
             self._is_output_current = keys.version_in_use(inputs) is not None
@@ -84,11 +85,8 @@ class SavedModels:
 
     def _step_of(self, name: str) -> int:
         dataset = self.dataset
-        if not self.steps and self.entry.task in WITHOUT_EARLY_MODELS:
-            raise InputError(
-                f"edits and portraits are whole only at their end: to end {dataset} now, set train.stop_at"
-            )
         if not self.steps:
+            require_ability(self.entry.task, "saved_steps", dataset)
             raise InputError(f"{dataset} has no saved step yet: `vid2vid run {dataset}` trains a model")
         if name == LATEST:
             return self.latest()

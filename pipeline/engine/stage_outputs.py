@@ -7,8 +7,9 @@ from pathlib import Path
 from typing import Any
 
 from pipeline import paths
+from pipeline.engine.declaration import Stage
 from pipeline.engine.job_kinds import job_kind
-from pipeline.engine.stages import STAGES, Stage
+from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError
 from pipeline.io import dvc_lock, manifest
 from pipeline.io.folders import is_hidden

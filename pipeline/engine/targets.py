@@ -5,7 +5,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pipeline import params, paths
-from pipeline.engine.stages import STAGES, Stage
+from pipeline.engine.declaration import Stage
+from pipeline.engine.stages import STAGES
 from pipeline.graphs import reachable
 from pipeline.older_releases.dvc_yaml import project_has_stage
 from pipeline.params.file import Params
@@ -24,9 +25,10 @@ class Target(NamedTuple):
     def reads(self, all_params: Params) -> list["Target"]:
         """Returns the targets whose outputs it reads. The segmentation model may be that of another data set."""
         stage, entry = STAGES[self.stage], all_params.entry(self.dataset)
-        owners = {"segmentation_model": entry.segmentation.weights_from}
         names = [name for name in stage.reads() + stage.models(entry) if project_has_stage(name) or entry.has_set(name)]
-        return [Target(name, owners.get(name, self.dataset)) for name in names]
+        return [
+            Target(name, entry.segmentation.weights_from if STAGES[name].is_shared else self.dataset) for name in names
+        ]
 
     def __str__(self) -> str:
         return f"{self.stage}@{self.dataset}"

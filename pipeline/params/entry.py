@@ -6,7 +6,6 @@ from typing import Annotated, Any, cast
 
 from pydantic import Field, NonNegativeInt, field_validator, model_validator
 
-from pipeline.errors import did_you_mean
 from pipeline.params import preprocessing, results
 from pipeline.params.captions import Captions
 from pipeline.params.edits import Edit
@@ -97,13 +96,6 @@ class Entry(Section):
         taken = {"train": is_trained, "train_image_generator": has_first_frames}
         return [stage for stage in taken if taken[stage] and self.tables.from_train]
 
-    @field_validator("recompute")
-    @classmethod
-    def _stages_are_known(cls, numbers: dict[str, int]) -> dict[str, int]:
-        if unknown := sorted(numbers.keys() - STAGE_NAMES):
-            raise ValueError(f"unknown stage {unknown[0]}{did_you_mean(unknown[0], STAGE_NAMES)}")
-        return numbers
-
     @field_validator("tables")
     @classmethod
     def _tables_follow_train(cls, tables: results.Tables, others: Any) -> results.Tables:
@@ -131,8 +123,6 @@ class Entry(Section):
 
 
 SECTION_NAMES = tuple(name for name in Entry.model_fields if name != "recompute")
-STAGE_NAMES = (*(name for name in SECTION_NAMES if name != "source"), "segmentation_scores", "quality", "methods")
-"""The names in engine/stages.py, which this layer cannot import."""
 SECTIONS: dict[str, type[Section]] = {
     name: cast("type[Section]", Entry.model_fields[name].annotation)
     for name in SECTION_NAMES

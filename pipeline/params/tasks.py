@@ -14,19 +14,23 @@ portrait: real frames of a face are moved by landmarks. edit: the change in some
 """
 Application = Literal["edit", "portrait", "person", "place"]
 """What is built on the pipeline. The paper's data sets use none of them."""
-Ability = Literal["tables", "play", "onnx", "stored_maps", "whole_frame", "backends", "export_maps"]
+Ability = Literal[
+    "tables", "play", "onnx", "stored_maps", "whole_frame", "backends", "export_maps", "saved_steps", "compare"
+]
 """stored_maps: `vid2vid synthesize` takes maps or a clip in place of a video, and can begin with given frames."""
 
 _NEEDS_WHOLE_VIDEO = (
     "{name} is an edit, which needs a whole video: use `vid2vid synthesize --video`, or export it without --onnx"
 )
 _ONLY_VIDEO = "{name} only takes --video, without --first-frames and --image-generator: "
+_NO_SAVED_STEPS = "edits and portraits are whole only at their end: to end {name} now, set train.stop_at"
 _NO_WHOLE_FRAME = "--whole-frame is for portraits, but {name} was trained on {maps}"
 
 REFUSALS: dict[Task, dict[Ability, str]] = {
     "maps": {"whole_frame": _NO_WHOLE_FRAME},
     "cut_out": {"whole_frame": _NO_WHOLE_FRAME},
     "portrait": {
+        "saved_steps": _NO_SAVED_STEPS,
         "export_maps": "{name} has no maps to export, because its task is portrait: `vid2vid export` copies its model",
         "tables": (
             "{name} is a portrait, but the paper's tables compare models of sketches: make a data set with --task face"
@@ -38,6 +42,8 @@ REFUSALS: dict[Task, dict[Ability, str]] = {
         + "it is a portrait, which is made of its own footage; a model of the task face takes maps and first frames",
     },
     "edit": {
+        "saved_steps": _NO_SAVED_STEPS,
+        "compare": "{name} is an edit: compare its result with `vid2vid score`",
         "export_maps": "{name} has no maps to export, because its task is edit: `vid2vid export` copies its model",
         "backends": "{name} is an edit, which has no back-ends: leave out --backends",
         "tables": "{name} is an edit, but the paper's tables compare models of maps: its report has the scores",

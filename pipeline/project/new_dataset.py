@@ -13,7 +13,6 @@ from pipeline.clips.sources import find_sequences
 from pipeline.engine import raw_scan
 from pipeline.engine.model_records import footage_hash
 from pipeline.engine.replacements import replacement_for
-from pipeline.engine.saved_models import WITHOUT_EARLY_MODELS
 from pipeline.errors import InputError, format_names, short_repr
 from pipeline.extraction import backends
 from pipeline.hashing import file_sha256
@@ -281,7 +280,7 @@ def _insert(name: str, entry: CommentedMap, *, is_copy: bool = False) -> None:
         added = parse(edit_params.put(text, "datasets", name, entry), paths.PARAMS).entry(name)
         if has_ability(added.task, "tables") and "from_train" not in entry["tables"]:
             entry["tables"].update(from_train=True, seeds=added.tables.with_first_seed(added.train.seed).seeds)
-        if not is_copy and added.task not in WITHOUT_EARLY_MODELS:
+        if not is_copy and has_ability(added.task, "saved_steps"):
             _add_training_defaults(entry, added.train)
         changed = edit_params.put(text, "datasets", name, entry)
         parse(changed, paths.PARAMS).require(name)

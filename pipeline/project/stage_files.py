@@ -14,8 +14,9 @@ from ruamel.yaml import YAML
 from pipeline import applications, fingerprint, params, paths, source_code
 from pipeline.clips import sources
 from pipeline.engine import file_hashes
+from pipeline.engine.declaration import ALL_MAPS, Need, Stage
 from pipeline.engine.keys import root_modules
-from pipeline.engine.stages import SCAN, STAGES, Stage
+from pipeline.engine.stages import SCAN, STAGES
 from pipeline.extraction import backends
 from pipeline.older_releases.dvc_yaml import project_has_stage
 
@@ -85,8 +86,8 @@ def _inputs(stage: Stage) -> list[str]:
     A manifest has the keys of all results, which change with their content. So DVC need not look at the results.
     """
     read = [name for name in stage.reads() if stage.dvc_file == paths.DVC_YAML or project_has_stage(name)]
-    folders = [paths.stage(MODEL_OWNER if name == "segmentation_model" else DATASET, name) for name in read]
-    reads_raw_files = stage.per in ("sequence", "caption", "map") or stage.takes("own_labels") or stage.has_notes
+    folders = [paths.stage(MODEL_OWNER if STAGES[name].is_shared else DATASET, name) for name in read]
+    reads_raw_files = stage.per in ("sequence", "caption", "map") or Need.OWN_LABELS in stage.needs or stage.has_notes
     raw = [paths.files_table(DATASET)] if reads_raw_files else []
     return [file.as_posix() for file in (*raw, *sorted(map(paths.manifest, folders)))]
 
@@ -109,12 +110,12 @@ def _settings(stage: Stage) -> list[str]:
     if stage.name in params.OPTIONAL_SECTIONS:  # an entry need not have this section, but DVC refuses a missing one
         return [*machine, f"datasets.{DATASET}"]
     # `segmentation` says whether the model is needed.
-    sections = [*stage.settings(), *(["segmentation"] if stage.name == "segmentation_model" else [])]
-    if stage.takes("models"):  # its output cannot be a dependency
+    sections = [*stage.section_names(), *(["segmentation"] if stage.is_shared else [])]
+    if Need.MODELS in stage.needs:  # its output cannot be a dependency
         sections.append("train_image_generator")
     if stage.has_notes:  # they also depend on `source` and `captions`
         return [*machine, *sections, "dataset", f"datasets.{DATASET}"]
-    if stage.takes("all_maps"):  # an entry need not have the section extra_maps
+    if ALL_MAPS in stage.inputs:  # an entry need not have the section extra_maps
         return [*machine, f"datasets.{DATASET}"]
     defaults = [name for name in sections if name in params.SECTIONS]
     return [*machine, *defaults, *(f"datasets.{DATASET}.{name}" for name in sections)]
@@ -140,11 +141,11 @@ def _outputs(stage: Stage) -> dict[str, list[Any]]:
     folder = paths.stage(DATASET, stage.name)
 
     def output(path: Path, **options: Any) -> Any:
-        if stage.takes("work"):
+        if stage.has_checkpoints:
             options["persist"] = True
         return {path.as_posix(): options} if options else path.as_posix()
 
-    if stage.name == "train":
+    if stage.is_main_model:
         curve = output(paths.losses(folder), x="step", y="generator_total", title="total loss of the generator")
         results = (paths.manifest(folder), paths.networks(folder), paths.previews(folder))
         return {"outs": [output(path) for path in results], "plots": [curve]}

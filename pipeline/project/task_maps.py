@@ -3,7 +3,7 @@
 from typing import Any
 
 from pipeline import params
-from pipeline.engine.unused_stages import has_own_model
+from pipeline.engine.stages import has_own_model
 from pipeline.errors import InputError
 from pipeline.io import palettes
 from pipeline.params.file import Params
@@ -146,7 +146,7 @@ def _find_labeller(all_params: Params) -> str | None:
     for name in all_params.datasets():
         source = all_params.entry(name).source
         if (
-            has_own_model(name, all_params)
+            has_own_model(all_params.entry(name), name)
             and params.has_labels(source)
             and not isinstance(source, params.SampleStreet)
         ):

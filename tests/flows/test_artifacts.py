@@ -20,6 +20,7 @@ from flows import artifacts, deployments, environment
 from flows.run_display import RunDisplay
 from flows.training_view import TrainingView
 from pipeline import paths
+from pipeline.context import TrainingContext
 from pipeline.engine.plan import Job
 from pipeline.engine.targets import Target
 from pipeline.io.store import Store
@@ -50,7 +51,7 @@ def new_run() -> tuple[Any, artifacts.Artifacts]:
 
 
 def test_one_artifact_always_shows_the_present_state_of_a_training(server: Server, tmp_path: Path) -> None:
-    job = Mock(Job, store=Store(tmp_path), key="key", arguments={"watch": tmp_path})
+    job = Mock(Job, store=Store(tmp_path), key="key", context=TrainingContext(tmp_path, work=tmp_path, watch=tmp_path))
     (run, of_run), view = new_run(), TrainingView(job)
     of_run.show_training("train@a", view)
     shown = artifacts_of(run)

@@ -14,7 +14,6 @@ So can a file in the project:
     endless-training   `train` does not end
 """
 
-import inspect
 import os
 import sys
 import time
@@ -26,20 +25,21 @@ import pandas as pd
 from pipeline import fingerprint
 from pipeline.__main__ import main
 from pipeline.clips.sources import SourceSequence
+from pipeline.context import StageContext
 from pipeline.engine import job_kinds, stages
 from pipeline.engine.checks import preflight
-from pipeline.engine.stages import Stage
+from pipeline.engine.declaration import Need, Stage
 from pipeline.errors import InputError
 from pipeline.progress import notice
 
 
-def clips(sequence: SourceSequence, root: Path, out: Path) -> None:
+def clips(sequence: SourceSequence, root: Path, context: StageContext) -> None:
     text = (root / sequence.files[0]).read_text()
     if text.startswith("slow"):
         Path("slow").touch()
         while not Path("go").exists():
             time.sleep(0.1)
-    _write(out / sequence.name, text)
+    _write(context.out / sequence.name, text)
     row = {
         "clip": sequence.name,
         "split": "train",
@@ -48,10 +48,10 @@ def clips(sequence: SourceSequence, root: Path, out: Path) -> None:
         "num_frames": 1,
         "frames_per_second": "1/1",
     }
-    pd.DataFrame([{**row, "width": 1, "height": 1, "labelled": 0}]).to_csv(out / "clips.csv", index=False)
+    pd.DataFrame([{**row, "width": 1, "height": 1, "labelled": 0}]).to_csv(context.out / "clips.csv", index=False)
 
 
-def segmentation(clips: Path, out: Path) -> None:
+def segmentation(clips: Path, context: StageContext) -> None:
     text = _read(clips)
     if text == "bad":
         raise InputError("the labels are upside down")
@@ -61,33 +61,33 @@ def segmentation(clips: Path, out: Path) -> None:
     if text == "unlucky" and not Path("attempted").exists():
         Path("attempted").touch()
         raise RuntimeError("a temporary error")
-    _write(out, text)
+    _write(context.out, text)
 
 
-def optical_flow(clips: Path, out: Path) -> None:
+def optical_flow(clips: Path, context: StageContext) -> None:
     with Path("workers.txt").open("a") as file:
         print(os.getpid(), file=file)
-    _write(out, _read(clips))
+    _write(context.out, _read(clips))
 
 
-def dataset(clips: Path, segmentation: Path, optical_flow: Path, out: Path) -> None:
+def dataset(clips: Path, segmentation: Path, optical_flow: Path, context: StageContext) -> None:
     _write(
-        out,
+        context.out,
         "".join(file.read_text() for folder in (segmentation, optical_flow) for file in sorted(folder.glob("*/text"))),
     )
 
 
-def quality_page(clips: Path, out: Path) -> None:
-    _write(out, "all is well")
-    (out / "index.html").write_text("all is well")  # the flows take a page without it for incomplete
+def quality_page(clips: Path, context: StageContext) -> None:
+    _write(context.out, "all is well")
+    (context.out / "index.html").write_text("all is well")  # the flows take a page without it for incomplete
 
 
-def train(clips: Path, dataset: Path, out: Path, device: str) -> None:
+def train(clips: Path, dataset: Path, context: StageContext) -> None:
     """Writes the sum of the process numbers, counted from 1."""
     import torch
     from accelerate import PartialState
 
-    process = PartialState(cpu=device == "cpu")
+    process = PartialState(cpu=context.device == "cpu")
     if Path("refuse-maps").exists() and process.process_index == 1:
         raise InputError("the maps are upside down")
     if Path("endless-training").exists():
@@ -95,7 +95,7 @@ def train(clips: Path, dataset: Path, out: Path, device: str) -> None:
         time.sleep(600)
     total = torch.tensor(process.process_index + 1)
     torch.distributed.all_reduce(total)
-    _write(out, f"{total} by {process.num_processes}, written by {process.process_index}")
+    _write(context.out, f"{total} by {process.num_processes}, written by {process.process_index}")
 
 
 def _read(folder: Path) -> str:
@@ -112,20 +112,19 @@ def nothing_is_missing(*_: object, **__: object) -> None:
         raise InputError("the batch is too small")
 
 
-class TinyStage(Stage):
-    def parameters(self) -> dict[str, str]:
-        return dict.fromkeys(inspect.signature(self.load()).parameters, "object")
+def tiny(name: str, per: str, *inputs: str, **others: object) -> Stage:
+    return Stage(name, f"tests.flows.tiny_pipeline:{name}", per, inputs, **others)
 
 
 # At import, so that worker processes have the same stages.
 stages.STAGES.clear()
 for tiny_stage in (
-    TinyStage("clips", "tests.flows.tiny_pipeline:clips", per="sequence"),
-    TinyStage("segmentation", "tests.flows.tiny_pipeline:segmentation", per="clip"),
-    TinyStage("optical_flow", "tests.flows.tiny_pipeline:optical_flow", per="clip"),
-    TinyStage("quality_page", "tests.flows.tiny_pipeline:quality_page", per="dataset"),
-    TinyStage("dataset", "tests.flows.tiny_pipeline:dataset", per="dataset"),
-    TinyStage("train", "tests.flows.tiny_pipeline:train", per="dataset", distributed=True),
+    tiny("clips", "sequence", needs=(Need.ROOT,)),
+    tiny("segmentation", "clip", "clips"),
+    tiny("optical_flow", "clip", "clips"),
+    tiny("quality_page", "dataset", "clips", page_title="Data quality"),
+    tiny("dataset", "dataset", "clips", "segmentation", "optical_flow"),
+    tiny("train", "dataset", "clips", "dataset", uses_device=True, trains_generator=True),
 ):
     stages.STAGES[tiny_stage.name] = tiny_stage
 fingerprint.reached_modules = lambda *_: []

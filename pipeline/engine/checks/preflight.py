@@ -12,10 +12,10 @@ from pipeline.clips import raw_files
 from pipeline.clips.sources import cityscapes, find_sequences
 from pipeline.engine.checks import initial_weights
 from pipeline.engine.checks.parallel_training import training_processes, why_not_parallel
+from pipeline.engine.declaration import Stage
 from pipeline.engine.needed_weights import names_of_weights, section_names, weight_settings
 from pipeline.engine.replacements import replacement_for
-from pipeline.engine.stages import STAGES, TRAININGS, Stage
-from pipeline.engine.unused_stages import has_own_model
+from pipeline.engine.stages import STAGES, TRAININGS, has_own_model
 from pipeline.errors import InputError
 from pipeline.extraction import backends
 from pipeline.graphs import reachable
@@ -46,7 +46,7 @@ def check_stages(
     What later ones need is only printed: before a training, and at the start if the targets of the run are unknown.
     `is_planned`: another process has found the jobs, so videos and their tables need not be listed again.
     """
-    if stages & {"methods", "tables"}:
+    if any(STAGES[name].dvc_file == paths.TABLES_DVC_YAML for name in stages):
         require_ability(all_params.entry(dataset).task, "tables", dataset)
         if not all_params.entry(dataset).train.generator_steps:
             raise InputError(
@@ -152,7 +152,7 @@ def _check_segmentation_model(dataset: str, all_params: Params, where: str) -> N
     if segmentation.backend == "given" or not backends.uses_segmentation_model(segmentation):
         return
     name = segmentation.weights_from
-    if not has_own_model(name, all_params):
+    if not has_own_model(all_params.entry(name), name):
         raise InputError(f"{where}.segmentation.weights_from is {name}, which has no segmentation model of its own")
     labelled_by = all_params.entry(name)
     if not params.has_labels(labelled_by.source) and labelled_by.segmentation_model.needs_labels:

@@ -7,12 +7,10 @@ from math import ceil
 
 from pipeline import paths
 from pipeline.clips.sources import SourceSequence
-from pipeline.engine.stages import Stage
+from pipeline.engine.declaration import Stage
 from pipeline.errors import InputError
 from pipeline.params.file import Params
 from pipeline.progress import notice
-
-NEED_TESTS = {"synthesize", "evaluate", "report", "methods", "tables"}
 
 
 def check_sequences(sequences: list[SourceSequence], dataset: str, all_params: Params) -> None:
@@ -61,9 +59,9 @@ def check_without_tests(stage: Stage, dataset: str) -> None:
         f"or stop earlier with `vid2vid run {dataset} --stage dataset` or `--stage train`"
     )
     problem = f"{dataset} has no test clips, which videos, scores and the report need: {advice}"
-    if stage.name in NEED_TESTS:
+    if stage.needs_tests:
         raise InputError(problem)
-    if stage.name == "train" and "DVC_STAGE" in os.environ:  # its target is unknown
+    if stage.is_main_model and "DVC_STAGE" in os.environ:  # its target is unknown
         notice(problem)
 
 

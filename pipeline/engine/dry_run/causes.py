@@ -11,11 +11,12 @@ from pydantic import ValidationError
 
 from pipeline import params, paths, source_code
 from pipeline.engine import stage_outputs
+from pipeline.engine.declaration import Stage
 from pipeline.engine.job_kinds import Inputs
-from pipeline.engine.keys import StageKeys, stage_sections
+from pipeline.engine.keys import StageKeys
 from pipeline.engine.model_records import count_training_videos
 from pipeline.engine.records import RunRecord
-from pipeline.engine.stages import STAGES, Stage
+from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target
 from pipeline.errors import format_names, with_unit
 from pipeline.io.manifest import Row
@@ -94,14 +95,14 @@ def changed_settings(stage: Stage, entry: params.Entry, last: RunRecord) -> list
     sections = {}
     for name, values in last.settings.items():
         with suppress(ValidationError, AttributeError):  # such as a source of another kind
-            if name == "extra_maps":
+            if isinstance(getattr(entry, name), dict):  # a section for each extra map
                 sections[name] = {key: params.ExtraMap.model_validate(settings) for key, settings in values.items()}
             else:
                 sections[name] = type(getattr(entry, name)).model_validate(values)
     before = entry.model_copy(update=sections)
     changes = _differences(sections, {name: getattr(entry, name) for name in sections})
-    if stage.name == "train_image_generator":  # it uses only a part of the section `train`
-        used = _differences({"train": stage_sections(stage, before)["p"]}, {"train": stage_sections(stage, entry)["p"]})
+    if stage.derived_settings and stage.caches_phases:  # it uses only a part of the section `train`
+        used = _differences({"train": stage.settings_of(before)["p"]}, {"train": stage.settings_of(entry)["p"]})
         changes = {name: cause for name, cause in changes.items() if name in used or not name.startswith("train.")}
     if (kind := last.settings.get("source", {}).get("kind", entry.source.kind)) != entry.source.kind:
         changes["source.kind"] = f"source.kind is {entry.source.kind} (was {kind})"
@@ -113,7 +114,7 @@ def changed_settings(stage: Stage, entry: params.Entry, last: RunRecord) -> list
 def overruled_defaults(stage: Stage, dataset: str, all_params: Params) -> Iterator[str]:
     """Yields a warning for each default that differs from dvc.lock, but that the entry sets itself."""
     locked = stage_outputs.lock_entry(stage, dataset).get("params", {}).get(str(paths.PARAMS), {})
-    for section in filter(locked.__contains__, stage.settings()):
+    for section in filter(locked.__contains__, stage.section_names()):
         defaults, own = all_params.as_written(section, dataset)
         for name, _, new in _changed_values(section, locked[section], defaults):
             with suppress(KeyError, TypeError):

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from pipeline import paths
+from pipeline import applications, paths
 from pipeline.clips import raw_files
 from pipeline.engine import absent_footage, stage_outputs
 from pipeline.engine.dry_run import causes, placeholders
@@ -17,9 +17,10 @@ from pipeline.engine.plan import StagePlan
 from pipeline.engine.records import RunRecord
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target, input_folders
+from pipeline.engine.training_keys import keys_for
 from pipeline.engine.unused_stages import is_unused
 from pipeline.errors import InputError
-from pipeline.io import captions, dvc_lock, manifest
+from pipeline.io import dvc_lock, manifest
 from pipeline.io.manifest import Row
 from pipeline.io.store import Store
 from pipeline.params import yaml_file
@@ -127,7 +128,7 @@ class DryRun:
         pulled = stage_outputs.pulled_results(stage, target.dataset, self._store)
         self._store.known.update(dict.fromkeys(pulled, True))
         try:
-            keys = StageKeys(stage, target.dataset, self._params, self._store)
+            keys = keys_for(stage, target.dataset, self._params, self._store)
         except InputError as error:  # results from `dvc pull` are of use without the weights that have made them
             if any(step.changes for step in earlier.values()) or self._changes_since_recorded(target):
                 return replace(unknown, problem=str(error))
@@ -182,8 +183,7 @@ class DryRun:
         """Compares the plan with the output, whose manifest is `before`."""
         stage, rows, now = plan.keys.stage, self._future_manifest(plan), RunRecord.from_plan(plan)
         changes = before is None or _results(rows) != _results(before)
-        if stage.name == "captions":  # its prefix and corrections are in no key
-            changes |= captions.is_outdated(target.folder.parent, plan.keys.entry.captions)
+        changes |= plan.kind.has_outdated_files(target.folder)
         has_all_keys = not changes and plan.keys.in_use.issuperset(plan.chosen.values())
         if has_all_keys and stage_outputs.is_whole(stage, target.dataset):
             remark = causes.kept_version(plan.keys, self._inputs_before(target, plan))
@@ -204,7 +204,8 @@ class DryRun:
         lacks_only_clips = (
             before is not None and not paths.manifest(self._clips_forecast(target.dataset).target.folder).exists()
         )
-        is_doubtful = is_guess and (plan.keys.entry.task == "edit" or lacks_only_clips)
+        is_predictable = applications.traits(plan.keys.entry.application).has_predictable_clips
+        is_doubtful = is_guess and (not is_predictable or lacks_only_clips)
         return replace(step, causes=why, is_guess=is_guess, is_doubtful=is_doubtful)
 
     def _causes(self, step: StageForecast, plan: StagePlan, now: RunRecord, before: list[Row] | None) -> list[str]:

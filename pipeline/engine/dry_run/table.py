@@ -1,11 +1,12 @@
 """Formats the result of a dry run: a line for each stage, and why it runs again."""
 
-from pipeline import params
+from pipeline import applications, params
 from pipeline.engine import resuming
 from pipeline.engine.dry_run.placeholders import PLACEHOLDER
 from pipeline.engine.dry_run.steps import StageForecast
 from pipeline.engine.job_kinds import job_kind
 from pipeline.engine.stages import STAGES
+from pipeline.engine.training_keys import TrainingKeys
 from pipeline.errors import format_names, one_line, with_unit
 
 MOST_CAUSES = 5
@@ -22,7 +23,7 @@ def lost_steps(steps: list[StageForecast]) -> list[str]:
     """Returns a text for each training that cannot reuse some steps of an earlier one."""
     texts = []
     for step in steps:
-        if step.keys and step.missing and step.keys.stage.takes("phases"):
+        if isinstance(step.keys, TrainingKeys) and step.missing and step.keys.stage.caches_phases:
             (inputs,) = step.missing.values()
             if text := resuming.lost_steps(step.keys, inputs):
                 texts.append(f"{step.target}: {text}")
@@ -63,7 +64,7 @@ def _describe_work(step: StageForecast) -> str:
     if step.is_doubtful:
         return "may be computed"
     if stage.per == "dataset":
-        return _describe_training(step) if stage.takes("work") else "computed"
+        return _describe_training(step) if stage.has_checkpoints else "computed"
     if stage.per == "sequence":
         return _describe_clips(step)
     count = f"{len(step.missing)} of {with_unit(len(step.rows), job_kind(stage).unit)}"
@@ -77,14 +78,14 @@ def _describe_clips(step: StageForecast) -> str:
     missing = {step.keys.choose(inputs) for inputs in step.missing.values()}
     clips = [row for row in step.rows if row["item_key"] in missing]
     sequences = with_unit(len(step.missing), "sequence")
-    if step.keys.backend == "edit":
+    if not applications.traits(step.keys.entry.application).has_predictable_clips:
         return f"the clips of {sequences}"
     up_to = "up to " if any(row.get(PLACEHOLDER) for row in clips) else ""
     return f"{up_to}{len(clips)} of {with_unit(len(step.rows), 'clip')}, from {sequences}"
 
 
 def _describe_training(step: StageForecast) -> str:
-    assert step.keys
+    assert isinstance(step.keys, TrainingKeys)
     (inputs,) = step.missing.values()
     done, p = resuming.steps_done(step.keys, inputs), step.keys.sections.get("p")
     of_all = f" of {p.last_step}" if isinstance(p, params.Train) else ""
@@ -96,7 +97,7 @@ def _describe_training(step: StageForecast) -> str:
 
 
 def _begun_methods(step: StageForecast) -> str:
-    assert step.keys
+    assert isinstance(step.keys, TrainingKeys)
     done = {name: resuming.steps_done(step.keys, inputs) for name, inputs in step.missing.items()}
     begun = [f"{name} goes on after step {number}" for name, number in done.items() if number]
     return f"; {format_names(begun)}" if begun else ""

@@ -23,7 +23,7 @@ def with_advice(
         return f"{part.name}: {problem}; see datasets.{dataset}.{part.settings}"
     if not failed.trace:  # an error in the input names its setting
         return problem
-    sections = [f"extra_maps.{name}"] if stage == "extra_maps" else STAGES[stage].settings()
+    sections = [f"extra_maps.{name}"] if STAGES[stage].per == "map" else STAGES[stage].section_names()
     where = ".".join(["datasets", dataset, *sections[:1]])
     has_backend = stage in (*params.MAPS, "optical_flow", *params.OPTIONAL_SECTIONS)
     if is_too_large:

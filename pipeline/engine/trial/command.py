@@ -20,6 +20,7 @@ from pipeline.engine.unused_stages import is_unused
 from pipeline.errors import InputError, prefix_name
 from pipeline.io import manifest
 from pipeline.params.file import Params, load
+from pipeline.params.tasks import has_ability
 from pipeline.progress import notice, notice_all
 from pipeline.report.trial_page import Findings, StageResult
 
@@ -30,7 +31,8 @@ def run(dataset: str, stages: list[str], say: Callable[[str], None] = lambda lin
     all_params.require(dataset)
     entry = all_params.entry(dataset)
     if entry.application:
-        has_backends = "" if entry.task == "edit" else f": `vid2vid check {dataset} --backends` tries its back-ends"
+        advice = f": `vid2vid check {dataset} --backends` tries its back-ends"
+        has_backends = advice if has_ability(entry.task, "backends") else ""
         raise InputError(f"--trial is not for the application {entry.application}, which {dataset} uses{has_backends}")
     targets = with_upstream([Target(stage, dataset) for stage in stages], all_params)
     subject = f"a run up to {stages[0]}"

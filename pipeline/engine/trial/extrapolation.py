@@ -9,6 +9,7 @@ from pathlib import Path
 from statistics import mean
 
 from pipeline import params, progress
+from pipeline.context import TrainingContext
 from pipeline.costs import Cost, CostEstimate, read_parts
 from pipeline.engine.checks.disk_space import folder_bytes
 from pipeline.engine.plan import Job
@@ -62,7 +63,8 @@ def measure_training(
     """Computes a training, which logs its own parts. Returns their sum, and the parts. Raises JobFailed."""
     start = time.perf_counter()
     (outcome,) = _compute("", [job], machine)
-    elapsed, parts = time.perf_counter() - start, read_parts(job.arguments["trial"])
+    assert isinstance(job.context, TrainingContext) and job.context.trial
+    elapsed, parts = time.perf_counter() - start, read_parts(job.context.trial)
     result = job.store.path(job.key)
     for part in parts:
         if part.name == "videos":

@@ -9,14 +9,15 @@ from typing import Any
 from pipeline import params, paths
 from pipeline.clips.clip_count import PlannedSequence
 from pipeline.clips.sources import SourceSequence
+from pipeline.context import TrainingContext
 from pipeline.costs import CostEstimate, read_parts
 from pipeline.engine.checks import disk_space, preflight
 from pipeline.engine.job_kinds import Upstream
-from pipeline.engine.keys import StageKeys
 from pipeline.engine.plan import Job, StagePlan
 from pipeline.engine.publish import publish
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target, input_folders
+from pipeline.engine.training_keys import keys_for
 from pipeline.engine.trial import advice, extrapolation, stand_ins
 from pipeline.engine.trial.extrapolation import JobFailed
 from pipeline.engine.trial.workload import FrameCounts
@@ -85,15 +86,16 @@ class Trial:
 
     def run(self, stage: str) -> list[StageResult]:
         """Tries a stage. Returns a result for it, or for each of its maps or methods; none if it is not used."""
-        if is_unused(stage, self.dataset, self.all_params) or (stage == "captions" and not self.entry.captions.backend):
+        per = STAGES[stage].per
+        if is_unused(stage, self.dataset, self.all_params) or (per == "caption" and not self.entry.captions.backend):
             self.outputs[stage] = self.folder / stage
             manifest.write(self.outputs[stage], [])
             return []
-        if stage == "extra_maps":
+        if per == "map":
             return self._run_extra_maps()
         if failed := [name for name in self._stages_read_by(stage) if name not in self._available_inputs(stage)]:
             return [StageResult(CostEstimate(stage), note=f"not tried, because it needs {failed[0]}")]
-        if stage == "methods":
+        if per == "method":
             return self._run_methods()
         result = self._try(stage, stage)
         if not result.problem:
@@ -173,10 +175,10 @@ class Trial:
             self._require_segmentation_model(folders["segmentation_model"])
         raw = dict.fromkeys(self._files, "not hashed")  # no other run looks for these results
         upstream = replace(Upstream.read(stage, self.dataset, folders), raw=raw, sample=self._sample)
-        return StagePlan(StageKeys(stage, self.dataset, self.all_params, self._store), upstream)
+        return StagePlan(keys_for(stage, self.dataset, self.all_params, self._store), upstream)
 
     def _require_runnable(self, stage: str, name: str) -> None:
-        if stage == "extra_maps":
+        if STAGES[stage].per == "map":
             lacking = list(preflight.missing_for_section(self.dataset, self.entry, name))
         else:
             lacking = preflight.list_missing({stage}, self.dataset, self.all_params)
@@ -191,12 +193,11 @@ class Trial:
             )
 
     def _as_trial_job(self, job: Job) -> Job:
-        arguments = dict(job.arguments)
-        if "watch" in arguments:
-            arguments["watch"] = self.folder / "curves" / job.key
-        if job.stage.takes("trial"):
-            arguments["trial"] = self._log_path(job.name if job.stage.per == "method" else job.stage.name)
-        return replace(job, arguments=arguments, key_fields=None, is_trial=True)
+        context = job.context
+        if isinstance(context, TrainingContext):
+            log = self._log_path(job.name if job.stage.per == "method" else job.stage.name)
+            context = replace(context, watch=self.folder / "curves" / job.key, trial=log)
+        return replace(job, context=context, key_fields=None, is_trial=True)
 
     def _log_path(self, name: str) -> Path:
         return self.folder / f"{name}.jsonl"
@@ -204,12 +205,12 @@ class Trial:
     def _measure(self, name: str, jobs: list[Job]) -> tuple[CostEstimate, list[CostEstimate]]:
         """Computes the jobs. Returns the estimate for the whole run, and those of its parts."""
         stage, machine = jobs[0].stage, self.all_params.machine
-        if stage.takes("trial"):
+        if stage.has_checkpoints:
             estimate, parts = extrapolation.measure_training(name, jobs[0], self.frames, machine)
             if stage.per == "method":  # several may train side by side
                 estimate.total_seconds /= pool.num_workers(jobs * len(self._names_of_methods()), machine)
             return estimate, parts
-        if stage.takes("for_clips"):  # the workers share the clips, unless there are few
+        if stage.has_clip_subjobs:  # the workers share the clips, unless there are few
             pixels = sum(self.frames.clip_workload("test").whole_run) * self.entry.clips.width * self.entry.clips.height
             jobs = [replace(job, stage=replace(stage, per="clip"), threads=1) for job in jobs]
             machine = machine if pixels >= FEW_PIXELS else machine.model_copy(update={"workers": 1, "devices": 1})
@@ -228,7 +229,7 @@ class Trial:
             folder = self._publish(stage)
         except InputError as error:  # all clips are left out
             return replace(result, problem=str(error))
-        if stage == "captions":
+        if STAGES[stage].per == "caption":
             first = folder / manifest.read(folder)[0]["clip"] / captions.OF_CLIP
             return replace(result, caption=first.read_text(encoding="utf-8").strip())
         return replace(result, maps=folder) if stage in (*params.MAPS, "optical_flow") else result

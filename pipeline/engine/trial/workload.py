@@ -5,7 +5,6 @@ from pathlib import Path
 
 from pipeline import paths
 from pipeline.clips.clip_count import PlannedSequence
-from pipeline.engine.checks.sequence_checks import NEED_TESTS
 from pipeline.engine.plan import Job
 from pipeline.io import manifest
 
@@ -51,15 +50,15 @@ class FrameCounts:
             return Workload(
                 [sum(self.clip_workload(job.name).sample) for job in jobs], [sum(self._lengths(*stage.splits))]
             )
-        only_tests = stage.name in (*NEED_TESTS, "segmentation_scores")
+        only_tests = stage.needs_tests or stage.has_metrics
         clips = self.clip_workload(*(split for split in stage.splits if split != "train" or not only_tests))
-        if stage.takes("for_clips"):  # one job has all clips of the sample
+        if stage.has_clip_subjobs:  # one job has all clips of the sample
             return Workload([sum(clips.sample)], clips.whole_run)
         if stage.clip_by_clip:
             return clips
-        if stage.name == "segmentation_scores":
+        if stage.has_metrics:
             return Workload([sum(clips.sample)], [sum(clips.whole_run)])
-        return self._page_workload() if stage.name == "report" else Workload([sum(clips.sample)], [sum(clips.sample)])
+        return self._page_workload() if stage.needs_tests else Workload([sum(clips.sample)], [sum(clips.sample)])
 
     def growth_on_disk(self, jobs: list[Job]) -> float:
         """Returns how many times as large as the results of these jobs those of the whole run are."""
@@ -67,7 +66,7 @@ class FrameCounts:
         if stage.per == "sequence":
             rows = [row for job in jobs for row in manifest.read_table(paths.clips_table(job.store.path(job.key)))]
             return Workload([row["num_frames"] for row in rows], self._lengths(*stage.splits)).growth
-        if stage.name in ("report", "tables"):
+        if stage.needs_tests and stage.page_title:  # it shows some test clips
             return self._page_workload().growth
         return self.time_workload(jobs).growth if stage.clip_by_clip else 1.0
 

@@ -8,6 +8,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from pipeline import log, paths, source_code
+from pipeline.context import StageContext
 from pipeline.engine.plan import Job
 from pipeline.engine.workers import worker
 from pipeline.errors import InputError
@@ -19,16 +20,16 @@ JOB_FILE = "job.pickle"
 def wrap_in_torchrun(job: Job) -> Job:
     """Returns a job that has the same result, and starts the processes from a worker without a GPU."""
     called = replace(job.stage, function=f"{__name__}:start_processes")
-    return replace(job, called=called, arguments={"job": job}, libraries={}, device="cpu")
+    return replace(job, called=called, arguments={"job": job}, context=StageContext(Path()), libraries={}, device="cpu")
 
 
-def start_processes(job: Job, out: Path, work: Path | None = None) -> None:
+def start_processes(job: Job, context: StageContext) -> None:
     """Runs the job in torchrun's processes.
 
     Raises InputError with the first error of any process.
     """
-    with TemporaryDirectory(dir=out.parent) as folder:
-        (Path(folder) / JOB_FILE).write_bytes(pickle.dumps((job, out)))
+    with TemporaryDirectory(dir=context.out.parent) as folder:
+        (Path(folder) / JOB_FILE).write_bytes(pickle.dumps((job, context.out)))
         # The project may have folders with the names of our packages.
         os.environ["PYTHONSAFEPATH"] = "1"
         os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [str(paths.CHECKOUT), os.environ.get("PYTHONPATH")]))

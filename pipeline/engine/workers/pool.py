@@ -10,8 +10,8 @@ from queue import SimpleQueue
 from threading import Event, Lock
 
 from pipeline import log, params
+from pipeline.engine.declaration import Stage
 from pipeline.engine.plan import Job
-from pipeline.engine.stages import Stage
 from pipeline.engine.workers.worker import Outcome, compute, import_stages
 from pipeline.engine.workers.worker_process import Worker
 from pipeline.errors import InputError, prefix_name

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from pipeline import progress
+from pipeline.context import StageContext
 from pipeline.engine.plan import Job
 from pipeline.engine.stages import STAGES
 from pipeline.engine.workers import pool, worker
@@ -33,17 +34,14 @@ FEW_PIXELS_FOR_IDLE_WORKERS = 1_000_000
 
 
 def with_subjobs(job: Job, dataset: str) -> Job:
-    """Adds the argument `for_clips` or `in_parts`, if the job takes it.
-
-    See ForClips in pipeline/evaluation/scoring.py, and InParts in pipeline/clips/parts.py.
-    """
-    if job.called.takes("in_parts"):
-        return replace(job, arguments={**job.arguments, "in_parts": partial(_in_parts, job)})
+    """Gives the job's context an `in_parts` or a `for_clips` that uses all workers."""
+    if job.stage.per == "sequence":
+        return replace(job, context=replace(job.context, in_parts=partial(_in_parts, job)))
     if not job.key_fields:
         return job
     planned = job.store.root / "planned" / f"{job.stage.name}@{dataset}.parts"
     few_pixels = FEW_PIXELS_FOR_IDLE_WORKERS if pool.num_idle_workers() > 1 else FEW_PIXELS
-    return replace(job, arguments={**job.arguments, "for_clips": partial(_for_clips, job, planned, [], few_pixels)})
+    return replace(job, context=replace(job.context, for_clips=partial(_for_clips, job, planned, [], few_pixels)))
 
 
 def _for_clips(
@@ -83,13 +81,14 @@ def _make_subjob(job: Job, title: str, clip: str, call: Callable[[], Any]) -> Jo
     key = key_of({**job.key_fields, "threads": 1, "inputs": inputs, "part": title})
     stage = replace(job.stage, function=f"{__name__}:write", per="clip", files=(FILE,))
     device = getattr(call, "keywords", {}).get("device", "cpu")
-    arguments = {"call": pickle.dumps(call), "device": device}  # the driver passes it on, and must not import torch
-    return Job(stage, clip, key, job.store, stage, arguments, job.libraries, device, threads=1, code=job.code)
+    arguments = {"call": pickle.dumps(call)}  # the driver passes it on, and must not import torch
+    context = StageContext(Path(), device=device)
+    return Job(stage, clip, key, job.store, stage, arguments, context, job.libraries, device, threads=1, code=job.code)
 
 
-def write(call: bytes, device: str, out: Path) -> None:
-    """Runs the pickled call and saves its result. `device` only tells the engine that it may use a GPU."""
-    (out / FILE).write_text(json.dumps(pickle.loads(call)()))
+def write(call: bytes, context: StageContext) -> None:
+    """Runs the pickled call and saves its result."""
+    (context.out / FILE).write_text(json.dumps(pickle.loads(call)()))
 
 
 def _in_parts(job: Job, title: str, calls: Sequence[Callable[[Path], None]]) -> list[Path]:
@@ -115,6 +114,6 @@ def _in_parts(job: Job, title: str, calls: Sequence[Callable[[Path], None]]) -> 
     return list(map(store.path, keys))
 
 
-def write_part(call: bytes, root: Path, out: Path) -> None:
+def write_part(call: bytes, root: Path, context: StageContext) -> None:
     """Runs the pickled call. `root` only tells the engine that it reads the raw files."""
-    pickle.loads(call)(out)
+    pickle.loads(call)(context.out)

@@ -4,14 +4,14 @@ import sys
 import time
 import traceback
 from contextlib import AbstractContextManager, nullcontext
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from importlib import import_module
 from pathlib import Path
 
 from pipeline import fingerprint, log, paths, source_code
 from pipeline.costs import Cost, cost_since
+from pipeline.engine.declaration import Stage
 from pipeline.engine.plan import Job
-from pipeline.engine.stages import TRAININGS, Stage
 from pipeline.errors import BadFootage, InputError, prefix_name, storage_problem
 from pipeline.extraction.backends import own_hash
 from pipeline.extraction.backends._own_files import describe_error
@@ -53,10 +53,10 @@ class Outcome:
 
 def compute(job: Job) -> Outcome:
     """Computes a job and saves the result in the store. Errors are returned, not raised."""
-    has_checkpoints = job.stage.takes("work")  # two processes must not write the same ones
     start = time.perf_counter()
     try:
-        with job.store.locked(job.key) if has_checkpoints else nullcontext():
+        # Two processes must not write the same checkpoints.
+        with job.store.locked(job.key) if job.stage.has_checkpoints else nullcontext():
             if job.is_stored():
                 return Outcome(job.name, "reused")
             with job.store.writing(job.key, job.stage.files) as out:
@@ -91,13 +91,14 @@ def call(job: Job, out: Path) -> None:
         import cv2
 
         cv2.setNumThreads(job.threads)
-    work = {"work": job.store.work(job.key)} if job.stage.takes("work") else {}
+    if job.stage.has_checkpoints:
+        job.store.work(job.key)  # creates the folder
     with determinism.reproducible_torch(job.device, job.threads) if "torch" in job.libraries else nullcontext():
         with allocator.fast_imports():
             function = job.called.load()
         _require_code_of_key(job)  # before a long training
         with log.in_stage(job.stage.name), _only_losses_of_key(job):
-            function(**job.arguments, **work, out=out)
+            function(**job.arguments, context=replace(job.context, out=out))
     if job.record and paths.networks(out).is_dir():  # of several processes, only the first one writes a result
         job.record.write(paths.networks(out))
     _require_code_of_key(job)  # with the modules that it has imported meanwhile
@@ -108,7 +109,7 @@ def import_stages(stages: list[Stage]) -> None:
     with allocator.fast_imports():
         for stage in stages:
             stage.load()
-        if "torch" in sys.modules and any(stage.name in TRAININGS for stage in stages):
+        if "torch" in sys.modules and any(stage.trains_generator for stage in stages):
             import_module("torch._dynamo")  # the first optimizer would import it
 
 
@@ -125,6 +126,6 @@ def _require_code_of_key(job: Job) -> None:
     imported = (module for module in job.code if module in sys.modules)
     if edited := next((module for module in imported if fingerprint.module_hash(module) != job.code[module]), None):
         raise InputError(f"{source_code.module_file(edited)} was edited during the run: run again")
-    planned = job.arguments.get("made_by", {}).get("own_file")
+    planned = job.context.made_by.get("own_file")
     if planned and planned != own_hash(job.arguments["p"]):
         raise InputError(f"{job.arguments['p'].backend} was edited during the run: run again")

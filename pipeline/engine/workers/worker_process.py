@@ -82,7 +82,7 @@ class Worker:
         idle_seconds = 0
         while not wait([future], timeout=1).done:
             if is_stopped():
-                self.close(EXIT_SECONDS + (torchrun.SAVE_SECONDS if job.stage.takes("work") else 0))
+                self.close(EXIT_SECONDS + (torchrun.SAVE_SECONDS if job.stage.has_checkpoints else 0))
                 return Outcome(job.name, "failed", "interrupted")
             count = self._heartbeats.value
             idle_seconds = idle_seconds + 1 if count == last_count else 0

@@ -13,8 +13,8 @@ from PIL import Image
 
 from pipeline import fingerprint, hashing, weights
 from pipeline.engine.job_kinds import SequenceJobs, Upstream
-from pipeline.engine.keys import StageKeys
 from pipeline.engine.stages import STAGES
+from pipeline.engine.training_keys import keys_for
 from pipeline.engine.unused_stages import is_unused
 from pipeline.io.store import Store
 from pipeline.io.video import write_mp4
@@ -65,7 +65,7 @@ def keys_of_stages(name: str, project: Path) -> dict[str, str]:
     for stage in STAGES.values():
         if not is_unused(stage.name, name, all_params):
             inputs = item_inputs if stage.name == "clips" else dict.fromkeys(sorted({*stage.reads()} - {*stage.after}))
-            stage_keys = StageKeys(stage, name, all_params, Store(project / "store"))
+            stage_keys = keys_for(stage, name, all_params, Store(project / "store"))
             keys[stage.name] = hashing.key_of(stage_keys.key_fields(inputs))[:16]
     return keys
 

@@ -13,7 +13,6 @@ from pipeline.engine.plan import plan
 from pipeline.engine.stages import STAGES
 from pipeline.engine.workers import worker
 from pipeline.io.store import Store
-from pipeline.params.entry import STAGE_NAMES
 from pipeline.params.file import load
 from pipeline.progress import notice
 from pipeline.project import create
@@ -77,10 +76,6 @@ def test_a_wrong_setting_gets_a_sentence(settings, error):
     paths.PARAMS.write_text(paths.PARAMS.read_text().replace('"DATE"', "DATE").replace("DATE", "2026-01-01"))
     with pytest.raises(SystemExit, match=error):
         main(["run", "base", "--dry"])
-
-
-def test_recompute_knows_all_stages():
-    assert set(STAGE_NAMES) == set(STAGES)
 
 
 def test_empty_mappings_keep_the_key():
