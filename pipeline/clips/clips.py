@@ -14,9 +14,10 @@ from typing import Any
 from pipeline import params, paths
 from pipeline.clips import clip_files, overlaps, repeats, telecine
 from pipeline.clips.fit import centre_crop, fit
-from pipeline.clips.parts import PART_FRAMES, InParts, divide
+from pipeline.clips.parts import PART_FRAMES, divide
 from pipeline.clips.sources import Footage, SourceFrame, SourceSequence, open_sequence
 from pipeline.clips.sources.sequence_parameters import TestFrames
+from pipeline.context import StageContext
 from pipeline.errors import BadFootage, InputError
 from pipeline.hashing import file_sha256, key_of
 from pipeline.io import arrays, manifest
@@ -42,28 +43,25 @@ Tap = Callable[[int, Iterator[SourceFrame], Path], Iterator[SourceFrame]]
 """Lets an application store frames before they are scaled. Takes the number, the frames and the folder of a clip."""
 
 
-def run_sequence(
-    sequence: SourceSequence,
-    root: Path,
-    out: Path,
-    p: params.Clips,
-    made_by: dict[str, Any],
-    in_parts: InParts | None = None,
-) -> None:
+def run_sequence(sequence: SourceSequence, root: Path, p: params.Clips, context: StageContext) -> None:
     """Writes the clips of a sequence."""
-    footage = open_sequence(sequence, root, in_parts)
+    footage = open_sequence(sequence, root, context.in_parts)
     if problem := _why_other_orientation(footage, p):
         split = "test" if sequence.parameters["test_frames"] == "all" else "train"
-        _write_tables(out, [], [_clip_row(sequence, footage, split, range(footage.num_frames)) | {"reason": problem}])
+        _write_tables(
+            context.out, [], [_clip_row(sequence, footage, split, range(footage.num_frames)) | {"reason": problem}]
+        )
         return
     planned = clips_of_sequence(sequence, footage, p)
-    if in_parts and footage.read_part and not footage.crop:
-        calls = [partial(_write_part, sequence, *part, p, made_by) for part in _parts_with_clips(footage, planned)]
-        rows = _join_parts(in_parts(WRITING, calls), out, _unused_rows(sequence, footage, planned, p))
+    if context.in_parts and footage.read_part and not footage.crop:
+        calls = [
+            partial(_write_part, sequence, *part, p, context.made_by) for part in _parts_with_clips(footage, planned)
+        ]
+        rows = _join_parts(context.in_parts(WRITING, calls), context.out, _unused_rows(sequence, footage, planned, p))
     else:
         if footage.covering and not (footage.crop or p.crop):
             footage = replace(footage, frames=footage.covering(p.width, p.height))
-        rows = write_clips(sequence, footage, planned, out=out, p=p, made_by=made_by)
+        rows = write_clips(sequence, footage, planned, out=context.out, p=p, made_by=context.made_by)
     is_video = sequence.kind in ("videos", "faceforensics") and sequence.files
     if is_video and telecine.warn_of_pulldown(root, sequence.files[0]):
         return

@@ -13,6 +13,7 @@ from pipeline.clips import parts, transitions, trimming
 from pipeline.clips.scene_cuts import LONG
 from pipeline.clips.sources import Footage, SourceSequence
 from pipeline.clips.trimming import FrameMeasures, Trim
+from pipeline.context import InParts
 from pipeline.errors import with_unit
 from pipeline.io.images.pixels import Picture
 from pipeline.progress import notice, track, with_heartbeats
@@ -35,7 +36,7 @@ class ShotSearch:
     threshold: float | None
     """None = transitions are not looked for."""
 
-    def run(self, pieces: list[range], in_parts: parts.InParts | None = None) -> tuple[Trim, list[range]]:
+    def run(self, pieces: list[range], in_parts: InParts | None = None) -> tuple[Trim, list[range]]:
         """Returns the bars and fades, and the transitions. `pieces` are the parts of the sequence."""
         results: Iterable[tuple[FrameMeasures, list[range]]]
         if len(pieces) == 1:

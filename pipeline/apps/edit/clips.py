@@ -34,6 +34,7 @@ from pipeline.apps.vision.shots import Shot, pixel_hash
 from pipeline.clips.clips import COLUMNS
 from pipeline.clips.sources import SourceSequence, format_rate, sequence_name
 from pipeline.clips.sources.sequence_parameters import SequenceParameters, copy_settings
+from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.hashing import key_of
 from pipeline.io import arrays, folders, manifest
@@ -76,7 +77,7 @@ def find_sequences(source: params.Edit, files: list[str]) -> list[SourceSequence
     return [SourceSequence(name, source.kind, tuple(footage_files), parameters, hashed, folders=roots)]
 
 
-def run_sequence(sequence: SourceSequence, root: Path, out: Path, p: params.Clips, made_by: dict[str, Any]) -> None:
+def run_sequence(sequence: SourceSequence, root: Path, p: params.Clips, context: StageContext) -> None:
     """Writes the training clips and test clips of the footage, and their table."""
     settings = sequence.parameters
     accurate, is_pair = settings.get("accurate_colours", False), settings["keys"] is None
@@ -103,7 +104,7 @@ def run_sequence(sequence: SourceSequence, root: Path, out: Path, p: params.Clip
     shared["notices"] = notices + thing_notices
     if accurate:
         shared["accurate_colours"] = True
-    clips = _ClipWriter(sequence, out, p, made_by, recording=recording, truth=truth, shared=shared)
+    clips = _ClipWriter(sequence, context.out, p, context.made_by, recording=recording, truth=truth, shared=shared)
     clips.marked = MarkedFootage(things, survey.thumbnails, survey.shots) if things else None
     for shot in survey.shots:
         times_in_shot = [t for t in keyframe_times if t in shot]
@@ -115,14 +116,14 @@ def run_sequence(sequence: SourceSequence, root: Path, out: Path, p: params.Clip
             keyframes = {t: with_settings(read_keyframe_at(t), t, settings, recording) for t in times_in_shot}
             clips.write_shot(
                 keyframes,
-                stored_segments.make_shot(recording, shot, survey.content(shot), made_by.get("device", "cpu")),
+                stored_segments.make_shot(recording, shot, survey.content(shot), context.made_by.get("device", "cpu")),
             )
         else:
             clips.write_look(times_in_shot, read_keyframe_at, shot)
     rows = sorted(clips.rows, key=lambda row: row["split"] == "test")
     # A clip without a key of its own gets one that is derived from the sequence's.
     key_column = ["key"] if any("key" in row for row in rows) else []
-    manifest.write_table(paths.clips_table(out), [{"key": "", **row} for row in rows], COLUMNS + key_column)
+    manifest.write_table(paths.clips_table(context.out), [{"key": "", **row} for row in rows], COLUMNS + key_column)
 
 
 def _has_layers(settings: SequenceParameters) -> bool:

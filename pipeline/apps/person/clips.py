@@ -3,7 +3,6 @@
 from dataclasses import replace
 from fractions import Fraction
 from pathlib import Path
-from typing import Any
 
 from pipeline import params
 from pipeline.apps.person.figure import identity
@@ -13,13 +12,14 @@ from pipeline.apps.person.figure.nearest_person import NearestPersonCutter
 from pipeline.apps.person.figure.tracked import TrackedPersonCutter
 from pipeline.clips.clips import plan_clips, write_clips
 from pipeline.clips.sources import Footage, SourceFrame, SourceSequence, open_sequence
+from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.io.annotations.mask_files import read_mask
 from pipeline.io.file_order import likeliest_numbers
 
 
-def run_sequence(sequence: SourceSequence, root: Path, out: Path, p: params.Clips, made_by: dict[str, Any]) -> None:
+def run_sequence(sequence: SourceSequence, root: Path, p: params.Clips, context: StageContext) -> None:
     footage, marked = _open_with_mask(sequence, root)
     test_frames = sequence.parameters["test_frames"]
     train_frames = 0 if test_frames == "all" else footage.num_frames - test_frames
@@ -28,8 +28,8 @@ def run_sequence(sequence: SourceSequence, root: Path, out: Path, p: params.Clip
     cutter = cutter_class(
         sequence.files[0], footage, [frames for _, frames in planned], train_frames=train_frames, marked=marked
     )
-    in_boxes = _footage_in_boxes(cutter, sequence, made_by.get("device", "cpu"))
-    write_clips(sequence, in_boxes, planned, out=out, p=p, made_by=made_by)
+    in_boxes = _footage_in_boxes(cutter, sequence, context.made_by.get("device", "cpu"))
+    write_clips(sequence, in_boxes, planned, out=context.out, p=p, made_by=context.made_by)
 
 
 def trial_frames(sequence: SourceSequence, root: Path, length: int, device: str) -> tuple[range, Footage]:

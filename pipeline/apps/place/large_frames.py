@@ -6,12 +6,12 @@ A training clip has those that can become references: see pipeline/apps/place/de
 
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 
 from pipeline import params
 from pipeline.clips.clips import plan_clips, write_clips
 from pipeline.clips.fit import centre_crop, fit
 from pipeline.clips.sources import SourceFrame, SourceSequence, open_sequence
+from pipeline.context import StageContext
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 
@@ -19,7 +19,7 @@ FILE = "large.zip"
 FEWEST_TEST_FRAMES = 10
 
 
-def run_sequence(sequence: SourceSequence, root: Path, out: Path, p: params.Clips, made_by: dict[str, Any]) -> None:
+def run_sequence(sequence: SourceSequence, root: Path, p: params.Clips, context: StageContext) -> None:
     """Runs the stage `clips` for one sequence, and also writes large.zip for each clip."""
     footage = open_sequence(sequence, root)
     planned = plan_clips(footage, sequence.parameters["test_frames"], p, sequence.name)
@@ -35,7 +35,7 @@ def run_sequence(sequence: SourceSequence, root: Path, out: Path, p: params.Clip
                     writer.append("rgb", _at_full_size(frame, p, sequence.name))
                 yield frame
 
-    write_clips(sequence, footage, planned, out=out, p=p, made_by=made_by, tap=store_large_frames)
+    write_clips(sequence, footage, planned, out=context.out, p=p, made_by=context.made_by, tap=store_large_frames)
 
 
 def _reference_frames(remaining: list[tuple[str, range]], every: int) -> range:

@@ -4,7 +4,6 @@ import hashlib
 import importlib
 import os
 from collections import Counter
-from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -13,6 +12,7 @@ from pipeline import applications, params, paths
 from pipeline.clips.sources.sequence_names import short_name
 from pipeline.clips.sources.source_footage import Footage
 from pipeline.clips.sources.source_sequence import SourceSequence
+from pipeline.context import InParts
 from pipeline.errors import BadFootage, InputError
 from pipeline.io import folders
 from pipeline.progress import notice
@@ -37,8 +37,8 @@ def _ending_at(sequence: SourceSequence, last_frame: int | None) -> SourceSequen
     return replace(sequence, parameters=sequence.parameters | {"frame_range": [first, min(last, last_frame)]})
 
 
-def open_sequence(sequence: SourceSequence, root: Path, in_parts: Callable[..., list[Path]] | None = None) -> Footage:
-    """Opens a sequence. `root` is the source's path. `in_parts`: see `InParts` in clips/parts.py."""
+def open_sequence(sequence: SourceSequence, root: Path, in_parts: InParts | None = None) -> Footage:
+    """Opens a sequence. `root` is the source's path."""
     if sequence.problem:
         is_incomplete = sequence.kind == "cityscapes"  # in other sources, a wrong setting may be the cause
         raise BadFootage(sequence.problem) if is_incomplete else InputError(sequence.problem)

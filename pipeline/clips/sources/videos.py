@@ -19,6 +19,7 @@ from pipeline.clips.previews import Previews
 from pipeline.clips.sources import Footage, SourceFrame, SourceSequence, first_frames, sequence_name
 from pipeline.clips.sources.sequence_parameters import SequenceParameters, TestFrames, copy_settings
 from pipeline.clips.trimming import Trim
+from pipeline.context import InParts
 from pipeline.errors import BadFootage, InputError, format_names
 from pipeline.io import folders, patterns, video, video_tables
 from pipeline.io.images.pixels import Picture
@@ -61,7 +62,7 @@ def find_sequences(source: params.Videos, files: list[str]) -> list[SourceSequen
     ]
 
 
-def open_sequence(sequence: SourceSequence, root: Path, in_parts: parts.InParts | None = None) -> Footage:
+def open_sequence(sequence: SourceSequence, root: Path, in_parts: InParts | None = None) -> Footage:
     path, frames_per_second = root / sequence.files[0], sequence.parameters["frames_per_second"]
     properties = video.properties(path, frames_per_second)
     accurate = sequence.parameters.get("accurate_colours", False)
@@ -120,7 +121,7 @@ def _open_with_transitions(
     sequence: SourceSequence,
     properties: video.VideoProperties,
     path: Path,
-    in_parts: parts.InParts | None,
+    in_parts: InParts | None,
 ) -> Footage:
     """Finds bars, fades and transitions in one pass. A long video that allows jumps is divided into parts."""
     values, all_frames = sequence.parameters, range(whole.num_frames)

@@ -8,6 +8,7 @@ from pipeline.clips import clip_files
 from pipeline.clips.clips import plan_clips, run_sequence
 from pipeline.clips.fit import fit
 from pipeline.clips.sources import Footage, SourceFrame, SourceSequence, find_sequences
+from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.extraction.backends import _source_maps
 from pipeline.io import arrays, manifest
@@ -95,7 +96,7 @@ def run(tmp_path, monkeypatch) -> Callable[..., None]:
     def run_clips(p: params.Clips, crop: Callable[[range], list[Box]] | None = None) -> None:
         footage = Footage(iter([SourceFrame(rgb)] * 6), 6, "15/1", crop=crop)
         monkeypatch.setattr("pipeline.clips.clips.open_sequence", lambda *_: footage)
-        run_sequence(SourceSequence("a", "videos", (), {"test_frames": 0}), tmp_path, tmp_path, p, {})
+        run_sequence(SourceSequence("a", "videos", (), {"test_frames": 0}), tmp_path, p, StageContext(tmp_path))
 
     return run_clips
 
@@ -136,7 +137,7 @@ def test_clip_that_cannot_be_cropped_is_left_out_and_listed(run, tmp_path):
 @pytest.mark.slow
 def test_clip_files_contain_the_ground_truth(tmp_path):
     (sequence, *_) = find_sequences(source(width=64, height=32, train_frames=4), [])
-    run_sequence(sequence, tmp_path, tmp_path, clips(4), {"key": "k"})
+    run_sequence(sequence, tmp_path, clips(4), StageContext(tmp_path, made_by={"key": "k"}))
     names = ("frames", "segmentation", "instances", "optical_flow")
     frames, labels, instances, flow = (arrays.reading(tmp_path / "train-0000_000000" / f"{name}.zip") for name in names)
     *_, drawn = sample_world.render(**sequence.parameters["render"])

@@ -15,6 +15,7 @@ from pipeline.clips.sources import find_sequences, open_sequence
 from pipeline.conditions.edges import EdgeCondition
 from pipeline.conditions.maps import MapKind
 from pipeline.conditions.preprocessing import Preprocessing
+from pipeline.context import StageContext
 from pipeline.io import arrays, manifest, video
 from pipeline.params.file import load
 from pipeline.project import new_from_footage
@@ -134,7 +135,7 @@ def test_clips_have_neither_bars_nor_fades(edited, project):
     new_from_footage.run("mine", project / "film.mp4", "edges", quick=True)
     entry = load(paths.PARAMS).entry("mine")
     (project / "out").mkdir()
-    run_sequence(*find_sequences(entry.source, ["film.mp4"]), project, project / "out", entry.clips, {})
+    run_sequence(*find_sequences(entry.source, ["film.mp4"]), project, entry.clips, StageContext(project / "out"))
     rows = manifest.read_table(paths.clips_table(project / "out"))
     assert (rows[0]["first_frame"], rows[-1]["first_frame"] + rows[-1]["num_frames"]) == (10, 70)
     for row in rows:

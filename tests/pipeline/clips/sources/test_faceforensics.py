@@ -5,6 +5,7 @@ from pipeline import params, paths
 from pipeline.clips.clips import run_sequence
 from pipeline.clips.sources import find_sequences
 from pipeline.clips.sources.faceforensics import is_for_testing, person
+from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.io import arrays, manifest, video
 from pipeline.vision.face_tracking import FaceBox
@@ -85,7 +86,9 @@ def test_clips_are_cropped_to_the_face(tmp_path, monkeypatch, follow):
     monkeypatch.setattr("pipeline.vision.face_tracking.detect_faces", lambda frames, every: seen)
     video.write_mp4(tmp_path / "000.mp4", frames, "30/1", crf=10)
     (sequence,) = sequences_by_name(source(folders=["."], face_follow=follow), tmp_path).values()
-    run_sequence(sequence, tmp_path, tmp_path, params.Clips(width=50, height=50, crop=None, frames=15, stride=None), {})
+    run_sequence(
+        sequence, tmp_path, params.Clips(width=50, height=50, crop=None, frames=15, stride=None), StageContext(tmp_path)
+    )
     (left_out,) = manifest.read_table(paths.clips_left_out(tmp_path))
     assert (left_out["clip"], left_out["reason"]) == (
         "000_000015",

@@ -4,6 +4,7 @@ import pytest
 from pipeline import params
 from pipeline.clips.clips import run_sequence
 from pipeline.clips.sources import open_sequence
+from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.io import arrays
 from tests.pipeline.clips.sources.raw_folder import (
@@ -104,7 +105,7 @@ def test_landmarks_and_poses(tmp_path):
         write_openpose(tmp_path / f"train_openpose/{t}_keypoints.json", people[: 2 * t])
     (sequence,) = sequences_by_name(source(None), tmp_path).values()
     p = params.Clips.model_construct(width=WIDTH, height=HEIGHT, crop=None, frames=2, stride=None)
-    run_sequence(sequence, tmp_path, tmp_path, p, {})
+    run_sequence(sequence, tmp_path, p, StageContext(tmp_path))
     edges, pose = (arrays.reading(tmp_path / "train_000000" / f"{name}.zip") for name in ("edges", "pose"))
     np.testing.assert_array_equal(edges["landmarks"][:], [face, face + 1])
     np.testing.assert_array_equal(pose["keypoints"][:], [0 * people, people])  # nobody in the first frame
