@@ -13,6 +13,7 @@ import numpy as np
 from benchmarks.deployments import vid2vid
 from benchmarks.measure import print_table
 from pipeline import paths
+from pipeline.context import StageContext, TrainingContext
 from pipeline.extraction import segmentation, segmentation_model
 from pipeline.extraction.segmenter.scores import label_scores
 from pipeline.io import arrays, manifest
@@ -49,7 +50,11 @@ def rows(name: str) -> Iterator[list[str]]:
     model.mkdir()
     start = time.process_time()
     segmentation_model.run(
-        clips, None, model, model, entry.segmentation_model.model_copy(update=MODELS[name]), NAME, "cpu"
+        clips,
+        None,
+        entry.segmentation_model.model_copy(update=MODELS[name]),
+        NAME,
+        TrainingContext(model, work=model, watch=model),
     )
     training = time.process_time() - start
     for votes in (VOTES, 0):
@@ -57,7 +62,7 @@ def rows(name: str) -> Iterator[list[str]]:
         out.mkdir(parents=True)
         p = entry.segmentation.model_copy(update={"backend": "trained", "votes": votes})
         start = time.process_time()
-        segmentation.run_clip(clips / out.name, model, out, p, {}, "cpu")
+        segmentation.run_clip(clips / out.name, model, p, StageContext(out))
         per_frame = (time.process_time() - start) / clip["num_frames"]
         scores = label_scores(clips, out.parent)
         ious = [f"{scores['miou']:.3f}", *(f"{scores['iou'][class_]:.2f}" for class_ in CLASSES)]

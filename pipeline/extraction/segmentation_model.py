@@ -19,6 +19,7 @@ from torch.nn import functional as F
 from torch.optim.swa_utils import update_bn
 
 from pipeline import params, paths, progress
+from pipeline.context import TrainingContext
 from pipeline.costs import cost_since, logging_part
 from pipeline.errors import InputError
 from pipeline.extraction.segmenter import fine_model, patch_model, pretrained_model
@@ -48,37 +49,27 @@ STATISTICS_BATCHES = 40
 
 
 def run(
-    clips: Path,
-    own_labels: Path | None,
-    out: Path,
-    work: Path,
-    p: params.SegmentationModel,
-    dataset_name: str,
-    device: str,
-    trial: Path | None = None,
+    clips: Path, own_labels: Path | None, p: params.SegmentationModel, dataset_name: str, context: TrainingContext
 ) -> None:
-    """Writes network.safetensors. `own_labels`: what somebody has saved with `vid2vid label`.
-
-    `trial`: the log of a trial, which takes only a few steps.
-    """
+    """Writes network.safetensors. `own_labels`: what somebody has saved with `vid2vid label`."""
     labelled = labelled_frames(clips, "train")
     if own_labels and (p.architecture == "dinov2" or p.pretrained_weights):
-        segmenter = patch_model.from_labels(*labelled_pictures(own_labels), p.balance, device)
+        segmenter = patch_model.from_labels(*labelled_pictures(own_labels), p.balance, context.device)
     elif p.pretrained_weights:
-        segmenter = pretrained_model.from_frames(p.pretrained_weights, clips, device)
+        segmenter = pretrained_model.from_frames(p.pretrained_weights, clips, context.device)
     elif p.architecture == "dinov2" and not labelled:
-        segmenter = patch_model.from_frames(clips, p.parts, p.balance, device, join_kinds=p.join_kinds)
+        segmenter = patch_model.from_frames(clips, p.parts, p.balance, context.device, join_kinds=p.join_kinds)
     else:
         seen = _select_frames(labelled, p, dataset_name)
         if p.architecture == "dinov2":
-            segmenter = patch_model.from_labels(seen, seen[0].palette(), p.balance, device)
+            segmenter = patch_model.from_labels(seen, seen[0].palette(), p.balance, context.device)
         elif p.architecture in FINE:
-            segmenter = fine_model.from_labels(seen, p, device)
-        elif trial:
-            segmenter = _rehearse(seen, p, work, device, trial)
+            segmenter = fine_model.from_labels(seen, p, context.device)
+        elif context.trial:
+            segmenter = _rehearse(seen, p, context.work, context.device, context.trial)
         else:
-            segmenter = _train_segmenter(seen, p, work, device)
-    segmenter.save(out / "network.safetensors")
+            segmenter = _train_segmenter(seen, p, context.work, context.device)
+    segmenter.save(context.out / "network.safetensors")
 
 
 def _select_frames(

@@ -5,6 +5,7 @@ import pytest
 import torch
 
 from pipeline import params
+from pipeline.context import TrainingContext
 from pipeline.errors import InputError
 from pipeline.extraction import segmentation_model
 from pipeline.extraction.segmenter import fine_model, hypercolumns
@@ -76,7 +77,7 @@ def trained(clips, name, p):
     out, work = clips.parent / name, clips.parent / f"{name}-work"
     out.mkdir(exist_ok=True)
     work.mkdir(exist_ok=True)
-    segmentation_model.run(clips, None, out, work, p, "toy", "cpu")
+    segmentation_model.run(clips, None, p, "toy", TrainingContext(out, work=work, watch=work))
     return out
 
 

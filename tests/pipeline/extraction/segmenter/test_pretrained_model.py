@@ -9,6 +9,7 @@ import torch
 from safetensors.torch import load_file, save_file
 
 from pipeline import params
+from pipeline.context import TrainingContext
 from pipeline.errors import InputError
 from pipeline.extraction import segmentation_model
 from pipeline.extraction.segmenter.network import Segmenter
@@ -53,7 +54,7 @@ def test_only_classes_that_occur_are_kept(tmp_path):
         clip.parent, [{"clip": "a", "key": "k", "split": "train", "sequence": "s", "first_frame": 0, "num_frames": 4}]
     )
     p = DEFAULTS.model_copy(update={"pretrained_weights": str(save_segformer(tmp_path / "segformer"))})
-    segmentation_model.run(clip.parent, None, tmp_path, tmp_path, p, "toy", "cpu")
+    segmentation_model.run(clip.parent, None, p, "toy", TrainingContext(tmp_path, work=tmp_path, watch=tmp_path))
     (tmp_path / "segformer" / "model.safetensors").unlink()  # everything is in the result
 
     segmenter = Segmenter.load(tmp_path / "network.safetensors", "cpu")
