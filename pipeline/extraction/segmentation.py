@@ -3,12 +3,12 @@
 from collections.abc import Iterator
 from itertools import chain
 from pathlib import Path
-from typing import Any
 
 import numpy as np
 
 from pipeline import params
 from pipeline.clips.scene_cuts import shots_of_clip
+from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.extraction import backends
 from pipeline.extraction.backends.segmentation import Labels
@@ -19,28 +19,20 @@ from pipeline.progress import track
 from pipeline.vision.label_votes import Label, steady_labels
 
 
-def run_clip(
-    clips: Path,
-    segmentation_model: Path,
-    out: Path,
-    p: params.Segmentation,
-    made_by: dict[str, Any],
-    device: str,
-    bar: str = "",
-) -> None:
+def run_clip(clips: Path, segmentation_model: Path, p: params.Segmentation, context: StageContext) -> None:
     """Writes `segmentation.zip` with `label`, the class id of each pixel. The attribute `palette` has the classes.
 
     Where true labels are kept, `predicted.zip` has what the back-end has found, for the scores.
     """
-    labels: Labels = backends.load(p, clips=clips, segmentation_model=segmentation_model, device=device)
+    labels: Labels = backends.load(p, clips=clips, segmentation_model=segmentation_model, device=context.device)
     frames = arrays.reading(clips / "frames.zip")
-    attributes = {**made_by, "palette": labels.palette.as_attributes()}
+    attributes = {**context.made_by, "palette": labels.palette.as_attributes()}
     given = clips / "segmentation.zip"
     keeps_given = p.keep_given and given.is_file()
-    predicted_file = out / ("predicted.zip" if keeps_given else "segmentation.zip")
+    predicted_file = context.out / ("predicted.zip" if keeps_given else "segmentation.zip")
     with arrays.writing(predicted_file, attributes) as writer, background_writer(writer.append) as append:
         shots = (_label_shot(labels, frames["rgb"], shot, p) for shot in shots_of_clip(frames))
-        for label in track(chain.from_iterable(shots), bar, len(frames["rgb"])):
+        for label in track(chain.from_iterable(shots), context.bar, len(frames["rgb"])):
             append("label", label)
     if keeps_given:
         true, predicted = arrays.ArrayFile(given), arrays.ArrayFile(predicted_file)
@@ -53,7 +45,7 @@ def run_clip(
         merged = ((true if t in known else predicted)["label"][t] for t in range(len(frames["rgb"])))
         if p.fill_unlabelled:
             merged = (np.where(label == VOID, predicted["label"][t], label) for t, label in enumerate(merged))
-        arrays.write(out / "segmentation.zip", attributes, label=merged)
+        arrays.write(context.out / "segmentation.zip", attributes, label=merged)
 
 
 def _label_shot(labels: Labels, rgb: arrays.ArrayView, shot: range, p: params.Segmentation) -> Iterator[Label]:

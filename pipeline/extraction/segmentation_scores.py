@@ -3,8 +3,9 @@
 import json
 from pathlib import Path
 
+from pipeline.context import StageContext
 from pipeline.extraction.segmenter.scores import label_scores
 
 
-def run(clips: Path, segmentation: Path, out: Path) -> None:
-    (out / "metrics.json").write_text(json.dumps(label_scores(clips, segmentation), indent=1) + "\n")
+def run(clips: Path, segmentation: Path, context: StageContext) -> None:
+    (context.out / "metrics.json").write_text(json.dumps(label_scores(clips, segmentation), indent=1) + "\n")

@@ -5,6 +5,7 @@ import numpy as np
 import pytest
 
 from pipeline import params
+from pipeline.context import StageContext
 from pipeline.extraction import segmentation
 from pipeline.extraction.backends.segmentation import Labels
 from pipeline.extraction.segmentation_scores import run
@@ -21,7 +22,7 @@ def scores(folder, labels, palette=PALETTE, truth=PALETTE):
     )
     (folder / "labels" / "b").mkdir(parents=True)
     arrays.write(folder / "labels" / "b" / "segmentation.zip", {"palette": palette.as_attributes()}, label=labels)
-    run(clips, folder / "labels", folder)
+    run(clips, folder / "labels", StageContext(folder))
     return json.loads((folder / "metrics.json").read_text())
 
 
@@ -52,9 +53,9 @@ def test_true_labels_are_kept_but_not_scored_against_themselves(tmp_path, monkey
     )
     (out := tmp_path / "labels" / "b").mkdir(parents=True)
     p = params.Segmentation(backend="trained", options={}, weights_from="x", batch_size=1, keep_given=True)
-    segmentation.run_clip(clips / "b", tmp_path, out, p, {}, "cpu")
+    segmentation.run_clip(clips / "b", tmp_path, p, StageContext(out))
     np.testing.assert_array_equal(arrays.reading(out / "segmentation.zip")["label"][:], [shifted, HALF])
-    run(clips, tmp_path / "labels", tmp_path)
+    run(clips, tmp_path / "labels", StageContext(tmp_path))
     assert json.loads((tmp_path / "metrics.json").read_text())["miou"] == 0.333333
 
 
@@ -71,6 +72,6 @@ def test_unlabelled_pixels_can_get_the_predicted_label(tmp_path, monkeypatch, fi
     p = params.Segmentation(
         backend="trained", options={}, weights_from="x", batch_size=1, keep_given=True, fill_unlabelled=fill
     )
-    segmentation.run_clip(clips / "b", tmp_path, tmp_path, p, {}, "cpu")
+    segmentation.run_clip(clips / "b", tmp_path, p, StageContext(tmp_path))
     expected = [predicted[0], *HALF[1:]] if fill else partial
     np.testing.assert_array_equal(arrays.reading(tmp_path / "segmentation.zip")["label"][0], expected)

@@ -3,6 +3,7 @@ import numpy as np
 import pytest
 
 from pipeline import params
+from pipeline.context import StageContext
 from pipeline.extraction import backends, segmentation
 from pipeline.extraction.backends.segmentation import Labels
 from pipeline.io import arrays, palettes
@@ -64,5 +65,5 @@ def test_the_stage_votes_neither_across_cuts_nor_on_true_labels(tmp_path, monkey
     monkeypatch.setattr(backends, "load", lambda p, **_: Labels(PALETTE, lambda rgb: [next(found) for _ in rgb]))
     p = params.Segmentation(backend="trained", options={}, weights_from="a", batch_size=3, votes=3)
     (out := tmp_path / "out").mkdir()
-    segmentation.run_clip(tmp_path, tmp_path, out, p.model_copy(update=settings), {}, "cpu")
+    segmentation.run_clip(tmp_path, tmp_path, p.model_copy(update=settings), StageContext(out))
     assert arrays.reading(out / "segmentation.zip")["label"][:].mean(axis=(1, 2)).tolist() == expected
