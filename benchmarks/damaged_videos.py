@@ -15,6 +15,7 @@ import pandas as pd
 
 from benchmarks.measure import print_table
 from pipeline import params
+from pipeline.context import StageContext
 from pipeline.evaluation.real_clips import RealClip
 from pipeline.evaluation.scoring import score
 from pipeline.extraction import optical_flow
@@ -81,7 +82,7 @@ def scores(rgb: np.ndarray, pairs: int, metrics: Sequence[str] = ()) -> pd.DataF
         folder = Path(temporary)
         arrays.write(folder / "frames.zip", {}, rgb=rgb)
         motion = params.OpticalFlow(backend="opencv_dis", options={"preset": "medium"}, strides=[1], scale=1.0)
-        optical_flow.run_clip(folder, folder, motion, {}, "cpu")
+        optical_flow.run_clip(folder, motion, StageContext(folder))
         clip = RealClip("clip", range(len(rgb)), 0, folder, folder)
         videos = {name: frames.__getitem__ for name, frames in {**found, REAL: rgb}.items()}
         p = params.Evaluate(stride=1, pairs=pairs, video_network=None, metrics=list(metrics))

@@ -7,13 +7,13 @@ confidence_<k> is 0 to 255.
 from collections import deque
 from collections.abc import Collection, Iterator
 from pathlib import Path
-from typing import Any
 
 import cv2
 import numpy as np
 from jaxtyping import Float16, Float32, UInt8
 
 from pipeline import params
+from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.extraction import backends
 from pipeline.extraction.backends.optical_flow import KnownMotion, Measure, Motion
@@ -32,24 +32,22 @@ MIN_SIDE = 16
 """Frames are not scaled to fewer pixels than this. OpenCV's DIS fails with smaller ones."""
 
 
-def run_clip(
-    clips: Path, out: Path, p: params.OpticalFlow, made_by: dict[str, Any], device: str, bar: str = ""
-) -> None:
+def run_clip(clips: Path, p: params.OpticalFlow, context: StageContext) -> None:
     """Writes `optical_flow.zip` with the arrays of pipeline/io/stored_flow.py."""
-    backend: Measure | KnownMotion = backends.load(p, clips=clips, device=device)
+    backend: Measure | KnownMotion = backends.load(p, clips=clips, device=context.device)
     strides = sorted(set(p.strides))
     rgb = arrays.reading(clips / "frames.zip")["rgb"]
-    frames = track(read_ahead(rgb), bar, len(rgb))
+    frames = track(read_ahead(rgb), context.bar, len(rgb))
     if isinstance(backend, KnownMotion):
         motions = backend.motions(strides)
     else:
         motions = measure_motions(
             scaled_measure(backend, p.scale), frames, strides, p.coarse_strides, round_trip=p.round_trip
         )
-    attributes = {**made_by, "strides": strides}
+    attributes = {**context.made_by, "strides": strides}
     is_compact = p.binary_confidence or bool(p.coarse_strides)  # other files must keep their bytes
     with (
-        arrays.writing(out / "optical_flow.zip", attributes, fast=is_compact) as writer,
+        arrays.writing(context.out / "optical_flow.zip", attributes, fast=is_compact) as writer,
         background_writer(writer.append) as append,
     ):
         for by_stride in motions:

@@ -18,6 +18,7 @@ import numpy as np
 
 from pipeline import params
 from pipeline.clips.sources import short_name
+from pipeline.context import StageContext
 from pipeline.errors import InputError, did_you_mean, format_names, with_unit
 from pipeline.evaluation.real_clips import RealClip
 from pipeline.evaluation.scoring import require_weights, score, score_sets
@@ -231,7 +232,7 @@ def _store_pair(pair: Pair, pairing: Pairing, folder: Path, motion: params.Optic
         for real_frame, fake_frame in zip(pair.real_frames(pairing), pair.fake_frames(pairing), strict=True):
             real_writer.append("rgb", real_frame)
             fake_writer.append("rgb", fake_frame)
-    optical_flow.run_clip(real, real, motion, {}, device)
+    optical_flow.run_clip(real, motion, StageContext(real, device=device))
     return RealClip(name, range(len(arrays.reading(real / "frames.zip")["rgb"])), 0, real, real)
 
 

@@ -8,6 +8,7 @@ import torch
 
 from models.warp import warp
 from pipeline import params
+from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.extraction.backends.optical_flow import opencv_dis, ptlflow, torchvision_raft
 from pipeline.extraction.backends.optical_flow._network import measure_with
@@ -26,7 +27,7 @@ def made(folder, frames, scale):
     p = params.OpticalFlow(backend="opencv_dis", options={"preset": "medium"}, strides=[1, 3], scale=scale)
     arrays.write(folder / "frames.zip", {}, rgb=frames)
     (folder / "out").mkdir()
-    run_clip(folder, folder / "out", p, {}, "cpu")
+    run_clip(folder, p, StageContext(folder / "out"))
     return arrays.reading(folder / "out" / "optical_flow.zip")
 
 
