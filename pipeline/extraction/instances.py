@@ -8,12 +8,12 @@ at its last speed for some frames.
 
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import Any
 
 import numpy as np
 from jaxtyping import Float, Int, UInt16
 
 from pipeline import params
+from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.extraction import backends
 from pipeline.extraction.backends.instances import DetectedObject, Find, Objects
@@ -32,16 +32,7 @@ MAX_ID = 65535
 """The largest id that uint16 can store."""
 
 
-def run_clip(
-    clips: Path,
-    segmentation: Path,
-    optical_flow: Path,
-    out: Path,
-    p: params.Instances,
-    made_by: dict[str, Any],
-    device: str,
-    bar: str = "",
-) -> None:
+def run_clip(clips: Path, segmentation: Path, optical_flow: Path, p: params.Instances, context: StageContext) -> None:
     """Writes `instances.zip` with `instance`, the id of the object at each pixel.
 
     The attribute `objects` has their classes and scores.
@@ -50,17 +41,23 @@ def run_clip(
     labels = arrays.reading(segmentation / "segmentation.zip")
     flow = arrays.reading(optical_flow / "optical_flow.zip")
     palette = palettes.Palette(**labels.attributes["palette"])
-    find: Find = backends.load(p, clips=clips, palette=palette, min_pixels=p.min_pixels, device=device)
+    find: Find = backends.load(p, clips=clips, palette=palette, min_pixels=p.min_pixels, device=context.device)
     tracker = InstanceTracker()
     batches = (
         frames.batches("rgb", p.batch_size),
         labels.batches("label", p.batch_size),
         flow.batches("optical_flow_1", p.batch_size),
     )
-    attributes = {**made_by, "objects": {}}  # they are saved at the end of the block, when all objects are known
-    with arrays.writing(out / "instances.zip", attributes) as writer, background_writer(writer.append) as append:
+    attributes = {
+        **context.made_by,
+        "objects": {},
+    }  # they are saved at the end of the block, when all objects are known
+    with (
+        arrays.writing(context.out / "instances.zip", attributes) as writer,
+        background_writer(writer.append) as append,
+    ):
         for rgb, label, flow_to_previous in track(
-            read_ahead(zip(*batches, strict=True)), bar, len(frames["rgb"]), p.batch_size
+            read_ahead(zip(*batches, strict=True)), context.bar, len(frames["rgb"]), p.batch_size
         ):
             for objects, motion in zip(find(rgb, label), flow_to_previous, strict=True):
                 append("instance", tracker.update(objects, stored_flow.as_float32(motion)))

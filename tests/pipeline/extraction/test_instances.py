@@ -2,6 +2,7 @@ import numpy as np
 import pytest
 
 from pipeline import params
+from pipeline.context import StageContext
 from pipeline.extraction.backends.instances import DetectedObject, Objects
 from pipeline.extraction.backends.instances.given import main_label
 from pipeline.extraction.instances import InstanceTracker, run_clip
@@ -39,7 +40,7 @@ def tracked(folder, frames, backend="components", instances=()):
         arrays.write(folder / f"{modality}.zip", attributes, **{name: values})
     (folder / "out").mkdir()
     p = params.Instances(backend=backend, options={}, min_pixels=4, batch_size=2)
-    run_clip(folder, folder, folder, folder / "out", p, {}, "cpu")
+    run_clip(folder, folder, folder, p, StageContext(folder / "out"))
     return arrays.reading(folder / "out" / "instances.zip")
 
 
