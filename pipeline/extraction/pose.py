@@ -10,7 +10,6 @@ The attribute `carried` lists the frames where the main person was not found, an
 from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
 import cv2
 import numpy as np
@@ -18,6 +17,7 @@ from jaxtyping import Float, Float32, UInt8
 
 from pipeline import params, progress
 from pipeline.clips import scene_cuts
+from pipeline.context import StageContext
 from pipeline.extraction import backends
 from pipeline.extraction.backends.pose import Person, Poses
 from pipeline.frame_lists import consecutive_ranges
@@ -52,13 +52,15 @@ Slot = list[DetectedPerson | None]
 """The detections of one person, by frame. None where the person is missing."""
 
 
-def run_clip(clips: Path, out: Path, p: params.Pose, made_by: dict[str, Any], device: str, bar: str = "") -> None:
+def run_clip(clips: Path, p: params.Pose, context: StageContext) -> None:
     """Writes `pose.zip` with `keypoints`, or `iuv` and `person`, or all three, as the back-end finds them."""
-    poses: Poses = backends.load(p, clips=clips, device=device)
+    poses: Poses = backends.load(p, clips=clips, device=context.device)
     frames = arrays.reading(clips / "frames.zip")
     height, width = frames["rgb"].shape[1:3]
     detections: list[list[DetectedPerson]] = []
-    for rgb in progress.track(read_ahead(frames.batches("rgb", p.batch_size)), bar, len(frames["rgb"]), p.batch_size):
+    for rgb in progress.track(
+        read_ahead(frames.batches("rgb", p.batch_size)), context.bar, len(frames["rgb"]), p.batch_size
+    ):
         for people in poses.find(rgb):
             detections.append([detected for person in people if (detected := detection(person, width, height))])
     tracks = _track_people(detections, scene_cuts.shots_of_clip(frames), p)
@@ -66,11 +68,11 @@ def run_clip(clips: Path, out: Path, p: params.Pose, made_by: dict[str, Any], de
     missing = [t for t, person in enumerate(slots[0]) if person is None]
     refuse_gaps(missing, clips.name, p)
     carried = [t for t, person in enumerate(slots[0]) if person and t not in tracks[0]]
-    attributes = {**made_by, "width": width, "height": height, "missing": missing, "carried": carried}
+    attributes = {**context.made_by, "width": width, "height": height, "missing": missing, "carried": carried}
     if p.missing == "keep":
         empty = [t for t in missing if p.people != "all" or not any(slot[t] for slot in slots)]
         attributes |= {"missing": [], "empty": empty}
-    with arrays.writing(out / "pose.zip", attributes) as writer, background_writer(writer.append) as append:
+    with arrays.writing(context.out / "pose.zip", attributes) as writer, background_writer(writer.append) as append:
         for kept in zip(*slots, strict=True):  # the people in one frame, by slot
             if poses.keypoints:
                 append("keypoints", np.stack([person.keypoints if person else NOBODY for person in kept]))

@@ -4,6 +4,7 @@ import numpy as np
 import pytest
 
 from pipeline import params
+from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.extraction.backends.pose import Person
 from pipeline.extraction.pose import detection, draw_surfaces, run_clip
@@ -29,7 +30,7 @@ def made(folder, frames, iuv=None, **changes) -> arrays.ArrayFile:
     keypoints = [np.stack([*found, NOBODY, NOBODY][:2]) for found in frames]
     arrays.write(clip / "pose.zip", {}, keypoints=keypoints, iuv=[] if iuv is None else [iuv] * len(frames))
     values = {"people": 1, "carry": 2, "missing": "cut", **changes}
-    run_clip(clip, out, params.Pose(backend="given", options={}, batch_size=3, **values), {}, "cpu")
+    run_clip(clip, params.Pose(backend="given", options={}, batch_size=3, **values), StageContext(out))
     return arrays.reading(out / "pose.zip")
 
 
