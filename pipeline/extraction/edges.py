@@ -7,12 +7,12 @@ NaN. The attribute `carried` lists the frames with interpolated landmarks.
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
 import numpy as np
 
 from pipeline import params
 from pipeline.clips import scene_cuts
+from pipeline.context import StageContext
 from pipeline.extraction import backends, face_sketch
 from pipeline.extraction.backends.edges import Draw, LandmarkDetector
 from pipeline.io import arrays
@@ -32,40 +32,37 @@ class _RereadableFrames:
         return (self.rgb[t] for t in self.frames)
 
 
-def run_clip(clips: Path, out: Path, p: params.Edges, made_by: dict[str, Any], device: str, bar: str = "") -> None:
+def run_clip(clips: Path, p: params.Edges, context: StageContext) -> None:
     """Writes `edges.zip` with `edge`, and for faces also `landmarks`."""
-    backend: Draw | LandmarkDetector = backends.load(p, clips=clips, device=device)
+    backend: Draw | LandmarkDetector = backends.load(p, clips=clips, device=context.device)
     frames = arrays.reading(clips / "frames.zip")
     if isinstance(backend, LandmarkDetector):
-        return _write_faces(backend, frames, out / "edges.zip", name=clips.name, p=p, made_by=made_by, bar=bar)
-    with arrays.writing(out / "edges.zip", made_by) as writer, background_writer(writer.append) as append:
-        for rgb in track(read_ahead(frames["rgb"]), bar, len(frames["rgb"])):
+        return _write_faces(backend, frames, name=clips.name, p=p, context=context)
+    with (
+        arrays.writing(context.out / "edges.zip", context.made_by) as writer,
+        background_writer(writer.append) as append,
+    ):
+        for rgb in track(read_ahead(frames["rgb"]), context.bar, len(frames["rgb"])):
             append("edge", backend(rgb))
 
 
 def _write_faces(
-    backend: LandmarkDetector,
-    frames: arrays.ArrayFile,
-    file: Path,
-    *,
-    name: str,
-    p: params.Edges,
-    made_by: dict,
-    bar: str,
+    backend: LandmarkDetector, frames: arrays.ArrayFile, *, name: str, p: params.Edges, context: StageContext
 ) -> None:
     shots = [
-        backend.locate(RereadableProgress(_RereadableFrames(frames["rgb"], shot), bar, len(shot)))
+        backend.locate(RereadableProgress(_RereadableFrames(frames["rgb"], shot), context.bar, len(shot)))
         for shot in scene_cuts.shots_of_clip(frames)
     ]
     landmarks = np.concatenate([smooth_over_time(fill_gaps(shot, p.carry), p.smooth) for shot in shots])
     missing = np.flatnonzero(~has_all_points(landmarks)).tolist()
     refuse_gaps(missing, name, p)
     interpolated = np.flatnonzero(has_all_points(landmarks) & ~has_all_points(np.concatenate(shots))).tolist()
-    attributes = {**made_by, "missing": missing, "carried": interpolated}
+    file = context.out / "edges.zip"
+    attributes = {**context.made_by, "missing": missing, "carried": interpolated}
     if not backend.sketches:
         height, width = frames["rgb"].shape[1:3]
         return arrays.write(file, {**attributes, "width": width, "height": height}, landmarks=landmarks)
     with arrays.writing(file, attributes) as writer, background_writer(writer.append) as append:
-        for rgb, points in zip(track(read_ahead(frames["rgb"]), bar, len(landmarks)), landmarks, strict=True):
+        for rgb, points in zip(track(read_ahead(frames["rgb"]), context.bar, len(landmarks)), landmarks, strict=True):
             append("edge", face_sketch.draw(rgb, points))
             append("landmarks", points)

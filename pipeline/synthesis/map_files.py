@@ -27,6 +27,7 @@ from pipeline.conditions.edges import EdgeCondition
 from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.conditions.instances import InstanceCondition
 from pipeline.conditions.maps import MapKind, Maps
+from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.extraction import edges, instance_masks
 from pipeline.extraction.instances import InstanceTracker
@@ -114,7 +115,7 @@ def store(
     if trained_on.palette and trained_on.has(InstanceCondition) and "labels" in files and "instances" not in files:
         _write_instances(clip, trained_on.palette, (width, height), min_pixels)
     if "landmarks" in files:
-        edges.run_clip(clip, out, FACE_SKETCH, made_by={}, device="cpu")
+        edges.run_clip(clip, FACE_SKETCH, StageContext(out))
     elif "edges" in files:
         _write_drawn_edges(files["edges"], out, (width, height), shown_as)
     elif "labels" in files and trained_on.has(EdgeCondition):

@@ -7,6 +7,7 @@ import numpy as np
 import pytest
 
 from pipeline import params
+from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.extraction import edges
 from pipeline.extraction.backends.edges import LandmarkDetector
@@ -27,7 +28,7 @@ def made(
     arrays.write(folder / "edges.zip", {}, landmarks=landmarks)
     (folder / "out").mkdir()
     values = {"options": {}, "carry": 2, "missing": "cut", "smooth": 0.0, **changes}
-    edges.run_clip(folder, folder / "out", params.Edges(backend=backend, **values), {}, "cpu")
+    edges.run_clip(folder, params.Edges(backend=backend, **values), StageContext(folder / "out"))
     return arrays.reading(folder / "out" / "edges.zip")
 
 
