@@ -6,6 +6,7 @@ from pathlib import Path
 import numpy as np
 
 from pipeline import params
+from pipeline.context import StageContext
 from pipeline.extraction import backends
 from pipeline.io import arrays, captions
 from pipeline.io.tables import as_one_line
@@ -21,14 +22,14 @@ WHOLE_CLAUSES = re.compile(r".*(?=, (?:while|with|which|\w+ing)\b)")
 CUT_OFF = "..."
 
 
-def run_clip(clips: Path, out: Path, p: params.Captions, device: str) -> None:
+def run_clip(clips: Path, p: params.Captions, context: StageContext) -> None:
     """Writes caption.txt."""
-    describe = backends.load(p, clips=clips, device=device)
+    describe = backends.load(p, clips=clips, device=context.device)
     frames = arrays.reading(clips / "frames.zip")["rgb"]
     count = min(p.frames, len(frames))
     times = [(2 * n + 1) * len(frames) // (2 * count) for n in range(count)]  # the middles of equal parts
     caption = tidy(describe(np.stack([frames[t] for t in times])))
-    (out / captions.OF_CLIP).write_text(f"{caption}\n", encoding="utf-8")
+    (context.out / captions.OF_CLIP).write_text(f"{caption}\n", encoding="utf-8")
 
 
 def tidy(answer: str) -> str:

@@ -6,6 +6,7 @@ import skimage.data
 import torch
 
 from pipeline import params
+from pipeline.context import StageContext
 from pipeline.extraction import backends, captions
 from pipeline.io import arrays
 from pipeline.params.captions import SMOLVLM2
@@ -90,7 +91,7 @@ def test_another_architecture_answers_as_in_the_pipeline_of_transformers(tmp_pat
 def test_the_smallest_trained_model_names_a_cat(tmp_path):
     arrays.write(tmp_path / "frames.zip", {}, rgb=skimage.data.chelsea()[None])
     p = params.Captions(backend="transformers", options={"weights": SMALLEST})
-    captions.run_clip(tmp_path, tmp_path, p, "cpu")
+    captions.run_clip(tmp_path, p, StageContext(tmp_path))
     caption = (tmp_path / "caption.txt").read_text()
     assert " cat" in caption and caption.endswith(".\n") and not caption.startswith("The video")
 
@@ -122,7 +123,7 @@ def caption_by(folder, **options):
     """Runs the stage on one black frame, with the model in `folder`."""
     arrays.write(folder / "frames.zip", {}, rgb=np.zeros((1, 20, 30, 3), np.uint8))
     p = params.Captions(backend="transformers", options={"weights": str(folder), **options})
-    captions.run_clip(folder, folder, p, "cpu")
+    captions.run_clip(folder, p, StageContext(folder))
     return (folder / "caption.txt").read_text().strip()
 
 
