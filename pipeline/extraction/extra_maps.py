@@ -13,6 +13,7 @@ import numpy as np
 
 from pipeline import params
 from pipeline.clips.given_maps import GivenMap
+from pipeline.context import StageContext
 from pipeline.extraction import backends
 from pipeline.io import arrays
 from pipeline.prefetch import read_ahead
@@ -22,23 +23,14 @@ NEAREST_SHARE = 0.01
 """A few wrong pixels near the camera would make all other inverse distances dark."""
 
 
-def run_clip(
-    clips: Path,
-    out: Path,
-    p: params.ExtraMap,
-    made_by: dict[str, Any],
-    device: str,
-    name: str,
-    given: GivenMap | None = None,
-    bar: str = "",
-) -> None:
+def run_clip(clips: Path, p: params.ExtraMap, name: str, context: StageContext, given: GivenMap | None = None) -> None:
     """Writes NAME.zip with the array NAME."""
-    maps = backends.load(p, clips=clips, device=device, given=given, bar=bar)
+    maps = backends.load(p, clips=clips, device=context.device, given=given, bar=context.bar)
     if callable(maps):
         frames = arrays.reading(clips / "frames.zip")
         batches = map(maps, read_ahead(frames.batches("rgb", p.batch_size)))
-        maps = track(chain.from_iterable(batches), bar, len(frames["rgb"]))
-    write(out, name, maps, made_by | {"is_distance": bool(given and given.holds_distances())})
+        maps = track(chain.from_iterable(batches), context.bar, len(frames["rgb"]))
+    write(context.out, name, maps, context.made_by | {"is_distance": bool(given and given.holds_distances())})
 
 
 def write(folder: Path, name: str, maps: Iterable[np.ndarray], made_by: dict[str, Any]) -> None:

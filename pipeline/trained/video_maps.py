@@ -11,6 +11,7 @@ from pipeline.clips import scene_cuts, transitions, trimming
 from pipeline.clips.fit import fit_picture
 from pipeline.conditions.maps import MapKind, Maps
 from pipeline.conditions.preprocessing import CHANGED, Preprocessing
+from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.extraction import backends
 from pipeline.io import arrays
@@ -101,7 +102,7 @@ def find_maps(clip: Path, preprocessing: Preprocessing, labeller: Path, device: 
         offered = {**dict.fromkeys(params.SECTIONS, clip), "segmentation_model": labeller.parent, "name": stage}
         folders = {name: folder for name, folder in offered.items() if name in inspect.signature(run).parameters}
         what = "face landmarks" if str(section.backend).startswith("face_") else stage.replace("_", " ")
-        run(**folders, out=clip, p=section, made_by={}, device=device, bar=f"finding {what}")
+        run(**folders, p=section, context=StageContext(clip, device=device, bar=f"finding {what}"))
     return Maps.in_folder(clip, preprocessing.extra_maps)
 
 

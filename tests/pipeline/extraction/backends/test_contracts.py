@@ -11,6 +11,7 @@ import torch
 from torchvision.models.detection import keypointrcnn_resnet50_fpn
 
 from pipeline import params
+from pipeline.context import StageContext
 from pipeline.extraction import backends, edges, instances, optical_flow, pose, segmentation
 from pipeline.extraction.segmenter.network import Segmenter
 from pipeline.io import arrays
@@ -101,7 +102,7 @@ def made_twice(clip: Path, modality: str, run: Callable[[Path], None]) -> arrays
 @pytest.mark.parametrize("backend", of("segmentation"))
 def test_segmentation(backend, clip, weights):
     p = params.Segmentation(backend=backend, options={}, weights_from="toy", batch_size=2)
-    result = made_twice(clip, "segmentation", lambda out: segmentation.run_clip(clip, weights, out, p, {}, "cpu"))
+    result = made_twice(clip, "segmentation", lambda out: segmentation.run_clip(clip, weights, p, StageContext(out)))
     assert (result["label"].shape, result["label"].dtype) == ((LENGTH, *SIZE), np.uint8)
     assert set(np.unique(result["label"][:])) <= {0, 3}
     assert result.attributes["palette"]["name"] == "toy"
@@ -115,7 +116,7 @@ def test_instances(backend, clip, weights):
     if backend == "detectron2_maskrcnn":
         options[backend] = {**masks, **stand_ins.detectron2_options(weights)}
     p = params.Instances(backend=backend, options=options.get(backend, {}), min_pixels=4, batch_size=2)
-    result = made_twice(clip, "instances", lambda out: instances.run_clip(clip, clip, clip, out, p, {}, "cpu"))
+    result = made_twice(clip, "instances", lambda out: instances.run_clip(clip, clip, clip, p, StageContext(out)))
     assert (result["instance"].shape, result["instance"].dtype) == ((LENGTH, *SIZE), np.uint16)
     assert {str(id_) for id_ in np.unique(result["instance"][:]) if id_} == set(result.attributes["objects"])
     assert {thing["class"] for thing in result.attributes["objects"].values()} == {3}
@@ -128,7 +129,7 @@ def test_optical_flow(backend, clip, raft_weights):
     raft = {"model": "raft_small", "weights": str(raft_weights)}
     options = {"opencv_dis": {"preset": "fast"}, "ptlflow": raft, "torchvision_raft": raft}.get(backend, {})
     p = params.OpticalFlow(backend=backend, options=options, strides=[1, 2], scale=1.0)
-    result = made_twice(clip, "optical_flow", lambda out: optical_flow.run_clip(clip, out, p, {}, "cpu"))
+    result = made_twice(clip, "optical_flow", lambda out: optical_flow.run_clip(clip, p, StageContext(out)))
     assert result.names() == ["confidence_1", "confidence_2", "optical_flow_1", "optical_flow_2"]
     for k in (1, 2):
         flow, trust = result[f"optical_flow_{k}"], result[f"confidence_{k}"]
@@ -159,7 +160,7 @@ def test_pose(backend, clip, weights, monkeypatch):
     p = params.Pose(backend=backend, options=options.get(backend, {}), people=2, batch_size=2, carry=0, missing="cut")
     with stand_ins.pyopenpose(clip.parent, monkeypatch) as openpose:
         openpose.PEOPLE = [{"pose_keypoints_2d": [20.0, 20.0, 0.5] * 25}]
-        result = made_twice(clip, "pose", lambda out: pose.run_clip(clip, out, p, {}, "cpu"))
+        result = made_twice(clip, "pose", lambda out: pose.run_clip(clip, p, StageContext(out)))
     assert set(result.names()) in ({"keypoints"}, {"iuv", "person"}, {"keypoints", "iuv", "person"})
     if "keypoints" in result:
         keypoints = result["keypoints"][:]
@@ -180,7 +181,7 @@ def test_edges(backend, clip):
     if backend == "face_sketch_dlib":
         options[backend] = {"predictor_weights": str(stand_ins.shape_predictor(clip.parent / "points.dat"))}
     p = params.Edges(backend=backend, options=options.get(backend, {}), carry=1, missing="cut", smooth=1.0)
-    result = made_twice(clip, "edges", lambda out: edges.run_clip(clip, out, p, {}, "cpu"))
+    result = made_twice(clip, "edges", lambda out: edges.run_clip(clip, p, StageContext(out)))
     if backend == "face_landmarks":
         assert result.names() == ["landmarks"] and result.attributes["missing"] == list(range(LENGTH))
         return
