@@ -13,6 +13,7 @@ import numpy as np
 
 from pipeline.clips import transitions
 from pipeline.conditions.maps import Maps
+from pipeline.context import StageContext
 from pipeline.dataset import clip_preview
 from pipeline.dataset.quality_metrics import broken_objects, changed_labels
 from pipeline.frame_lists import consecutive_ranges, format_frames
@@ -41,7 +42,7 @@ class Finding:
     """Details, such as the objects that end, or the frames without a face."""
 
 
-def run_clip(clips: Path, all_maps: Maps, optical_flow: Path | None, out: Path, made_by: dict[str, Any]) -> None:
+def run_clip(clips: Path, all_maps: Maps, optical_flow: Path | None, context: StageContext) -> None:
     """Writes the preview and `quality.zip`, whose attribute `findings` has each flaw, and where it is worst."""
     num_frames, files = len(arrays.reading(clips / "frames.zip")["rgb"]), all_maps.files()
     findings = _compare_neighbours(optical_flow, files) if optical_flow else {}
@@ -49,11 +50,11 @@ def run_clip(clips: Path, all_maps: Maps, optical_flow: Path | None, out: Path, 
         attributes = files[stage].attributes if stage in files else {}
         if "missing" in attributes or "carried" in attributes:
             findings[name] = _count_lost(attributes, num_frames)
-    preview = clip_preview.write(clips, all_maps, out)
+    preview = clip_preview.write(clips, all_maps, context.out)
     as_dicts = {name: asdict(finding) for name, finding in findings.items()}
-    attributes = {**made_by, "findings": as_dicts, "panels": preview.panels, "flat_maps": preview.flat_maps}
+    attributes = {**context.made_by, "findings": as_dicts, "panels": preview.panels, "flat_maps": preview.flat_maps}
     attributes["transition"] = _strongest_transition(arrays.reading(clips / "frames.zip"))
-    arrays.write(out / "quality.zip", attributes, thumbnails=preview.thumbnails[None])
+    arrays.write(context.out / "quality.zip", attributes, thumbnails=preview.thumbnails[None])
 
 
 def _strongest_transition(frames: arrays.ArrayFile) -> dict[str, float]:

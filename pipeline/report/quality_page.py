@@ -16,6 +16,7 @@ from jaxtyping import Bool, UInt8
 
 from pipeline import params, visualize
 from pipeline.conditions.maps import Maps
+from pipeline.context import StageContext
 from pipeline.dataset import clip_preview
 from pipeline.dataset.quality_metrics import changed_labels
 from pipeline.extraction.pose_map import pictures, pose_map
@@ -132,23 +133,26 @@ def run(
     maps: Maps,
     optical_flow: Path | None,
     quality: Path,
-    out: Path,
     p: params.QualityPage,
     dataset_name: str,
-    made_by: dict[str, Any],
+    context: StageContext,
 ) -> None:
     """Writes `index.html` with its pictures, and `quality.csv`: the clips with their flaws, the worst first."""
     limits = p.limits.model_dump()
     rows = {row["clip"]: row for row in manifest.clips(clips)}
     ranked = rank_clips(list(rows.values()), quality, limits)
-    ranked.drop(columns=["panels", "score_of_maps"]).to_csv(out / "quality.csv", index=False, lineterminator="\n")
+    ranked.drop(columns=["panels", "score_of_maps"]).to_csv(
+        context.out / "quality.csv", index=False, lineterminator="\n"
+    )
     folders = {"frames": clips, **({"optical_flow": optical_flow} if optical_flow else {}), **maps.folders}
     flaws = [flaw for flaw in FLAWS if flaw.key in ranked]
     measured: list[Any] = ranked.to_dict("records")
     cards = [_card(rows[row["clip"]] | row, flaws, limits) for row in measured]
     for card in cards:
         if card["has_preview"]:
-            outputs.link_or_copy(quality / card["name"] / clip_preview.FILE, out / "media" / f"{card['name']}.mp4")
+            outputs.link_or_copy(
+                quality / card["name"] / clip_preview.FILE, context.out / "media" / f"{card['name']}.mp4"
+            )
     suggested = clips_to_exclude(
         ranked.assign(score=ranked["score_of_maps"])
     )  # a fixed camera may only look like a copy
@@ -162,10 +166,10 @@ def run(
         "limits": limits,
         "suggested": suggested,
         "exclude": json.dumps(suggested, ensure_ascii=False),
-        "worst": {flaw.key: _save_pictures(flaw, ranked, folders, out / "media", p) for flaw in flaws},
-        "key": made_by["key"],
+        "worst": {flaw.key: _save_pictures(flaw, ranked, folders, context.out / "media", p) for flaw in flaws},
+        "key": context.made_by["key"],
     }
-    page.write(out, "quality_page.html.j2", values)
+    page.write(context.out, "quality_page.html.j2", values)
 
 
 def rank_clips(clips: list[Row], quality: Path, limits: dict[str, float | None]) -> pd.DataFrame:

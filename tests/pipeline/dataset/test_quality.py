@@ -6,6 +6,7 @@ import numpy as np
 import pytest
 
 from pipeline.conditions.maps import Maps
+from pipeline.context import StageContext
 from pipeline.dataset import quality
 from pipeline.io import arrays
 
@@ -54,7 +55,7 @@ class Clip:
         for stage, (values, attributes) in files.items():
             arrays.write(folders[stage] / f"{stage}.zip", attributes, **values)
         clips, flow, out = (folders.pop(stage) for stage in ("frames", "optical_flow", "quality"))
-        quality.run_clip(clips, Maps(**folders), flow, out, made_by={})
+        quality.run_clip(clips, Maps(**folders), flow, StageContext(out))
         return arrays.reading(root / "quality" / name / "quality.zip").attributes["findings"]
 
 

@@ -11,6 +11,7 @@ from ruamel.yaml import YAML
 from pipeline import params, paths
 from pipeline.__main__ import main
 from pipeline.conditions.maps import Maps
+from pipeline.context import StageContext
 from pipeline.io import arrays, video
 from pipeline.report import lookalikes, quality_page
 from tests.conftest import change_params
@@ -43,7 +44,12 @@ def page(tmp_path_factory) -> Path:
     maps = Maps(**{stage: root / stage for stage in ("segmentation", "instances", "edges")})
     p = params.QualityPage.model_validate({"limits": LIMITS, "clips": 2, "picture_width": 30})
     quality_page.run(
-        clips=root / "frames", maps=maps, **stages, out=root / "page", p=p, dataset_name="mine", made_by={"key": "feed"}
+        clips=root / "frames",
+        maps=maps,
+        **stages,
+        p=p,
+        dataset_name="mine",
+        context=StageContext(root / "page", made_by={"key": "feed"}),
     )
     return root / "page"
 
