@@ -12,6 +12,7 @@ import pandas as pd
 
 from pipeline import params, paths
 from pipeline.conditions.maps import Maps
+from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.io import arrays, manifest, palettes
 from pipeline.io.palettes import Palette
@@ -20,7 +21,9 @@ POINTS = ("keypoints", "landmarks")
 """Arrays that have no height and width."""
 
 
-def run_split(split: str, clips: Path, maps: Maps, optical_flow: Path | None, out: Path, p: params.Dataset) -> None:
+def run_split(
+    split: str, clips: Path, maps: Maps, optical_flow: Path | None, p: params.Dataset, context: StageContext
+) -> None:
     """Writes the tables of one split.
 
     `SPLIT.parquet` has the clips to use, and `SPLIT_classes.csv` the share of each class. A third lists the clips that
@@ -28,11 +31,11 @@ def run_split(split: str, clips: Path, maps: Maps, optical_flow: Path | None, ou
     """
     if split == "test" and not manifest.clips(clips, split):  # only scores need any
         only_columns = pd.DataFrame(included_clips(clips, "train", [])).assign(start=0).head(0)
-        only_columns.to_parquet(out / "test.parquet", index=False)
+        only_columns.to_parquet(context.out / "test.parquet", index=False)
         return
     rows, left_out = _select_frames(included_clips(clips, split, p.exclude), maps, p.min_frames)
     if left_out:
-        pd.DataFrame(left_out).to_csv(paths.clips_left_out(out), index=False, lineterminator="\n")
+        pd.DataFrame(left_out).to_csv(paths.clips_left_out(context.out), index=False, lineterminator="\n")
     if not rows:
         raise InputError(
             f"dataset: all {split} clips are left out; the first is {left_out[0]['clip']}: {left_out[0]['reason']}"
@@ -48,13 +51,13 @@ def run_split(split: str, clips: Path, maps: Maps, optical_flow: Path | None, ou
             raise InputError(f"{clip}: the maps are {own_kind}, but those of {rows[0]['clip']} are {kind}")
         if kind.palette:
             pixels += _count_labels(files["segmentation"]["label"], used, kind.palette, clip)
-    pd.DataFrame(rows).to_parquet(out / f"{split}.parquet", index=False)
+    pd.DataFrame(rows).to_parquet(context.out / f"{split}.parquet", index=False)
     if kind.palette:
         names = {**kind.palette.names(), palettes.VOID: "void"}
         shares = pd.DataFrame(
             {"id": list(names), "class": list(names.values()), "share": pixels[list(names)] / pixels.sum()}
         )
-        shares.to_csv(out / f"{split}_classes.csv", index=False, float_format="%.6f", lineterminator="\n")
+        shares.to_csv(context.out / f"{split}_classes.csv", index=False, float_format="%.6f", lineterminator="\n")
 
 
 def included_clips(clips: Path, split: str, exclude: list[str]) -> list[dict[str, Any]]:

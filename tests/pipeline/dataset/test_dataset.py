@@ -5,6 +5,7 @@ import pandas as pd
 import pytest
 
 from pipeline import params, paths
+from pipeline.context import StageContext
 from pipeline.dataset import dataset
 from pipeline.errors import InputError
 from pipeline.io import arrays
@@ -15,7 +16,12 @@ from tests.pipeline.dataset.mapped_clips import MappedClips
 def run(clips: MappedClips, split: str = "train", exclude: list[str] | None = None) -> Path:
     p, out = params.Dataset(exclude=exclude or [], min_frames=4), clips.folder("dataset")
     dataset.run_split(
-        split, clips.folder("clips"), optical_flow=clips.folder("optical_flow"), out=out, p=p, maps=clips.maps()
+        split,
+        clips.folder("clips"),
+        optical_flow=clips.folder("optical_flow"),
+        p=p,
+        maps=clips.maps(),
+        context=StageContext(out),
     )
     return out
 

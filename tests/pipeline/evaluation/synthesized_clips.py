@@ -7,6 +7,7 @@ import numpy as np
 import pandas as pd
 
 from pipeline import params, paths, visualize
+from pipeline.context import StageContext
 from pipeline.dataset import dataset
 from pipeline.io import arrays
 from tests.pipeline.dataset.mapped_clips import HEIGHT, WIDTH, MappedClips
@@ -33,8 +34,14 @@ class SynthesizedClips(MappedClips):
                 ).astype(np.uint8)
                 self.write(clip, stage, "frames", attributes, [{"rgb": rgb} for rgb in fake])
         for split in ("train", "test"):
-            inputs = {"maps": self.maps(), "optical_flow": self.folder("optical_flow"), "out": self.folder("dataset")}
-            dataset.run_split(split, self.folder("clips"), **inputs, p=params.Dataset(exclude=[], min_frames=1))
+            inputs = {"maps": self.maps(), "optical_flow": self.folder("optical_flow")}
+            dataset.run_split(
+                split,
+                self.folder("clips"),
+                **inputs,
+                p=params.Dataset(exclude=[], min_frames=1),
+                context=StageContext(self.folder("dataset")),
+            )
         steps = np.arange(10, 210, 10)
         pd.DataFrame({"step": steps, "image_gan": np.exp(-steps / 80)}).to_csv(
             paths.losses(self.folder("train")), index=False
