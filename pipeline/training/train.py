@@ -5,8 +5,9 @@ So does one whose later steps have changed: see phase_cache.py.
 """
 
 import shutil
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
@@ -15,6 +16,7 @@ import torch
 from models.video_generator import VideoGenerator
 from pipeline import log, params, paths
 from pipeline.conditions.maps import Maps
+from pipeline.context import TrainingContext
 from pipeline.errors import InputError, exceeds_cuda_index, is_out_of_memory
 from pipeline.runtime import gpu_checks
 from pipeline.runtime.stop_signals import delayed_signals
@@ -36,18 +38,11 @@ def run(
     maps: Maps,
     optical_flow: Path | None,
     dataset: Path,
-    out: Path,
-    work: Path,
-    watch: Path,
     p: params.Train,
-    device: str,
-    stage: str,
+    context: TrainingContext,
     image: params.TrainImageGenerator | None = None,
-    phases: Path | None = None,
     network: type[Network] = VideoGenerator,
     reader: type[Windows] = Windows,
-    trial: Path | None = None,
-    unstopped: Sequence[Path] = (),
 ) -> Windows:
     """Trains a generator, and returns the training data.
 
@@ -55,38 +50,40 @@ def run(
 
     `image` is given only for the stage train_image_generator.
     Another `network`, such as a baseline, may need another `reader`.
-    `trial`: the log of a trial, which takes only a few steps: see rehearsal.py.
-    `unstopped`: with `stop_at`, the folders of the same training that go further, whose steps are reused.
+    For a trial, see rehearsal.py.
     """
     data = TrainingData.read(clips, maps, optical_flow, dataset, p.validation)
     warn_of_slow_average(p)
-    step_settings = trial_settings(p, int(data.training["num_frames"].max())) if trial else p
+    is_trial = context.trial is not None
+    settings = trial_settings(p, int(data.training["num_frames"].max())) if is_trial else p
     training = build(
-        step_settings, data, device, work, image=image, network=network, reader=reader, is_trial=bool(trial)
+        settings, data, context.device, context.work, image=image, network=network, reader=reader, is_trial=is_trial
     )
-    state = resume(training, stage, phases if reader is Windows else None, unstopped)
-    with _explain_too_large(p, device), training.temporary_files():
-        if trial:
-            _rehearse(training, state, p, stage, watch=watch, log_file=trial)
+    state = resume(training, context if reader is Windows else replace(context, phases=None))
+    with _explain_too_large(p, context.device), training.temporary_files():
+        if is_trial:
+            _rehearse(training, state, p, context)
         else:
-            fit(training, state, stage, watch)
-            _write_findings(training, state, stage, out)
-    save(training, state, data, out, is_early=not trial and state.step < p.total_steps)
+            fit(training, state, context)
+            _write_findings(training, state, context)
+    save(training, state, data, context.out, is_early=not is_trial and state.step < p.total_steps)
     return training.parts[0].windows
 
 
-def resume(training: Training, stage: str, phases: Path | None, unstopped: Sequence[Path]) -> TrainingState:
-    """Loads the latest saved state that these settings lead to, if there is one. `phases`: the phase cache's folder."""
+def resume(training: Training, context: TrainingContext) -> TrainingState:
+    """Loads the latest saved state that these settings lead to, if there is one."""
     p, devices, work = training.p, training.devices, training.work
     device = devices.device.type
     machine = {"device": device, "threads": torch.get_num_threads() if device == "cpu" else None}
-    cache = PhaseCache(phases, p, machine) if phases and devices.is_main else None
-    checkpoint = saved_steps.restore(work, p, cache, unstopped=unstopped, stage=stage) if devices.is_main else None
+    cache = PhaseCache(context.phases, p, machine) if context.phases and devices.is_main else None
+    checkpoint = None
+    if devices.is_main:
+        checkpoint = saved_steps.restore(work, p, cache, unstopped=context.unstopped, stage=context.title)
     devices.wait()
     state = training.new_state(cache)
     state.resume()
     if p.initial_weights and not state.step and devices.is_main:
-        log.say(f"{stage}: starts from {p.initial_weights}")
+        log.say(f"{context.title}: starts from {p.initial_weights}")
     if devices.any(checkpoint is not None):  # no step follows, so the other networks and the optimizers do not matter
         state.step = p.last_step
     if checkpoint:
@@ -94,30 +91,31 @@ def resume(training: Training, stage: str, phases: Path | None, unstopped: Seque
     return state
 
 
-def fit(training: Training, state: TrainingState, stage: str, watch: Path) -> None:
+def fit(training: Training, state: TrainingState, context: TrainingContext) -> None:
     """Takes the remaining steps. A signal waits until the state is saved."""
-    with delayed_signals() as signals, _monitoring(training, state, stage, watch, with_bar=True) as monitor:
+    with delayed_signals() as signals, _monitoring(training, state, context, with_bar=True) as monitor:
         steps = training.batches(range(state.step + 1, training.schedule.steps + 1))
         loop.fit(training, steps, state=state, monitor=monitor, signals=signals)
 
 
-def _rehearse(
-    training: Training, state: TrainingState, p: params.Train, stage: str, *, watch: Path, log_file: Path
-) -> None:
+def _rehearse(training: Training, state: TrainingState, p: params.Train, context: TrainingContext) -> None:
     """Takes a few steps of each phase. `p` are the settings of the real training."""
-    with _monitoring(training, state, stage, watch, with_bar=False) as monitor:
+    assert context.trial
+    with _monitoring(training, state, context, with_bar=False) as monitor:
         take_steps = partial(loop.fit, training, state=state, monitor=monitor, signals=[])
-        Rehearsal(take_steps, training, state, p, stage).run(log_file)
+        Rehearsal(take_steps, training, state, p, context.title).run(context.trial)
 
 
 def _monitoring(
-    training: Training, state: TrainingState, stage: str, watch: Path, *, with_bar: bool
+    training: Training, state: TrainingState, context: TrainingContext, *, with_bar: bool
 ) -> AbstractContextManager[Monitor | None]:
     """Only the main process has a monitor."""
     if not training.devices.is_main:
         return nullcontext()
     schedule, p = training.schedule, training.p
-    return monitoring(watch, stage, schedule, p, state.step, with_bar=with_bar, earlier_rows=state.losses)
+    return monitoring(
+        context.watch, context.title, schedule, p, state.step, with_bar=with_bar, earlier_rows=state.losses
+    )
 
 
 def save(training: Training, state: TrainingState, data: TrainingData, out: Path, *, is_early: bool) -> None:
@@ -150,11 +148,11 @@ def _copy_writable(source: Path, destination: Path) -> None:
     shutil.copytree(source, destination, copy_function=shutil.copyfile, dirs_exist_ok=True)
 
 
-def _write_findings(training: Training, state: TrainingState, stage: str, out: Path) -> None:
+def _write_findings(training: Training, state: TrainingState, context: TrainingContext) -> None:
     if training.devices.is_main:
         if not paths.preview(state.work, state.step).is_file():
-            _write_last_preview(training, state, out)
-        _write_remarks(out, state, training.p, stage)
+            _write_last_preview(training, state, context.out)
+        _write_remarks(state, training.p, context)
 
 
 @torch.no_grad()
@@ -167,19 +165,21 @@ def _write_last_preview(training: Training, state: TrainingState, out: Path) -> 
     save_preview(picture, paths.preview(out, state.step))
 
 
-def _write_remarks(out: Path, state: TrainingState, p: params.Train, stage: str) -> None:
+def _write_remarks(state: TrainingState, p: params.Train, context: TrainingContext) -> None:
     """Writes and prints what the training's diagnostics have found."""
     losses = state.loss_table()
     warnings, remarks = diagnostics.rise_remarks(losses, p), diagnostics.remarks(losses, p)
     if state.step < p.total_steps:
         remarks.insert(0, f"This is the model of step {state.step} of {p.total_steps}, as train.stop_at says.")
-    (out / "remarks.txt").write_text("".join(f"{remark}\n" for remark in (*warnings, *remarks)))
-    loop.warn(warnings, stage)
+    (context.out / "remarks.txt").write_text("".join(f"{remark}\n" for remark in (*warnings, *remarks)))
+    loop.warn(warnings, context.title)
     for remark in remarks:
-        log.say(f"{stage}: {remark}")
+        log.say(f"{context.title}: {remark}")
     if p.validation.take == "best" and not p.early_stop:
         best = min(state.validation, key=lambda row: row[p.validation.measure])
-        log.say(f"{stage}: the result is the model of step {best['step']}, because train.validation.take is best")
+        log.say(
+            f"{context.title}: the result is the model of step {best['step']}, because train.validation.take is best"
+        )
 
 
 @contextmanager

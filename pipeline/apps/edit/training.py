@@ -9,20 +9,21 @@ from safetensors.numpy import save_file
 from pipeline import log, params, paths
 from pipeline.conditions.maps import MapKind
 from pipeline.conditions.picture import InputVideo
+from pipeline.context import TrainingContext
 from pipeline.io import manifest
 from pipeline.runtime import allocator
 
 
-def run(clips: Path, out: Path, p: params.Train, **others: Any) -> None:
+def run(clips: Path, p: params.Train, context: TrainingContext, **others: Any) -> None:
     """Trains the network of the look, or writes an untrained one if there is no look."""
     if not manifest.clips(clips, "train"):
-        return _write_untrained(out, p)
+        return _write_untrained(context.out, p)
     with allocator.fast_imports():  # torch takes seconds
         from pipeline.apps.edit.keyframe_crops import KeyframeCrops
         from pipeline.apps.edit.look.edit_network import EditNetwork
         from pipeline.training import train
 
-    train.run(clips, out=out, p=p, network=EditNetwork, reader=KeyframeCrops, **others)
+    train.run(clips, p=p, context=context, network=EditNetwork, reader=KeyframeCrops, **others)
 
 
 def _write_untrained(out: Path, p: params.Train) -> None:

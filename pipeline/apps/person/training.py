@@ -5,6 +5,7 @@ from typing import Any
 
 from pipeline import params, paths
 from pipeline.apps.person.references import PersonReferences
+from pipeline.context import TrainingContext
 from pipeline.io.split_table import read_index
 from pipeline.runtime import torchrun
 from pipeline.trained.folder import REFERENCES
@@ -12,10 +13,10 @@ from pipeline.training import train
 from pipeline.training.validation import hold_out
 
 
-def run(clips: Path, dataset: Path, out: Path, p: params.Train, **others: Any) -> None:
-    train.run(clips, dataset=dataset, out=out, p=p, **others)
+def run(clips: Path, dataset: Path, p: params.Train, context: TrainingContext, **others: Any) -> None:
+    train.run(clips, dataset=dataset, p=p, context=context, **others)
     training_clips, _ = hold_out(read_index(dataset, "train"), p.validation)
     if torchrun.this_process().rank != 0:
         return
     if references := PersonReferences.from_clips([clips / name for name in training_clips["clip"]]):
-        references.save(paths.networks(out) / REFERENCES)
+        references.save(paths.networks(context.out) / REFERENCES)

@@ -15,6 +15,7 @@ from pipeline.apps.place import large_frames
 from pipeline.apps.place.detail.guides import SmallPlaceFrame
 from pipeline.apps.place.detail.references import PlaceReferences, TrainingFrame
 from pipeline.conditions.maps import Maps
+from pipeline.context import TrainingContext
 from pipeline.errors import InputError
 from pipeline.io import arrays
 from pipeline.io.split_table import read_index
@@ -31,16 +32,16 @@ WARM_UP = 3
 """Frames that are generated before that of a reference. The first frames of a video are softer than the rest."""
 
 
-def run(clips: Path, maps: Maps, dataset: Path, out: Path, p: params.Train, device: str, **others: Any) -> None:
+def run(clips: Path, maps: Maps, dataset: Path, p: params.Train, context: TrainingContext, **others: Any) -> None:
     training_clips, _ = hold_out(read_index(dataset, "train"), p.validation)
     frames = stored_frames(clips, training_clips)
-    train.run(clips, maps, dataset=dataset, out=out, p=p, device=device, **others)
+    train.run(clips, maps, dataset=dataset, p=p, context=context, **others)
     if frames and torchrun.this_process().rank == 0:
-        generator = TrainedGenerator(paths.networks(out), device)
+        generator = TrainedGenerator(paths.networks(context.out), context.device)
         references = collect_references(
-            frames, clips, maps, generator, device, with_edges=not p.augmentation.drop_edges
+            frames, clips, maps, generator, context.device, with_edges=not p.augmentation.drop_edges
         )
-        references.save(paths.networks(out) / REFERENCES)
+        references.save(paths.networks(context.out) / REFERENCES)
 
 
 def _without_edges(maps: FrameMaps) -> FrameMaps:

@@ -1,7 +1,6 @@
 """The stage `train` of a portrait. A window has a frame, its landmarks, and the references that suit them."""
 
 from functools import cached_property
-from pathlib import Path
 from typing import Any
 
 import numpy as np
@@ -11,6 +10,7 @@ from pipeline import paths
 from pipeline.apps.portrait.network import PortraitNetwork
 from pipeline.apps.portrait.references import PortraitReferences
 from pipeline.apps.portrait.training_frames import TrainingFrames
+from pipeline.context import TrainingContext
 from pipeline.extraction import face_shape
 from pipeline.io.images.pixels import resized
 from pipeline.runtime import torchrun
@@ -23,12 +23,12 @@ LEAST_APART = 5
 """A frame may not use references of its own moment, or the network would have nothing to learn."""
 
 
-def run(out: Path, **others: Any) -> None:
+def run(context: TrainingContext, **others: Any) -> None:
     """Trains the network, and stores the references beside its weights and beside each checkpoint."""
-    windows = train.run(out=out, network=PortraitNetwork, reader=PortraitWindows, **others)
+    windows = train.run(context=context, network=PortraitNetwork, reader=PortraitWindows, **others)
     assert isinstance(windows, PortraitWindows)
     if torchrun.this_process().rank == 0:
-        for networks in (paths.networks(out), *paths.checkpoints(out).glob("*")):
+        for networks in (paths.networks(context.out), *paths.checkpoints(context.out).glob("*")):
             windows.references.save(networks)
 
 

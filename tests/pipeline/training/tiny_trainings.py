@@ -9,6 +9,7 @@ import torch
 from safetensors.torch import load_file
 
 from pipeline import params, paths
+from pipeline.context import StageContext, TrainingContext
 from pipeline.dataset import dataset
 from pipeline.io.split_table import read_index
 from pipeline.training import train
@@ -65,7 +66,9 @@ class Folder:
         clips.add("held_out", "test", 10)
         out = clips.folder("dataset")
         for split in ("train", "test"):
-            dataset.run_split(split, **self.stages, out=out, p=params.Dataset(exclude=[], min_frames=6))
+            dataset.run_split(
+                split, **self.stages, p=params.Dataset(exclude=[], min_frames=6), context=StageContext(out)
+            )
         self.stages["dataset"] = out
         self.index, self.kind = read_index(out, "train"), clips.maps().for_clip("a").kind
 
@@ -82,17 +85,8 @@ class Folder:
         out, work = self.root / name, self.work(name)
         for folder in (out, work):
             folder.mkdir(exist_ok=True)
-        train.run(
-            **self.stages,
-            out=out,
-            work=work,
-            watch=self.root / f"{name}.watch",
-            p=p,
-            device="cpu",
-            stage=stage,
-            image=image,
-            phases=phases,
-        )
+        context = TrainingContext(out, work=work, watch=self.root / f"{name}.watch", title=stage, phases=phases)
+        train.run(**self.stages, p=p, context=context, image=image)
         return out
 
     def work(self, name: str) -> Path:
