@@ -1,10 +1,10 @@
 """Generate a video of each test clip: video.mp4 to watch, and frames.zip with the exact pixels for the scores."""
 
 from pathlib import Path
-from typing import Any
 
 from pipeline import params, paths
 from pipeline.conditions.maps import Maps
+from pipeline.context import StageContext
 from pipeline.params.tasks import Task
 from pipeline.trained.loading import open_networks
 from pipeline.trained.model import StoredClip
@@ -16,10 +16,8 @@ def run_clip(
     maps: Maps,
     train: Path,
     train_image_generator: Path,
-    out: Path,
     p: params.Synthesize,
-    made_by: dict[str, Any],
-    device: str,
+    context: StageContext,
     real_flow: Path | None = None,
     root: Path = Path(),
     task: Task = "maps",
@@ -28,8 +26,8 @@ def run_clip(
 
     `real_flow`: the clip's optical flow, for the one method in `tables` that sees it.
     """
-    model = load_once(open_networks, paths.networks(train), task, device)
+    model = load_once(open_networks, paths.networks(train), task, context.device)
     clip = StoredClip(
         clips, maps, root=root, image_generator=paths.networks(train_image_generator), real_flow=real_flow
     )
-    model.write_clip(clip, out, p, made_by)
+    model.write_clip(clip, context.out, p, context.made_by)

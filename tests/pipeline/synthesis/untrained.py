@@ -10,6 +10,7 @@ from models.image_generator import FrameByFrame
 from models.video_generator import VideoGenerator
 from pipeline import params, paths
 from pipeline.conditions.maps import MapKind
+from pipeline.context import StageContext
 from pipeline.io import arrays
 from pipeline.synthesis import synthesize
 from pipeline.trained.generator import TrainedGenerator, save_generator, save_mixtures
@@ -44,10 +45,8 @@ class Street:
             self.maps,
             train=self.root / "train",
             train_image_generator=self.root / "train_image_generator",
-            out=out,
             p=params.Synthesize(first_frame=first_frame, crf=18),
-            made_by={},
-            device="cpu",
+            context=StageContext(out),
         )
         return out
 
