@@ -17,6 +17,7 @@ import pandas as pd
 
 from pipeline import params, paths
 from pipeline.conditions.maps import Maps
+from pipeline.context import StageContext
 from pipeline.evaluation import evaluate
 from pipeline.evaluation.perceptual_distance import FrameFeatures
 from pipeline.extraction import backends, instances, optical_flow
@@ -84,20 +85,20 @@ def main() -> None:
 
     with mock.patch.object(backends, "load", return_value=watch.network(opencv_dis.build("medium"))):
         of_flow = watch.seconds(
-            partial(optical_flow.run_clip, CLIPS / "clip", FLOW / "clip", entry.optical_flow, {}, "cpu")
+            partial(optical_flow.run_clip, CLIPS / "clip", entry.optical_flow, StageContext(FLOW / "clip"))
         )
     passes = sum(watch.batch_sizes[-len(entry.optical_flow.strides) :])
 
     p = params.Instances(backend="components", options={}, min_pixels=entry.instances.min_pixels, batch_size=1)
     of_instances = watch.seconds(
-        lambda: instances.run_clip(CLIPS / "clip", LABELS / "clip", FLOW / "clip", INSTANCES / "clip", p, {}, "cpu")
+        lambda: instances.run_clip(CLIPS / "clip", LABELS / "clip", FLOW / "clip", p, StageContext(INSTANCES / "clip"))
     )
 
     FrameFeatures("cpu")  # loads the weights
     scores = entry.evaluate.model_copy(update={"video_network": None})
     with mock.patch.object(FrameFeatures, "__call__", watch.network(FrameFeatures.__call__)):
         of_scores = watch.seconds(
-            partial(evaluate.run, CLIPS, LABELS, FLOW, Path(), Path(), FAKE, Path(), scores, "cpu")
+            partial(evaluate.run, CLIPS, LABELS, FLOW, Path(), Path(), FAKE, scores, StageContext(Path()))
         )
 
     windows = Windows(CLIPS, FLOW, Maps(segmentation=LABELS, instances=INSTANCES), index, entry.train, past_frames=2)

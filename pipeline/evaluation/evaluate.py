@@ -14,9 +14,10 @@ import numpy as np
 from jaxtyping import Int64, UInt8
 
 from pipeline import params
+from pipeline.context import ForClips, StageContext
 from pipeline.evaluation.map_scores import open_labels, true_labels
 from pipeline.evaluation.real_clips import ReadFrame, RealClip, real_clips
-from pipeline.evaluation.scoring import ForClips, one_by_one, score
+from pipeline.evaluation.scoring import score
 from pipeline.io import arrays
 from pipeline.io.images.pixels import resized
 from pipeline.io.split_table import read_index
@@ -33,10 +34,8 @@ def run(
     segmentation_model: Path,
     dataset: Path,
     synthesize: Path,
-    out: Path,
     p: params.Evaluate,
-    device: str,
-    for_clips: ForClips = one_by_one,
+    context: StageContext,
     scored_as: Callable[[RealClip], RealClip] = lambda clip: clip,
 ) -> None:
     """Writes metrics.json. The paths are the folders of the stages.
@@ -44,11 +43,11 @@ def run(
     Only applications pass `scored_as`, to score other frames than the generator's.
     """
     test = [scored_as(clip) for clip in real_clips(clips, optical_flow, dataset, synthesize)]
-    colours = _training_colours(clips, segmentation, dataset, for_clips) if segmentation else None
+    colours = _training_colours(clips, segmentation, dataset, context.for_clips) if segmentation else None
     videos = partial(_videos, synthesize, segmentation, colours)
     labels = true_labels(segmentation, segmentation_model, test[0].name)
-    scores = score(videos, test, p, device, labels=labels, for_clips=for_clips)
-    (out / "metrics.json").write_text(json.dumps(scores, indent=1) + "\n")
+    scores = score(videos, test, p, context.device, labels=labels, for_clips=context.for_clips)
+    (context.out / "metrics.json").write_text(json.dumps(scores, indent=1) + "\n")
 
 
 def _videos(

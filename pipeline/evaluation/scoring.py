@@ -11,22 +11,11 @@ from typing import Any
 import numpy as np
 
 from pipeline import params, paths, progress, weights
+from pipeline.context import ForClips, one_by_one
 from pipeline.errors import InputError, format_names
 from pipeline.evaluation.frame_metrics import round_scores
 from pipeline.evaluation.real_clips import Comparison, RealClip, TrueLabels, Videos
 from pipeline.params.metrics import BY_KEY, METRICS, PACKAGE, REAL, Metric
-
-ForClips = Callable[[str, Mapping[str, Callable[[], Any]], int], list[Any]]
-"""Takes a title, a function for each clip, and the number of pixels that they read.
-Returns the results, which must suit JSON.
-A function that needs a GPU is a `partial` with the keyword `device`.
-
-The engine has one that uses all workers, and stores each result: see pipeline/engine/workers/subjobs.py.
-"""
-
-
-def one_by_one(title: str, calls: Mapping[str, Callable[[], Any]], pixels: int) -> list[Any]:
-    return [call() for call in progress.track(calls.values(), title, len(calls))]
 
 
 def count_pixels(clips: list[RealClip]) -> int:

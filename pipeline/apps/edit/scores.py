@@ -11,6 +11,7 @@ import cv2
 import numpy as np
 
 from pipeline.apps.edit.result import EditResult
+from pipeline.context import StageContext
 from pipeline.evaluation.frame_metrics import psnr, round_scores
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture, fitting_size, resized
@@ -24,10 +25,10 @@ NEAR_KEYFRAME = 3
 """Frames up to this distance from a keyframe are not compared with the truth: they would be too easy."""
 
 
-def run(clips: Path, dataset: Path, synthesize: Path, root: Path, out: Path) -> None:
+def run(clips: Path, dataset: Path, synthesize: Path, root: Path, context: StageContext, **others: Any) -> None:
     """Writes metrics.json. This is the stage `evaluate`."""
     segments = [clips / name for name in read_index(dataset, "test")["clip"]]
-    (out / "metrics.json").write_text(json.dumps(score(segments, synthesize, root)) + "\n")
+    (context.out / "metrics.json").write_text(json.dumps(score(segments, synthesize, root)) + "\n")
 
 
 def score(clips: list[Path], synthesize: Path, root: Path) -> dict[str, Any]:

@@ -5,6 +5,7 @@ import numpy as np
 import psutil
 import pytest
 
+from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.evaluation import evaluate, map_scores
 from pipeline.evaluation.real_clips import real_clips
@@ -18,7 +19,7 @@ from tests.pipeline.evaluation.synthesized_clips import EVALUATION, FRAMES, Synt
 def evaluated(clips: SynthesizedClips) -> dict:
     out = clips.folder("evaluate")
     inputs = clips.folders("clips", "segmentation", "optical_flow", "segmentation_model", "dataset", "synthesize")
-    evaluate.run(**inputs, out=out, p=EVALUATION, device="cpu")
+    evaluate.run(**inputs, p=EVALUATION, context=StageContext(out))
     return json.loads((out / "metrics.json").read_text())
 
 
