@@ -15,6 +15,7 @@ import pandas as pd
 
 from pipeline import params, paths, visualize
 from pipeline.conditions.maps import MapKind, Maps
+from pipeline.context import StageContext
 from pipeline.extraction.segmenter.scores import label_scores
 from pipeline.io import arrays
 from pipeline.io.palettes import Class, Palette
@@ -43,11 +44,10 @@ def run(
     train: Path,
     synthesize: Path,
     evaluate: Path,
-    out: Path,
     p: params.Report,
     training: params.Train,
     dataset_name: str,
-    made_by: dict[str, Any],
+    context: StageContext,
     template: str = "report.html.j2",
     shown_as: ShownAs = lambda videos, clip, made, first: videos,
 ) -> None:
@@ -58,11 +58,11 @@ def run(
     kind = maps.for_clip(clip).kind
     values = {
         "name": dataset_name,
-        "key": made_by["key"],
+        "key": context.made_by["key"],
         "maps_are": " and ".join(kind.names()),
         "given_frames": arrays.reading(synthesize / clip / "frames.zip").attributes["given_frames"],
         "clips": [
-            _write_videos(row, clips, maps, synthesize, out / "media", p.crf, shown_as)
+            _write_videos(row, clips, maps, synthesize, context.out / "media", p.crf, shown_as)
             for row in longest_first[: p.clips]
         ],
         "live": _live_input(kind),
@@ -72,9 +72,9 @@ def run(
         "classes": _classes_by_frequency(dataset, kind.palette) if kind.palette else [],
         "label_miou": _label_miou(clips, maps, clip),
         **score_values(evaluate, real_video_caption(arrays.reading(clips / clip / "frames.zip"))),
-        **training_values(train, training, out / "media"),
+        **training_values(train, training, context.out / "media"),
     }
-    page.write(out, template, values)
+    page.write(context.out, template, values)
 
 
 def _live_input(kind: MapKind) -> str:

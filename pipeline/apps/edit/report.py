@@ -16,6 +16,7 @@ from pipeline.apps.edit.look.segments import worst_covered_frames
 from pipeline.apps.edit.result import EditResult
 from pipeline.apps.edit.things import warnings
 from pipeline.apps.vision.shots import LOST
+from pipeline.context import StageContext
 from pipeline.frame_lists import format_frames
 from pipeline.io.images.pixels import Picture, fitting_size, resized
 from pipeline.io.split_table import read_index
@@ -40,17 +41,17 @@ def run(
     dataset: Path,
     synthesize: Path,
     root: Path,
-    out: Path,
     p: params.Report,
     dataset_name: str,
+    context: StageContext,
     **others: Any,
 ) -> None:
     """Writes the result and the page of the report. This is the stage `report`."""
     segments = [clips / name for name in read_index(dataset, "test")["clip"]]
     values = score_values(others["evaluate"], "truth")
-    values |= write_media(segments, synthesize, root, values["scores"], out, p.crf, dataset_name)
-    values |= training_values(others["train"], others["training"], out / "media")
-    page.write(out, "apps/edit/report.html.j2", values | {"name": dataset_name, "key": others["made_by"]["key"]})
+    values |= write_media(segments, synthesize, root, values["scores"], context.out, p.crf, dataset_name)
+    values |= training_values(others["train"], others["training"], context.out / "media")
+    page.write(context.out, "apps/edit/report.html.j2", values | {"name": dataset_name, "key": context.made_by["key"]})
 
 
 def write_media(

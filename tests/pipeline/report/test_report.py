@@ -7,6 +7,7 @@ import pandas as pd
 import pytest
 
 from pipeline import params
+from pipeline.context import StageContext
 from pipeline.io import video
 from pipeline.params.metrics import METRICS, OPTIONAL
 from pipeline.report import report
@@ -55,11 +56,10 @@ def write_report(clips: SynthesizedClips, name: str = "stripes", num_clips: int 
     report.run(
         **clips.folders(*READ),
         maps=clips.maps(),
-        out=clips.folder("report"),
         p=params.Report(clips=num_clips, crf=30),
         training=TRAINING,
         dataset_name=name,
-        made_by={"key": "feed" * 16},
+        context=StageContext(clips.folder("report"), made_by={"key": "feed" * 16}),
     )
     return clips.folder("report")
 

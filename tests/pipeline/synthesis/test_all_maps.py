@@ -7,6 +7,7 @@ import pytest
 from PIL import Image
 
 from pipeline import params, paths
+from pipeline.context import StageContext, TrainingContext
 from pipeline.dataset import dataset
 from pipeline.evaluation import evaluate
 from pipeline.io import arrays, video
@@ -37,38 +38,38 @@ def run_all(clips: MappedClips) -> None:
     maps = clips.maps()
     read = {stage: clips.folder(stage) for stage in ("clips", "optical_flow", "dataset")}
     for split in ("train", "test"):
-        inputs = {"clips": read["clips"], "optical_flow": read["optical_flow"], "out": read["dataset"]}
+        inputs = {
+            "clips": read["clips"],
+            "optical_flow": read["optical_flow"],
+            "context": StageContext(read["dataset"]),
+        }
         dataset.run_split(split, **inputs, maps=maps, p=params.Dataset(exclude=[], min_frames=6))
-    places = {"out": clips.folder("train"), "work": clips.folder("work"), "watch": clips.folder("watch")}
-    train.run(**read, maps=maps, **places, p=TINY, device="cpu", stage="train")
+    context = TrainingContext(clips.folder("train"), work=clips.folder("work"), watch=clips.folder("watch"))
+    train.run(**read, maps=maps, p=TINY, context=context)
     for clip in ("whole", "cut"):
         synthesize.run_clip(
             read["clips"] / clip,
             maps.for_clip(clip),
             train=clips.folder("train"),
             train_image_generator=clips.folder("none"),
-            out=clips.folder(f"synthesize/{clip}"),
             p=params.Synthesize(first_frame="itself", crf=30),
-            made_by={"libraries": {}},
-            device="cpu",
+            context=StageContext(clips.folder(f"synthesize/{clip}"), made_by={"libraries": {}}),
         )
     made = {"synthesize": clips.folder("synthesize"), "segmentation": maps.folders.get("segmentation")}
     evaluate.run(
         **read,
         **made,
         segmentation_model=clips.folder("none"),
-        out=clips.folder("evaluate"),
         p=EVALUATION,
-        device="cpu",
+        context=StageContext(clips.folder("evaluate")),
     )
     report.run(
         **{stage: clips.folder(stage) for stage in ("clips", "dataset", "train", "synthesize", "evaluate")},
         maps=maps,
-        out=clips.folder("report"),
         p=params.Report(clips=2, crf=30),
         training=TINY,
         dataset_name="mine",
-        made_by={"key": "feed"},
+        context=StageContext(clips.folder("report"), made_by={"key": "feed"}),
     )
 
 
