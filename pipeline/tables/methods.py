@@ -1,8 +1,8 @@
 """Trains one method of the paper's tables with one random seed, and generates the videos of the test clips."""
 
 import json
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -13,6 +13,7 @@ from models.baselines.prednet import PredNet
 from models.video_generator import VideoGenerator
 from pipeline import params, paths
 from pipeline.conditions.maps import Maps
+from pipeline.context import TrainingContext
 from pipeline.costs import logging_part
 from pipeline.errors import InputError
 from pipeline.io import outputs
@@ -126,17 +127,11 @@ def run(
     dataset: Path,
     method: str,
     seed: int,
-    out: Path,
-    work: Path,
-    watch: Path,
     p: params.Train,
     videos: params.Synthesize,
-    made_by: dict[str, Any],
-    device: str,
+    context: TrainingContext,
     task: Task = "maps",
     models: dict[str, Path] | None = None,
-    trial: Path | None = None,
-    unstopped: Sequence[Path] = (),
 ) -> None:
     """Writes the trained networks, and a folder with the video of each test clip unless the method predicts frames.
 
@@ -156,40 +151,25 @@ def run(
     if "train" not in taken:
         if models is not None and (method, seed) == ("vid2vid", full.seed) and is_main:
             notice(TRAINED_AGAIN)
-        train.run(
-            clips,
-            maps,
-            optical_flow=optical_flow,
-            dataset=dataset,
-            out=out,
-            work=work,
-            watch=watch,
-            p=p,
-            device=device,
-            stage=method,
-            network=chosen.network,
-            trial=trial,
-            unstopped=unstopped,
-        )
+        of_method = replace(context, title=method, phases=None)
+        train.run(clips, maps, optical_flow, dataset, p, context=of_method, network=chosen.network)
     elif is_main:
-        _link_generator(taken["train"], out)
+        _link_generator(taken["train"], context.out)
     if chosen.predicts or not is_main:
         return
     if models is None or not params.continues_frames(method):
         # Only a model that did not learn to begin a video gets real frames. COVST takes no past frames at all.
         videos = videos.model_copy(update={"first_frame": "itself" if p.start_from_nothing else "given"})
-    with logging_part(trial, "videos", "synthesize"):
+    with logging_part(context.trial, "videos", "synthesize"):
         for clip in read_index(dataset, "test")["clip"]:
-            (out / clip).mkdir()
+            (context.out / clip).mkdir()
             synthesize.run_clip(
                 clips / clip,
                 maps.for_clip(clip),
-                train=out,
-                train_image_generator=taken.get("train_image_generator", out),
-                out=out / clip,
+                train=context.out,
+                train_image_generator=taken.get("train_image_generator", context.out),
                 p=videos,
-                made_by=made_by,
-                device=device,
+                context=replace(context, out=context.out / clip),
                 real_flow=optical_flow / clip if chosen.network.sees_real_flow else None,
                 task=task,
             )

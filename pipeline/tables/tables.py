@@ -11,9 +11,10 @@ import pandas as pd
 
 from pipeline import params, paths
 from pipeline.conditions.maps import Maps
+from pipeline.context import StageContext
 from pipeline.evaluation.map_scores import true_labels
 from pipeline.evaluation.real_clips import RealClip, real_clips
-from pipeline.evaluation.scoring import ForClips, drop_unsuitable_metrics, one_by_one, score
+from pipeline.evaluation.scoring import drop_unsuitable_metrics, score
 from pipeline.io import manifest
 from pipeline.params.metrics import METRICS, REAL
 from pipeline.report import page
@@ -29,14 +30,11 @@ def run(
     segmentation_model: Path,
     dataset: Path,
     methods: Path,
-    out: Path,
     p: params.Evaluate,
     settings: params.Tables,
     shown: params.Report,
     dataset_name: str,
-    made_by: dict[str, Any],
-    device: str,
-    for_clips: ForClips = one_by_one,
+    context: StageContext,
 ) -> None:
     """Writes `tables.csv` with the scores of each method, `index.html`, and the videos that it shows."""
     names = manifest.keys(methods)  # METHOD-SEED
@@ -50,7 +48,9 @@ def run(
     videos = partial(_videos, trained)
     labels = true_labels(maps.folders.get("segmentation"), segmentation_model, test[0].name)
     scores_by_length = {
-        length: score(videos, group, drop_unsuitable_metrics(p, group), device, labels=labels, for_clips=for_clips)
+        length: score(
+            videos, group, drop_unsuitable_metrics(p, group), context.device, labels=labels, for_clips=context.for_clips
+        )
         for length, group in lengths.items()
         if group
     }
@@ -60,20 +60,20 @@ def run(
             for length, scores in scores_by_length.items()
         ]
     )
-    table.to_csv(out / "tables.csv", index=False)
+    table.to_csv(context.out / "tables.csv", index=False)
     first_seed = {name: folder for name, folder in trained.items() if name.endswith(f"-{settings.seeds[0]}")}
     longest_first = sorted(test, key=lambda clip: -len(clip.times))[: shown.clips]
     predictions = pd.DataFrame()
     if predictors:
-        scores = prediction_scores.score(methods, predictors, test, maps, device, out / "media")
+        scores = prediction_scores.score(methods, predictors, test, maps, context.device, context.out / "media")
         predictions = as_table(scores, list(scores))
-        predictions.to_csv(out / "predictions.csv", index=False)
+        predictions.to_csv(context.out / "predictions.csv", index=False)
     tests = [scores["test"] for scores in scores_by_length.values()]
     values = {
         "name": dataset_name,
-        "key": made_by["key"],
+        "key": context.made_by["key"],
         "clips": [
-            _write_videos(clip, first_seed, maps.for_clip(clip.name), out / "media", shown.crf)
+            _write_videos(clip, first_seed, maps.for_clip(clip.name), context.out / "media", shown.crf)
             for clip in longest_first
         ],
         "tables": dict(list(table.groupby("sequences", sort=False))),
@@ -86,7 +86,7 @@ def run(
         "seeds": settings.seeds,
         "coarse_side": _coarse_side(methods / f"vid2vid-{settings.seeds[0]}"),
     }
-    page.write(out, "tables.html.j2", values)
+    page.write(context.out, "tables.html.j2", values)
 
 
 def _coarse_side(trained: Path) -> int | None:

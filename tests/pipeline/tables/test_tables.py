@@ -5,6 +5,7 @@ import pytest
 
 from pipeline import params, paths
 from pipeline.conditions.maps import Maps
+from pipeline.context import StageContext, TrainingContext
 from pipeline.errors import InputError
 from pipeline.io import manifest
 from pipeline.params.file import load
@@ -27,13 +28,11 @@ def test_the_page_shows_the_scores_of_all_methods(tmp_path):
         **clips.folders("clips", "optical_flow", "dataset", "methods"),
         maps=Maps(segmentation=clips.folder("segmentation")),
         segmentation_model=clips.folder("none"),
-        out=clips.folder("tables"),
         p=EVALUATION,
         settings=params.Tables(methods=["vid2vid", "covst"], seeds=[1], long_frames=10),
         shown=params.Report(clips=1, crf=30),
         dataset_name="stripes",
-        made_by={"key": "feed" * 16},
-        device="cpu",
+        context=StageContext(clips.folder("tables"), made_by={"key": "feed" * 16}),
     )
     table = pd.read_csv(clips.folder("tables") / "tables.csv").set_index(["sequences", "method"])
     for length in ("short", "long"):
@@ -68,7 +67,7 @@ def test_every_method_has_a_name_in_params():
 
 def test_an_ablation_of_a_part_that_is_not_used_is_refused(tmp_path):
     smoke = load(REPOSITORY / "params.yaml").entry("smoke")
-    folders = ("clips", "optical_flow", "dataset", "out", "work", "watch")
+    folders = ("clips", "optical_flow", "dataset")
     with pytest.raises(InputError, match="no_foreground is the same as vid2vid here"):
         methods.run(
             **dict.fromkeys(folders, tmp_path),
@@ -77,6 +76,5 @@ def test_an_ablation_of_a_part_that_is_not_used_is_refused(tmp_path):
             seed=1,
             p=smoke.train,
             videos=smoke.synthesize,
-            made_by={},
-            device="cpu",
+            context=TrainingContext(tmp_path, work=tmp_path, watch=tmp_path),
         )

@@ -41,7 +41,7 @@ def trainings_up_to(*stages):
     with mock.patch.object(train, "run", wraps=train.run) as trained:
         for target in with_upstream([Target(stage, "mine") for stage in stages], load(paths.PARAMS)):
             assert not runner.run(*target).failed
-    return [call.kwargs["stage"] for call in trained.call_args_list]
+    return [call.kwargs["context"].title for call in trained.call_args_list]
 
 
 def video(stage, method=""):
