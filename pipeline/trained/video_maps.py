@@ -1,7 +1,6 @@
 """Finds the maps of any video, with the stages and back-ends that made those of the training."""
 
 import importlib
-import inspect
 from collections.abc import Iterable, Iterator, Sequence, Sized
 from itertools import chain
 from pathlib import Path
@@ -99,10 +98,14 @@ def find_maps(clip: Path, preprocessing: Preprocessing, labeller: Path, device: 
     for stage in preprocessing.stages:
         section = preprocessing.section(stage)
         run = importlib.import_module(f"pipeline.extraction.{params.section_name(type(section))}").run_clip
-        offered = {**dict.fromkeys(params.SECTIONS, clip), "segmentation_model": labeller.parent, "name": stage}
-        folders = {name: folder for name, folder in offered.items() if name in inspect.signature(run).parameters}
+        other_inputs: dict[type, dict[str, object]] = {
+            params.Segmentation: {"segmentation_model": labeller.parent},
+            params.Instances: {"segmentation": clip, "optical_flow": clip},
+            params.ExtraMap: {"name": stage},
+        }
         what = "face landmarks" if str(section.backend).startswith("face_") else stage.replace("_", " ")
-        run(**folders, p=section, context=StageContext(clip, device=device, bar=f"finding {what}"))
+        context = StageContext(clip, device=device, bar=f"finding {what}")
+        run(clips=clip, **other_inputs.get(type(section), {}), p=section, context=context)
     return Maps.in_folder(clip, preprocessing.extra_maps)
 
 
