@@ -11,9 +11,9 @@ from benchmarks.measure import median_seconds, print_table
 from pipeline import paths
 from pipeline.apps.portrait.model import PortraitModel
 from pipeline.conditions.maps import Maps
+from pipeline.engine.named_models import load
 from pipeline.io import manifest
 from pipeline.runtime import determinism
-from pipeline.trained.loading import load
 
 
 def main() -> None:

@@ -22,6 +22,7 @@ import vid2vid
 from benchmarks.resolution import add_noise
 from pipeline import paths, sample_world, visualize
 from pipeline.conditions.maps import Maps
+from pipeline.engine.named_models import load
 from pipeline.extraction import pose_map
 from pipeline.io import arrays, palettes
 from pipeline.io.palettes import colours
@@ -29,7 +30,6 @@ from pipeline.io.split_table import read_index
 from pipeline.io.video import Video
 from pipeline.synthesis.pretrained import synthesize
 from pipeline.trained import examples
-from pipeline.trained.loading import load
 from pipeline.vision.boxes import Box
 
 FOLDER = Path(__file__).with_name("images")

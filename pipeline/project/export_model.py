@@ -6,7 +6,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from pipeline import applications, paths
-from pipeline.engine import model_status
+from pipeline.engine import model_status, named_models
 from pipeline.errors import InputError
 from pipeline.io import outputs
 from pipeline.params.file import load
@@ -26,7 +26,7 @@ def export(model: str, folder: Path, onnx: bool, size: str | None, licence: str 
         return _export_onnx(model, folder, size, licence)
     if size:
         raise InputError("--size needs --onnx")
-    source = ModelFolder.find(model)
+    source = named_models.find_model(model)
     with pretrained.exporting(source, folder) as new:
         _copy_record(source, new)
         if source.entry:

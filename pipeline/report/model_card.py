@@ -24,8 +24,8 @@ from pipeline.io.split_table import read_index
 from pipeline.params import file as params_file
 from pipeline.params.metrics import METRICS
 from pipeline.trained import examples, provenance
-from pipeline.trained.folder import CARD, CARD_PICTURE
-from pipeline.trained.loading import load
+from pipeline.trained.folder import CARD, CARD_PICTURE, ModelFolder
+from pipeline.trained.loading import open_folder
 from pipeline.trained.model import Model
 
 TEMPLATE = Path(__file__).with_name("model_card.md.j2")
@@ -40,7 +40,7 @@ def write(dataset: str, folder: Path, licence: str | None, *, has_results: bool 
     """
     if not paths.stage(dataset, "clips").is_dir():
         return
-    model = load(folder.absolute())
+    model = open_folder(ModelFolder.find(folder.absolute()))
     kind = model.kind
     example = examples.from_dataset(dataset, kind)
     if not kind.has(Landmarks):  # these are among the references

@@ -9,6 +9,7 @@ import numpy as np
 from jaxtyping import Integer, UInt8
 from safetensors.torch import load_file, save_file
 
+from pipeline.engine.named_models import find_model, load
 from pipeline.errors import InputError
 from pipeline.hashing import file_sha256
 from pipeline.io import outputs
@@ -25,7 +26,6 @@ from pipeline.trained.folder import (
     ModelFolder,
 )
 from pipeline.trained.generator import TrainedGenerator, TrainedImageGenerator
-from pipeline.trained.loading import load
 
 
 def synthesize(
@@ -55,7 +55,7 @@ def export(train: str | Path | ModelFolder, folder: Path) -> None:
 
     The generator of the stage train_image_generator makes single frames, and has files with other names.
     """
-    model = train if isinstance(train, ModelFolder) else ModelFolder.find(train)
+    model = train if isinstance(train, ModelFolder) else find_model(train)
     with exporting(model, folder):
         pass
 

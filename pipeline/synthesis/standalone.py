@@ -16,6 +16,7 @@ from pipeline import params, paths
 from pipeline.clips import clip_table, raw_files, scene_cuts, transitions
 from pipeline.clips.sources import image_files
 from pipeline.conditions.maps import Maps
+from pipeline.engine.named_models import load
 from pipeline.errors import InputError, format_names
 from pipeline.io import arrays, manifest, outputs
 from pipeline.io.annotations.label_files import SAMPLE_SIZE
@@ -34,7 +35,6 @@ from pipeline.trained.examples import ExampleMaps
 from pipeline.trained.folder import find_networks
 from pipeline.trained.generate import generate_first_frames
 from pipeline.trained.generator import TrainedImageGenerator
-from pipeline.trained.loading import load
 from pipeline.trained.map_model import MapModel
 
 FAR_SIZE = 1.5

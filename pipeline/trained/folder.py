@@ -15,11 +15,8 @@ The rest is gathered from params.yaml and the other stages.
 
 import json
 import shutil
-import uuid
-import weakref
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
-from importlib import import_module
+from dataclasses import dataclass
 from math import ceil
 from pathlib import Path
 from typing import Any, cast
@@ -64,18 +61,15 @@ class ModelFolder:
 
     @classmethod
     def find(cls, model: str | Path) -> "ModelFolder":
-        """Finds the files of `model`: a data set, NAME@STEP, NAME@latest, a folder, or hf:OWNER/MODEL."""
+        """Finds the files of `model`: a data set, a folder, or hf:OWNER/MODEL."""
         model = Path(model).expanduser() if str(model).startswith("~") else model
         path = Path(model)
         dataset = path.parent.name if path.resolve() == paths.stage(path.parent.name, "train").resolve() else str(model)
-        datasets = _datasets(required=not (path.is_dir() or str(model).startswith(hub.SHARED)))
-        name, _, step = str(model).partition("@")
-        if step and name in datasets and not path.exists():
-            return cls._of_saved_step(name, step)
+        datasets = project_datasets(required=not (path.is_dir() or str(model).startswith(hub.SHARED)))
         for name in datasets:
             is_step = path.is_dir() and path.resolve().name.isdecimal()
             if is_step and path.resolve().parent == paths.checkpoints(paths.stage(name, "train")).resolve():
-                return cls(name, path, _stored_settings(name, load(paths.PARAMS).entry(name)), int(path.resolve().name))
+                return cls.of_dataset(name, path, int(path.resolve().name))
         if dataset in datasets:
             networks = find_networks(paths.stage(dataset, "train"))
             if not (networks / "generator.json").is_file():
@@ -83,7 +77,7 @@ class ModelFolder:
                     f"{dataset} has no trained model yet: `vid2vid run {dataset}` trains one, "
                     f"and {dataset}@latest is the newest state of a training that has begun"
                 )
-            return cls(dataset, networks, _stored_settings(dataset, load(paths.PARAMS).entry(dataset)))
+            return cls.of_dataset(dataset, networks)
         networks = find_networks(model)
         if not networks.is_dir():
             raise InputError(f"{model} is neither a data set nor the folder of a model{did_you_mean(model, datasets)}")
@@ -91,15 +85,8 @@ class ModelFolder:
         return cls(name, networks, None)
 
     @classmethod
-    def _of_saved_step(cls, dataset: str, name: str) -> "ModelFolder":
-        """Copies the generator to a temporary folder, because a running training deletes its older states."""
-        # The engine knows the keys of the states. It is imported by name, because it is no part of a stage's code.
-        write_model = import_module("pipeline.engine.saved_models").write_model
-        folder = paths.store() / "tmp" / uuid.uuid4().hex
-        model = cls(dataset, folder, _stored_settings(dataset, load(paths.PARAMS).entry(dataset)))
-        model = replace(model, step=write_model(dataset, name, folder))
-        weakref.finalize(model, shutil.rmtree, folder, ignore_errors=True)
-        return model
+    def of_dataset(cls, name: str, networks: Path, step: int | None = None) -> "ModelFolder":
+        return cls(name, networks, _stored_settings(name, load(paths.PARAMS).entry(name)), step)
 
     def limits(self) -> Iterator[str]:
         """Yields what a model lacks if its training had not ended."""
@@ -309,7 +296,7 @@ def _stored_settings(dataset: str, entry: params.Entry) -> params.Entry:
     return entry.model_copy(update=stored)
 
 
-def _datasets(*, required: bool) -> list[str]:
+def project_datasets(*, required: bool) -> list[str]:
     """Returns the data sets in params.yaml. Unless they are `required`, that file may belong to another program."""
     try:
         return load(paths.PARAMS).datasets() if paths.PARAMS.is_file() else []

@@ -17,6 +17,7 @@ from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.conditions.face import FaceCondition
 from pipeline.conditions.maps import MapKind
 from pipeline.conditions.preprocessing import Preprocessing
+from pipeline.engine.named_models import load
 from pipeline.errors import InputError
 from pipeline.io import outputs
 from pipeline.params.file import load_or_released
@@ -24,7 +25,6 @@ from pipeline.params.tasks import Ability, require_ability
 from pipeline.progress import notice
 from pipeline.trained import examples
 from pipeline.trained.examples import ExampleMaps
-from pipeline.trained.loading import load
 from pipeline.trained.onnx import export
 from pipeline.trained.onnx.step_module import StepByStep
 
@@ -32,7 +32,7 @@ from pipeline.trained.onnx.step_module import StepByStep
 class TrainedModel:
     """A model to play or to export to ONNX.
 
-    `name`: see `ModelFolder.find`. `size`: width and height of the frames; None = those of the training.
+    `name`: see `load`. `size`: width and height of the frames; None = those of the training.
 
     Raises InputError if the task of the model lacks the `ability`.
     """

@@ -1,0 +1,41 @@
+"""`vid2vid.load`: resolves the name of a model. NAME@STEP needs the cache keys of its training."""
+
+import shutil
+import uuid
+import weakref
+from pathlib import Path
+
+from pipeline import paths
+from pipeline.errors import InputError
+from pipeline.runtime import gpu_checks
+from pipeline.trained.folder import ModelFolder, project_datasets
+from pipeline.trained.loading import open_folder
+from pipeline.trained.model import Model
+
+
+def load(model: str | Path, device: str = "cpu") -> Model:
+    """Opens a trained model.
+
+    `model` is a data set of the project in this folder, the folder of a model, or hf:OWNER/MODEL.
+    NAME@latest and NAME@STEP are saved steps of a data set's training, also while it runs.
+
+    `device`: cpu or cuda.
+    """
+    if device not in ("cpu", "cuda"):
+        raise InputError(f"device is {device!r}, but must be cpu or cuda")
+    if device == "cuda":
+        gpu_checks.require_gpus(1)
+    return open_folder(find_model(model), device)
+
+
+def find_model(model: str | Path) -> ModelFolder:
+    """Finds the files of a model. Copies a saved step, because a running training deletes its older states."""
+    dataset, _, step = str(model).partition("@")
+    if not step or dataset not in project_datasets(required=False) or Path(model).exists():
+        return ModelFolder.find(model)
+    from pipeline.engine.saved_models import write_model  # other models need no planning
+
+    folder = paths.store() / "tmp" / uuid.uuid4().hex
+    saved = ModelFolder.of_dataset(dataset, folder, write_model(dataset, step, folder))
+    weakref.finalize(saved, shutil.rmtree, folder, ignore_errors=True)
+    return saved
