@@ -1,20 +1,16 @@
-"""The options of `vid2vid new`, and which of them go together. pipeline/project/add_dataset.py does the work."""
+"""The options of `vid2vid new`. new_command.py checks them."""
 
-import re
-from collections.abc import Sequence
 from pathlib import Path
-from typing import Any
 
 from pipeline.cli.command import PALETTE_HELP, Commands, add_command
-from pipeline.errors import InputError
 
 TASKS = ("edit", "portrait", "face", "person", "street", "edges", "depth", "pairs")
-WITHOUT_CHOICES = (None, "edit", "portrait")
-"""The values of --task that take no options about frames, labels and clips. None stands for --like."""
 
 
 def add_new(commands: Commands) -> None:
-    new = add_command(commands, "new", "pipeline.cli.new:new", "add a video or a folder as a data set to params.yaml")
+    new = add_command(
+        commands, "new", "pipeline.cli.new_command:new", "add a video or a folder as a data set to params.yaml"
+    )
     new.add_argument("path", type=Path, nargs="?", help="a video, or a folder with the raw files")
     new.add_argument("--name", required=True, help="name of the new data set")
     what = new.add_mutually_exclusive_group(required=True)
@@ -119,138 +115,3 @@ def add_new(commands: Commands) -> None:
         metavar="RATE",
         help="convert videos to this rate; for images, their own rate",
     )
-
-
-def new(
-    name: str,
-    path: Path | None,
-    task: Any,
-    like: str | None,
-    quick: bool,
-    weights_from: str | None,
-    edited: Path | None = None,
-    frames: str = "",
-    labels: str = "",
-    palette: str = "",
-    packing: str = "",
-    exr_layers: Sequence[str] = (),
-    size: str = "",
-    clip_frames: int | None = None,
-    frames_per_second: float | None = None,
-    trainer: str | None = None,
-    footage: Sequence[str] = (),
-    maps: Sequence[str] = (),
-    caption: bool = False,
-    estimate_depth: bool = False,
-    inputs: str = "",
-    targets: str = "",
-    resolution: str = "",
-    gpus: int | None = None,
-    **masks: list[Path],
-) -> None:
-    """Checks the options, and adds the data set. `masks`: the files of --remove, --cut-out and --blur."""
-    from pipeline.project import add_dataset
-    from pipeline.project.choices import (
-        Choices,
-        parse_exr_layers,
-        parse_maps,
-        parse_packing,
-        parse_pattern,
-        parse_resolution,
-        parse_size,
-    )
-    from pipeline.project.create import create_if_missing
-
-    _reject_url(path)
-    person_mask = _person_mask(task, masks)
-    if (edited and task != "edit") or (weights_from and task in ("edit", "portrait")):
-        raise InputError("--edited only works with --task edit, and --weights-from only with --task street or --like")
-    if (frames or labels or packing or (palette and not like)) and task in WITHOUT_CHOICES:
-        raise InputError(
-            "--frames, --labels and --packing only work with --task street, person, edges or depth, "
-            "and --palette also with --like"
-        )
-    if (footage or maps) and (task in WITHOUT_CHOICES or not (path and path.expanduser().is_dir())):
-        raise InputError("--footage and --map need a folder as PATH, and --task street, person, face, edges or depth")
-    if (inputs or targets) and task != "pairs":
-        raise InputError("--input and --target only work with --task pairs")
-    if task == "pairs" and not path:
-        raise InputError("--task pairs needs the folder that holds inputs and targets: vid2vid new FOLDER --task pairs")
-    if task == "pairs" and any((footage, maps, frames, labels, trainer, weights_from)):
-        raise InputError(
-            "--task pairs takes --input and --target, not --footage, --map, --frames, --labels, --for or --weights-from"
-        )
-    if exr_layers and task in WITHOUT_CHOICES:
-        raise InputError("--exr-layer only works with --task street, person, face, edges, depth or pairs")
-    if caption and task in WITHOUT_CHOICES:
-        raise InputError("--caption only works with --task street, person, face, edges or depth")
-    if like and quick:
-        raise InputError("--quick only works with --task: with --like, train.step_share shortens the training")
-    if resolution and task not in ("edges", "pairs", "depth"):
-        raise InputError("--resolution only works with --task edges, pairs or depth")
-    if gpus is not None and (quick or task in WITHOUT_CHOICES):
-        raise InputError("--gpus only works with --task street, person, face, edges, depth or pairs, without --quick")
-    choices = Choices(
-        frames=frames,
-        labels=labels,
-        footage=[parse_pattern("--footage", pattern, path) for pattern in footage],
-        maps=parse_maps(maps, path),
-        exr_layers=parse_exr_layers(exr_layers),
-        palette=palette,
-        packing=parse_packing(packing),
-        size=parse_size(size),
-        clip_frames=clip_frames,
-        frames_per_second=frames_per_second,
-        for_diffusion=trainer == "diffusion",
-        caption=caption,
-        estimate_depth=estimate_depth,
-        resolution=parse_resolution(resolution),
-        gpus=gpus,
-    )
-    if estimate_depth and (task != "depth" or "depth" in choices.maps):
-        raise InputError("--estimate-depth only works with --task depth, and without --map depth=PATTERN")
-    if choices.keeps_all and (task in WITHOUT_CHOICES or person_mask):
-        raise InputError(
-            "--for, --size, --clip-frames and --frames-per-second only work with --task street, person, face, edges or "
-            "depth, without a mask"
-        )
-    if frames.isdecimal() and path and not (path / frames).is_dir():
-        raise InputError(
-            f"--frames names the folder of the frames: for the length of a clip, use --clip-frames {frames}"
-        )
-
-    create_if_missing()
-    if like:
-        add_dataset.copy_entry(name, path, like, weights_from, palette)
-    elif path and task:
-        options: dict[str, Any] = {"edited": edited, "weights_from": weights_from, "mask": person_mask}
-        options |= {"inputs": inputs, "targets": targets}
-        if task == "edit" and any(masks.values()):
-            options["masks"] = masks
-        add_dataset.from_footage(name, path, task, choices, quick=quick, options=options)
-    else:
-        raise InputError("--task needs the path of a video, or of a folder of videos")
-    add_dataset.print_next_steps(name, choices, is_copy=bool(like))
-
-
-def _reject_url(path: Path | None) -> None:
-    if path and re.match(r"\w{2,}:/", str(path)) and not path.exists():
-        url = str(path).replace(":/", "://", 1)  # Path drops the second slash
-        raise InputError(
-            f"{url} is not a local path: run `dvc import-url {url} raw`, then `vid2vid new raw`; "
-            "see docs/guide/several-machines.md"
-        )
-
-
-def _person_mask(task: str | None, masks: dict[str, list[Path]]) -> Path | None:
-    """Returns the file of --cut-out if the task is `person`. Raises InputError if the task does not take the masks."""
-    person_masks = masks.get("cut_out", []) if task == "person" else []
-    if task != "edit" and sum(map(len, masks.values())) > len(person_masks):
-        raise InputError(
-            "--remove, --cut-out and --blur only work with --task edit, and --cut-out also with --task person"
-        )
-    if len(person_masks) > 1 or not all(file.is_file() for file in person_masks):
-        raise InputError(
-            f"--cut-out {person_masks[-1]}: --task person takes one file, with a mask of the person in one frame"
-        )
-    return person_masks[0] if person_masks else None

@@ -1,5 +1,6 @@
 """`vid2vid synthesize`: generate videos from maps and a trained generator, without running any stage."""
 
+from argparse import Namespace
 from collections.abc import Iterable, Sequence
 from contextlib import nullcontext
 from fractions import Fraction
@@ -8,6 +9,7 @@ from itertools import islice
 from math import ceil
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from typing import Any
 
 import numpy as np
 from jaxtyping import UInt8
@@ -22,7 +24,7 @@ from pipeline.io import arrays, manifest, outputs
 from pipeline.io.annotations.label_files import SAMPLE_SIZE
 from pipeline.io.annotations.street_palettes import STREETS, looks_like_street
 from pipeline.io.images.files import IMAGES
-from pipeline.io.recording import DEFAULT_RATE, FrameFolder, read_video
+from pipeline.io.recording import DEFAULT_RATE, FrameFolder, Recording, read_video
 from pipeline.io.video import Video, sound
 from pipeline.io.video.writing import FORMATS, saving_images, writing_video
 from pipeline.params.file import load_or_released
@@ -36,97 +38,94 @@ from pipeline.trained.folder import find_networks
 from pipeline.trained.generate import generate_first_frames
 from pipeline.trained.generator import TrainedImageGenerator
 from pipeline.trained.map_model import MapModel
+from pipeline.trained.model import Model
 
 FAR_SIZE = 1.5
 """Maps that are this many times as large or as small as those of the training get a warning."""
 
 
 @outputs.clean_up_on_signals()
-def run(
-    *,
-    model: str,
-    seen: Path | None,
-    clip: str | None,
-    maps: Path | None,
-    out: Path,
-    lossless: Path | None,
-    image_generator: Path | None,
-    first_frames: Path | None,
-    frames_per_second: float | None,
-    looks: int | None,
-    seed: int,
-    device: str | None,
-    face: int | None = None,
-    whole_frame: bool = False,
-    palette: str = "",
-    scale_maps: bool = False,
-) -> None:
-    """Generates a video, or one for each look, and writes it.
-
-    The arguments are the options of the command; `seen` is --video. All other settings are from params.yaml, or the
-    defaults.
-    """
+def run(**arguments: Any) -> None:
+    """Generates a video, or one for each look. Takes the options of the command; `seen` is --video."""
+    args = Namespace(**arguments)
     all_params = load_or_released()
-    name = str(seen or clip or maps)
-    has_bad_looks = looks is not None and looks < 1
-    has_bad_rate = frames_per_second is not None and not 0 < frames_per_second <= 1000
-    if has_bad_looks or has_bad_rate or seed < 0:
+    _check_options(args)
+    trained = load(args.model, prepare_torch(all_params.machine, args.device))
+    entry = trained.folder.entry
+    inputs = ([args.seen] if args.seen else []) + (footage(trained.name, entry) if entry else [])
+    results = _output_paths(args.out, args.lossless, args.looks, inputs)
+    if args.looks and not trained.generator.mixtures:
+        raise InputError(f"--looks: {args.model} knows only one look; train a model with train.appearance")
+    options = trained.options(args.seed, args.face, args.whole_frame)
+    crf = (entry.synthesize if entry else all_params.default_section(params.Synthesize)).crf
+
+    original = read_video(args.seen) if args.seen else None
+    if isinstance(original, FrameFolder) and not args.frames_per_second:
+        args.frames_per_second = _rate_of_folder(original, entry)
+    if isinstance(original, Video):
+        for line in sound.notices(original.path, prores=args.out.suffix.lower() == ".mov"):
+            notice(line)  # before the work
+    write = partial(_write_video, model=trained, original=original, crf=crf)
+    if original is None or args.first_frames or args.image_generator:
+        require_ability(trained.task, "stored_maps", args.model)
+    elif not has_ability(trained.task, "stored_maps"):
+        return write(trained.translate_for_writing(original, options), *results[0], rate=args.frames_per_second)
+    assert isinstance(trained, MapModel)
+    with TemporaryDirectory(dir=args.out.parent, prefix=outputs.UNFINISHED) as temporary:
+        stored, cuts, rate = _input_maps(trained, args, original, Path(temporary))
+        given = _first_frames(trained, stored, args.first_frames, args.image_generator, args.clip)
+        name = str(args.seen or args.clip or args.maps)
+        for look, result in enumerate(results, start=args.seed):
+            frames = trained.generate_from_stored(stored, name, seed=look, first_frames=given, cuts=cuts)
+            write(frames, *result, rate=rate)
+
+
+def _check_options(args: Namespace) -> None:
+    has_bad_looks = args.looks is not None and args.looks < 1
+    has_bad_rate = args.frames_per_second is not None and not 0 < args.frames_per_second <= 1000
+    if has_bad_looks or has_bad_rate or args.seed < 0:
         raise InputError(
             "--looks and --frames-per-second must be more than 0, the latter at most 1000, and --seed 0 or more"
         )
-    if (palette or scale_maps) and not maps:
-        raise InputError(f"{'--palette' if palette else '--scale-maps'} only works with --maps")
-    trained = load(model, prepare_torch(all_params.machine, device))
-    entry = trained.folder.entry
-    inputs = [seen] if seen else []
-    if entry:
-        inputs += footage(trained.name, entry)
-    results = _output_paths(out, lossless, looks, inputs)
-    if looks and not trained.generator.mixtures:
-        raise InputError(f"--looks: {model} knows only one look; train a model with train.appearance")
-    options = trained.options(seed, face, whole_frame)
-    crf = (entry.synthesize if entry else all_params.default_section(params.Synthesize)).crf
+    if (args.palette or args.scale_maps) and not args.maps:
+        raise InputError(f"{'--palette' if args.palette else '--scale-maps'} only works with --maps")
 
-    original = read_video(seen) if seen else None
-    if isinstance(original, FrameFolder) and not frames_per_second:
-        frames_per_second = _rate_of_folder(original, entry)
-    if isinstance(original, Video):
-        for line in sound.notices(original.path, prores=out.suffix.lower() == ".mov"):
-            notice(line)  # before the work
-    is_edit = trained.shows_footage
+
+def _input_maps(
+    model: MapModel, args: Namespace, original: Recording | None, folder: Path
+) -> tuple[Maps, Sequence[int], float | None]:
+    """Returns the maps of --video, --maps or --clip, their scene cuts, and the frame rate."""
+    if original is not None:
+        return model.find_maps(original, folder, args.face), video_maps.read_cuts(folder), args.frames_per_second
+    if not args.maps:
+        stored, rate = _maps_of_clip(model, str(args.clip))
+        return stored, (), args.frames_per_second or rate
+    is_named = bool(model.folder.entry and (args.model == model.name or model.folder.step))
+    stored = _store_map_files(model, args.maps, folder, args.palette, scale=args.scale_maps or is_named)
+    rate = args.frames_per_second or _rate_of_maps(model, args.maps)
+    pictures = track(map(stored.picture, range(len(stored))), "finding cuts", len(stored))
+    return stored, transitions.find_hard_cuts(pictures, scene_cuts.USUAL_THRESHOLD), rate
+
+
+def _write_video(
+    frames: Iterable[np.ndarray],
+    file: Path,
+    images: Path | None,
+    *,
+    model: Model,
+    original: Recording | None,
+    crf: int,
+    rate: float | None,
+) -> None:
+    is_edit = model.shows_footage
     writing = partial(writing_video, like=original, crf=crf, shows_original=is_edit, edited=is_edit)
-
-    def write(made: Iterable[np.ndarray], file: Path, images: Path | None) -> None:
-        with (
-            outputs.writing_folder(images) if images else nullcontext() as folder,
-            writing(file, frames_per_second=frames_per_second, generated=trained.folder.is_trained()) as append,
-        ):
-            for rgb in saving_images(folder, made, original, is_edit=is_edit) if folder else made:
-                append(rgb)
-        print(f"{file} is ready.")
-
-    if original is None or first_frames or image_generator:
-        require_ability(trained.task, "stored_maps", model)
-    elif not has_ability(trained.task, "stored_maps"):
-        return write(trained.translate_for_writing(original, options), *results[0])
-    assert isinstance(trained, MapModel)
-    with TemporaryDirectory(dir=out.parent, prefix=outputs.UNFINISHED) as temporary:
-        cuts: Sequence[int] = ()
-        if original is not None:
-            stored = trained.find_maps(original, Path(temporary), face)
-            cuts = video_maps.read_cuts(Path(temporary))
-        elif maps:
-            is_named = bool(entry and (model == trained.name or trained.folder.step))
-            stored = _store_map_files(trained, maps, Path(temporary), palette, scale=scale_maps or is_named)
-            frames_per_second = frames_per_second or _rate_of_maps(trained, maps)
-            pictures = track(map(stored.picture, range(len(stored))), "finding cuts", len(stored))
-            cuts = transitions.find_hard_cuts(pictures, scene_cuts.USUAL_THRESHOLD)
-        else:
-            stored, own_rate = _maps_of_clip(trained, str(clip))
-            frames_per_second = frames_per_second or own_rate
-        given = _first_frames(trained, stored, folder=first_frames, image_generator=image_generator, clip=clip)
-        for look, result in enumerate(results, start=seed):
-            write(trained.generate_from_stored(stored, name, seed=look, first_frames=given, cuts=cuts), *result)
+    with (
+        outputs.writing_folder(images) if images else nullcontext() as folder,
+        writing(file, frames_per_second=rate, generated=model.folder.is_trained()) as append,
+    ):
+        for rgb in saving_images(folder, frames, original, is_edit=is_edit) if folder else frames:
+            append(rgb)
+    print(f"{file} is ready.")
 
 
 def _store_map_files(model: MapModel, maps: Path, out: Path, palette: str, *, scale: bool) -> Maps:
@@ -159,7 +158,7 @@ def _rate_of_maps(model: MapModel, maps: Path) -> float:
 
 
 def _first_frames(
-    model: MapModel, maps: Maps, *, folder: Path | None, image_generator: Path | None, clip: str | None
+    model: MapModel, maps: Maps, folder: Path | None, image_generator: Path | None, clip: str | None
 ) -> np.ndarray | None:
     """Returns the frames with which the video begins, or None if the model makes them."""
     first = range(min(len(maps), model.generator.network.past_frames))

@@ -5,7 +5,7 @@ import psutil
 import pytest
 
 from pipeline import paths
-from pipeline.cli.new import new as new_command
+from pipeline.__main__ import main
 from pipeline.engine.checks import parallel_training
 from pipeline.params.file import load
 from pipeline.project import create, machine
@@ -50,7 +50,7 @@ def test_the_entries_of_the_paper_see_as_many_windows_on_more_gpus(project, monk
     monkeypatch.setattr(machine, "count_gpus", lambda: gpus)
     paths.PARAMS.write_text(create.new_params())
     (project / "raw").mkdir()
-    new_command("mine", project / "raw", None, like, False, None)
+    main(["new", str(project / "raw"), "--name=mine", "--like", like])
     all_params = load(paths.PARAMS)
     assert parallel_training.training_processes("train", "mine", all_params) == gpus
     for new, old in zip(all_params.entry("mine").train.phases(), all_params.example(like).train.phases(), strict=True):
@@ -65,7 +65,7 @@ def test_new_tells_the_steps_and_how_to_take_fewer(project, monkeypatch, capsys,
     monkeypatch.setattr(machine, "count_gpus", lambda: gpus)
     paths.PARAMS.write_text(create.new_params())
     (project / "raw").mkdir()
-    new_command("mine", project / "raw", None, "cityscapes", False, None)
+    main(["new", str(project / "raw"), "--name=mine", "--like", "cityscapes"])
     printed = capsys.readouterr().out
     assert f"takes {steps} steps" in printed and f"datasets.mine.train.step_share to {share}." in printed
     assert ("not NVIDIA's recipe" in printed) == bool(gpus)
@@ -80,13 +80,13 @@ def test_new_chooses_the_precision_that_the_gpu_has(project, monkeypatch, is_amp
     monkeypatch.setattr("torch.cuda.is_bf16_supported", lambda including_emulation: is_ampere or including_emulation)
     paths.PARAMS.write_text(create.new_params())
     (project / "raw").mkdir()
-    new_command("mine", project / "raw", None, "dance", False, None)
+    main(["new", str(project / "raw"), "--name=mine", "--like", "dance"])
     assert load(paths.PARAMS).entry("mine").train.precision == precision
 
 
 def test_new_suggests_no_trial_before_a_short_run(project, capsys):
     paths.PARAMS.write_text(create.new_params())
-    new_command("mine", None, None, "smoke", False, None)
+    main(["new", "--name=mine", "--like", "smoke"])
     assert "--trial" not in capsys.readouterr().out
 
 
