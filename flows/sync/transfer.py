@@ -97,7 +97,7 @@ def require_current_footage(dataset: str, entry: params.Entry) -> None:
 
 def _locked_stages(revision: str = "") -> dict[Target, Any]:
     """Returns the entries of the lock files, by default of those in the workspace."""
-    entries = {}
+    entries: dict[str, Any] = {}
     for file in LOCK_FILES:
         if revision and git("ls-tree", revision, "--", str(file)):
             entries |= yaml_file.values(git("show", f"{revision}:./{file}"), file).get("stages", {})

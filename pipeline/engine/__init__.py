@@ -9,7 +9,7 @@ absent_footage.py  lets a machine without the footage go on from the clips
 workers/           computes the jobs
 publish.py         makes the output folder; stage_outputs.py reads such folders
 records.py         saves what an output was made from
-saved_models.py    the models NAME@STEP and NAME@latest
+saved_models.py    the models NAME@STEP and NAME@latest; named_models.py opens a model by any name
 model_records.py   saves what made a model; model_status.py tells whether it and its scores are current
 run_log.py         writes the log of a run
 dry_run/           `vid2vid run --dry`: what would be computed, and why
