@@ -65,6 +65,7 @@ def change_params(path: Path, changes: dict[str, Any]) -> None:
 
 
 type_checks.install()
+pytest.register_assert_rewrite("tests.support")
 pytest_plugins = ["tests.parts"]
 os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [os.environ.get("PYTHONPATH"), str(AT_START)]))
 

@@ -25,10 +25,9 @@ from pipeline.io import video
 from pipeline.params import yaml_file
 from pipeline.params.metrics import BY_KEY
 from pipeline.project import task_maps
-from tests.pipeline.extraction.backends.stand_ins import maskrcnn_of_cars
-from tests.pipeline.extraction.backends.test_captions import save_tiny_captioner
-from tests.pipeline.extraction.backends.test_depth import save_tiny_model
-from tests.pipeline.io.video.test_stored import pan
+from tests.support.stand_ins import maskrcnn_of_cars
+from tests.support.tiny_transformers import save_tiny_captioner, save_tiny_model
+from tests.support.video_frames import pan
 
 
 @dataclass(frozen=True)

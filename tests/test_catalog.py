@@ -3,7 +3,7 @@
 import pytest
 
 from pipeline import params
-from tests.pipeline.params.settings import changed
+from tests.support.settings import changed
 
 CATALOG = changed({})
 

@@ -13,30 +13,23 @@ import pytest
 
 import vid2vid
 from docs import settings_table
-from pipeline import params
 from pipeline.cli.main import build_parser
-from pipeline.conditions.edges import EdgeCondition
 from pipeline.conditions.instances import InstanceCondition
 from pipeline.conditions.labels import LabelCondition
 from pipeline.conditions.maps import MapKind
-from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.engine.stages import STAGES
 from pipeline.io import arrays, palettes, video
 from pipeline.params import yaml_file
 from pipeline.synthesis.pretrained import synthesize
 from tests.conftest import REPOSITORY
-from tests.pipeline.synthesis.untrained import save_untrained
+from tests.support.documents import DOCUMENTS, examples, save_model_of_edges_and_video
+from tests.support.untrained import save_untrained
 
-DOCUMENTS = sorted([*REPOSITORY.glob("*.md"), *REPOSITORY.glob("docs/**/*.md"), *REPOSITORY.glob("benchmarks/*.md")])
 NOT_IN_THE_CODE = re.compile(
     r"(backends|losses)/\w+\.py|.*/farneback\.py|pipeline\.py"  # examples of the reader's own files
     r"|KillWait|sep_testlist.txt|spatial_correlation_sampler"  # names in other programs
     r"|\w+_k|first_changed|(fvd|pck)_(network|size|window)"  # keys that the code puts together
 )
-
-
-def examples(document: str, language: str) -> list[str]:
-    return re.findall(rf"```{language}\n(.*?)```", (REPOSITORY / document).read_text(), re.DOTALL)
 
 
 @pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: path.name)
@@ -124,15 +117,6 @@ def test_the_graph_in_the_readme_has_the_stages_of_dvc_yaml():
 def test_the_table_of_settings_is_current():
     is_current = settings_table.PAGE.read_text(encoding="utf-8") == settings_table.page()
     assert is_current, "docs/reference/all-settings.md is out of date: run `python -m docs.settings_table`"
-
-
-def save_model_of_edges_and_video(name: str) -> None:
-    """Writes an exported model with random weights, and in.mp4."""
-    save_untrained(Path(name), MapKind(EdgeCondition()))
-    edges = params.Edges(backend="canny", options={}, carry=0, missing="cut", smooth=0.0)
-    preprocessing = Preprocessing(width=32, height=32, face_crop=None, stages={"edges": edges.model_dump()})
-    Path(name, "networks/finding.json").write_text(preprocessing.model_dump_json())
-    video.write_mp4(Path("in.mp4"), np.random.default_rng(0).integers(0, 256, (4, 64, 96, 3), np.uint8), "60", crf=18)
 
 
 def assert_result_fits_video() -> None:

@@ -12,8 +12,8 @@ from pipeline.engine.checks import preflight
 from pipeline.engine.stages import STAGES
 from pipeline.project import create, stage_files
 from tests.conftest import REPOSITORY
-from tests.pipeline.training.tiny_trainings import Folder
-from tests.test_releases import DRIVE
+from tests.support.stored_projects import DRIVE
+from tests.support.tiny_trainings import Folder
 
 MAIN, TABLES = (
     YAML(typ="safe", pure=True).load((REPOSITORY / file).read_text())["stages"]

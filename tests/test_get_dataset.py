@@ -14,8 +14,8 @@ import vid2vid
 from pipeline.__main__ import main
 from pipeline.io.store import walk_files
 from tests.conftest import IN_PROCESS, change_params
-from tests.pipeline.project.streets import frame, write
-from tests.test_teams import sh
+from tests.support.streets import frame, write
+from tests.support.teams import sh
 
 pytestmark = pytest.mark.slow
 

@@ -17,8 +17,8 @@ import torch
 
 from benchmarks.deployments import prefect_server, run_deployment
 from pipeline.params import yaml_file
-from tests.clone import Clone
 from tests.conftest import AT_START, IN_PROCESS, change_params
+from tests.support.clone import Clone
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
 

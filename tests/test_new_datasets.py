@@ -3,7 +3,6 @@
 import json
 import shutil
 from collections.abc import Iterator
-from graphlib import TopologicalSorter
 from pathlib import Path
 
 import cv2
@@ -14,37 +13,22 @@ from PIL import Image
 import vid2vid
 from pipeline import paths
 from pipeline.clips.sources.cityscapes import ANNOTATED, DEMO, SNIPPET, TRAIN, VAL
-from pipeline.engine import raw_scan, runner
-from pipeline.engine.stages import STAGES
+from pipeline.engine import runner
 from pipeline.engine.trial import command as trial
 from pipeline.io import arrays, manifest, palettes, video
 from pipeline.project import new_dataset
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
+from tests.support.tiny_datasets import TINY_TRAINING, run, save
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
 
 SKY, ROAD = 0, 3  # in CamVid's palette
 SIZE = {"width": 64, "height": 32}
-TINY_TRAINING = {
-    "earlier_phases": [],
-    "generator": {"width": 4, "downsamplings": 2, "blocks": 1},
-    "image_discriminator": {"width": 4},
-    "video_discriminator": {"width": 4, "strides": [1]},
-    **{"steps": 2, "window_frames": 4, "save_every": 2, "log_every": 1, "preview_every": 2},
-}
 
 
 @pytest.fixture(autouse=True)
 def settings(project: Path) -> None:
     paths.PARAMS.write_text(PARAMS_TEXT)
-
-
-def run(dataset: str, *stages: str) -> None:
-    """Runs all stages if none are named."""
-    change_params(paths.PARAMS, {"machine": IN_PROCESS})
-    raw_scan.scan(dataset)
-    for stage in stages or TopologicalSorter({name: stage.reads() for name, stage in STAGES.items()}).static_order():
-        assert runner.run(stage, dataset).failed == [], stage
 
 
 def landscape(num_frames: int, seed: int, width: int = 64, height: int = 32) -> Iterator[tuple[np.ndarray, np.ndarray]]:
@@ -54,11 +38,6 @@ def landscape(num_frames: int, seed: int, width: int = 64, height: int = 32) -> 
     label = np.full((height, width), SKY, np.uint8)
     label[height // 2 :] = ROAD
     return ((picture[:, 2 * t : 2 * t + width], label) for t in range(num_frames))
-
-
-def save(path: Path, image: np.ndarray) -> None:
-    path.parent.mkdir(parents=True, exist_ok=True)
-    Image.fromarray(np.ascontiguousarray(image)).save(path)
 
 
 def write_video(name: str, frames_per_second: str) -> None:

@@ -18,8 +18,8 @@ from pipeline.project import create
 from pipeline.trained.folder import ModelFolder
 from pipeline.training.diagnostics import TEST_LOSS
 from tests.conftest import IN_PROCESS, REPOSITORY, change_params
-from tests.test_releases import BASE, as_released, open_copy  # noqa: F401
-from tests.test_teams import sh
+from tests.support.stored_projects import BASE, as_released, open_copy  # noqa: F401
+from tests.support.teams import sh
 
 NEW_FOLDER, FILE = "needs a new folder", "replaces the named file"
 WRITERS = {

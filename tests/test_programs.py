@@ -13,9 +13,9 @@ from urllib.request import ProxyHandler, build_opener
 
 import pytest
 
-from tests.pipeline.dataset.mapped_clips import TRAINING
-from tests.pipeline.training.test_monitor import train
-from tests.test_docs import DOCUMENTS
+from tests.support.documents import DOCUMENTS
+from tests.support.mapped_clips import TRAINING
+from tests.support.training_phases import train
 
 BIN = Path(sys.executable).parent
 

@@ -6,16 +6,12 @@ The others have a README.
 """
 
 import json
-import shutil
-from dataclasses import dataclass
-from functools import cache
 from pathlib import Path
 from typing import Any
 
 import numpy as np
 import pandas as pd
 import pytest
-from ruamel.yaml import YAML
 from safetensors.numpy import load_file
 
 import vid2vid
@@ -27,13 +23,25 @@ from pipeline.engine.job_kinds import job_kind
 from pipeline.engine.plan import Job, plan
 from pipeline.engine.stages import STAGES
 from pipeline.engine.workers import worker
-from pipeline.io import arrays, captions, manifest
+from pipeline.io import arrays, captions
 from pipeline.io.images.pixels import decode_jpeg
 from pipeline.io.store import Store
-from pipeline.params.file import Params, load
-from pipeline.params.tasks import Application
+from pipeline.params.file import Params
 from pipeline.trained import provenance
-from tests.conftest import REPOSITORY
+from tests.support.stored_projects import (
+    BASE,
+    EDIT,
+    FILM,
+    FINE,
+    LABELLED,
+    PAIRS,
+    PLACE,
+    STORED,
+    STREETS,
+    Stored,
+    as_released,  # noqa: F401
+    open_copy,
+)
 
 PIXELS = 0.1
 """The largest mean difference of stored pictures, in levels of 255.
@@ -50,86 +58,6 @@ LAST_FLOW_LOSS = 15.0
 """The same for the training of `base`. On another processor, its one optical flow loss differs by 2.2 %."""
 ATTRIBUTES = ("first_frame", "box", "keys", "stays", "coverage")
 """Attributes of array files that are results. Most others say how the file was made."""
-
-
-@dataclass(frozen=True)
-class Stored:
-    """A data set that an earlier release has computed."""
-
-    release: str
-    name: str
-    application: Application | None = None
-    last_stage: str = "report"
-
-    @property
-    def folder(self) -> Path:
-        return REPOSITORY / "tests/releases" / self.release
-
-    def stages(self) -> list[str]:
-        """Returns the stages that have run, including those that the data set does not use."""
-        return [stage for stage in STAGES if paths.manifest(self.folder / paths.stage(self.name, stage)).is_file()]
-
-    def version(self, stage: str) -> int:
-        return STAGES[stage].version_for(self.application, versions_in(self.folder).get(stage, 1))
-
-    def unchanged_stages(self) -> list[str]:
-        """Returns the stages that have results, and still have the version that made them."""
-        used = [stage for stage in self.stages() if manifest.read(self.folder / paths.stage(self.name, stage))]
-        return [stage for stage in used if STAGES[stage].version_for(self.application) == self.version(stage)]
-
-    def comparable_stages(self) -> list[str]:
-        """Also returns `synthesize` for edits: its version 2 has only changed strokes, which none of them has."""
-        return list(dict.fromkeys([*self.unchanged_stages(), *["synthesize"] * (self.application == "edit")]))
-
-    def __str__(self) -> str:
-        return f"{self.release}-{self.name}"
-
-
-@cache
-def versions_in(project: Path) -> dict[str, int]:
-    """The first release wrote no versions: all were 1."""
-    return YAML(typ="safe").load(project / paths.PARAMS).get("versions", {})
-
-
-STREETS, EDIT = Stored("0.1.0", "small"), Stored("0.2.0", "edit", "edit")
-PLACE, DRIVE = Stored("0.4.0", "street", "place"), Stored("0.5.0", "drive")
-LABELLED, FILM = Stored("0.6.0", "labelled"), Stored("0.7.0", "film")
-BASE, TUNED = Stored("0.8.0", "base"), Stored("0.8.0", "tuned", last_stage="dataset")
-PAIRS, FINE = Stored("0.9.0", "pairs"), Stored("0.9.0", "fine", last_stage="dataset")
-STORED = [
-    STREETS,
-    EDIT,
-    Stored("0.3.0", "layers", "edit"),
-    Stored("0.2.0", "edges"),
-    Stored("0.2.0", "portrait", "portrait"),
-    Stored("0.2.0", "person", "person"),
-    Stored("0.4.0", "person", "person"),
-    PLACE,
-    DRIVE,
-    LABELLED,
-    Stored("0.6.0", "cityscapes"),
-    Stored("0.6.0", "paired", last_stage="train"),
-    Stored("0.6.0", "diffusion", last_stage="dataset"),
-    FILM,
-    BASE,
-    TUNED,
-    PAIRS,
-    FINE,
-]
-
-
-@pytest.fixture(autouse=True)
-def as_released(monkeypatch: pytest.MonkeyPatch) -> None:
-    """`make release-hashes` runs these tests before it writes the hashes of edited code, which are part of the keys
-    until then.
-    """
-    monkeypatch.setattr("pipeline.fingerprint.edited_modules", lambda modules: {})
-
-
-def open_copy(stored: Stored) -> Params:
-    """Copies the project to the working directory, and returns its settings."""
-    shutil.copytree(stored.folder, Path(), dirs_exist_ok=True)
-    return load(paths.PARAMS)
 
 
 def jobs(stage: str, stored: Stored, all_params: Params) -> list[Job]:

@@ -1,6 +1,7 @@
 """Rules of CONTRIBUTING.md that ruff does not check."""
 
 import ast
+import re
 from collections import Counter
 
 from pipeline import source_code
@@ -28,3 +29,15 @@ def test_conditional_expressions_are_not_nested():
         return any(isinstance(node, ast.IfExp) and node is not outer for node in ast.walk(outer))
 
     assert [f"{module}:{node.lineno}" for module, node in nodes(ast.IfExp) if is_nested(node)] == []
+
+
+def test_no_file_imports_from_a_test_module():
+    """Shared helpers belong in tests/support/."""
+    files = [file for folder in ("tests", "benchmarks", "docs") for file in (source_code.ROOT / folder).rglob("*.py")]
+    imports = [
+        f"{file}:{node.lineno}"
+        for file in files
+        for node in ast.walk(ast.parse(file.read_bytes()))
+        if isinstance(node, ast.Import | ast.ImportFrom) and re.search(r"\btest_", ast.unparse(node))
+    ]
+    assert imports == []

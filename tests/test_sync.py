@@ -18,8 +18,8 @@ from flows.sync import synced_run, transfer
 from pipeline.__main__ import main
 from pipeline.io import dvc_lock, video
 from tests.conftest import IN_PROCESS, REPOSITORY, change_params
-from tests.pipeline.project.streets import frame
-from tests.test_teams import TINY, sh
+from tests.support.streets import frame
+from tests.support.teams import TINY, sh
 
 pytestmark = pytest.mark.slow
 

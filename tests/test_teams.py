@@ -1,34 +1,18 @@
 """A data set goes through a DVC remote to a colleague, whose cache is linked and cleaned."""
 
 import shutil
-import subprocess
 from contextlib import chdir
 from pathlib import Path
 
 import pytest
 
 import vid2vid
-from flows import environment
 from pipeline.io.store import SIZES
 from tests.conftest import IN_PROCESS, change_params
-from tests.pipeline.project.streets import frame, label, write
+from tests.support.streets import frame, label, write
+from tests.support.teams import TINY, sh
 
 pytestmark = pytest.mark.slow
-
-TINY = {
-    "clips": {"width": 64, "height": 32, "frames": 10},
-    "segmentation_model": {"architecture": None},
-    "optical_flow": {"strides": [1]},
-    "train": {"earlier_phases": [], "video_discriminator": {"strides": [1]}, "steps": 2, "generator": {"width": 4}},
-    "evaluate": {"pairs": 1},
-}
-
-
-def sh(folder: Path, *commands: str) -> str:
-    variables = environment.variables(**{environment.API_URL: ""}, GIT_CONFIG_GLOBAL="/dev/null")
-    done = subprocess.run(" && ".join(commands), shell=True, cwd=folder, env=variables, text=True, capture_output=True)
-    assert done.returncode == 0, done.stdout + done.stderr
-    return done.stdout + done.stderr
 
 
 @pytest.fixture(scope="module")

@@ -11,10 +11,10 @@ import pytest
 from prefect.settings import PREFECT_API_URL, PREFECT_LOGGING_TO_API_ENABLED, temporary_settings
 
 from flows import environment
-from tests.clone import free_port
 from tests.flows import tiny_project
-from tests.flows.processes import assert_ended, wait_for
 from tests.flows.tiny_project import Project
+from tests.support.clone import free_port
+from tests.support.processes import assert_ended, wait_for
 
 
 @pytest.fixture(scope="session")

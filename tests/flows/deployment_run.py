@@ -12,8 +12,8 @@ from prefect.client.schemas.filters import ArtifactFilter, FlowRunFilter, LogFil
 from prefect.client.schemas.objects import FlowRun, State, TaskRun
 from prefect.deployments import run_deployment
 
-from tests.flows.processes import wait_for
 from tests.flows.tiny_project import DATASET, Project
+from tests.support.processes import wait_for
 
 MAX_SECONDS = 600
 """Enough on a very busy machine."""

@@ -27,8 +27,8 @@ from pipeline.io.store import Store
 from pipeline.training.monitor import monitoring
 from pipeline.training.schedule import Schedule
 from tests.flows.conftest import Server
-from tests.pipeline.dataset.mapped_clips import TRAINING
-from tests.pipeline.training.test_schedule import phase
+from tests.support.mapped_clips import TRAINING
+from tests.support.training_phases import phase
 
 pytestmark = pytest.mark.server
 

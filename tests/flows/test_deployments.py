@@ -16,8 +16,8 @@ from prefect.states import Cancelling, Crashed
 from flows.deployments import preprocess
 from tests.flows.conftest import Server
 from tests.flows.deployment_run import MAX_SECONDS, Run, start, wait_for_slow_clip, write_slow_clip
-from tests.flows.processes import assert_ended, wait_for
 from tests.flows.tiny_project import DATASET, IN_CATALOG, STAGES, Project
+from tests.support.processes import assert_ended, wait_for
 
 CLIPS, SEGMENTATION, OPTICAL_FLOW, TRAINING_DATA, PAGE = (f"{stage}@{DATASET}" for stage in STAGES)
 

@@ -8,41 +8,21 @@ import pandas as pd
 import pytest
 from tensorboard.backend.event_processing.event_accumulator import EventAccumulator
 
-from flows import environment
 from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.engine import runner
 from pipeline.params.file import load
-from pipeline.progress import notice
 from pipeline.project import create
 from pipeline.report.comparison import TableRow, as_lines
 from tests.conftest import IN_PROCESS, change_params
-from tests.test_docs import examples
-from tests.test_releases import BASE, as_released, open_copy  # noqa: F401
-from tests.test_teams import sh
-
-LOSS = {"gradients": {"file": "gradients.py", "weight": 10.0}}
-
-
-@pytest.fixture(autouse=True)
-def base(tmp_path, monkeypatch):
-    (tmp_path / "first").mkdir()
-    monkeypatch.chdir(tmp_path / "first")
-    monkeypatch.setenv(environment.API_URL, "")
-    open_copy(BASE)
-    Path("gradients.py").write_text(examples("docs/guide/experiments.md", "python")[0])
-    change_params(paths.PARAMS, {"machine": IN_PROCESS})
-    notice.cache_clear()
-
-
-def change(name="base", **train):
-    change_params(paths.PARAMS, {"datasets": {name: {"train": train}}})
-
-
-def printed(capsys, command):
-    capsys.readouterr()
-    main(command.split())
-    return " ".join("".join(capsys.readouterr()).split())
+from tests.support.experiments import (
+    LOSS,
+    base,  # noqa: F401
+    change,
+    printed,
+)
+from tests.support.stored_projects import BASE, as_released, open_copy  # noqa: F401
+from tests.support.teams import sh
 
 
 @pytest.mark.slow

@@ -9,8 +9,8 @@ import pytest
 from flows import environment
 from pipeline.params import yaml_file
 from tests.conftest import IN_PROCESS, change_params
-from tests.test_releases import BASE
-from tests.test_teams import sh
+from tests.support.stored_projects import BASE
+from tests.support.teams import sh
 
 pytestmark = pytest.mark.server
 

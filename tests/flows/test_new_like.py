@@ -14,8 +14,8 @@ from pipeline.engine.targets import Target, with_upstream
 from pipeline.io import manifest
 from pipeline.params.file import load
 from tests.conftest import IN_PROCESS, change_params
-from tests.flows.test_experiments import LOSS, base, change, printed  # noqa: F401
-from tests.test_releases import BASE, DRIVE, LABELLED, as_released, open_copy  # noqa: F401
+from tests.support.experiments import LOSS, base, change, printed  # noqa: F401
+from tests.support.stored_projects import BASE, DRIVE, LABELLED, as_released, open_copy  # noqa: F401
 
 pytestmark = pytest.mark.slow
 

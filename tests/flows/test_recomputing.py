@@ -10,7 +10,7 @@ from pipeline import paths
 from pipeline.engine.targets import Target
 from pipeline.errors import InputError
 from pipeline.params.file import load
-from tests.test_releases import BASE, as_released, open_copy  # noqa: F401
+from tests.support.stored_projects import BASE, as_released, open_copy  # noqa: F401
 
 
 @pytest.fixture(autouse=True)

@@ -9,8 +9,8 @@ import pytest
 
 from flows.run import run
 from pipeline.errors import InputError
-from tests.flows.processes import assert_ended, wait_for
 from tests.flows.tiny_project import DATASET, Project
+from tests.support.processes import assert_ended, wait_for
 
 SEGMENTATION = f"segmentation@{DATASET}"
 

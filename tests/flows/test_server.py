@@ -14,11 +14,11 @@ from ruamel.yaml import YAML
 from flows import environment, run_deployments
 from pipeline.__main__ import main
 from pipeline.errors import InputError
-from tests.clone import free_port
 from tests.flows.conftest import Server
 from tests.flows.deployment_run import Run
-from tests.flows.processes import assert_ended, wait_for
 from tests.flows.tiny_project import DATASET, IN_CATALOG
+from tests.support.clone import free_port
+from tests.support.processes import assert_ended, wait_for
 
 
 def test_a_port_in_use_is_an_error() -> None:

@@ -11,8 +11,8 @@ import pytest
 from flows import environment
 from pipeline.engine.workers.worker import Outcome
 from tests.conftest import REPOSITORY
-from tests.flows.processes import assert_ended
 from tests.flows.tiny_project import DATASET, Project
+from tests.support.processes import assert_ended
 
 
 @pytest.mark.slow

@@ -18,10 +18,10 @@ from prefect.states import Completed, Scheduled
 from flows import environment
 from flows.run_display import RunDisplay
 from flows.stage_flow import StageDisplay
-from tests.clone import free_port
 from tests.flows.deployment_run import Run, wait_for_slow_clip, write_slow_clip
-from tests.flows.processes import wait_for
 from tests.flows.tiny_project import DATASET, IN_CATALOG, Project
+from tests.support.clone import free_port
+from tests.support.processes import wait_for
 
 FILES = {
     ".env": "export PREFECT_API_URL='http://127.0.0.1:1/api'",

@@ -10,10 +10,10 @@ from pathlib import Path
 import psutil
 import pytest
 
-from tests.clone import free_port
 from tests.conftest import change_params
-from tests.flows.processes import assert_ended, wait_for
 from tests.flows.tiny_project import DATASET, Project
+from tests.support.clone import free_port
+from tests.support.processes import assert_ended, wait_for
 
 pytestmark = pytest.mark.slow
 

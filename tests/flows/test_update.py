@@ -15,7 +15,7 @@ from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError
 from pipeline.project import create
 from tests.conftest import IN_PROCESS, change_params
-from tests.test_releases import DRIVE, STREETS
+from tests.support.stored_projects import DRIVE, STREETS
 
 pytestmark = pytest.mark.slow
 

@@ -16,8 +16,8 @@ from ruamel.yaml import YAML
 
 from flows.run_deployments import CRASH_DETECTION
 from tests.conftest import REPOSITORY
-from tests.flows.processes import wait_for
 from tests.flows.tiny_project import DATASET, Project
+from tests.support.processes import wait_for
 
 EXAMPLES = REPOSITORY / "docs/prefect"
 

@@ -8,7 +8,7 @@ from torch import Tensor
 
 from models.discriminator import MultiScaleDiscriminator
 from models.image_generator import FrameByFrame
-from tests.models.test_video_generator import tiny, tiny_inputs
+from tests.support.tiny_generators import tiny, tiny_inputs
 
 
 def frame_by_frame(*, checkpointing: bool) -> FrameByFrame:

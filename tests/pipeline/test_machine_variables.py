@@ -4,7 +4,7 @@ from pipeline import params, paths
 from pipeline.__main__ import main
 from pipeline.params.file import load, parse
 from pipeline.project import machine
-from tests.test_releases import BASE, as_released, open_copy  # noqa: F401
+from tests.support.stored_projects import BASE, as_released, open_copy  # noqa: F401
 
 
 @pytest.fixture

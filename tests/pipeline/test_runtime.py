@@ -1,9 +1,7 @@
 import subprocess
 import sys
-from unittest.mock import Mock
 
 import pytest
-import torch
 
 from pipeline import paths
 from pipeline.__main__ import main
@@ -12,6 +10,7 @@ from pipeline.params.file import load
 from pipeline.runtime.gpu_checks import require_gpus
 from pipeline.runtime.torchrun import ProcessRank, this_process
 from tests.conftest import PARAMS_TEXT
+from tests.support.listed_gpu import pretend_gpu
 
 
 @pytest.mark.parametrize(
@@ -33,15 +32,6 @@ def test_the_rank_is_read_from_the_variables_of_torchrun(variables, expected, mo
 
 
 NO_KERNELS = "CUDA error: no kernel image is available for execution on the device\nCompile with `TORCH_USE_CUDA_DSA`"
-
-
-def pretend_gpu(monkeypatch, capability, error):
-    """torch lists the GPU. Computing on it raises `error`, if there is one."""
-    monkeypatch.setattr(torch.cuda, "is_available", lambda: True)
-    monkeypatch.setattr(torch.cuda, "device_count", lambda: 1)
-    monkeypatch.setattr(torch.cuda, "get_device_name", lambda _: "Tesla")
-    monkeypatch.setattr(torch.cuda, "get_device_capability", lambda _: capability)
-    monkeypatch.setattr(torch, "ones", Mock(side_effect=error and RuntimeError(error)))
 
 
 @pytest.mark.parametrize(

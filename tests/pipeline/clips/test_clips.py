@@ -13,7 +13,7 @@ from pipeline.errors import InputError
 from pipeline.extraction.backends import _source_maps
 from pipeline.io import arrays, manifest
 from pipeline.vision.boxes import Box
-from tests.pipeline.clips.sources.test_sample_street import source
+from tests.support.sample_street import source
 
 
 def clips(frames: int, **values: object) -> params.Clips:

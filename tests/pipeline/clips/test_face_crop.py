@@ -3,7 +3,7 @@ import pytest
 
 from pipeline.clips.sources.faceforensics import crop_boxes
 from pipeline.vision.boxes import Box
-from tests.pipeline.vision.test_face_tracking import face
+from tests.support.face_boxes import face
 
 
 @pytest.mark.parametrize(

@@ -3,7 +3,6 @@
 from fractions import Fraction
 from pathlib import Path
 
-import cv2
 import numpy as np
 import pytest
 
@@ -15,13 +14,12 @@ from pipeline.io import video
 from pipeline.io.video import lossless
 from pipeline.io.video.encoding import encoding
 from pipeline.io.video.planes import PRORES
-from tests.pipeline.dataset.test_export import build
-from tests.pipeline.io.video.test_stored import pan
-from tests.pipeline.project import streets
-from tests.pipeline.project.test_folder_layout import empty_project, new  # noqa: F401
-from tests.pipeline.project.test_for_diffusion import write
-
-OPTIONS = "--task depth --for diffusion --size 48x24 --clip-frames 5"
+from tests.support import streets
+from tests.support.given_maps import OPTIONS, as_images
+from tests.support.new_project import empty_project, new  # noqa: F401
+from tests.support.raw_videos import write
+from tests.support.small_datasets import build
+from tests.support.video_frames import pan
 
 
 @pytest.mark.parametrize(
@@ -68,12 +66,6 @@ def millimetres(count):
     values = np.random.default_rng(0).integers(500, 60_000, (count, 24, 48)).astype(np.uint16)
     values[:, :5] = 0
     return values.repeat(2, axis=1).repeat(2, axis=2)
-
-
-def as_images(folder, frames):
-    Path(folder).mkdir(parents=True)
-    for t, frame in enumerate(frames):
-        cv2.imwrite(f"{folder}/{t}.png", frame)
 
 
 def stored():

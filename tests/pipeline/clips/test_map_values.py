@@ -18,12 +18,12 @@ from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.errors import InputError
 from pipeline.io import arrays, video
 from pipeline.project.raw_data import map_meaning
-from tests.pipeline.clips.test_given_maps import OPTIONS, as_images
-from tests.pipeline.dataset.test_export import build
-from tests.pipeline.io.video.test_stored import pan
-from tests.pipeline.project import streets
-from tests.pipeline.project.test_folder_layout import empty_project, new  # noqa: F401
-from tests.pipeline.project.test_for_diffusion import write
+from tests.support import streets
+from tests.support.given_maps import OPTIONS, as_images
+from tests.support.new_project import empty_project, new  # noqa: F401
+from tests.support.raw_videos import write
+from tests.support.small_datasets import build
+from tests.support.video_frames import pan
 
 METRES = np.tile(np.linspace(8, 2, 24, dtype=np.float32)[:, None, None], (1, 48, 1))
 """A floor, which is nearest at the bottom."""

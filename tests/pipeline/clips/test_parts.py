@@ -22,7 +22,7 @@ from pipeline.engine.workers.dispatch import Observer
 from pipeline.io import arrays, manifest, video
 from pipeline.vision.boxes import Box
 from tests.conftest import IN_PROCESS, change_params
-from tests.pipeline.clips.test_scene_cuts import joined, scene
+from tests.support.shots import joined, scene
 
 CLIPS = paths.stage("film", "clips")
 OPEN_GOP = {"bf": "3", "b_strategy": "0", "x264-params": "open-gop=1:scenecut=0:keyint=12:min-keyint=12"}

@@ -5,7 +5,7 @@ import pytest
 
 from pipeline.clips.repeats import FOR_ANIMATION, FOR_TRAINERS, Repeats
 from pipeline.io import video
-from tests.pipeline.project.streets import frame
+from tests.support.streets import frame
 
 
 def problem(frames, share=FOR_TRAINERS):

@@ -3,6 +3,7 @@ import numpy as np
 import pytest
 
 from pipeline.clips import scene_cuts, transitions
+from tests.support.shots import joined, scene
 
 
 def find_transitions(frames, threshold=3.0) -> list[range]:
@@ -18,13 +19,6 @@ def hard_cuts(frames, threshold) -> tuple[int, ...]:
 @pytest.fixture(params=[scene_cuts.find_cuts, hard_cuts], ids=["reading 1", "reading 2"])
 def find_cuts(request):
     return request.param
-
-
-def scene(seed: int, num_frames: int, speed: int) -> list[np.ndarray]:
-    """Returns frames of a camera that moves over coloured blocks. With an odd seed they are dark."""
-    blocks = np.random.default_rng(seed).integers(0, 90 if seed % 2 else 256, (9, 200, 3)).astype(np.uint8)
-    picture = blocks.repeat(8, axis=0).repeat(8, axis=1)
-    return [picture[:, speed * t : speed * t + 128] for t in range(num_frames)]
 
 
 @pytest.mark.slow
@@ -102,17 +96,6 @@ def test_a_jump_in_the_same_place_is_a_cut():
 
 def test_shots_lie_between_cuts():
     assert scene_cuts.shot_ranges((3, 5), 9) == [range(3), range(3, 5), range(5, 9)]
-
-
-def joined(kind: str, length: int, speed: int) -> list[np.ndarray]:
-    """Returns two shots. The frames from 40 to `40 + length - 1` show both."""
-    pictures = (np.random.default_rng(seed).integers(0, 256, (30, 125, 3), np.uint8) for seed in (2, 4))
-    textures = [cv2.resize(picture, (300, 72), interpolation=cv2.INTER_CUBIC) for picture in pictures]
-    first, second = ([picture[:, speed * t : speed * t + 128] for t in range(80 + length)] for picture in textures)
-    shares = np.interp(range(80 + length), [39, 40 + length], [0, 1])
-    if kind == "wipe":
-        shares = [(np.arange(128) < 128 * share)[:, None] for share in shares]
-    return [(a * (1 - share) + b * share).astype(np.uint8) for a, b, share in zip(first, second, shares, strict=True)]
 
 
 @pytest.mark.slow

@@ -5,7 +5,7 @@ import pytest
 
 from pipeline.conditions import objects
 from pipeline.io.palettes import Class
-from tests.pipeline.dataset.mapped_clips import CAR, PALETTE, ROAD
+from tests.support.mapped_clips import CAR, PALETTE, ROAD
 
 
 def maps(*boxes: tuple[int, int, int, int]) -> dict[str, np.ndarray]:

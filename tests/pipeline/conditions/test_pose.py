@@ -1,5 +1,3 @@
-from pathlib import Path
-
 import numpy as np
 
 from pipeline import paths
@@ -11,25 +9,10 @@ from pipeline.extraction.backends.pose import Person, Poses
 from pipeline.io import arrays, manifest
 from pipeline.io.keypoints import BODY, POINTS
 from pipeline.params.file import load_or_released
+from tests.support.poses import standing, write_pose
 
 SECTION = {"backend": "mediapipe", "options": {}, "people": 1, "batch_size": 1, "carry": 0, "missing": "cut"}
 PREPROCESSING = Preprocessing(width=128, height=128, face_crop=None, stages={"pose": SECTION})
-
-
-def standing(x: float, feet: float, height: float, num_frames: int = 5) -> np.ndarray:
-    """A person with nose, neck, hips and ankles, who walks to the right by a pixel a frame."""
-    points = np.zeros((num_frames, 1, POINTS, 3), np.float32)
-    for number, up in {0: 1.0, 1: 0.8, 8: 0.5, 11: 0.0, 14: 0.0}.items():
-        for t in range(num_frames):
-            points[t, 0, number] = (x + t, feet - up * height, 1)
-    return points
-
-
-def write_pose(folder: Path, keypoints: np.ndarray) -> None:
-    folder.mkdir(parents=True)
-    with arrays.writing(folder / "pose.zip", {"height": 90, "width": 60, "missing": [1]}) as writer:
-        for people in keypoints:
-            writer.append("keypoints", people)
 
 
 def test_a_person_gets_the_height_and_position_of_the_one_in_the_training(project):

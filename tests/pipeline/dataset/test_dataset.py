@@ -10,7 +10,7 @@ from pipeline.dataset import dataset
 from pipeline.errors import InputError
 from pipeline.io import arrays
 from pipeline.io.split_table import read_index
-from tests.pipeline.dataset.mapped_clips import MappedClips
+from tests.support.mapped_clips import MappedClips
 
 
 def run(clips: MappedClips, split: str = "train", exclude: list[str] | None = None) -> Path:

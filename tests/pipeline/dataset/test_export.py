@@ -10,27 +10,19 @@ import pytest
 
 from pipeline import paths
 from pipeline.__main__ import main
-from pipeline.engine import raw_scan, runner
+from pipeline.engine import runner
 from pipeline.io import arrays, manifest, palettes
-from pipeline.io.annotations import keypoint_files
 from pipeline.project import new_dataset
-from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
-from tests.pipeline.project.streets import frame, label, objects, write
-
-MAPS = ("segmentation", "instances", "edges", "pose")
-SMALL = {
-    "clips": {"width": 96, "height": 48, "frames": 10},
-    "optical_flow": {"strides": [1, 3], "options": {"preset": "ultrafast"}},
-}
-
-
-def build(name: str, settings: dict) -> None:
-    change_params(paths.PARAMS, {"datasets": {name: {"segmentation_model": {"architecture": None}, **settings}}})
-    change_params(paths.PARAMS, {"machine": IN_PROCESS})
-    raw_scan.scan(name)
-    for stage in ("clips", "segmentation_model", "optical_flow", *MAPS, "extra_maps", "dataset"):
-        summary = runner.run(stage, name)
-        assert not summary.failed, summary.errors()
+from tests.conftest import change_params
+from tests.support.small_datasets import (
+    MAPS,
+    SMALL,
+    build,
+    face,
+    make,  # noqa: F401
+    person,
+    street,
+)
 
 
 def stored(name: str) -> list[dict[str, list]]:
@@ -46,57 +38,11 @@ def stored(name: str) -> list[dict[str, list]]:
     return found
 
 
-def street(split: str) -> tuple[str, dict]:
-    """Its objects have ids like those of Cityscapes, and two of its classes are black."""
-    write(f"raw/{split}_B/a/{{}}.png", frame, range(10))
-    write(f"raw/{split}_A/a/{{}}.png", lambda t: np.where(label(t) == 23, t % 2, label(t)).astype(np.uint8), range(10))
-    write(f"raw/{split}_inst/a/{{}}.png", lambda t: np.array([0, 1001, 3], np.uint16)[objects(t)], range(10))
-    return "paired", {"edges": {"backend": "canny"}, "source": {"instances_linked": True, "no_instance": 0}}
-
-
-def face(split: str) -> tuple[str, dict]:
-    write(f"raw/{split}_img/a/{{}}.png", frame, range(10))
-    (folder := Path(f"raw/{split}_keypoints/a")).mkdir(parents=True)
-    for t in range(10):
-        np.savetxt(folder / f"{t}.txt", np.random.default_rng(t).uniform(5, 40, (68, 2)), delimiter=",")
-    return "paired_faces", {}
-
-
-def person(split: str) -> tuple[str, dict]:
-    write(f"raw/{split}_img/a/{{}}.png", frame, range(10))
-    write(
-        f"raw/{split}_densepose/a/{{}}.png",
-        lambda t: ((objects(t) == 2)[..., None] * (200, 90 + t, 5)).astype(np.uint8),
-        range(10),
-    )
-    (folder := Path(f"raw/{split}_openpose/a")).mkdir(parents=True)
-    for t in range(10):
-        points = np.random.default_rng(0).uniform((86, 22, 0.5), (91, 38, 1), (1, 137, 3)).astype(
-            np.float32
-        ) + np.float32([0, t / 9, 0])
-        keypoint_files.write_openpose(folder / f"{t}.json", points)
-    return "paired_poses", {}
-
-
-@pytest.fixture
-def make(project, monkeypatch):
-    paths.PARAMS.write_text(PARAMS_TEXT)
-    monkeypatch.setattr("pipeline.engine.checks.preflight.check", lambda *_: None)  # it would download weights
-
-    def make(kind) -> None:
-        kind("train")
-        like, settings = kind("test")
-        new_dataset.run("x", Path("raw"), like)
-        build("x", SMALL | settings)
-
-    return make
-
-
 @pytest.mark.parametrize(
     ("kind", "names"), [(street, {"label", "instance", "edge"}), (face, {"landmarks"}), (person, {"iuv", "keypoints"})]
 )
 @pytest.mark.slow
-def test_folders_are_read_back_to_the_same_arrays(make, kind, names):
+def test_folders_are_read_back_to_the_same_arrays(make, kind, names):  # noqa: F811
     make(kind)
     shutil.rmtree("raw")
     main(["export-dataset", "x", "out"])
@@ -107,7 +53,7 @@ def test_folders_are_read_back_to_the_same_arrays(make, kind, names):
 
 
 @pytest.mark.slow
-def test_videos_have_exact_labels(make):
+def test_videos_have_exact_labels(make):  # noqa: F811
     make(street)
     main(["export-dataset", "x", "out", "--videos"])
 
@@ -128,7 +74,7 @@ def test_videos_have_exact_labels(make):
 
 
 @pytest.mark.slow
-def test_nothing_is_overwritten_and_nothing_stale_is_exported(make):
+def test_nothing_is_overwritten_and_nothing_stale_is_exported(make):  # noqa: F811
     make(street)
     with pytest.raises(SystemExit, match="raw exists already"):
         main(["export-dataset", "x", "raw"])

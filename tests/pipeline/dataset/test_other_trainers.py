@@ -24,9 +24,9 @@ from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.io.annotations import keypoint_files
 from tests.conftest import REPOSITORY
-from tests.pipeline.dataset.test_export import build, face, make, person, street  # noqa: F401
-from tests.pipeline.project.streets import frame, label, objects, write
-from tests.test_docs import examples
+from tests.support.documents import examples
+from tests.support.small_datasets import build, face, make, person, street  # noqa: F401
+from tests.support.streets import frame, label, objects, write
 
 # ruff: noqa: F811
 

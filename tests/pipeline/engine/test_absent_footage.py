@@ -12,9 +12,9 @@ from pipeline.engine import raw_scan
 from pipeline.errors import InputError
 from pipeline.progress import notice
 from tests.conftest import IN_PROCESS, change_params
-from tests.pipeline.engine.test_dry_run import UP_TO_DATE, dry, outdated  # noqa: F401
-from tests.pipeline.training.test_train import files
-from tests.test_releases import BASE, FILM, STORED, as_released, open_copy  # noqa: F401
+from tests.support.dry_runs import UP_TO_DATE, dry, outdated  # noqa: F401
+from tests.support.stored_projects import BASE, FILM, STORED, as_released, open_copy  # noqa: F401
+from tests.support.training_runs import files
 
 WITH_LOCK = [stored for stored in STORED if (stored.folder / "dvc.lock").is_file()]
 

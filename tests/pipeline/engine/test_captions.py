@@ -24,9 +24,9 @@ from pipeline.io import manifest
 from pipeline.params.captions import SMOLVLM2
 from pipeline.params.file import load
 from tests.conftest import IN_PROCESS, change_params
-from tests.pipeline.project.test_folder_layout import empty_project, new  # noqa: F401
-from tests.pipeline.project.test_folders_of_trainers import write
-from tests.test_docs import examples
+from tests.support.documents import examples
+from tests.support.new_project import empty_project, new  # noqa: F401
+from tests.support.trainer_folders import write
 
 OPTIONS = "--task edges --for diffusion --size 96x48 --clip-frames 9"
 BACKEND = """

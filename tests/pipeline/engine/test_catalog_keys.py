@@ -18,7 +18,7 @@ from pipeline.engine.training_keys import keys_for
 from pipeline.engine.unused_stages import is_unused
 from pipeline.io.store import Store
 from pipeline.io.video import write_mp4
-from tests.pipeline.params.settings import changed
+from tests.support.settings import changed
 
 TABLE = Path(__file__).with_name("catalog_keys.csv")
 CATALOG = changed({})

@@ -3,42 +3,22 @@
 import shutil
 
 import pytest
-from PIL import Image
 
 from pipeline import paths
 from pipeline.errors import InputError
-from pipeline.project import check_data, new_dataset
-from tests.conftest import REPOSITORY
-
-
-@pytest.fixture
-def footage(project):
-    """Creates twelve sequences of ten frames with labels."""
-    shutil.copy(REPOSITORY / "params.yaml", paths.PARAMS)
-    for n in range(12):
-        for kind, mode in (("frames", "RGB"), ("labels", "L")):
-            folder = project / "raw" / kind / f"seq{n:02d}"
-            folder.mkdir(parents=True)
-            for t in range(10):
-                Image.new(mode, (8, 6)).save(folder / f"{t}.png")
-    new_dataset.run("mine", project / "raw", like="frames")
-    paths.PARAMS.write_text(
-        paths.PARAMS.read_text()
-        .replace("test_frames: 60", "test_frames: 0")
-        .replace("  frames: 30\n", "  frames: 10\n")
-    )
-    return project / "raw"
+from pipeline.project import check_data
+from tests.support.labelled_footage import footage  # noqa: F401
 
 
 @pytest.mark.slow
-def test_valid_folder_without_test_sequences(footage, capsys):
+def test_valid_folder_without_test_sequences(footage, capsys):  # noqa: F811
     assert check_data.run("mine") == 0
     printed = capsys.readouterr().out
     assert "12 sequences, from 240 of 240 files" in printed
     assert "warning: mine has no sequence for testing" in printed
 
 
-def test_first_ten_problems_are_listed(footage, capsys):
+def test_first_ten_problems_are_listed(footage, capsys):  # noqa: F811
     for n in range(12):
         (footage / f"labels/seq{n:02d}/1.png").rename(footage / f"labels/seq{n:02d}/x.png")
     assert check_data.run("mine") == 1
@@ -47,7 +27,7 @@ def test_first_ten_problems_are_listed(footage, capsys):
     assert "labels/seq00/x.png" in lines[0] and lines[10] == "and 2 more"
 
 
-def test_empty_and_unreadable_files_are_listed(footage, capsys):
+def test_empty_and_unreadable_files_are_listed(footage, capsys):  # noqa: F811
     (footage / "frames/seq00/0.png").write_bytes(b"")
     (footage / "frames/seq01/0.png").write_bytes(b"no image")
     (footage / "frames/seq02/1.png").write_bytes(b"")
@@ -58,7 +38,7 @@ def test_empty_and_unreadable_files_are_listed(footage, capsys):
     assert "frames/seq01/0.png: is not a readable image" in printed
 
 
-def test_clips_longer_than_the_footage(footage, capsys):
+def test_clips_longer_than_the_footage(footage, capsys):  # noqa: F811
     paths.PARAMS.write_text(paths.PARAMS.read_text().replace("  frames: 10\n", "  frames: 12\n"))
     assert check_data.run("mine") == 1
     problem = "seq00: the longest shot for the split train has 10 frames, but clips.frames is 12: set it to 10 or less"
@@ -66,7 +46,7 @@ def test_clips_longer_than_the_footage(footage, capsys):
 
 
 @pytest.mark.slow
-def test_recordings_and_crops_that_do_not_fit(footage, capsys):
+def test_recordings_and_crops_that_do_not_fit(footage, capsys):  # noqa: F811
     for t in range(10):  # two recordings in one folder
         (footage / f"frames/seq00/{t}.png").rename(footage / f"frames/seq00/drive{t // 5}_{t % 5:04d}.png")
         (footage / f"labels/seq00/{t}.png").rename(footage / f"labels/seq00/drive{t // 5}_{t % 5:04d}.png")
@@ -77,7 +57,7 @@ def test_recordings_and_crops_that_do_not_fit(footage, capsys):
     assert "seq01: clips.crop is 16x16, but the frames are only 8x6" in capsys.readouterr().out
 
 
-def test_empty_or_missing_folder_raises(footage):
+def test_empty_or_missing_folder_raises(footage):  # noqa: F811
     shutil.rmtree(footage)
     with pytest.raises(InputError, match=r"raw is not a folder"):
         check_data.run("mine")

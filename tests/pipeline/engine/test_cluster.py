@@ -15,8 +15,8 @@ from pipeline.engine import runner
 from pipeline.errors import InputError
 from pipeline.hashing import file_sha256
 from pipeline.io.store import Store
-from tests.clone import free_port
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
+from tests.support.clone import free_port
 
 pytestmark = pytest.mark.slow
 

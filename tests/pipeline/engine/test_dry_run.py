@@ -1,7 +1,6 @@
 """`vid2vid run --dry` on projects that earlier releases made. test_drivers.py compares it with real runs."""
 
 import random
-import re
 import shutil
 import sys
 from pathlib import Path
@@ -17,24 +16,15 @@ from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.progress import notice
 from tests.conftest import change_params
-from tests.pipeline.training.test_train import call_in_step, files
-from tests.test_releases import DRIVE, STORED, as_released, open_copy  # noqa: F401
+from tests.support.dry_runs import (
+    UP_TO_DATE,
+    dry,  # noqa: F401
+    outdated,
+)
+from tests.support.stored_projects import DRIVE, STORED, as_released, open_copy  # noqa: F401
+from tests.support.training_runs import call_in_step, files
 
 STAGES = ["clips", "optical_flow", "edges", "dataset", "train", "synthesize", "evaluate", "report"]
-UP_TO_DATE = ("up to date", "")
-
-
-@pytest.fixture
-def dry(project, capsys):
-    """Returns a function that gives the two columns of each stage."""
-
-    def table(dataset="drive", stage="report"):
-        capsys.readouterr()
-        assert run(dataset, stage, dry=True) == 0
-        lines = re.findall(r"^(\w+)@\w+  +(.*?)(?:  +(.*))?$", capsys.readouterr().out, re.MULTILINE)
-        return {stage: (work, why) for stage, work, why in lines}
-
-    return table
 
 
 @pytest.fixture
@@ -44,10 +34,6 @@ def drive(project):
 
 def change(**sections):
     change_params(paths.PARAMS, {"datasets": {"drive": sections}})
-
-
-def outdated(table):
-    return {stage: columns for stage, columns in table.items() if columns != UP_TO_DATE}
 
 
 def compute(stage="report"):
@@ -62,7 +48,7 @@ def write_video(name, reverse="first.mp4"):
     video.write_mp4(Path("footage", name), list(video.frames(DRIVE.folder / "footage" / reverse))[::-1], "15/1", 18)
 
 
-def test_a_project_of_the_last_release_is_up_to_date_and_stays_as_it_is(drive, dry):
+def test_a_project_of_the_last_release_is_up_to_date_and_stays_as_it_is(drive, dry):  # noqa: F811
     before = files(Path())
     assert dry() == dict.fromkeys(STAGES, UP_TO_DATE)
     assert dry("clips", "dataset") == dict.fromkeys(STAGES[:4], UP_TO_DATE)
@@ -74,7 +60,7 @@ def test_a_project_of_the_last_release_is_up_to_date_and_stays_as_it_is(drive, d
 
 @pytest.mark.slow
 @pytest.mark.parametrize("stored", STORED, ids=str)
-def test_older_projects_are_up_to_date_up_to_the_training_and_raised_versions_are_named(dry, stored):
+def test_older_projects_are_up_to_date_up_to_the_training_and_raised_versions_are_named(dry, stored):  # noqa: F811
     open_copy(stored)
     last = next(stage for stage in ("report", "train", "dataset") if stage in stored.stages())
     table = dry(stored.name, stage=last)
@@ -83,14 +69,14 @@ def test_older_projects_are_up_to_date_up_to_the_training_and_raised_versions_ar
     assert {stage for stage, (_, why) in table.items() if "version" in why} == raised
 
 
-def test_a_version_is_kept_until_the_update(dry):
+def test_a_version_is_kept_until_the_update(dry):  # noqa: F811
     open_copy(next(stored for stored in STORED if stored.application == "place"))
     assert dry("street")["synthesize"] == ("up to date", "`vid2vid update` raises its version from 1 to 3")
     change_params(paths.PARAMS, {"versions": {"synthesize": 3}})
     assert dry("street")["synthesize"] == ("1 of 1 clip", "its version is 3 (was 1)")
 
 
-def test_a_setting_is_named_with_both_values_and_later_stages_name_the_earlier_ones(drive, dry):
+def test_a_setting_is_named_with_both_values_and_later_stages_name_the_earlier_ones(drive, dry):  # noqa: F811
     change(edges={"smooth": 2.0}, train={"save_every": 7})
     assert outdated(dry(stage="synthesize")) == {
         "edges": ("4 of 4 clips", "edges.smooth is 2.0 (was 1.0)"),
@@ -100,12 +86,12 @@ def test_a_setting_is_named_with_both_values_and_later_stages_name_the_earlier_o
     }
 
 
-def test_settings_of_the_machine_compute_nothing(drive, dry):
+def test_settings_of_the_machine_compute_nothing(drive, dry):  # noqa: F811
     change_params(paths.PARAMS, {"machine": {"device": "cuda", "threads": 700, "workers": 3}})
     assert not outdated(dry())
 
 
-def test_a_new_test_video_trains_nothing(drive, dry):
+def test_a_new_test_video_trains_nothing(drive, dry):  # noqa: F811
     write_video("third.mp4")
     change(source={"test_videos": ["third.mp4"]})
     table = dry()
@@ -119,7 +105,7 @@ def test_a_new_test_video_trains_nothing(drive, dry):
 
 
 @pytest.mark.slow
-def test_raw_files_are_named_also_after_a_scan_and_an_earlier_stage_also_after_its_run(drive, dry):
+def test_raw_files_are_named_also_after_a_scan_and_an_earlier_stage_also_after_its_run(drive, dry):  # noqa: F811
     compute("dataset")
     write_video("second.mp4", "second.mp4")
     Path("footage/first.mp4").rename("footage/third.mp4")
@@ -129,14 +115,14 @@ def test_raw_files_are_named_also_after_a_scan_and_an_earlier_stage_also_after_i
     assert dry()["edges"] == ("4 of 4 clips", "clips has new results")
 
 
-def test_a_setting_that_is_changed_back_takes_its_results_from_the_store(drive, dry):
+def test_a_setting_that_is_changed_back_takes_its_results_from_the_store(drive, dry):  # noqa: F811
     change(edges={"smooth": 2.0})
     assert compute("edges") == {"edges": 4}
     change(edges={"smooth": 1.0})
     assert outdated(dry()) == {"edges": ("taken from the store", "edges.smooth is 1.0 (was 2.0)")}
 
 
-def test_pulled_clips_are_not_cut_again_and_bad_footage_is_no_work(drive, dry):
+def test_pulled_clips_are_not_cut_again_and_bad_footage_is_no_work(drive, dry):  # noqa: F811
     manifest = paths.manifest(paths.stage("drive", "clips")).read_text()
     Path("footage/damaged.mp4").write_text("no video")
     assert compute("clips") == {} and paths.manifest(paths.stage("drive", "clips")).read_text() == manifest
@@ -147,7 +133,7 @@ def test_pulled_clips_are_not_cut_again_and_bad_footage_is_no_work(drive, dry):
         dry()
 
 
-def test_what_a_run_lacks_is_said(drive, dry):
+def test_what_a_run_lacks_is_said(drive, dry):  # noqa: F811
     with pytest.raises(InputError, match="clips has no test clips"):
         dry("clips")
     change(train={"precision": "float16"})
@@ -155,7 +141,7 @@ def test_what_a_run_lacks_is_said(drive, dry):
         dry()
 
 
-def test_results_stay_in_use_without_the_weights_that_made_them(drive, dry):
+def test_results_stay_in_use_without_the_weights_that_made_them(drive, dry):  # noqa: F811
     change(train={"vgg_weights": "gone.pth"})
     for is_dry in (True, False):  # it was made with other settings
         with pytest.raises(InputError, match="train.vgg_weights: gone.pth does not exist"):
@@ -166,7 +152,7 @@ def test_results_stay_in_use_without_the_weights_that_made_them(drive, dry):
     assert list(table) == ["train"] and table["train"][0] == "not checked" and "gone.pth" in table["train"][1]
 
 
-def test_a_model_that_was_pulled_without_its_clips_is_not_said_to_be_trained(drive, dry):
+def test_a_model_that_was_pulled_without_its_clips_is_not_said_to_be_trained(drive, dry):  # noqa: F811
     shutil.rmtree(paths.stage("drive", "clips"))
     table = dry()
     assert table["clips"][1] == "its output is missing, but `dvc pull` may have it"
@@ -175,7 +161,7 @@ def test_a_model_that_was_pulled_without_its_clips_is_not_said_to_be_trained(dri
 
 @pytest.mark.slow
 @pytest.mark.parametrize("kept", ["work", "phases"])
-def test_a_training_of_the_last_release_goes_on_with_other_threads(drive, dry, capsys, monkeypatch, kept):
+def test_a_training_of_the_last_release_goes_on_with_other_threads(drive, dry, capsys, monkeypatch, kept):  # noqa: F811
     shutil.copytree(f"unfinished/{kept}", paths.store() / kept)
     change(train={"seed": 1})
     change_params(paths.PARAMS, {"machine": {"threads": 2}})

@@ -18,7 +18,7 @@ from pipeline.project import new_from_footage
 from pipeline.project.clip_length import choose_clips_and_test_frames
 from pipeline.project.recipes import QUICK
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
-from tests.pipeline.project.test_new_from_footage import CLIPS, write_video
+from tests.support.raw_videos import CLIPS, write_video
 
 
 @pytest.fixture

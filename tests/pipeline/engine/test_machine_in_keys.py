@@ -17,7 +17,7 @@ from pipeline.extraction import backends
 from pipeline.io.store import Store
 from pipeline.params.file import load
 from tests.conftest import REPOSITORY
-from tests.pipeline.params.settings import changed
+from tests.support.settings import changed
 
 STORED = {"0.2.0": ("edit", "portrait", "person"), "0.3.0": ("layers",), "0.4.0": ("person", "street")}
 

@@ -13,7 +13,7 @@ from pipeline.io import manifest
 from pipeline.io.store import Store
 from pipeline.params.file import load
 from pipeline.project import machine
-from tests.pipeline.params.settings import PATH, changed
+from tests.support.settings import PATH, changed
 
 
 def key(stage: str, changes: dict[str, Any]) -> str:

@@ -10,7 +10,7 @@ from pipeline import paths
 from pipeline.engine import runner
 from pipeline.errors import InputError
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
-from tests.pipeline.test_runtime import pretend_gpu
+from tests.support.listed_gpu import pretend_gpu
 
 pytestmark = pytest.mark.slow
 

@@ -8,7 +8,7 @@ from pipeline.engine import needed_weights
 from pipeline.engine.checks import parallel_training, preflight
 from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError
-from tests.pipeline.params.settings import changed
+from tests.support.settings import changed
 
 FETCH = "vid2vid weights fetch --for cityscapes"
 MEDIAPIPE = {f"mediapipe-{name}" for name in ("face_detector", "face_points", "hand_points", "hand_region")}

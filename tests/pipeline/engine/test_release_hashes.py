@@ -11,8 +11,8 @@ from pipeline.io.store import Store
 from pipeline.params import yaml_file
 from pipeline.params.file import load
 from pipeline.project import create, stage_files
-from tests.pipeline.params.settings import changed
-from tests.test_releases import STORED
+from tests.support.settings import changed
+from tests.support.stored_projects import STORED
 
 HED = "pipeline.extraction.backends.edges.hed"
 

@@ -18,7 +18,7 @@ from pipeline.progress import notice
 from pipeline.project import create
 from tests.conftest import IN_PROCESS, change_params
 from tests.gpu_cases import run
-from tests.test_releases import BASE, as_released, open_copy  # noqa: F401
+from tests.support.stored_projects import BASE, as_released, open_copy  # noqa: F401
 
 NOISE = {"file": "noise.py", "weight": 10.0}
 OUTPUT = Path("data/base/train")

@@ -13,8 +13,9 @@ from pipeline.errors import InputError
 from pipeline.io import manifest, video
 from pipeline.io.store import Store
 from tests.conftest import IN_PROCESS, change_params
-from tests.pipeline.training.test_train import files
-from tests.test_releases import DRIVE, as_released, open_copy  # noqa: F401
+from tests.support.dry_runs import change
+from tests.support.stored_projects import DRIVE, as_released, open_copy  # noqa: F401
+from tests.support.training_runs import files
 
 CLIPS, EDGES = paths.stage("drive", "clips"), paths.stage("drive", "edges")
 
@@ -24,10 +25,6 @@ def drive(project):
     open_copy(DRIVE)
     change_params(paths.PARAMS, {"machine": IN_PROCESS})
     raw_scan.scan("drive")
-
-
-def change(**sections):
-    change_params(paths.PARAMS, {"datasets": {"drive": sections}})
 
 
 def run_while(stage, action):

@@ -18,9 +18,9 @@ from pipeline.params.file import load
 from pipeline.progress import notice
 from tests.conftest import IN_PROCESS, change_params
 from tests.gpu_cases import run
-from tests.pipeline.engine.test_dry_run import dry  # noqa: F401
-from tests.pipeline.training.test_train import call_in_step, files
-from tests.test_releases import TUNED, as_released, open_copy  # noqa: F401
+from tests.support.dry_runs import dry  # noqa: F401
+from tests.support.stored_projects import TUNED, as_released, open_copy  # noqa: F401
+from tests.support.training_runs import call_in_step, files
 
 
 @pytest.fixture(autouse=True)

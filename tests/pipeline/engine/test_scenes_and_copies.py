@@ -19,7 +19,7 @@ from pipeline.params.file import load
 from pipeline.progress import notice
 from pipeline.project import check_data, new_from_footage
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
-from tests.pipeline.project.test_new_from_footage import write_video
+from tests.support.raw_videos import write_video
 
 CLIPS = paths.stage("mine", "clips")
 PANDA = {"video": "a.mp4", "timestamp": [["0:00:00.0", "0:00:01.0"], ["0:00:01.0", "0:00:02.0"]], "caption": ["x", "y"]}

@@ -9,7 +9,7 @@ from pipeline.engine.stages import STAGES
 from pipeline.engine.unused_stages import is_unused
 from pipeline.io import manifest
 from tests.conftest import REPOSITORY
-from tests.pipeline.params.settings import changed
+from tests.support.settings import changed
 
 
 def test_unused_stages():

@@ -13,7 +13,7 @@ from pipeline.errors import InputError
 from pipeline.io import manifest
 from pipeline.io.store import ALL_RESULTS, SIZES, Store
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
-from tests.pipeline.engine.test_check_data import footage  # noqa: F401
+from tests.support.labelled_footage import footage  # noqa: F401
 
 
 def write(store: Store, key: str) -> None:

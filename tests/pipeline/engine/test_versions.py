@@ -19,8 +19,8 @@ from pipeline.params import yaml_file
 from pipeline.params.file import load
 from pipeline.progress import notice
 from tests.conftest import IN_PROCESS, change_params
-from tests.pipeline.engine.test_runner import change
-from tests.test_releases import DRIVE, as_released, open_copy  # noqa: F401
+from tests.support.dry_runs import change
+from tests.support.stored_projects import DRIVE, as_released, open_copy  # noqa: F401
 
 LOCK = Path("dvc.lock")
 WARNING = "warning: data/drive is not the version in dvc.lock: `dvc checkout --with-deps dataset@drive`"

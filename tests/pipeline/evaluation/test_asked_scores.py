@@ -17,10 +17,10 @@ from pipeline.io import video
 from pipeline.params import metrics
 from pipeline.params.file import load
 from tests.conftest import PARAMS_TEXT, change_params
-from tests.pipeline.dataset.test_export import build
-from tests.pipeline.evaluation.reference.test_trained_scores import compared
-from tests.pipeline.evaluation.synthesized_clips import EVALUATION
-from tests.test_docs import examples
+from tests.support.compared_clips import compared
+from tests.support.documents import examples
+from tests.support.small_datasets import build
+from tests.support.synthesized_clips import EVALUATION
 
 
 def stripes(*columns):

@@ -11,9 +11,9 @@ from pipeline.evaluation import evaluate, map_scores
 from pipeline.evaluation.real_clips import real_clips
 from pipeline.io import arrays
 from tests.conftest import REPOSITORY
-from tests.pipeline.dataset import mapped_clips
-from tests.pipeline.dataset.mapped_clips import CAR, PALETTE, SKY
-from tests.pipeline.evaluation.synthesized_clips import EVALUATION, FRAMES, SynthesizedClips
+from tests.support import mapped_clips
+from tests.support.mapped_clips import CAR, PALETTE, SKY
+from tests.support.synthesized_clips import EVALUATION, FRAMES, SynthesizedClips
 
 
 def evaluated(clips: SynthesizedClips) -> dict:

@@ -11,7 +11,7 @@ from pipeline.evaluation import video_scores
 from pipeline.evaluation.real_clips import real_clips
 from pipeline.evaluation.scoring import score
 from pipeline.evaluation.video_fid import KineticsNetwork, frechet_distance, preprocess
-from tests.pipeline.evaluation.synthesized_clips import EVALUATION, SynthesizedClips
+from tests.support.synthesized_clips import EVALUATION, SynthesizedClips
 
 RANDOM = np.random.default_rng(0)
 

@@ -15,8 +15,8 @@ from pipeline.extraction.backends.edges.face_sketch import build as face_sketch
 from pipeline.extraction.backends.edges.face_sketch_dlib import build as face_sketch_dlib
 from pipeline.extraction.face_sketch import draw
 from pipeline.io import arrays, video
-from tests.pipeline.extraction.backends import stand_ins
-from tests.pipeline.extraction.test_face_sketch import face
+from tests.support import stand_ins
+from tests.support.face_landmarks import face
 
 RGB = np.random.default_rng(0).integers(0, 256, (12, 96, 128, 3)).astype(np.uint8)
 

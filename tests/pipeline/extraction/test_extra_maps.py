@@ -20,9 +20,9 @@ from pipeline.engine.targets import Target
 from pipeline.errors import InputError
 from pipeline.params.file import load
 from tests.conftest import change_params
-from tests.pipeline.dataset.test_export import SMALL, build, person
-from tests.pipeline.project.test_folder_layout import empty_project  # noqa: F401
-from tests.test_new_datasets import TINY_TRAINING
+from tests.support.new_project import empty_project  # noqa: F401
+from tests.support.small_datasets import SMALL, build, person
+from tests.support.tiny_datasets import TINY_TRAINING
 
 OWN = "def build(gain=100):\n    return lambda rgb: rgb[..., :2].astype('uint16') * gain\n"
 DEPTH = {"depth": {"backend": "given"}}

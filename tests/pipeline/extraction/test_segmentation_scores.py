@@ -10,7 +10,7 @@ from pipeline.extraction import segmentation
 from pipeline.extraction.backends.segmentation import Labels
 from pipeline.extraction.segmentation_scores import run
 from pipeline.io import arrays
-from tests.pipeline.extraction.test_segmentation_model import PALETTE, write_clips
+from tests.support.labelled_bands import PALETTE, write_clips
 
 HALF = np.repeat([[0, 0, 0, 0, 1, 1, 1, 1]], 4, 0).astype(np.uint8)
 

@@ -3,7 +3,7 @@ import re
 import pytest
 
 from pipeline.errors import InputError
-from tests.pipeline.params.settings import changed
+from tests.support.settings import changed
 
 POSE = {"pose.backend": "openpose"}
 FACE = {"width": 4, "layers": 2, "scales": 1, "side": 0.25}

@@ -9,7 +9,7 @@ from models.video_generator import VideoGenerator
 from pipeline import params
 from pipeline.errors import InputError
 from pipeline.params.file import load, parse
-from tests.pipeline.params.settings import PATH, REMOVED, changed
+from tests.support.settings import PATH, REMOVED, changed
 
 
 def test_all_entries_of_params_yaml_are_valid():

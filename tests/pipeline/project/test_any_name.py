@@ -18,9 +18,9 @@ from pipeline.clips import raw_files
 from pipeline.io import patterns
 from pipeline.params.file import load
 from pipeline.project.choices import parse_pattern
-from tests.pipeline.io.video.test_stored import pan
-from tests.pipeline.project.test_file_patterns import METRES, OPTIONS, paired, videos
-from tests.pipeline.project.test_folder_layout import empty_project, new  # noqa: F401
+from tests.support.file_patterns import METRES, OPTIONS, paired, videos
+from tests.support.new_project import empty_project, new  # noqa: F401
+from tests.support.video_frames import pan
 
 MILLIMETRES = (1000 * METRES).astype(np.uint16)
 NAMES = [

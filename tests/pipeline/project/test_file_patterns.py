@@ -11,36 +11,17 @@ from pipeline import params, paths
 from pipeline.__main__ import main
 from pipeline.clips import raw_files
 from pipeline.clips.sources import find_sequences
-from pipeline.engine import extra_maps
 from pipeline.engine.checks import file_roles
 from pipeline.errors import InputError
 from pipeline.io import path_forms, patterns
 from pipeline.params.file import load
 from pipeline.project.choices import Choices
 from pipeline.project.raw_data import file_patterns
-from tests.pipeline.io.video.test_stored import pan
-from tests.pipeline.project import streets
-from tests.pipeline.project.test_folder_layout import empty_project, new  # noqa: F401
-from tests.pipeline.project.test_folders_of_trainers import roles
-from tests.pipeline.project.test_for_diffusion import write
-
-OPTIONS = "--for diffusion --size 48x24 --clip-frames 5"
-METRES = np.tile(np.linspace(8, 2, 48, dtype=np.float32)[:, None], (5, 1, 96))
-
-
-def videos(*names):
-    for seed, name in enumerate(names):
-        write(name, pan(5, seed=seed))
-
-
-def paired(entry):
-    """Returns the first file of each sequence, and the first of each of its maps."""
-    files = raw_files.names(Path("raw"))
-    given = extra_maps.find_given_maps(entry, files)
-    return {
-        sequence.files[0]: {name: one.files[0] for (name, owner), one in given.items() if owner == sequence.name}
-        for sequence in find_sequences(entry.source, files)
-    }
+from tests.support import streets
+from tests.support.file_patterns import METRES, OPTIONS, paired, videos
+from tests.support.new_project import empty_project, new  # noqa: F401
+from tests.support.trainer_folders import roles
+from tests.support.video_frames import pan
 
 
 @pytest.mark.parametrize(

@@ -1,7 +1,6 @@
 """Data sets as they are unpacked: `vid2vid new`, then the frames and labels that the stage `clips` would store."""
 
 import re
-import shutil
 from functools import partial
 from pathlib import Path
 
@@ -14,24 +13,14 @@ from pipeline.clips import raw_files
 from pipeline.clips.sources import find_sequences
 from pipeline.io import palettes
 from pipeline.params.file import load
-from pipeline.progress import notice
-from tests.conftest import REPOSITORY, change_params
-from tests.pipeline.project.streets import assert_labels_fit, frame, kinds, label, objects, read, write
+from tests.conftest import change_params
+from tests.support.new_project import (
+    empty_project,  # noqa: F401
+    new,
+)
+from tests.support.streets import assert_labels_fit, frame, kinds, label, objects, read, write
 
 ALL = range(20)
-
-
-@pytest.fixture(autouse=True)
-def empty_project(project, monkeypatch):
-    shutil.copy(REPOSITORY / "params.yaml", paths.PARAMS)
-    monkeypatch.setattr("pipeline.project.machine.count_gpus", lambda: 0)
-    monkeypatch.setattr("pipeline.engine.checks.preflight.check", lambda *_: None)  # it would download weights
-    notice.cache_clear()
-
-
-def new(options: str = "--task street --quick"):
-    main(["new", "raw", "--name", "x", *options.split()])
-    return load(paths.PARAMS).entry("x")
 
 
 def in_channel(t: int, palette: str, channel: int = 0, with_objects: int | None = None) -> np.ndarray:

@@ -1,6 +1,5 @@
 """Folders of videos as people bring them: with tables, control videos, similar names and stalls."""
 
-import re
 from fractions import Fraction
 from pathlib import Path
 
@@ -12,30 +11,15 @@ import vid2vid
 from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.errors import InputError
-from pipeline.io import manifest, video
+from pipeline.io import manifest
 from tests.conftest import change_params
-from tests.pipeline.dataset.test_export import build
-from tests.pipeline.project.streets import frame
-from tests.pipeline.project.test_folder_layout import empty_project, new  # noqa: F401
-from tests.pipeline.project.test_published_data import splits
+from tests.support.new_project import empty_project, new, splits  # noqa: F401
+from tests.support.small_datasets import build
+from tests.support.streets import frame
+from tests.support.trainer_folders import roles, write
 
 OPTIONS = "--task edges --size 96x48 --clip-frames 9 --fps 16"
 NO_FLOW = {"optical_flow": {"backend": None}}
-
-
-def write(*names, times=range(9)):
-    for name in names:
-        Path("raw", name).parent.mkdir(parents=True, exist_ok=True)
-        video.write_mp4(Path("made.mp4"), map(frame, times), "16/1", crf=18)
-        with Path("made.mp4").open("ab") as file:  # a box that players skip, so that no file is a copy
-            file.write((8 + len(name)).to_bytes(4, "big") + b"free" + name.encode())
-        Path("made.mp4").rename(Path("raw", name))
-
-
-def roles(printed):
-    """Reads the table of files that `new` prints."""
-    rows = re.findall(r"^  (\S+) +([\d,]+)  (.+)$", printed.partition("The files in")[2], re.MULTILINE)
-    return {pattern: (int(count.replace(",", "")), role) for pattern, count, role in rows}
 
 
 def captions():

@@ -17,24 +17,20 @@ from pipeline.clips import raw_files
 from pipeline.engine import runner
 from pipeline.engine.checks.disk_space import folder_bytes
 from pipeline.errors import InputError
-from pipeline.io import arrays, manifest, video
+from pipeline.io import arrays, manifest
 from pipeline.io.store import Store
 from pipeline.io.video import decoding, stored
 from pipeline.params.file import load
 from pipeline.project import frame_bytes
 from tests.conftest import IN_PROCESS, change_params
-from tests.pipeline.dataset.test_export import build
-from tests.pipeline.io.video.test_stored import as_older_readers, pan
-from tests.pipeline.project.test_folder_layout import empty_project, new  # noqa: F401
-from tests.test_new_datasets import TINY_TRAINING
+from tests.support.new_project import empty_project, new  # noqa: F401
+from tests.support.raw_videos import write
+from tests.support.small_datasets import build
+from tests.support.tiny_datasets import TINY_TRAINING
+from tests.support.video_frames import as_older_readers, pan
 
 SMALL = "--task edges --for diffusion --size 96x48 --clip-frames 9"
 CLIPS = paths.stage("x", "clips")
-
-
-def write(name, *shots):
-    Path("raw").mkdir(exist_ok=True)
-    video.write_mp4(Path(f"raw/{name}.mp4"), np.concatenate(shots), "16/1", crf=10)
 
 
 def cut(name="x"):

@@ -14,7 +14,7 @@ from pipeline.params import yaml_file
 from pipeline.params.file import load
 from pipeline.project import new_dataset
 from tests.conftest import REPOSITORY, change_params
-from tests.pipeline.project.streets import frame
+from tests.support.streets import frame
 
 
 @pytest.fixture

@@ -19,8 +19,7 @@ from pipeline.project.clip_length import choose_clips_and_test_frames
 from pipeline.project.new_from_footage import frame_size
 from pipeline.project.recipes import GOOD, ON_GPU, QUICK
 from tests.conftest import REPOSITORY
-
-CLIPS = load(REPOSITORY / "params.yaml").default_section(params.Clips)
+from tests.support.raw_videos import CLIPS, write_video
 
 
 @pytest.fixture
@@ -28,11 +27,6 @@ def raw(project):
     shutil.copy(REPOSITORY / "params.yaml", paths.PARAMS)
     (project / "raw").mkdir()
     return project / "raw"
-
-
-def write_video(path: Path, num_frames: int, rate: str = "25/1") -> None:
-    noise = np.random.default_rng(0).integers(0, 255, (72, 128, 3)).astype(np.uint8)
-    video.write_mp4(path, (np.roll(noise, t, axis=1) for t in range(num_frames)), rate, crf=18)
 
 
 @pytest.mark.parametrize(

@@ -14,14 +14,10 @@ from PIL import Image
 import vid2vid
 from pipeline import paths
 from pipeline.__main__ import main
-from pipeline.engine import raw_scan, runner
-from pipeline.engine.unused_stages import skip_if_unused
 from pipeline.io import arrays, manifest, tables, video
-from pipeline.params.file import load
-from pipeline.progress import notice
 from pipeline.project import check_data
-from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
-from tests.gpu_cases import in_order
+from tests.conftest import PARAMS_TEXT
+from tests.support.pairs import colour, grey, new, run, save, save_splits
 
 
 @pytest.fixture(autouse=True)
@@ -29,47 +25,9 @@ def settings(project):
     paths.PARAMS.write_text(PARAMS_TEXT)
 
 
-def colour(seed, num_frames=20):
-    noise = np.random.default_rng(seed).integers(40, 215, (8, 20), np.uint8)
-    texture = cv2.resize(noise, (80, 32))[..., None] + np.array([20, 0, -20])
-    return [texture[:, t : t + 48].astype(np.uint8) for t in range(num_frames)]
-
-
-def grey(seed, num_frames=20):
-    return [rgb[..., 1] for rgb in colour(seed, num_frames)]
-
-
 def thermal(seed):
     """Inverted, of half the size, and in a narrow band of 16 bits."""
     return [8000 - cv2.resize(frame, (24, 16)).astype(np.uint16) for frame in grey(seed)]
-
-
-def save(name, frames):
-    path = Path("raw", name)
-    (path.parent if path.suffix else path).mkdir(parents=True, exist_ok=True)
-    if path.suffix:
-        return video.write_mp4(path, [np.atleast_3d(x) * np.ones(3, np.uint8) for x in frames], "10/1", 10)
-    for t, frame in enumerate(frames):
-        cv2.imwrite(str(path / f"{t:04d}.png"), np.atleast_3d(frame)[..., ::-1])
-
-
-def save_splits(inputs, targets=colour):
-    for seed, split in enumerate(["train", "test"]):
-        save(f"{split}_A/s", inputs(seed))
-        save(f"{split}_B/s", targets(seed))
-
-
-def new(options="--task pairs --quick"):
-    notice.cache_clear()
-    main(f"new raw --name mine {options}".split())
-    return load(paths.PARAMS).entry("mine")
-
-
-def run(last, **train):
-    change_params(paths.PARAMS, {"machine": IN_PROCESS, "datasets": {"mine": {"train": train}}})
-    raw_scan.scan("mine")
-    for stage in in_order([last]):
-        assert skip_if_unused(stage, "mine") or not runner.run(stage, "mine").failed
 
 
 @pytest.mark.slow

@@ -14,7 +14,7 @@ from pipeline.io import video
 from pipeline.params.file import load
 from pipeline.project import new_dataset, new_from_footage
 from tests.conftest import REPOSITORY
-from tests.pipeline.weights import local_hub
+from tests.support import local_hub
 
 
 @pytest.fixture

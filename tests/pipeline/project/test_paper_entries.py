@@ -20,7 +20,7 @@ from pipeline.params.file import load
 from pipeline.progress import notice
 from pipeline.project import new_dataset
 from tests.conftest import PARAMS_TEXT, change_params
-from tests.pipeline.clips.sources.test_cityscapes import write_frames, write_snippet, write_usual_download
+from tests.support.cityscapes import write_frames, write_snippet, write_usual_download
 
 RAW = Path("raw")
 

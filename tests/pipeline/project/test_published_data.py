@@ -16,16 +16,15 @@ from pycocotools import mask as coco_mask
 from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.clips import raw_files
-from pipeline.clips.sources import find_sequences
 from pipeline.io import arrays, manifest, palettes
 from pipeline.io.annotations import shape_files
 from pipeline.io.palettes.colours import voc_colour
 from pipeline.params.file import load
 from pipeline.project.raw_data import known_datasets
 from tests.conftest import IN_PROCESS, REPOSITORY, change_params
-from tests.pipeline.project.streets import frame, kinds, label, objects, read, write
-from tests.pipeline.project.test_folder_layout import empty_project, new  # noqa: F401
-from tests.pipeline.project.test_new_from_footage import write_video
+from tests.support.new_project import empty_project, new, splits  # noqa: F401
+from tests.support.raw_videos import write_video
+from tests.support.streets import frame, kinds, label, objects, read, write
 
 KITTI, HD, CAMVID, SYNTHIA = (159, 48), (96, 54), (96, 72), (96, 57)
 FEW = range(10)
@@ -38,14 +37,6 @@ def sized(draw, size):
 def of_kinds(values, dtype=np.uint8):
     """Takes the values of road, building, vegetation, sky, person and car."""
     return lambda t: np.array(values, dtype)[kinds(t)]
-
-
-def splits(name="x"):
-    sequences = find_sequences(load(paths.PARAMS).entry(name).source, raw_files.names(Path("raw")))
-    return {
-        sequence.name: {0: "train", "all": "test"}.get(sequence.parameters["test_frames"], "both")
-        for sequence in sequences
-    }
 
 
 def assert_read(sequence, names, numbers=None, size=(96, 48), t=0):

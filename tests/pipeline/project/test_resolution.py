@@ -15,7 +15,7 @@ from pipeline.project import machine, resolution
 from pipeline.project.resolution import Resolution
 from pipeline.trained.onnx.run_model import Model
 from tests.conftest import PARAMS_TEXT, change_params
-from tests.pipeline.project.test_new_from_pairs import colour, grey, new, run, save, save_splits
+from tests.support.pairs import colour, grey, new, run, save, save_splits
 
 SHORT = {"single_frame_steps": 1, "steps": 2, "width": 8}
 TINY = {"earlier_phases": [], "steps": 1, "window_frames": 2, "generator": {"width": 4, "blocks": 1}}

@@ -17,9 +17,9 @@ from pipeline.trained import examples
 from pipeline.trained.folder import find_networks
 from pipeline.web.play.model import TrainedModel
 from tests.conftest import REPOSITORY
-from tests.pipeline.dataset.mapped_clips import HEIGHT, WIDTH, MappedClips
-from tests.pipeline.synthesis.untrained import save_untrained
-from tests.pipeline.weights import local_hub
+from tests.support import local_hub
+from tests.support.mapped_clips import HEIGHT, WIDTH, MappedClips
+from tests.support.untrained import save_untrained
 
 SCORES = {"test": {"frames": 4}, "vid2vid": {"resnet_distance": 0.71234, "psnr": None}}
 

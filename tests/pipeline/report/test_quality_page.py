@@ -15,11 +15,11 @@ from pipeline.context import StageContext
 from pipeline.io import arrays, video
 from pipeline.report import lookalikes, quality_page
 from tests.conftest import change_params
-from tests.pipeline.dataset.mapped_clips import HEIGHT, WIDTH, MappedClips
-from tests.pipeline.dataset.test_quality import Clip
-from tests.pipeline.io.video.test_stored import pan
-from tests.pipeline.project.test_for_diffusion import write
-from tests.pipeline.report.test_report import Page
+from tests.support.mapped_clips import HEIGHT, WIDTH, MappedClips
+from tests.support.quality_clip import Clip
+from tests.support.raw_videos import write
+from tests.support.reports import Page
+from tests.support.video_frames import pan
 
 LIMITS = {"unsure_flow": 0.5, "label_flicker": 0.05, "object_breaks": 10.0, "lost_faces": 0.2, "lost_people": 0.2}
 

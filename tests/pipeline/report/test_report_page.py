@@ -8,9 +8,9 @@ import numpy as np
 import pytest
 
 from pipeline.io import video
-from tests.pipeline.dataset.mapped_clips import HEIGHT, WIDTH
-from tests.pipeline.evaluation.synthesized_clips import SynthesizedClips
-from tests.pipeline.report.test_report import write_report
+from tests.support.mapped_clips import HEIGHT, WIDTH
+from tests.support.reports import write_report
+from tests.support.synthesized_clips import SynthesizedClips
 
 if TYPE_CHECKING:
     from playwright.sync_api import Browser, Page

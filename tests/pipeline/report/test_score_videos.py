@@ -14,7 +14,7 @@ from pipeline import __main__, paths
 from pipeline.io import video
 from pipeline.progress import notice
 from tests.conftest import PARAMS_TEXT
-from tests.pipeline.report.test_report import Page
+from tests.support.reports import Page
 
 pytestmark = pytest.mark.slow
 

@@ -15,9 +15,9 @@ from pipeline.report import report
 from pipeline.synthesis import synthesize
 from pipeline.trained.generator import TrainedGenerator
 from pipeline.training import train
-from tests.pipeline.dataset.mapped_clips import TRAINING, MappedClips
-from tests.pipeline.evaluation.synthesized_clips import EVALUATION
-from tests.pipeline.report.test_report import Page
+from tests.support.mapped_clips import TRAINING, MappedClips
+from tests.support.reports import Page
+from tests.support.synthesized_clips import EVALUATION
 
 GENERATOR = {**TRAINING.generator.model_dump(), "width": 4, "downsamplings": 2, "blocks": 1, "foreground": False}
 DISCRIMINATOR = {"width": 4, "layers": 2, "scales": 1}

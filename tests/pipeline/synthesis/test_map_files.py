@@ -15,9 +15,9 @@ from pipeline.errors import InputError
 from pipeline.extraction import face_sketch
 from pipeline.io import palettes
 from pipeline.synthesis import map_files
-from tests.pipeline.clips.sources.raw_folder import write_openpose
-from tests.pipeline.dataset.mapped_clips import CAR, PALETTE
-from tests.pipeline.project import streets
+from tests.support import streets
+from tests.support.mapped_clips import CAR, PALETTE
+from tests.support.raw_folder import write_openpose
 
 SIZE = (32, 48)
 TRAINED_ON = MapKind(LabelCondition(PALETTE), InstanceCondition())

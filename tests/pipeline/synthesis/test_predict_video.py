@@ -17,7 +17,7 @@ from pipeline.extraction.backends.segmentation import Labels
 from pipeline.io import palettes, video
 from pipeline.trained.generator import save_generator
 from tests.conftest import REPOSITORY
-from tests.pipeline.synthesis.untrained import save_untrained
+from tests.support.untrained import save_untrained
 
 pytestmark = pytest.mark.slow
 

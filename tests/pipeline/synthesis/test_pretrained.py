@@ -4,7 +4,7 @@ import pytest
 from pipeline import paths
 from pipeline.errors import InputError
 from pipeline.synthesis.pretrained import export, synthesize
-from tests.pipeline.synthesis.untrained import Street, frames_in
+from tests.support.untrained import Street, frames_in
 
 
 @pytest.mark.slow

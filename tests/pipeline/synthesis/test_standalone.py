@@ -17,8 +17,8 @@ from pipeline.project import new_dataset
 from pipeline.synthesis.pretrained import synthesize
 from pipeline.trained.appearances import Appearances
 from tests.conftest import PARAMS_TEXT, change_params
-from tests.pipeline.dataset.mapped_clips import CAR
-from tests.pipeline.synthesis.untrained import Street, frames_in, save_untrained, save_untrained_with_looks
+from tests.support.mapped_clips import CAR
+from tests.support.untrained import Street, frames_in, save_untrained, save_untrained_with_looks
 
 pytestmark = pytest.mark.slow
 

@@ -2,7 +2,7 @@ import numpy as np
 import pytest
 
 from pipeline.io import arrays, video
-from tests.pipeline.synthesis.untrained import Street, frames_in
+from tests.support.untrained import Street, frames_in
 
 FRAMES, PAST = 7, 2
 

@@ -8,8 +8,8 @@ from pipeline import paths
 from pipeline.evaluation.real_clips import RealClip
 from pipeline.tables import prediction_scores
 from pipeline.trained.generator import save_generator
-from tests.pipeline.dataset.mapped_clips import MappedClips
-from tests.pipeline.synthesis.untrained import save_untrained
+from tests.support.mapped_clips import MappedClips
+from tests.support.untrained import save_untrained
 
 
 @pytest.mark.slow

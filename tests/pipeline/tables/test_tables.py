@@ -12,8 +12,8 @@ from pipeline.params.file import load
 from pipeline.tables import methods, tables
 from pipeline.tables.methods import METHODS
 from tests.conftest import REPOSITORY
-from tests.pipeline.evaluation.synthesized_clips import EVALUATION, SynthesizedClips
-from tests.pipeline.report.test_report import Page
+from tests.support.reports import Page
+from tests.support.synthesized_clips import EVALUATION, SynthesizedClips
 
 
 @pytest.mark.slow

@@ -18,7 +18,7 @@ from pipeline.project import new_dataset
 from pipeline.synthesis import pretrained
 from pipeline.training import train
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
-from tests.pipeline.params.settings import changed
+from tests.support.settings import changed
 
 CLIP = "test-0000_000000"
 WITH_FIRST_FRAMES = {

@@ -14,7 +14,7 @@ from pipeline.io.palettes import Palette
 from pipeline.io.palettes.palette import Class
 from pipeline.progress import notice
 from pipeline.trained.generator import load_generator_weights, save_generator
-from tests.pipeline.synthesis.untrained import SMALL, enlarge_weights
+from tests.support.untrained import SMALL, enlarge_weights
 
 FIRST = ["sky", "traffic light", "car"]
 

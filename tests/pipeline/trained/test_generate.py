@@ -14,7 +14,7 @@ from pipeline.conditions.tensors import foreground_from_maps, frames_to_tensor, 
 from pipeline.errors import InputError
 from pipeline.trained.generate import generate, generate_first_frames, read_frame_maps
 from pipeline.trained.generator import TrainedImageGenerator, save_generator
-from tests.pipeline.synthesis.untrained import Street, enlarge_weights, save_untrained, save_untrained_image_generator
+from tests.support.untrained import Street, enlarge_weights, save_untrained, save_untrained_image_generator
 
 FRAMES, PAST = 7, 2
 

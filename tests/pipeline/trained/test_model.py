@@ -27,9 +27,9 @@ from pipeline.params.file import load
 from pipeline.project import new_dataset
 from pipeline.synthesis.pretrained import export
 from tests.conftest import PARAMS_TEXT, REPOSITORY, SHARED
-from tests.pipeline.conditions.test_pose import standing, write_pose
-from tests.pipeline.dataset.mapped_clips import PALETTE, MappedClips
-from tests.pipeline.synthesis.untrained import save_untrained
+from tests.support.mapped_clips import PALETTE, MappedClips
+from tests.support.poses import standing, write_pose
+from tests.support.untrained import save_untrained
 
 FRAMES = np.random.default_rng(0).integers(0, 255, (4, 32, 48, 3)).astype(np.uint8)
 NO_LABELS = {"segmentation": {"backend": None, "weights_from": "mine"}, "instances": {"backend": None}}

@@ -10,7 +10,7 @@ from pipeline.synthesis.pretrained import synthesize
 from pipeline.trained import nvidia_import
 from pipeline.trained.generator import TrainedGenerator
 from tests.models.conftest import parity, relative_error  # noqa: F401
-from tests.models.test_video_generator import reference_maps
+from tests.support.tiny_generators import reference_maps
 
 
 @pytest.fixture

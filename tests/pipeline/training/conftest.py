@@ -1,6 +1,6 @@
 import pytest
 
-from tests.pipeline.training.tiny_trainings import Folder
+from tests.support.tiny_trainings import Folder
 
 
 @pytest.fixture(scope="session")

@@ -7,7 +7,7 @@ from pipeline.io import arrays, palettes
 from pipeline.training.added_objects import MAX_COVERED_SHARE, SCALES, crop_objects, paste_objects, random_objects
 from pipeline.training.augmentation import borders
 from pipeline.training.windows import Windows
-from tests.pipeline.dataset.mapped_clips import TRAINING
+from tests.support.mapped_clips import TRAINING
 
 CAR = 8
 

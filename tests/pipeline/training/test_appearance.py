@@ -11,8 +11,8 @@ from pipeline.conditions.appearance_ids import appearance_classes
 from pipeline.trained.generator import TrainedGenerator, save_generator
 from pipeline.training import appearance, setup
 from pipeline.training.devices import Devices
-from tests.pipeline.dataset.mapped_clips import CAR, ROAD, SKY
-from tests.pipeline.training.tiny_trainings import PHASES, section
+from tests.support.mapped_clips import CAR, ROAD, SKY
+from tests.support.tiny_trainings import PHASES, section
 
 ENCODER = {"width": 2, "downsamplings": 1}
 

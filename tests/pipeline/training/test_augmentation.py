@@ -16,7 +16,7 @@ from pipeline.training.augmentation import (
     random_transform,
     without_edges,
 )
-from tests.pipeline.extraction.test_face_sketch import GREY, face
+from tests.support.face_landmarks import GREY, face
 
 HEIGHT, WIDTH = 60, 90
 TRANSFORMS = {

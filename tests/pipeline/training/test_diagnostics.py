@@ -7,7 +7,7 @@ from models.video_generator import Generated, State
 from pipeline import paths
 from pipeline.training import diagnostics
 from pipeline.training.schedule import Schedule
-from tests.pipeline.training.tiny_trainings import PHASES, section
+from tests.support.tiny_trainings import PHASES, section
 
 LEARNING = {
     "discriminators_see": "features",

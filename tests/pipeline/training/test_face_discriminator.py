@@ -11,7 +11,7 @@ from pipeline.training.devices import Devices
 from pipeline.training.discriminator_scores import FACE, patch_input
 from pipeline.training.losses import generate, loss_components
 from pipeline.training.windows import Windows
-from tests.pipeline.training.tiny_trainings import TINY, Folder, section, terms, weights
+from tests.support.tiny_trainings import TINY, Folder, section, terms, weights
 
 NO_FOREGROUND = {"generator": {**TINY["generator"], "foreground": False}}
 FACES = {**NO_FOREGROUND, "face_discriminator": {"width": 4, "layers": 2, "scales": 1, "side": 0.25}}

@@ -8,7 +8,7 @@ from pipeline.training import memory_probe
 from pipeline.training.devices import Devices
 from pipeline.training.schedule import Schedule
 from pipeline.training.trainer import Trainer
-from tests.pipeline.training.tiny_trainings import PHASES, section
+from tests.support.tiny_trainings import PHASES, section
 
 
 @pytest.mark.parametrize("from_nothing", [0.0, 1.0])

@@ -1,4 +1,3 @@
-from pathlib import Path
 from unittest.mock import Mock
 
 import numpy as np
@@ -7,19 +6,9 @@ from PIL import Image
 from tensorboard.backend.event_processing.event_accumulator import EventAccumulator
 
 from pipeline import paths, progress
-from pipeline.training.monitor import Monitor, monitoring
+from pipeline.training.monitor import Monitor
 from pipeline.training.schedule import Schedule
-from tests.pipeline.dataset.mapped_clips import TRAINING
-from tests.pipeline.training.test_schedule import phase
-
-
-def train(folder: Path, first: int, last: int, loss: float) -> None:
-    schedule = Schedule([phase(steps=4)], max_frames=100)
-    with monitoring(folder, "train", schedule, TRAINING, first - 1) as monitor:
-        for number in range(first, last + 1):
-            monitor.step(schedule[number], {"generator_total": loss})
-        monitor.validation(last, {"reconstruction": loss})
-        monitor.preview(np.full((4, 6, 3), last, np.uint8), folder / "previews" / f"{last}.png", last)
+from tests.support.training_phases import phase, train
 
 
 def test_a_resumed_training_continues_the_curves(tmp_path, monkeypatch):

@@ -10,8 +10,8 @@ from pipeline.io.store import Store
 from pipeline.progress import notice
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
 from tests.gpu_cases import in_order, run
-from tests.pipeline.training.test_train import call_in_step, files, short_perceptual_network
-from tests.pipeline.training.tiny_trainings import PHASES, VALIDATION, Folder
+from tests.support.tiny_trainings import PHASES, VALIDATION, Folder
+from tests.support.training_runs import call_in_step, files, short_perceptual_network
 
 pytestmark = pytest.mark.slow
 

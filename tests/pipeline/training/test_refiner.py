@@ -19,9 +19,9 @@ from pipeline.trained.generate import generate, generate_first_frames, read_fram
 from pipeline.trained.generator import TrainedGenerator, TrainedImageGenerator
 from pipeline.training import memory_probe, parts, setup
 from pipeline.training.windows import Windows
-from tests.pipeline.training.test_train import call_in_step, files, short_perceptual_network
-from tests.pipeline.training.test_training_ranks import train_alone, train_in_two
-from tests.pipeline.training.tiny_trainings import TINY, VALIDATION, Folder, section, weights
+from tests.support.tiny_trainings import TINY, VALIDATION, Folder, section, weights
+from tests.support.training_ranks import train_alone, train_in_two
+from tests.support.training_runs import call_in_step, files, short_perceptual_network
 
 REFINER = {"coarse_side": 16, "width": 8, "crop": 16, "single_frame_steps": 2, "steps": 5, "sequence_frames": 3}
 SETTINGS = {

@@ -6,7 +6,7 @@ from pipeline.training import diagnostics, memory_probe
 from pipeline.training.rehearsal import chosen_steps, trial_settings
 from pipeline.training.schedule import Schedule
 from pipeline.training.windows import frame_groups
-from tests.pipeline.params.settings import changed
+from tests.support.settings import changed
 
 
 @pytest.mark.parametrize("name", ["cityscapes", "faceforensics", "dance", "smoke"])

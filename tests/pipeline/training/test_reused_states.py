@@ -8,7 +8,7 @@ from pipeline import paths
 from pipeline.params import yaml_file
 from pipeline.training.phase_cache import PhaseCache
 from pipeline.training.schedule import Schedule, decay_starts
-from tests.pipeline.training.tiny_trainings import section
+from tests.support.tiny_trainings import section
 
 CHOICES = {
     "steps": range(1, 13),

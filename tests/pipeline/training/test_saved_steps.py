@@ -9,8 +9,8 @@ from pipeline.conditions.edges import EdgeCondition
 from pipeline.conditions.maps import MapKind
 from pipeline.trained.generator import TrainedGenerator
 from pipeline.training.saved_steps import mark_unfinished
-from tests.pipeline.synthesis.untrained import save_untrained
-from tests.pipeline.training.tiny_trainings import PHASES, section
+from tests.support.tiny_trainings import PHASES, section
+from tests.support.untrained import save_untrained
 
 SINGLE = {"steps": 5, "window_frames": 1, "sequence_frames": 1}
 

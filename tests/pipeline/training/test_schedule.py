@@ -1,20 +1,7 @@
 import pytest
 
-from pipeline.params import Phase
 from pipeline.training.schedule import Schedule, learning_rate_factor
-
-
-def phase(**changes) -> Phase:
-    values = {
-        "scales": 1,
-        "only_finest": False,
-        "steps": 10,
-        "learning_rate": 1.0,
-        "decay_from": 1.0,
-        "window_frames": 2,
-    }
-    values |= {"sequence_frames": 4, "double_every": None, "batch_size": 1, "discriminators": True}
-    return Phase(**{**values, **changes})
+from tests.support.training_phases import phase
 
 
 def test_the_learning_rate_is_constant_and_then_decays_linearly():

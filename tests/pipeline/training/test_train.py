@@ -5,24 +5,20 @@ import os
 import shutil
 import signal
 import sys
-from pathlib import Path
-from typing import Any
-from unittest import mock
 
 import pandas as pd
 import pytest
 import torch
 from safetensors.torch import load_file
 
-from models import perceptual
 from pipeline import params, paths
 from pipeline.errors import InputError
 from pipeline.trained.generator import TrainedImageGenerator, save_generator
 from pipeline.training import setup, trainer
 from pipeline.training.devices import Devices
-from pipeline.training.trainer import Trainer
-from tests.pipeline.training.tiny_trainings import PHASES, SMALL, TINY, VALIDATION, section, terms, weights
-from tests.quick_bfloat16 import QuickBfloat16
+from tests.support.quick_bfloat16 import QuickBfloat16
+from tests.support.tiny_trainings import PHASES, SMALL, TINY, VALIDATION, section, terms, weights
+from tests.support.training_runs import call_in_step, files, short_perceptual_network
 
 
 @pytest.fixture(autouse=True)
@@ -30,29 +26,6 @@ def deterministic():
     torch.use_deterministic_algorithms(True)
     yield
     torch.use_deterministic_algorithms(False)
-
-
-def short_perceptual_network() -> Any:
-    """Uses only the first blocks of MobileNetV2. All of them take much longer than the tiny networks."""
-    return mock.patch.object(perceptual, "MOBILENET_V2_LAYERS", (1, 2))
-
-
-def files(folder: Path) -> dict[str, bytes]:
-    return {
-        path.relative_to(folder).as_posix(): path.read_bytes() for path in sorted(folder.rglob("*")) if path.is_file()
-    }
-
-
-def call_in_step(number: int, call: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Calls `call` at the start of the step with this number."""
-    step = Trainer.step
-
-    def patched(self, step_input, *arguments):
-        if step_input.step.number == number:
-            call()
-        return step(self, step_input, *arguments)
-
-    monkeypatch.setattr(Trainer, "step", patched)
 
 
 @pytest.mark.slow

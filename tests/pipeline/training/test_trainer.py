@@ -11,7 +11,7 @@ from pipeline.training import setup
 from pipeline.training.batch import StepInput, batches
 from pipeline.training.devices import Devices
 from pipeline.training.losses import colours_and_motion, generate, loss_components
-from tests.pipeline.training.tiny_trainings import PHASES, section
+from tests.support.tiny_trainings import PHASES, section
 
 
 def gradients(weights: Iterable[Tensor]) -> Tensor:

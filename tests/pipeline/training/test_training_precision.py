@@ -10,8 +10,8 @@ from torch.amp.grad_scaler import GradScaler
 
 from pipeline import paths
 from pipeline.training import setup
-from tests.pipeline.dataset.mapped_clips import TRAINING
-from tests.pipeline.training.tiny_trainings import TINY
+from tests.support.mapped_clips import TRAINING
+from tests.support.tiny_trainings import TINY
 
 pytestmark = pytest.mark.slow
 

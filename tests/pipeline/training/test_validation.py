@@ -7,7 +7,7 @@ from pipeline.training import setup
 from pipeline.training.batch import Batch
 from pipeline.training.devices import Devices
 from pipeline.training.validation import Validation
-from tests.pipeline.training.tiny_trainings import TINY, VALIDATION, section
+from tests.support.tiny_trainings import TINY, VALIDATION, section
 
 
 @pytest.mark.slow

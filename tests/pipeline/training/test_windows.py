@@ -11,7 +11,7 @@ from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError
 from pipeline.io import arrays, palettes
 from pipeline.training.windows import Window, Windows, frame_groups
-from tests.pipeline.dataset.mapped_clips import TRAINING
+from tests.support.mapped_clips import TRAINING
 
 PALETTE = palettes.load("camvid")
 CLIPS = {"a": 9, "b": 6}

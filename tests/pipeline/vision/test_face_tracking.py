@@ -5,10 +5,7 @@ import pytest
 from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.vision.face_tracking import FaceBox, detect_faces, smooth_track, track_in_clip
-
-
-def face(left: float, top: float, size: float) -> FaceBox:
-    return FaceBox(float(left), float(top), float(left + size), float(top + size))
+from tests.support.face_boxes import face
 
 
 @pytest.mark.parametrize(

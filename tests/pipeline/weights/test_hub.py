@@ -9,8 +9,8 @@ import pytest
 from pipeline import weights
 from pipeline.errors import InputError
 from pipeline.weights import hub
-from tests.pipeline.weights import local_hub
-from tests.pipeline.weights.local_hub import COMMIT, CONVERTED
+from tests.support import local_hub
+from tests.support.local_hub import COMMIT, CONVERTED
 
 SEGFORMER = {"architectures": ["SegformerForSemanticSegmentation"]}
 

@@ -20,8 +20,8 @@ from pipeline.errors import InputError
 from pipeline.weights import wheels
 from pipeline.weights.cache_folder import copy_checked
 from pipeline.weights.hub import SITE
-from tests.pipeline.weights import local_hub
-from tests.pipeline.weights.local_hub import COMMIT
+from tests.support import local_hub
+from tests.support.local_hub import COMMIT
 
 CONTENT = b"weights"
 SHA256 = hashlib.sha256(CONTENT).hexdigest()

@@ -12,7 +12,7 @@ from pipeline.apps.edit.paint import tracks
 from pipeline.apps.vision.shots import Shot
 from pipeline.io.images.pixels import round_to_uint8
 from pipeline.io.store import Store
-from tests.pipeline.apps.edit.scene import painted, passing, wall
+from tests.support.scene import painted, passing, wall
 
 LENGTH = 6
 WALL = wall(0, LENGTH)

@@ -12,10 +12,11 @@ import vid2vid
 from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.engine import raw_scan
-from pipeline.io import arrays, manifest, video
+from pipeline.io import manifest, video
 from tests.conftest import IN_PROCESS, change_params
 from tests.gpu_cases import in_order, run
-from tests.pipeline.apps.edit.scene import painted, passing, save, wall
+from tests.support.edit_results import result
+from tests.support.scene import painted, passing, save, wall
 
 pytestmark = pytest.mark.slow
 
@@ -30,12 +31,6 @@ def new(*arguments: str, steps: int = 2, carry: str = "look") -> None:
     change_params(
         paths.PARAMS, {"machine": IN_PROCESS, "datasets": {"shot": {"train": train, "source": {"carry": carry}}}}
     )
-
-
-def result() -> np.ndarray:
-    run("shot", *in_order(["report"]))
-    made = paths.stage("shot", "synthesize")
-    return np.concatenate([arrays.reading(made / clip / "frames.zip")["rgb"][:] for clip in manifest.keys(made)])
 
 
 def test_one_keyframe_edits_its_shot_and_no_other(project, capsys):

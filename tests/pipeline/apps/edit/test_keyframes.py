@@ -14,8 +14,8 @@ from pipeline.errors import InputError
 from pipeline.io import folders, video
 from pipeline.io.images.pixels import round_to_uint8
 from pipeline.io.recording import read_frame, read_video
-from tests.pipeline.apps.edit.scene import HEIGHT, RED, WIDTH, painted, passing, save, wall
-from tests.pipeline.io.images.linear_light import save_linear
+from tests.support.linear_light import save_linear
+from tests.support.scene import HEIGHT, RED, WIDTH, painted, passing, save, wall
 
 FRAMES = passing(wall(0, 8), 8)
 

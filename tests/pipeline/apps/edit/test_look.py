@@ -11,7 +11,7 @@ from pipeline.apps.edit.look.edit_network import EditNetwork
 from pipeline.apps.edit.look.layer import Look
 from pipeline.apps.edit.look.network import LookNetwork
 from pipeline.apps.vision.shots import Shot
-from tests.pipeline.apps.edit.scene import painted, passing, wall
+from tests.support.scene import painted, passing, wall
 
 LENGTH = 12
 FILMED, TRUE = (passing(picture, LENGTH) for picture in (wall(0, LENGTH), painted(wall(0, LENGTH))))

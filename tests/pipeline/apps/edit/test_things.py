@@ -20,10 +20,10 @@ from pipeline.errors import InputError
 from pipeline.io import video
 from tests.conftest import IN_PROCESS, change_params
 from tests.gpu_cases import run
-from tests.pipeline.apps.edit.scene import passing, save, wall
-from tests.pipeline.apps.edit.test_edits import result
-from tests.pipeline.apps.edit.things.square import EMPTY, FILMED, LENGTH, MASKS
-from tests.pipeline.io.video import test_hdr
+from tests.support import hdr_video
+from tests.support.edit_results import result
+from tests.support.scene import passing, save, wall
+from tests.support.square import EMPTY, FILMED, LENGTH, MASKS
 
 OTHER_SHOT = passing(wall(1, 4) // np.uint8([4, 4, 1]), 4)
 
@@ -226,7 +226,7 @@ def test_a_blur_of_an_older_release_gets_a_warning_until_the_update(project, mon
 
 @pytest.mark.slow
 def test_the_terminal_and_the_report_say_that_hdr_becomes_sdr(project, capsys):
-    test_hdr.write(Path("shot.mkv"), np.full((*MASKS[0].shape, 3), 0.5), curve=16)
+    hdr_video.write(Path("shot.mkv"), np.full((*MASKS[0].shape, 3), 0.5), curve=16)
     visualize.save(Path("square_0.png"), MASKS[0])
     main(["new", "shot.mkv", "--task", "edit", "--name", "shot", "--quick", "--blur", "square_0.png"])
     assert "but results are SDR" in capsys.readouterr().err

@@ -10,7 +10,7 @@ from pipeline.apps.person.figure import ground, screen
 from pipeline.apps.person.references import PersonReferences
 from pipeline.errors import InputError
 from pipeline.io import arrays
-from tests.pipeline.apps.person.puppet import HEIGHT, SHAPE, drawn, pose
+from tests.support.puppet import HEIGHT, SHAPE, drawn, pose
 
 GREY = np.full((*SHAPE, 3), 128, np.uint8)
 

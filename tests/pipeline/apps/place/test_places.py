@@ -20,8 +20,8 @@ from pipeline.web.play.model import TrainedModel
 from pipeline.web.play.server import Player, application
 from tests import gpu_cases
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
-from tests.pipeline.web.play.test_page import opened
-from tests.test_new_datasets import TINY_TRAINING, run, save
+from tests.support.play_page import opened
+from tests.support.tiny_datasets import TINY_TRAINING, run, save
 
 pytestmark = pytest.mark.slow
 

@@ -16,7 +16,7 @@ from pipeline.apps.vision.tracking import memory_bank
 from pipeline.apps.vision.tracking.mask_track import MaskTrack
 from pipeline.apps.vision.tracking.selector import Selector
 from pipeline.io.video import Video
-from tests.pipeline.apps.edit.scene import RED, wall
+from tests.support.scene import RED, wall
 
 pytestmark = pytest.mark.slow
 

@@ -6,7 +6,7 @@ from pipeline import params
 from pipeline.clips.sources import open_sequence
 from pipeline.clips.sources.apolloscape import PUBLISHED_IDS
 from pipeline.io import palettes
-from tests.pipeline.clips.sources.raw_folder import footage, grey, ids, sequences_by_name, split_of, write
+from tests.support.raw_folder import footage, grey, ids, sequences_by_name, split_of, write
 
 SOURCE = params.Apolloscape(kind="apolloscape", path=".")
 TIMES = ["061559861", "061600000", "061600139", "061603000"]

@@ -9,7 +9,7 @@ from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.io import arrays, manifest, video
 from pipeline.vision.face_tracking import FaceBox
-from tests.pipeline.clips.sources.raw_folder import sequences_by_name, write
+from tests.support.raw_folder import sequences_by_name, write
 
 FOLDER = "original_sequences/youtube/c23/videos"
 

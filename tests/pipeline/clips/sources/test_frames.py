@@ -8,7 +8,7 @@ from PIL import Image
 from pipeline import params
 from pipeline.clips.sources import find_sequences, open_sequence
 from pipeline.errors import InputError
-from tests.pipeline.clips.sources.raw_folder import footage, grey, ids, sequences_by_name, split_of, write
+from tests.support.raw_folder import footage, grey, ids, sequences_by_name, split_of, write
 
 
 def source(**changes: object) -> params.Frames:

@@ -7,7 +7,7 @@ from pipeline.clips.sources import open_sequence
 from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.io import arrays
-from tests.pipeline.clips.sources.raw_folder import (
+from tests.support.raw_folder import (
     HEIGHT,
     WIDTH,
     footage,

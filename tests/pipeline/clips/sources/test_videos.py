@@ -16,7 +16,7 @@ from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.params.file import load
 from tests.conftest import REPOSITORY
-from tests.pipeline.clips.sources.raw_folder import footage, sequences_by_name, split_of, write
+from tests.support.raw_folder import footage, sequences_by_name, split_of, write
 
 STEP = 8
 

@@ -11,7 +11,7 @@ from pipeline.engine import runner
 from pipeline.io import palettes
 from pipeline.project import check_data, new_dataset
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
-from tests.pipeline.project.streets import frame, label, write
+from tests.support.streets import frame, label, write
 
 
 @pytest.mark.slow

@@ -21,7 +21,7 @@ from pipeline.io import video
 from pipeline.project import new_dataset
 from pipeline.training.trainer import Trainer
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, REPOSITORY, change_params
-from tests.pipeline.project.streets import frame, label, write
+from tests.support.streets import frame, label, write
 
 TINY = {
     "generator": {"width": 4, "downsamplings": 1, "blocks": 1},

@@ -7,11 +7,9 @@ import numpy as np
 import pytest
 
 from pipeline.evaluation import image_scores, video_scores
-from pipeline.evaluation.real_clips import Comparison, RealClip
-from pipeline.io import arrays
 from pipeline.params.metrics import BY_KEY
 from tests.pipeline.evaluation.reference import trained_weights
-from tests.pipeline.evaluation.synthesized_clips import EVALUATION
+from tests.support.compared_clips import compared
 
 EXPECTED = Path(__file__).with_name("scores.npz")
 
@@ -21,12 +19,6 @@ def videos():
     t, y, x, colour = np.ogrid[:48, :72, :300, :3]
     real = (((x - 5 * t) ** 2 + (y - 30) ** 2) // (20 + 7 * colour + t) % 256).astype(np.uint8)
     return real, np.roll(real, 2, axis=1) // 64 * 64
-
-
-def compared(folder, real, fake):
-    arrays.write(folder / "frames.zip", {}, rgb=real)
-    clip = RealClip("a", range(len(real)), 0, folder, None)
-    return Comparison(clip, lambda clip: {"real": clip.rgb, "fake": fake.__getitem__}, EVALUATION, "cpu")
 
 
 @pytest.fixture(scope="module")

@@ -11,39 +11,9 @@ from pipeline.extraction import backends, captions
 from pipeline.io import arrays
 from pipeline.params.captions import SMOLVLM2
 from pipeline.weights import hub
+from tests.support.tiny_transformers import TEMPLATE, WORDS, save_tiny_captioner, tiny_tokenizer
 
 SMALLEST = "HuggingFaceTB/SmolVLM2-256M-Video-Instruct@9cda5c165b28c68a52e9bb542d2b89f0f6963709"
-WORDS = ["?", "<image>", "a", "dog", "runs", "far."]
-TEMPLATE = "{% for part in messages[0].content %}{{ part.text or '<image>' }} {% endfor %}"
-
-
-def tiny_tokenizer(vocabulary=WORDS, **tokens):
-    import transformers
-    from tokenizers import Tokenizer, models, pre_tokenizers
-
-    words = Tokenizer(models.WordLevel({word: n for n, word in enumerate(vocabulary)}, unk_token="?"))
-    words.pre_tokenizer = pre_tokenizers.WhitespaceSplit()
-    return transformers.PreTrainedTokenizerFast(tokenizer_object=words, extra_special_tokens=["<image>"], **tokens)
-
-
-def save_tiny_captioner(folder, chat_template=TEMPLATE, vocabulary=WORDS):
-    """Saves a LLaVA with random weights."""
-    import transformers
-
-    tokenizer = tiny_tokenizer(vocabulary)
-    images = transformers.CLIPImageProcessor(size={"shortest_edge": 16}, crop_size=16)
-    options = {"patch_size": 8, "vision_feature_select_strategy": "default", "num_additional_image_tokens": 1}
-    transformers.LlavaProcessor(images, tokenizer, chat_template=chat_template, **options).save_pretrained(folder)
-    sizes = {"hidden_size": 16, "intermediate_size": 16, "num_hidden_layers": 2, "num_attention_heads": 2}
-    config = transformers.LlavaConfig(
-        vision_config=transformers.CLIPVisionConfig(image_size=16, patch_size=8, **sizes),
-        text_config=transformers.LlamaConfig(
-            vocab_size=len(vocabulary), eos_token_id=None, initializer_range=1.0, **sizes
-        ),
-        image_token_index=1,
-    )
-    torch.manual_seed(0)
-    transformers.LlavaForConditionalGeneration(config).save_pretrained(folder)
 
 
 @pytest.mark.parametrize(

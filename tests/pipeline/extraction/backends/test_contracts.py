@@ -16,7 +16,7 @@ from pipeline.extraction import backends, edges, instances, optical_flow, pose, 
 from pipeline.extraction.segmenter.network import Segmenter
 from pipeline.io import arrays
 from pipeline.io.palettes import Class, Palette
-from tests.pipeline.extraction.backends import stand_ins
+from tests.support import stand_ins
 
 PALETTE = Palette("toy", (Class(0, "road", (9, 9, 9), False, False), Class(3, "car", (0, 0, 99), True, True)), ())
 LENGTH, SIZE = 3, (33, 47)

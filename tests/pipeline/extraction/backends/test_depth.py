@@ -2,7 +2,6 @@
 
 import numpy as np
 import pytest
-import torch
 from PIL import Image
 
 from pipeline import sample_world
@@ -10,26 +9,8 @@ from pipeline.errors import InputError
 from pipeline.extraction.backends.extra_maps import transformers as backend
 from pipeline.extraction.backends.extra_maps._alignment import align_frames
 from pipeline.io import arrays
-from tests.pipeline.io.video.test_stored import pan
-
-
-def save_tiny_model(folder, **processing):
-    """Depth Anything with random weights."""
-    import transformers
-
-    torch.manual_seed(0)
-    layers = {"num_hidden_layers": 4, "out_indices": [1, 2, 3, 4], "reshape_hidden_states": False}
-    backbone = transformers.Dinov2Config(hidden_size=16, num_attention_heads=2, image_size=56, **layers)
-    sizes = {"reassemble_hidden_size": 16, "neck_hidden_sizes": [8] * 4, "fusion_hidden_size": 8, "head_hidden_size": 8}
-    config = transformers.DepthAnythingConfig(backbone_config=backbone, initializer_range=0.2, **sizes)
-    model = transformers.DepthAnythingForDepthEstimation(config)
-    model.head.conv3.weight.data.abs_()  # a ReLU follows
-    model.save_pretrained(folder)
-    size = {"height": 56, "width": 56}
-    transformers.DPTImageProcessor(
-        size=size, keep_aspect_ratio=True, ensure_multiple_of=14, **processing
-    ).save_pretrained(folder)
-    return str(folder)
+from tests.support.tiny_transformers import save_tiny_model
+from tests.support.video_frames import pan
 
 
 def flicker(found, truth):

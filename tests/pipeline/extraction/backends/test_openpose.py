@@ -8,7 +8,7 @@ from PIL import Image
 from pipeline import params
 from pipeline.extraction import backends
 from pipeline.io.annotations import keypoint_files
-from tests.pipeline.extraction.backends.stand_ins import pyopenpose
+from tests.support.stand_ins import pyopenpose
 
 
 def test_bodies_faces_and_hands_are_converted(shared_data, tmp_path, monkeypatch):

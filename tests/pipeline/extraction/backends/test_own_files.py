@@ -21,7 +21,7 @@ from pipeline.params.file import load
 from pipeline.web.play.model import TrainedModel
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
 from tests.gpu_cases import in_order, run
-from tests.test_docs import examples, save_model_of_edges_and_video
+from tests.support.documents import examples, save_model_of_edges_and_video
 
 IMPORTS = """from __future__ import annotations
 import numpy as np

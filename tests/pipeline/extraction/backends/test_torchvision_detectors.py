@@ -13,7 +13,7 @@ from pipeline.extraction.backends.instances import torchvision_maskrcnn
 from pipeline.extraction.backends.pose import torchvision_keypoints
 from pipeline.io import palettes
 from pipeline.io.keypoints import COCO_BODY
-from tests.pipeline.extraction.backends import stand_ins
+from tests.support import stand_ins
 
 pytestmark = pytest.mark.slow
 RGB = np.random.default_rng(0).integers(0, 256, (1, 32, 48, 3)).astype(np.uint8)

@@ -2,7 +2,7 @@ import numpy as np
 import pytest
 
 from pipeline.extraction.segmenter.examples import augment
-from tests.pipeline.extraction.test_segmentation_model import COLOURS, bands
+from tests.support.labelled_bands import COLOURS, bands
 
 
 @pytest.mark.parametrize("crop", [None, [40, 24], [96, 80]])

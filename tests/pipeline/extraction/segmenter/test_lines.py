@@ -7,7 +7,7 @@ import pytest
 
 from pipeline.extraction.backends.segmentation import trained
 from pipeline.extraction.segmenter import lines
-from tests.pipeline.dataset.mapped_clips import CAR, PALETTE, ROAD
+from tests.support.mapped_clips import CAR, PALETTE, ROAD
 
 
 @pytest.mark.parametrize("scale", [1, 3])

@@ -11,7 +11,7 @@ from torchvision.models import segmentation
 
 from pipeline.errors import InputError
 from pipeline.extraction.segmenter.network import Segmenter, normalise_frames
-from tests.pipeline.extraction.test_segmentation_model import PALETTE
+from tests.support.labelled_bands import PALETTE
 
 GAPPED = replace(PALETTE, classes=(PALETTE.classes[0], replace(PALETTE.classes[1], learned=False), PALETTE.classes[2]))
 MOBILE, RESNET = "deeplabv3_mobilenet_v3_large", "deeplabv3_resnet50"

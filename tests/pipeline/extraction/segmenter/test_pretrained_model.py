@@ -18,7 +18,7 @@ from pipeline.extraction.segmenter.pretrained_network import PretrainedNetwork
 from pipeline.io import arrays, manifest, palettes
 from pipeline.params.file import load
 from tests.conftest import REPOSITORY
-from tests.pipeline.weights.local_hub import NAMES, save_dpt, save_mask2former, save_segformer
+from tests.support.local_hub import NAMES, save_dpt, save_mask2former, save_segformer
 
 pytestmark = pytest.mark.slow
 

@@ -11,8 +11,8 @@ import pytest
 import vid2vid
 from pipeline.io.video import Video, planes
 from pipeline.io.video.writing import saving_images, write_video
-from tests.pipeline.apps.edit.scene import RED, painted, passing, wall
-from tests.pipeline.io.images.linear_light import save_linear
+from tests.support.linear_light import save_linear
+from tests.support.scene import RED, painted, passing, wall
 
 FRAMES = passing(wall(1, 3), 3)
 P3, BT2020, SRGB = 12, 9, 13

@@ -5,7 +5,6 @@ import shutil
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-import av
 import cv2
 import numpy as np
 import pytest
@@ -14,25 +13,11 @@ from pipeline.clips import clip_files
 from pipeline.clips.sources import Footage, SourceFrame
 from pipeline.errors import InputError
 from pipeline.io import arrays, video
+from tests.support.video_frames import as_older_readers, pan
 
 KEPT = Path(__file__).with_name("stored_clip")
 """`write(KEPT, pan(10, width=48, height=32), portable=False)` has made it."""
 COLOURS = [(255, 0, 0), (0, 255, 0), (0, 0, 255), (40, 160, 60)]
-
-
-def pan(num_frames, seed=0, width=96, height=48):
-    """A camera that moves over soft patches of colour, with finer grey detail."""
-    random, size = np.random.default_rng(seed), (width + num_frames, height)
-    colours = cv2.resize(random.uniform(50, 200, (3, 5, 3)), size)
-    detail = cv2.resize(random.uniform(-40, 40, (12, 24)), size)
-    wide = (colours + detail[..., None]).astype(np.uint8)
-    return np.stack([wide[:, t : t + width] for t in range(num_frames)])
-
-
-def as_older_readers(path):
-    """Decodes with OpenCV's BT.601, whatever the file says."""
-    with av.open(str(path)) as file:
-        return np.stack([cv2.cvtColor(one.to_ndarray(), cv2.COLOR_YUV2RGB_I420) for one in file.decode(video=0)])
 
 
 def write(folder, rgb, portable=True):

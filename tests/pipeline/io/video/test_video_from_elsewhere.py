@@ -12,7 +12,7 @@ import pytest
 from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.older_releases import conversions
-from tests.pipeline.io import field_pictures
+from tests.support import field_pictures
 
 BARS = np.array(
     [

@@ -18,8 +18,8 @@ from pipeline.training import setup
 from pipeline.training.batch import StepInput, batches, carry_over
 from pipeline.training.devices import Devices
 from pipeline.training.windows import Windows
-from tests.pipeline.dataset.mapped_clips import MappedClips
-from tests.pipeline.params.settings import changed
+from tests.support.mapped_clips import MappedClips
+from tests.support.settings import changed
 
 SIDE, FRAMES = 128, 30
 CLIPS_OF_CITYSCAPES = 2975

@@ -14,8 +14,8 @@ from pipeline.training import setup
 from pipeline.training.batch import Batch, StepInput, batches
 from pipeline.training.devices import Devices
 from pipeline.training.schedule import Schedule
-from tests.pipeline.params.settings import changed
-from tests.pipeline.training.tiny_trainings import PHASES, TINY, section
+from tests.support.settings import changed
+from tests.support.tiny_trainings import PHASES, TINY, section
 
 CATALOG = changed({})
 EPOCHS = pd.read_csv(Path(__file__).with_name("epochs.csv"))

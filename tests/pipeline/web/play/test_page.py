@@ -34,15 +34,15 @@ from pipeline.trained.onnx.run_model import Model, stored
 from pipeline.training.augmentation import without_edges
 from pipeline.web.play import page as web
 from pipeline.web.play.server import application
-from tests.pipeline.dataset.mapped_clips import CAR, HEIGHT, PALETTE, ROAD, SKY, WIDTH
-from tests.pipeline.trained.onnx.test_export import Trained
+from tests.support.mapped_clips import CAR, HEIGHT, PALETTE, ROAD, SKY, WIDTH
+from tests.support.onnx_models import Trained
+from tests.support.play_page import READY, opened
 
 if TYPE_CHECKING:
-    from playwright.sync_api import Browser, Page
+    from playwright.sync_api import Page
 
 pytestmark = pytest.mark.browser
 
-READY = "() => /frames per second/.test(document.getElementById('speed').textContent)"
 CHANGED = "before => document.getElementById('film').toDataURL() !== before"
 FILM = "() => document.getElementById('film').toDataURL()"
 
@@ -60,16 +60,6 @@ def exported(root: Path, has: set[str], scales: int = 1, **about: object) -> Pat
 @pytest.fixture(scope="module")
 def street(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return exported(tmp_path_factory.mktemp("street"), {"labels"}, scales=2, people=False)
-
-
-def opened(chromium: "Browser", address: str) -> "Page":
-    """Fails the test at the first error of the page."""
-    page = chromium.new_page(viewport={"width": 1280, "height": 900})
-    page.errors = []
-    page.on("pageerror", lambda error: page.errors.append(str(error)))
-    page.goto(address)
-    page.wait_for_function(READY)
-    return page
 
 
 def pause(page: "Page") -> None:

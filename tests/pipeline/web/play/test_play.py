@@ -20,8 +20,8 @@ from pipeline.web import local_page
 from pipeline.web.play import page, play
 from pipeline.web.play.model import TrainedModel
 from tests.conftest import REPOSITORY
-from tests.pipeline.synthesis.untrained import save_untrained, save_untrained_image_generator
-from tests.pipeline.trained.onnx.test_export import Trained
+from tests.support.onnx_models import Trained
+from tests.support.untrained import save_untrained, save_untrained_image_generator
 
 
 @pytest.fixture

@@ -26,10 +26,10 @@ from pipeline.io.images.pixels import encode_png
 from pipeline.params.file import load
 from pipeline.web import guard
 from tests.conftest import IN_PROCESS, change_params
-from tests.pipeline.apps.edit.scene import RED, painted, save
-from tests.pipeline.apps.edit.test_edits import result
-from tests.pipeline.apps.edit.things.square import EMPTY, MASKS
-from tests.pipeline.io.video import test_hdr
+from tests.support import hdr_video
+from tests.support.edit_results import result
+from tests.support.scene import RED, painted, save
+from tests.support.square import EMPTY, MASKS
 
 pytestmark = pytest.mark.slow
 
@@ -152,7 +152,7 @@ def test_the_estimate_leaves_out_frames_that_are_reused(monkeypatch):
 
 
 def test_the_page_says_that_hdr_becomes_sdr(project):
-    test_hdr.write(Path("phone.mkv"), np.full((64, 96, 3), 0.5), curve=18)
+    hdr_video.write(Path("phone.mkv"), np.full((64, 96, 3), 0.5), curve=18)
     edit_page.find_or_add("phone.mkv")
     Path("temporary").mkdir()
     with TestClient(edit_page.application("phone", Path("temporary")), base_url="http://localhost:4210") as client:

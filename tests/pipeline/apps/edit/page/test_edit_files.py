@@ -24,9 +24,9 @@ from pipeline.io.images.pixels import encode_png
 from pipeline.params import yaml_file
 from pipeline.project.edit_params import put_nested
 from tests.conftest import IN_PROCESS, change_params
-from tests.pipeline.apps.edit.scene import painted, save
-from tests.pipeline.apps.edit.test_edits import result
-from tests.pipeline.apps.edit.things.square import EMPTY
+from tests.support.edit_results import result
+from tests.support.scene import painted, save
+from tests.support.square import EMPTY
 
 
 @pytest.fixture

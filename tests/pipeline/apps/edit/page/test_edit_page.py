@@ -18,8 +18,8 @@ from pipeline.apps.edit.page import command as edit_page
 from pipeline.io import video
 from pipeline.params.file import load
 from tests.conftest import change_params
-from tests.pipeline.apps.edit.scene import HEIGHT, WIDTH
-from tests.pipeline.apps.edit.things.square import EMPTY, FILMED, LENGTH, MASKS
+from tests.support.scene import HEIGHT, WIDTH
+from tests.support.square import EMPTY, FILMED, LENGTH, MASKS
 
 pytestmark = pytest.mark.browser
 

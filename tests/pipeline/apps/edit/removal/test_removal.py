@@ -15,7 +15,7 @@ import pytest
 from pipeline.apps.edit.removal.background import Background, Hole
 from pipeline.apps.vision.shots import Shot
 from pipeline.io.store import Store
-from tests.pipeline.apps.edit.scene import HEIGHT, RED, WIDTH, passing, wall
+from tests.support.scene import HEIGHT, RED, WIDTH, passing, wall
 
 FRAMES = 10
 FIRST = 5

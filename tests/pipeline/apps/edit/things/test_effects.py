@@ -20,7 +20,7 @@ from pipeline.apps.vision.cut_outs import as_rgba
 from pipeline.apps.vision.shots import Shot
 from pipeline.io.annotations.mask_files import read_mask, read_masks
 from pipeline.vision.masks import within_distance
-from tests.pipeline.apps.edit.things.square import EMPTY, FILMED, LENGTH, MASKS
+from tests.support.square import EMPTY, FILMED, LENGTH, MASKS
 
 
 def edited(settings, keyframes=None, frames=ALWAYS, masks=None, filmed=FILMED):

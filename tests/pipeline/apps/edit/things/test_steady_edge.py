@@ -8,7 +8,7 @@ from pipeline.apps.edit.page.so_far import FollowedSoFar
 from pipeline.apps.edit.things.thing import FollowedThing, MarkedThing
 from pipeline.apps.vision.shots import Shot
 from pipeline.apps.vision.tracking.mask_track import MaskTrack
-from tests.pipeline.apps.edit.things.square import FILMED, LENGTH, MASKS
+from tests.support.square import FILMED, LENGTH, MASKS
 
 STILL = [FILMED[0]] * LENGTH
 JITTERING = [np.roll(MASKS[0], t % 2, axis=1) for t in range(LENGTH)]

@@ -5,7 +5,7 @@ import pytest
 
 from pipeline.apps.person.figure.identity import Marked, Sighting, identify_person
 from pipeline.errors import InputError
-from tests.pipeline.apps.person.puppet import drawn, keypoints, pose
+from tests.support.puppet import drawn, keypoints, pose
 
 SHAPE = 240, 700
 

@@ -11,7 +11,7 @@ from pipeline.clips.sources import Footage
 from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.vision.masks import distance_to
-from tests.pipeline.apps.person.puppet import COLOURS, HEIGHT, drawn, keypoints, pose
+from tests.support.puppet import COLOURS, HEIGHT, drawn, keypoints, pose
 
 FLOOR = cv2.resize(
     np.random.default_rng(0).integers(130, 170, (30, 50, 3), np.uint8), (500, 300), interpolation=cv2.INTER_CUBIC

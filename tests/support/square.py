@@ -2,7 +2,7 @@
 
 import numpy as np
 
-from tests.pipeline.apps.edit.scene import HEIGHT, WIDTH, passing, wall
+from tests.support.scene import HEIGHT, WIDTH, passing, wall
 
 LENGTH, SIDE = 8, 30
 EMPTY = passing(wall(0, LENGTH), LENGTH)

@@ -10,7 +10,7 @@ from pipeline import params, paths, visualize
 from pipeline.context import StageContext
 from pipeline.dataset import dataset
 from pipeline.io import arrays
-from tests.pipeline.dataset.mapped_clips import HEIGHT, WIDTH, MappedClips
+from tests.support.mapped_clips import HEIGHT, WIDTH, MappedClips
 
 FRAMES = 6
 TWO_CLIPS = {"drive-1": FRAMES, "drive-2": FRAMES}

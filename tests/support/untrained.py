@@ -14,7 +14,7 @@ from pipeline.context import StageContext
 from pipeline.io import arrays
 from pipeline.synthesis import synthesize
 from pipeline.trained.generator import TrainedGenerator, save_generator, save_mixtures
-from tests.pipeline.dataset.mapped_clips import CAR, MappedClips
+from tests.support.mapped_clips import CAR, MappedClips
 
 N = TypeVar("N", bound=torch.nn.Module)
 

@@ -14,7 +14,7 @@ from pipeline.dataset import dataset
 from pipeline.io.split_table import read_index
 from pipeline.training import train
 from pipeline.training.windows import Windows
-from tests.pipeline.dataset.mapped_clips import TRAINING, MappedClips
+from tests.support.mapped_clips import TRAINING, MappedClips
 
 SMALL = {"width": 4, "layers": 2, "scales": 2}
 TINY: dict[str, Any] = {

@@ -21,7 +21,7 @@ HEIGHT, WIDTH = 32, 48
 PALETTE = palettes.load("camvid")
 SKY, ROAD, CAR = 0, 3, 8
 TRAINING = (
-    load(Path(__file__).parents[3] / "params.yaml")
+    load(Path(__file__).parents[2] / "params.yaml")
     .default_section(params.Train)
     .model_copy(update={"earlier_phases": []})
 )

@@ -1,0 +1,29 @@
+"""The documentation's pages and examples, and the files that the examples need."""
+
+import re
+from pathlib import Path
+
+import numpy as np
+
+from pipeline import params
+from pipeline.conditions.edges import EdgeCondition
+from pipeline.conditions.maps import MapKind
+from pipeline.conditions.preprocessing import Preprocessing
+from pipeline.io import video
+from tests.conftest import REPOSITORY
+from tests.support.untrained import save_untrained
+
+DOCUMENTS = sorted([*REPOSITORY.glob("*.md"), *REPOSITORY.glob("docs/**/*.md"), *REPOSITORY.glob("benchmarks/*.md")])
+
+
+def examples(document: str, language: str) -> list[str]:
+    return re.findall(rf"```{language}\n(.*?)```", (REPOSITORY / document).read_text(), re.DOTALL)
+
+
+def save_model_of_edges_and_video(name: str) -> None:
+    """Writes an exported model with random weights, and in.mp4."""
+    save_untrained(Path(name), MapKind(EdgeCondition()))
+    edges = params.Edges(backend="canny", options={}, carry=0, missing="cut", smooth=0.0)
+    preprocessing = Preprocessing(width=32, height=32, face_crop=None, stages={"edges": edges.model_dump()})
+    Path(name, "networks/finding.json").write_text(preprocessing.model_dump_json())
+    video.write_mp4(Path("in.mp4"), np.random.default_rng(0).integers(0, 256, (4, 64, 96, 3), np.uint8), "60", crf=18)

@@ -1,0 +1,96 @@
+"""The projects that earlier releases stored in tests/releases/."""
+
+import shutil
+from dataclasses import dataclass
+from functools import cache
+from pathlib import Path
+
+import pytest
+from ruamel.yaml import YAML
+
+from pipeline import paths
+from pipeline.engine.stages import STAGES
+from pipeline.io import manifest
+from pipeline.params.file import Params, load
+from pipeline.params.tasks import Application
+from tests.conftest import REPOSITORY
+
+
+@dataclass(frozen=True)
+class Stored:
+    """A data set that an earlier release has computed."""
+
+    release: str
+    name: str
+    application: Application | None = None
+    last_stage: str = "report"
+
+    @property
+    def folder(self) -> Path:
+        return REPOSITORY / "tests/releases" / self.release
+
+    def stages(self) -> list[str]:
+        """Returns the stages that have run, including those that the data set does not use."""
+        return [stage for stage in STAGES if paths.manifest(self.folder / paths.stage(self.name, stage)).is_file()]
+
+    def version(self, stage: str) -> int:
+        return STAGES[stage].version_for(self.application, versions_in(self.folder).get(stage, 1))
+
+    def unchanged_stages(self) -> list[str]:
+        """Returns the stages that have results, and still have the version that made them."""
+        used = [stage for stage in self.stages() if manifest.read(self.folder / paths.stage(self.name, stage))]
+        return [stage for stage in used if STAGES[stage].version_for(self.application) == self.version(stage)]
+
+    def comparable_stages(self) -> list[str]:
+        """Also returns `synthesize` for edits: its version 2 has only changed strokes, which none of them has."""
+        return list(dict.fromkeys([*self.unchanged_stages(), *["synthesize"] * (self.application == "edit")]))
+
+    def __str__(self) -> str:
+        return f"{self.release}-{self.name}"
+
+
+@cache
+def versions_in(project: Path) -> dict[str, int]:
+    """The first release wrote no versions: all were 1."""
+    return YAML(typ="safe").load(project / paths.PARAMS).get("versions", {})
+
+
+STREETS, EDIT = Stored("0.1.0", "small"), Stored("0.2.0", "edit", "edit")
+PLACE, DRIVE = Stored("0.4.0", "street", "place"), Stored("0.5.0", "drive")
+LABELLED, FILM = Stored("0.6.0", "labelled"), Stored("0.7.0", "film")
+BASE, TUNED = Stored("0.8.0", "base"), Stored("0.8.0", "tuned", last_stage="dataset")
+PAIRS, FINE = Stored("0.9.0", "pairs"), Stored("0.9.0", "fine", last_stage="dataset")
+STORED = [
+    STREETS,
+    EDIT,
+    Stored("0.3.0", "layers", "edit"),
+    Stored("0.2.0", "edges"),
+    Stored("0.2.0", "portrait", "portrait"),
+    Stored("0.2.0", "person", "person"),
+    Stored("0.4.0", "person", "person"),
+    PLACE,
+    DRIVE,
+    LABELLED,
+    Stored("0.6.0", "cityscapes"),
+    Stored("0.6.0", "paired", last_stage="train"),
+    Stored("0.6.0", "diffusion", last_stage="dataset"),
+    FILM,
+    BASE,
+    TUNED,
+    PAIRS,
+    FINE,
+]
+
+
+@pytest.fixture(autouse=True)
+def as_released(monkeypatch: pytest.MonkeyPatch) -> None:
+    """`make release-hashes` runs these tests before it writes the hashes of edited code, which are part of the keys
+    until then.
+    """
+    monkeypatch.setattr("pipeline.fingerprint.edited_modules", lambda modules: {})
+
+
+def open_copy(stored: Stored) -> Params:
+    """Copies the project to the working directory, and returns its settings."""
+    shutil.copytree(stored.folder, Path(), dirs_exist_ok=True)
+    return load(paths.PARAMS)
