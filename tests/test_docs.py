@@ -26,7 +26,7 @@ from tests.support.documents import DOCUMENTS, examples, save_model_of_edges_and
 from tests.support.untrained import save_untrained
 
 NOT_IN_THE_CODE = re.compile(
-    r"(backends|losses)/\w+\.py|.*/farneback\.py|pipeline\.py"  # examples of the reader's own files
+    r"(backends|losses)/\w+\.py|.*/(farneback|brightness)\.py|pipeline\.py"  # examples of the reader's own files
     r"|KillWait|sep_testlist.txt|spatial_correlation_sampler"  # names in other programs
     r"|\w+_k|first_changed|(fvd|pck)_(network|size|window)"  # keys that the code puts together
 )

@@ -10,6 +10,7 @@ trigger:
     - {prefect.resource.id: prefect.tag.vid2vid}
     - {prefect.resource.role: deployment}  # leaves out the subflows of the stages
   for_each: [prefect.resource.id]
+  within: 60  # seconds; Prefect may evaluate an event twice
 actions:
   - type: send-notification
     block_document_id: BLOCK_ID

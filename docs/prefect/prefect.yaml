@@ -25,6 +25,8 @@ deployments:
     triggers:
       - name: Train mine after preprocessing
         expect: [prefect.flow-run.Completed]
+        for_each: [prefect.resource.id]
+        within: 60  # seconds; Prefect may evaluate an event twice
         match_related:
           - {prefect.resource.role: flow, prefect.resource.name: preprocess}
           - {prefect.resource.role: deployment, prefect.resource.name: nightly-mine}
@@ -39,6 +41,8 @@ deployments:
     triggers:
       - name: Evaluate mine after training
         expect: [prefect.flow-run.Completed]
+        for_each: [prefect.resource.id]
+        within: 60  # seconds; Prefect may evaluate an event twice
         match_related:
           - {prefect.resource.role: flow, prefect.resource.name: train}
           - {prefect.resource.role: deployment, prefect.resource.name: nightly-mine}

@@ -76,7 +76,7 @@ def test_fvd_refuses_a_single_window(tmp_path):
 
 
 def test_the_example_of_a_new_score(tmp_path, monkeypatch):
-    function, row = examples("CONTRIBUTING.md", "python")[1:]
+    function, row = examples("CONTRIBUTING.md", "python")[1:3]
     names = vars(map_scores) | {}
     exec(function, names)
     monkeypatch.setattr("pipeline.evaluation.image_scores.mae", names["mae"], raising=False)
