@@ -17,7 +17,7 @@ from pipeline.params import yaml_file
 
 PAGE = Path(__file__).parent / "reference" / "all-settings.md"
 INTRODUCTION = """\
-<!-- Do not edit: `python -m docs.settings_table` writes this page from pipeline/params/. -->
+<!-- Do not edit: `make docs-pages` writes this page from pipeline/params/. -->
 
 # All settings
 

@@ -12,7 +12,7 @@ import numpy as np
 import pytest
 
 import vid2vid
-from docs import settings_table
+from docs import cli_table, settings_table, stages_table
 from pipeline.cli.main import build_parser
 from pipeline.conditions.instances import InstanceCondition
 from pipeline.conditions.labels import LabelCondition
@@ -114,9 +114,15 @@ def test_the_graph_in_the_readme_has_the_stages_of_dvc_yaml():
     assert set(re.findall(r"\w+", graph)) == set(STAGES) - {"methods", "tables"}  # these are in tables/dvc.yaml
 
 
-def test_the_table_of_settings_is_current():
-    is_current = settings_table.PAGE.read_text(encoding="utf-8") == settings_table.page()
-    assert is_current, "docs/reference/all-settings.md is out of date: run `python -m docs.settings_table`"
+@pytest.mark.parametrize("table", [settings_table, stages_table, cli_table], ids=lambda table: table.PAGE.name)
+def test_generated_pages_are_current(table):
+    is_current = table.PAGE.read_text(encoding="utf-8") == table.page()
+    assert is_current, f"docs/reference/{table.PAGE.name} is out of date: run `make docs-pages`"
+
+
+def test_the_page_of_commands_has_each_command():
+    commands = next(action.choices for action in build_parser()._actions if action.choices)
+    assert set(re.findall(r"### `vid2vid (.*)`", cli_table.page())) >= {*commands, "weights fetch", "study read"}
 
 
 def assert_result_fits_video() -> None:
