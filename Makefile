@@ -8,7 +8,7 @@ export DO_NOT_TRACK = 1
 unexport PYTHONDONTWRITEBYTECODE  # without compiled files, each stage would compile its imports again
 
 .DEFAULT_GOAL := help
-.PHONY: help install demo demo-street demo-edit demo-remove demo-portrait demo-face demo-person tables train-demo pretrained smoke camvid test test-fast test-slow test-without-browser test-with-browser test-browser test-gpu-when-idle check-hashes test-all check format server test-detectron2 gpu-check release-hashes dvc-yaml
+.PHONY: help install demo demo-street demo-edit demo-remove demo-portrait demo-face demo-person tables train-demo pretrained smoke camvid test test-fast test-slow test-without-browser test-with-browser test-browser test-gpu-when-idle check-hashes test-all check format server test-detectron2 gpu-check release-hashes dvc-yaml docs docs-pages
 
 help:  ## list the targets
 	@grep -E '^[a-z0-9-]+:.*##' Makefile | sed -E 's/:.*## /\t/' | expand -t 18
@@ -30,12 +30,14 @@ ifneq ($(WANTED_TORCH),$(INSTALLED_TORCH))
 REINSTALL := --reinstall-package torch --reinstall-package torchvision  # uv would accept 2.0+cpu for ==2.0
 endif
 
+INSTALL_UV = test -x .venv/uv/bin/uv || { "$(PYTHON)" -m venv .venv/uv && .venv/uv/bin/python -m pip install --quiet uv==0.13.9; }
+
 install: .venv/installed  ## install Python 3.11 and all packages into .venv; TORCH=cpu leaves out those for GPUs, TORCH=cuda adds them again
 
 # uv downloads all packages before it changes any, and checks each hash that the list has.
 .venv/installed: requirements.txt pyproject.toml
 	@echo "installing Python 3.11 and the packages of requirements.txt into .venv (once; sizes: docs/guide/install.md)"
-	@test -x .venv/uv/bin/uv || { "$(PYTHON)" -m venv .venv/uv && .venv/uv/bin/python -m pip install --quiet uv==0.13.9; }
+	@$(INSTALL_UV)
 	@test -x .venv/bin/python || .venv/uv/bin/uv venv --quiet --allow-existing --python 3.11 .venv
 ifeq ($(WANTED_TORCH),cpu)
 	@awk '/^[a-z]/ { skip = /^(nvidia-|cuda-|triton==)/ } \
@@ -133,7 +135,7 @@ test-gpu-when-idle:
 check-hashes: install  ## fail if pipeline/released.csv is out of date
 	@python -m pipeline.fingerprint --check
 
-test-all: test test-slow check-hashes  ## run all checks and all tests
+test-all: test docs test-slow check-hashes  ## run all checks and all tests, and build the manual
 
 test-detectron2:  ## run the tests that need detectron2: make test-detectron2 PYTHON=/path/to/python
 	OMP_NUM_THREADS=1 "$(PYTHON)" -m pytest -q -m detectron2
@@ -153,6 +155,23 @@ release-hashes: install  ## after an edit of the code that changes no results: s
 
 dvc-yaml: install  ## write dvc.yaml and tables/dvc.yaml from the table of stages
 	@python -m pipeline.project.stage_files
+
+# MkDocs has its own environment, which `make install` neither needs nor changes.
+DOCS_VENV ?= .venv/docs
+
+$(DOCS_VENV)/installed: pyproject.toml
+	@$(INSTALL_UV)
+	@.venv/uv/bin/uv venv --quiet --allow-existing --python 3.11 $(DOCS_VENV)
+	@.venv/uv/bin/uv pip install --quiet --python $(DOCS_VENV)/bin/python --group docs
+	@touch $@
+
+docs: $(DOCS_VENV)/installed  ## build the manual, and fail on a broken link: site/index.html
+	@$(DOCS_VENV)/bin/python -m mkdocs build
+
+docs-pages: install  ## write the reference pages of the settings, stages and commands
+	@python -m docs.settings_table
+	@python -m docs.stages_table
+	@python -m docs.cli_table
 
 server: install  ## run the Prefect server, its UI and the deployments
 	@vid2vid server

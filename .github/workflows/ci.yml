@@ -11,7 +11,7 @@ jobs:
       fail-fast: false
       matrix:
         target:
-          - test check-hashes
+          - test docs check-hashes
           - test-slow PART=flows
           - test-slow PART=dvc
           - test-slow PART=pipeline

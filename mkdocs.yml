@@ -1,0 +1,83 @@
+# `make docs` builds the manual into site/. Paths in `nav` start at the repository's root: see docs/site_hooks.py.
+site_name: vid2vid pipeline
+strict: true
+hooks: [docs/site_hooks.py]
+
+theme:
+  name: material
+  custom_dir: docs/theme
+  font: false # no requests to Google Fonts
+  features: [content.code.copy, navigation.footer, navigation.sections, search.highlight]
+
+plugins: [search, offline]
+extra:
+  polyfills: [iframe-worker.js] # otherwise, `offline` loads it from unpkg.com
+
+markdown_extensions:
+  - sane_lists
+  - pymdownx.highlight
+  - pymdownx.superfences
+  - toc:
+      permalink: true
+      slugify: !!python/object/apply:pymdownx.slugs.slugify {kwds: {case: lower}} # GitHub's anchors
+
+validation:
+  omitted_files: warn
+  absolute_links: warn
+  unrecognized_links: warn
+  anchors: warn
+
+nav:
+  - Home: README.md
+  - Get started:
+      - docs/guide/install.md
+      - docs/tutorial.md
+      - docs/guide/projects.md
+      - docs/architecture.md
+      - docs/support.md
+  - Data:
+      - docs/guide/own-data.md
+      - docs/guide/labels.md
+      - docs/guide/pairs.md
+      - docs/guide/maps.md
+      - docs/guide/captions.md
+      - docs/guide/own-backends.md
+      - docs/guide/export.md
+  - Training and inference:
+      - docs/guide/training.md
+      - docs/guide/resolution.md
+      - docs/guide/experiments.md
+      - docs/guide/paper.md
+      - docs/guide/play.md
+  - Operations:
+      - docs/guide/trial.md
+      - docs/guide/gpu-and-servers.md
+      - docs/guide/several-machines.md
+      - docs/guide/failures.md
+  - Applications:
+      - docs/guide/places.md
+      - docs/guide/faces.md
+      - docs/guide/portraits.md
+      - docs/guide/people.md
+      - docs/guide/edits.md
+      - docs/guide/keys.md
+      - docs/guide/things.md
+      - docs/guide/looks.md
+      - docs/reference/edit-limits.md
+  - Reference:
+      - docs/reference/cli.md
+      - docs/reference/command-line.md
+      - docs/reference/python.md
+      - docs/reference/stages.md
+      - docs/reference/settings.md
+      - docs/reference/all-settings.md
+      - docs/reference/backends.md
+      - docs/reference/model.md
+      - docs/reference/scores.md
+      - docs/reference/files.md
+      - docs/reference/glossary.md
+  - Project:
+      - docs/results.md
+      - docs/decisions.md
+      - CONTRIBUTING.md
+      - CHANGELOG.md
