@@ -65,7 +65,7 @@ nav:
       - docs/guide/looks.md
       - docs/reference/edit-limits.md
   - Reference:
-      - docs/reference/cli.md
+      - All commands: docs/reference/cli.md
       - docs/reference/command-line.md
       - docs/reference/python.md
       - docs/reference/stages.md

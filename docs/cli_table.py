@@ -46,7 +46,7 @@ def _arguments(parser: ArgumentParser) -> Iterator[str]:
         yield f"**{group.title.capitalize()}.** {_markdown(group.description or '')}".strip()
         yield _table(group._group_actions)
     for exclusive in parser._mutually_exclusive_groups:
-        names = ", ".join(f"`{(action.option_strings or [action.dest])[0]}`" for action in exclusive._group_actions)
+        names = ", ".join(f"`{(action.option_strings or [action.metavar])[0]}`" for action in exclusive._group_actions)
         yield f"Give {'exactly' if exclusive.required else 'at most'} one of {names}."
 
 
