@@ -83,7 +83,7 @@ tables: install  ## compare vid2vid with other methods, as the paper does: make 
 train-demo: install  ## like demo, but train from scratch, in ten minutes: reports/train-demo/index.html
 	@vid2vid run train-demo
 
-pretrained: install  ## train the included models (pretrained/) again, in hours
+pretrained: install  ## retrain the included models (pretrained/), in hours
 	@for name in street street-live; do \
 	  vid2vid run $$name && vid2vid export $$name reports/$$name/model \
 	  && cp reports/$$name/model/generator.* pretrained/$$name/ || exit 1; \

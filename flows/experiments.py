@@ -35,7 +35,7 @@ class Experiment:
 
     @cached_property
     def _project(self) -> Any:
-        with as_input_errors(f"{self.label} is no data set, revision or experiment: `dvc exp list` shows these"):
+        with as_input_errors(f"{self.label} is no dataset, revision or experiment: `dvc exp list` shows these"):
             return DVCFileSystem(".", rev=self.revision)
 
     @cached_property
@@ -107,7 +107,7 @@ def compare(names: list[str], out: Path | None) -> None:
     logging.getLogger("dvc").setLevel(logging.CRITICAL)
     datasets = load(paths.PARAMS).datasets()
     if len(names) < 2 or len(set(names)) < len(names):
-        raise InputError("name two or more different data sets, revisions or experiments to compare")
+        raise InputError("name two or more different datasets, revisions or experiments to compare")
     named = [name.rpartition(":")[2] for name in names if ":" in name or name in datasets] or datasets
     with arrays.temporary_folder() as copies:
         experiments = []
@@ -129,7 +129,5 @@ def _split(label: str, datasets: list[str], named: set[str]) -> tuple[str, str]:
     if colon or label in datasets:
         return revision, dataset
     if len(named) != 1:
-        raise InputError(
-            f"{label} is no data set: for a revision or an experiment, add the data set, as in {label}:NAME"
-        )
+        raise InputError(f"{label} is no dataset: for a revision or an experiment, add the dataset, as in {label}:NAME")
     return label, next(iter(named))

@@ -50,11 +50,11 @@ def run(repository: str, dataset: str, rev: str, out: Path | None, remote: str |
         finished = {folder: _datasets(project) for folder, project in projects.items()}
     having = [folder for folder in finished if dataset in finished[folder]]
     if len(having) > 1 and having[0] != ".":
-        raise InputError(f"{shown} has a data set {dataset} in {' and in '.join(having)}: choose one with --subfolder")
+        raise InputError(f"{shown} has a dataset {dataset} in {' and in '.join(having)}: choose one with --subfolder")
     if not having:
         others = ", ".join(sorted(name for names in finished.values() for name in names)) or "none"
         advice = f"there, run `vid2vid run {dataset} --stage dataset` and commit dvc.lock"
-        raise InputError(f"{shown} has no finished data set {dataset} at {rev} (it has {others}): {advice}")
+        raise InputError(f"{shown} has no finished dataset {dataset} at {rev} (it has {others}): {advice}")
     project = projects[having[0]]
     commit = project.get_rev()
     with outputs.writing_folder(out, _fetched_files) as new:

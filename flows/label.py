@@ -57,7 +57,7 @@ def _require_found_labels(dataset: str, all_params: Params) -> None:
         raise InputError(f"the labels of {dataset} come from its label images: change them there")
     if entry.segmentation_model.needs_labels:
         raise InputError(
-            f"datasets.{dataset}.segmentation_model.architecture must be dinov2, which learns from a few pictures"
+            f"datasets.{dataset}.segmentation_model.architecture must be dinov2, which learns from a few images"
         )
     stages = yaml_file.read(paths.DVC_YAML)["stages"]
     if not any("files.csv" in str(dependency) for dependency in stages["segmentation_model"]["do"]["deps"]):

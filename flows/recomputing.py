@@ -32,7 +32,7 @@ def with_request(stage: str, targets: list[Target]) -> Params:
 def save_request(stage: str, targets: list[Target], *, allow_training: bool = True) -> None:
     """Writes the number to params.yaml. Raises InputError first if the run would be refused."""
     if int(os.environ.get("SLURM_RESTART_COUNT") or 0):
-        notice("Slurm has requeued this job, so it goes on with the stages that --recompute has begun")
+        notice("Slurm has requeued this job, so it resumes the stages that --recompute has begun")
         return
     requested, dataset = with_request(stage, targets), targets[0].dataset
     steps = driver.dry_run(targets, requested)

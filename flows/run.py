@@ -51,7 +51,7 @@ def run(
         return _show_dry_run(targets, all_params, allow_training=allow_training)
     if trial:
         if recompute:
-            raise InputError("--trial computes its sample anew anyway: leave out --recompute")
+            raise InputError("--trial recomputes its sample anyway: leave out --recompute")
         from pipeline.engine.trial import command  # a run with nothing to do must not wait for its imports
 
         return command.run(dataset, stages).show()
@@ -173,7 +173,7 @@ def _usable_server() -> str:
         from flows import connection  # imports Prefect
 
         if problem := connection.check(url):
-            progress.notice(f"{problem}: the run goes on without it", logging.WARNING)
+            progress.notice(f"{problem}: the run continues without it", logging.WARNING)
             return ""
     return url
 

@@ -23,7 +23,7 @@ def run() -> int:
             all_params.version(name, stage.version)  # refuses a project of a newer release
         for name, new in backends.raised_versions().items():
             if new > all_params.version(name, new, unlisted=1):
-                print(f"the back-end {name} has version {new} now, which gives other results")
+                print(f"the backend {name} has version {new} now, which gives other results")
         edit_params.edit(_with_installed_versions)
         stage_files.write()
         if paths.TABLES_DVC_YAML.exists():

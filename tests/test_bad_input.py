@@ -63,7 +63,7 @@ def error(capsys: pytest.CaptureFixture[str], name: str, dataset: str) -> str:
 
 
 def test_wrong_settings_and_names_are_found_before_any_work(capsys):
-    assert error(capsys, "clips", "smok") == "params.yaml: there is no data set smok; did you mean smoke?"
+    assert error(capsys, "clips", "smok") == "params.yaml: there is no dataset smok; did you mean smoke?"
     change_params(paths.PARAMS, {"evaluate": {"stride": 9}})
     assert "evaluate.stride is 9: it must be one of optical_flow.strides" in error(capsys, "clips", "smoke")
     assert not Path("data/smoke/clips").exists()

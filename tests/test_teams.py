@@ -96,7 +96,7 @@ def test_another_repository_gets_a_version_by_its_tag(first, tmp_path, monkeypat
     commit = "git -c user.name=a -c user.email=a@localhost commit -qam m"
     sh(tmp_path / "origin", "git tag v1", "git rm -q dvc.lock", commit)
     monkeypatch.chdir(tmp_path)
-    assert "has no finished data set m at HEAD" in sh(tmp_path, "! vid2vid get-dataset origin m")
+    assert "has no finished dataset m at HEAD" in sh(tmp_path, "! vid2vid get-dataset origin m")
     sh(tmp_path, f"vid2vid get-dataset file://{tmp_path}/origin m --rev v1 --remote {first.parent}/remote")
     assert vid2vid.open_dataset("m")[1]["label"].equal(vid2vid.open_dataset(first / "data/m")[1]["label"])
     assert not Path("data/m/train").exists()

@@ -17,7 +17,7 @@ def add_commands(commands: Commands) -> None:
 def _add_compare(commands: Commands) -> None:
     compare = add_command(commands, "compare", "flows.experiments:compare", "show experiments side by side on one page")
     compare.add_argument(
-        "names", nargs="+", metavar="NAME", help="a data set, a DVC experiment or git revision, or both: REVISION:NAME"
+        "names", nargs="+", metavar="NAME", help="a dataset, a DVC experiment or git revision, or both: REVISION:NAME"
     )
     compare.add_argument("--out", type=Path, metavar="FOLDER", help="default: reports/NAME.compare")
 

@@ -18,7 +18,7 @@ def _add_edit(commands: Commands) -> None:
         "open a web page to paint, and remove, cut out, blur or colour things",
     )
     edit.add_argument(
-        "footage", metavar="VIDEO", help="a video, a folder of its frames, or the name of an edit to go on with"
+        "footage", metavar="VIDEO", help="a video, a folder of its frames, or the name of an edit to resume"
     )
     add_page_options(edit)
 

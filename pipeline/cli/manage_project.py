@@ -29,7 +29,7 @@ def _add_store(commands: Commands) -> None:
     store.add_argument(
         "--unfinished",
         action="store_true",
-        help="prune: also remove what interrupted stages and trainings have finished",
+        help="prune: also remove what interrupted stages and training runs have finished",
     )
 
 
@@ -40,7 +40,7 @@ def _add_weights(commands: Commands) -> None:
     fetch = add_command(actions, "fetch", "pipeline.cli.manage_project:fetch_weights", "download weights")
     what = fetch.add_mutually_exclusive_group(required=True)
     what.add_argument("names", nargs="*", default=[], metavar="NAME")
-    what.add_argument("--for", dest="dataset", help="all weights that this data set needs")
+    what.add_argument("--for", dest="dataset", help="all weights that this dataset needs")
     what.add_argument("--packaged", action="store_true", help="all that are otherwise downloaded on first use")
     verify = add_command(actions, "verify", "pipeline.weights:verify", "check the hashes of downloaded files")
     verify.add_argument("names", nargs="*", metavar="NAME", help="default: all downloaded files")
@@ -53,12 +53,12 @@ def _add_scan(commands: Commands) -> None:
     scan = add_command(
         commands, "scan", "pipeline.cli.manage_project:scan", "list the raw files for DVC; every run does that first"
     )
-    scan.add_argument("datasets", nargs="*", metavar="DATASET", help="default: all data sets in params.yaml")
+    scan.add_argument("datasets", nargs="*", metavar="DATASET", help="default: all datasets in params.yaml")
 
 
 def _add_stage(commands: Commands) -> None:
     stage = add_command(
-        commands, "stage", "flows.stage:run_command", "run one stage of one data set; the stages in dvc.yaml call it"
+        commands, "stage", "flows.stage:run_command", "run one stage of one dataset; the stages in dvc.yaml call it"
     )
     stage.add_argument("stage")
     stage.add_argument("--dataset", required=True)

@@ -9,10 +9,10 @@ TASKS = ("edit", "portrait", "face", "person", "street", "edges", "depth", "pair
 
 def add_new(commands: Commands) -> None:
     new = add_command(
-        commands, "new", "pipeline.cli.new_command:new", "add a video or a folder as a data set to params.yaml"
+        commands, "new", "pipeline.cli.new_command:new", "add a video or a folder as a dataset to params.yaml"
     )
     new.add_argument("path", type=Path, nargs="?", help="a video, or a folder with the raw files")
-    new.add_argument("--name", required=True, help="name of the new data set")
+    new.add_argument("--name", required=True, help="name of the new dataset")
     what = new.add_mutually_exclusive_group(required=True)
     what.add_argument(
         "--task",
@@ -24,7 +24,7 @@ def add_new(commands: Commands) -> None:
     what.add_argument(
         "--like",
         metavar="ENTRY",
-        help="copy the settings of a data set, of an exported model, or of an entry of the `catalog`",
+        help="copy the settings of a dataset, of an exported model, or of an entry of the `catalog`",
     )
     new.add_argument(
         "--edited", type=Path, metavar="PATH", help="for an edit: a folder of edited frames, or the whole edited video"
@@ -88,7 +88,7 @@ def add_new(commands: Commands) -> None:
         metavar="MODEL",
         help=(
             "what labels a street: "
-            "a data set with its own model, a segmentation model on the Hugging Face hub (OWNER/MODEL), or a folder"
+            "a dataset with its own model, a segmentation model on the Hugging Face hub (OWNER/MODEL), or a folder"
         ),
     )
     clips = new.add_argument_group(

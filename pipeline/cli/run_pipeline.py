@@ -21,7 +21,7 @@ def add_commands(commands: Commands) -> None:
 
 def _add_run(commands: Commands) -> None:
     run = add_command(
-        commands, "run", "flows.run:run", "run the stages of a data set that are out of date, up to its report"
+        commands, "run", "flows.run:run", "run the stages of a dataset that are out of date, up to its report"
     )
     run.add_argument("dataset")
     instead = run.add_mutually_exclusive_group()
@@ -32,9 +32,7 @@ def _add_run(commands: Commands) -> None:
     run.add_argument(
         "--stage", help="the last stage to run, such as train or tables; default: all stages up to the report"
     )
-    run.add_argument(
-        "--recompute", metavar="STAGE", help="compute this stage and the later ones again; it deletes nothing"
-    )
+    run.add_argument("--recompute", metavar="STAGE", help="recompute this stage and the later ones; it deletes nothing")
     run.add_argument(
         "--sync", action="store_true", help="pull with git and DVC before the run; commit and push its results"
     )
@@ -44,7 +42,7 @@ def _add_run(commands: Commands) -> None:
     run.add_argument(
         "--path",
         type=Path,
-        help="folder of the raw files; needed once, to add a data set of the catalog, such as cityscapes",
+        help="folder of the raw files; needed once, to add a dataset of the catalog, such as cityscapes",
     )
 
 
@@ -78,7 +76,7 @@ def _add_check(commands: Commands) -> None:
     check.add_argument(
         "--backends",
         action="store_true",
-        help="also try each back-end on a few frames: maps, time and memory on a page",
+        help="also try each backend on a few frames: maps, time and memory on a page",
     )
 
 
@@ -87,15 +85,13 @@ def _add_describe(commands: Commands) -> None:
         commands,
         "describe",
         "pipeline.cli.run_pipeline:describe",
-        "show the clips, frames and seconds of a data set, and the saved steps of its training",
+        "show the clips, frames and seconds of a dataset, and the saved steps of its training",
     )
     describe.add_argument("dataset")
 
 
 def _add_catalog(commands: Commands) -> None:
-    add_command(
-        commands, "catalog", "pipeline.cli.run_pipeline:catalog", "list the data sets that `new --like` can add"
-    )
+    add_command(commands, "catalog", "pipeline.cli.run_pipeline:catalog", "list the datasets that `new --like` can add")
 
 
 def _add_label(commands: Commands) -> None:
@@ -103,7 +99,7 @@ def _add_label(commands: Commands) -> None:
         commands,
         "label",
         "flows.label:run",
-        "open a web page to name and correct the labels that were found in your footage",
+        "open a web page to name and correct the labels that were predicted for your footage",
     )
     label.add_argument("dataset")
     add_page_options(label)

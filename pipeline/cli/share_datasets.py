@@ -4,7 +4,7 @@ from pathlib import Path
 
 from pipeline.cli.command import Commands, add_command
 
-TITLE = "Use a data set elsewhere"
+TITLE = "Use a dataset elsewhere"
 
 
 def add_commands(commands: Commands) -> None:
@@ -17,7 +17,7 @@ def _add_get_dataset(commands: Commands) -> None:
         commands,
         "get-dataset",
         "flows.get_dataset:run",
-        "fetch a version of a data set from another repository, through DVC",
+        "fetch a version of a dataset from another repository, through DVC",
     )
     get.add_argument("repository", help="address or folder of the project's git repository")
     get.add_argument("dataset")

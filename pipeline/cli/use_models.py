@@ -22,18 +22,18 @@ def _add_synthesize(commands: Commands) -> None:
     video.add_argument(
         "--model",
         required=True,
-        help="NAME of a data set, NAME@latest, NAME@STEP, folder of a model, or hf:OWNER/MODEL on the Hugging Face hub",
+        help="NAME of a dataset, NAME@latest, NAME@STEP, folder of a model, or hf:OWNER/MODEL on the Hugging Face hub",
     )
     what = video.add_mutually_exclusive_group(required=True)
     what.add_argument(
         "--video", dest="seen", type=Path, help="a video, or a folder of its frames, to edit or to take the maps from"
     )
-    what.add_argument("--clip", help="name of a clip of the data set, to use its maps")
+    what.add_argument("--clip", help="name of a clip of the dataset, to use its maps")
     what.add_argument(
         "--maps", type=Path, help="a map that `play` has saved, or a folder of maps: see docs/reference/command-line.md"
     )
     video.add_argument("--palette", default="", help=f"for --maps: {PALETTE_HELP}")
-    video.add_argument("--scale-maps", action="store_true", help="scale --maps to the size of the model's training")
+    video.add_argument("--scale-maps", action="store_true", help="scale --maps to the model's training resolution")
     video.add_argument("--out", type=Path, required=True, help=".mp4 file to write, or .mov for ProRes")
     video.add_argument(
         "--lossless", type=Path, metavar="FOLDER", help="also save the frames as PNG images in this new folder"
@@ -53,10 +53,10 @@ def _add_synthesize(commands: Commands) -> None:
         help="play all frames at this rate; required for a folder of maps",
     )
     video.add_argument(
-        "--face", type=int, metavar="N", help="follow the Nth face from the left in --video; default: the largest"
+        "--face", type=int, metavar="N", help="track the Nth face from the left in --video; default: the largest"
     )
     video.add_argument(
-        "--whole-frame", action="store_true", help="for a portrait: put the face into the whole picture of its footage"
+        "--whole-frame", action="store_true", help="for a portrait: put the face into the whole image of its footage"
     )
     video.add_argument(
         "--looks",
@@ -79,12 +79,12 @@ def _add_play(commands: Commands) -> None:
         "model",
         nargs="?",
         default="pretrained/street-live",
-        help="data set, folder of a model, or hf:OWNER/MODEL; default: an included street",
+        help="dataset, folder of a model, or hf:OWNER/MODEL; default: an included street",
     )
     play.add_argument(
         "--size",
         metavar="WIDTHxHEIGHT",
-        help="size of the frames, if the model is a folder; default: 256x128, for faces 256x256",
+        help="resolution, if the model is a folder; default: 256x128, for faces 256x256",
     )
     add_page_options(play)
 
@@ -93,7 +93,7 @@ def _add_predict(commands: Commands) -> None:
     predict = add_command(
         commands, "predict", "pipeline.synthesis.predict_video:run", "predict the next frames of a video"
     )
-    predict.add_argument("--model", required=True, help="name of the data set whose models to use")
+    predict.add_argument("--model", required=True, help="name of the dataset whose models to use")
     predict.add_argument("--video", dest="seen", type=Path, required=True, help="video to continue")
     predict.add_argument(
         "--frames", dest="num_frames", type=int, default=30, help="number of frames to predict; default: 30"
@@ -108,7 +108,7 @@ def _add_export(commands: Commands) -> None:
         "pipeline.project.export_model:export",
         "copy a trained model, to share it or to run it elsewhere",
     )
-    export.add_argument("model", help="NAME of a data set, NAME@latest, NAME@STEP, or the folder of a model")
+    export.add_argument("model", help="NAME of a dataset, NAME@latest, NAME@STEP, or the folder of a model")
     export.add_argument("folder", type=Path)
     export.add_argument(
         "--onnx", action="store_true", help="write ONNX files, and a web page that runs the model in the browser"

@@ -64,7 +64,7 @@ def describe(dataset: str) -> str:
         shares = shares[shares.max(axis="columns") > 0].sort_values("train", ascending=False)
         lines += [
             "",
-            "Share of each class in the pixels of the data set:",
+            "Share of each class in the pixels of the dataset:",
             shares.to_string(na_rep="", float_format="%.4f"),
         ]
     quality = paths.stage(dataset, "quality_page") / "index.html"

@@ -253,7 +253,7 @@ def fit_to_clip(frame: SourceFrame, p: params.Clips, name: str, box: Box | None 
     box = box or centre_crop(frame.rgb.shape[1], frame.rgb.shape[0], p.crop, name)
     if max(p.width / box.width, p.height / box.height) > MOST_ENLARGED:
         notice(
-            f"frames are enlarged to {p.width}x{p.height}, because the footage, or the face in it, is smaller: "
+            f"frames are upscaled to {p.width}x{p.height}, because the footage, or the face in it, is smaller: "
             "see clips.width"
         )
     return fit(frame, box, p.width, p.height, p.full_size)

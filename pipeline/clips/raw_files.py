@@ -100,7 +100,7 @@ def _require_no_emptied_folder(dataset: str, path: Path, present: Iterable[str])
         if (path / folder).is_dir():
             raise InputError(
                 f"{path / folder} is empty, but had files of {dataset}: "
-                "mount its drive, or remove the folder to go on without these files"
+                "mount its drive, or remove the folder to continue without these files"
             )
 
 

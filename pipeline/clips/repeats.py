@@ -97,7 +97,7 @@ def warn_of_padding(path: Path, used_rate: str) -> None:
     without_repeats = whole.frames_per_second / int(np.diff(new_pictures).max())
     if is_regular and interval > 1 + 1 / PADDING_PERIOD and Fraction(used_rate) > 1.01 * without_repeats:
         notice(
-            f"warning: {path.name} has only {whole.frames_per_second / interval:.0f} different pictures a second, "
+            f"warning: {path.name} has only {whole.frames_per_second / interval:.0f} different images a second, "
             f"so its clips repeat frames: set source.frames_per_second to {float(without_repeats):.5g} or less"
         )
 

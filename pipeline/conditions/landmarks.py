@@ -77,5 +77,5 @@ class Landmarks(Condition):
         faces = face_tracking.detect_faces([rgb], every=1)[0]
         points = face_mesh.landmarks(rgb, max(faces, key=lambda face: face.right - face.left)) if faces else None
         if points is None:
-            raise InputError("There is no face in the picture.")
+            raise InputError("There is no face in the image.")
         return points

@@ -110,7 +110,7 @@ class PoseCondition(Condition):
         def find(rgb: Picture) -> np.ndarray:
             (people,) = poses.find(fit_picture(rgb, preprocessing.width, preprocessing.height)[None])
             if not people:
-                raise InputError("There is no person in the picture.")
+                raise InputError("There is no person in the image.")
             keypoints = max(people, key=lambda person: person.score).keypoints
             seen.append(body_points(keypoints))
             if statistics and (fit := find_fit(np.stack(seen), statistics["body_points"])):
@@ -162,5 +162,5 @@ def fit_poses(
 def _describe_fits(fits: list[BodyFit]) -> str:
     scales = " and ".join(dict.fromkeys(f"{fit.scale:.2f}" for fit in fits))
     is_held = len(set(fits)) > len({fit.scale for fit in fits})
-    shortened = "; their way is shortened to fit the picture" if is_held else ""
+    shortened = "; their way is shortened to fit the image" if is_held else ""
     return f"scaled by {scales}, and moved to where the person in the training stands{shortened}"

@@ -75,7 +75,7 @@ class Preprocessing(Section):
     @model_validator(mode="after")
     def _stages_have_back_ends(self) -> "Preprocessing":
         if not all(isinstance(self.section(stage), params.Backend) for stage in self.stages):
-            raise ValueError("one of the stages finds no maps")
+            raise ValueError("one of the stages extracts no maps")
         return self
 
 

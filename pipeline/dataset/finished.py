@@ -42,7 +42,7 @@ class FinishedDataset:
         advice = (
             "make it with `vid2vid run NAME --stage dataset`, fetch it with `vid2vid get-dataset`, or give its folder"
         )
-        raise InputError(f"there is no data set {name} in {Path.cwd()}: {advice}")
+        raise InputError(f"there is no dataset {name} in {Path.cwd()}: {advice}")
 
     def warn_if_other_version(self) -> None:
         """Warns if the data is not the version in dvc.lock.
@@ -73,7 +73,7 @@ class FinishedDataset:
         if split not in SPLITS:
             raise InputError(f"split is {split!r}, but it must be train or test")
         if not (self.folder / "dataset" / f"{split}.parquet").is_file():
-            raise self._error(f"the data set {self.folder.name} is not finished")
+            raise self._error(f"the dataset {self.folder.name} is not finished")
         table = read_index(self.folder / "dataset", split)
         rows: list[Any] = table.to_dict("records")
         for row in rows:

@@ -37,6 +37,6 @@ def require_given(given_maps: GivenMaps, name: str, sequence: str) -> GivenMap:
     if (name, sequence) not in given_maps:
         raise InputError(
             f"extra_maps.{name}.backend is given, but {sequence} is footage and has no such map of its own: "
-            "add its files, check the patterns in source.footage and source.maps, or choose another back-end"
+            "add its files, check the patterns in source.footage and source.maps, or choose another backend"
         )
     return given_maps[name, sequence]

@@ -80,12 +80,12 @@ def _write() -> None:
     }
     unanswered = []
     for name, changed in doubts.items():
-        print(f"No stored project runs the back-end {name}, and its code has changed: {', '.join(changed)}")
+        print(f"No stored project runs the backend {name}, and its code has changed: {', '.join(changed)}")
         if not (sys.stdin.isatty() and input("Are its results the same? [y/N] ").lower() in ("y", "yes")):
             unanswered.append(name)
     if unanswered:
         sys.exit(
-            "error: raise VERSION in each back-end whose results change, and name the others: "
+            "error: raise VERSION in each backend whose results change, and name the others: "
             f'SAME="{" ".join(unanswered)}"'
         )
     fingerprint.RELEASED.write_text(table(), encoding="utf-8")

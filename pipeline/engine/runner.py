@@ -162,7 +162,7 @@ def _require_same_code(planned: StagePlan) -> None:
 def _not_recorded_error(planned: StagePlan, change: str) -> InputError:
     return InputError(
         f"{planned.keys.stage.name}@{planned.keys.dataset} is not recorded, because of a change while it ran: "
-        f"{change}; its result is kept in the store, so run again"
+        f"{change}; its result is cached, so run again"
     )
 
 

@@ -74,7 +74,7 @@ def require_complete(stages: Iterable[str], dataset: str) -> None:
     for name in stages:
         folder = paths.stage(dataset, name)
         if not _has_files(STAGES[name], folder, read_rows(folder) or []):
-            advice = f"get it with `dvc pull`, or compute it again with `vid2vid run {dataset}`"
+            advice = f"get it with `dvc pull`, or recompute it with `vid2vid run {dataset}`"
             raise InputError(f"{folder} is incomplete: {advice}")
 
 

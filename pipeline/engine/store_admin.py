@@ -52,13 +52,13 @@ def prune(unfinished: bool = False) -> None:
         raise InputError(f"{error}: nothing was removed; wait for it to end") from None
     print(f"{len(removed)} results removed, {len(stored) - len(removed)} kept")
     if phases:
-        print(f"the states of {len(phases)} phases removed: a training with changed settings now begins anew")
+        print(f"the states of {len(phases)} phases removed: a training run with changed settings now begins anew")
     if interrupted:
         fate = "removed" if unfinished else "kept: --unfinished removes them, too"
-        print(f"{len(interrupted)} unfinished trainings or videos {fate}")
+        print(f"{len(interrupted)} unfinished training runs or videos {fate}")
     if abandoned := _folders_of_removed_datasets():
         print(
-            f"{paths.PARAMS} no longer has the data sets of these folders, whose results are kept. To free them:\n"
+            f"{paths.PARAMS} no longer has the datasets of these folders, whose results are kept. To free them:\n"
             f"  rm -r {shlex.join(map(str, abandoned))} && vid2vid store prune"
         )
 

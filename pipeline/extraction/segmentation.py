@@ -38,7 +38,7 @@ def run_clip(clips: Path, segmentation_model: Path, p: params.Segmentation, cont
         true, predicted = arrays.ArrayFile(given), arrays.ArrayFile(predicted_file)
         if Palette(**true.attributes["palette"]).names() != labels.palette.names():
             raise InputError(
-                f"{clips.name}: the back-end has other classes than the true labels: "
+                f"{clips.name}: the backend has other classes than the ground truth: "
                 "set segmentation.keep_given to false"
             )
         known = set(true.attributes["labelled_frames"])

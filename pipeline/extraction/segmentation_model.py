@@ -80,7 +80,7 @@ def _select_frames(
     if not labelled:
         raise InputError(
             f"{dataset_name}: no training frame has a label: "
-            f"set {where}.segmentation.weights_from to a data set with labels"
+            f"set {where}.segmentation.weights_from to a dataset with labels"
         )
     seen = [frame for frame in labelled if frame.number % p.label_every == 0]
     if not seen:

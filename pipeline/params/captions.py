@@ -11,16 +11,16 @@ SMOLVLM2 = "HuggingFaceTB/SmolVLM2-500M-Video-Instruct@4cde9d208e19519c36917aa17
 
 
 class Captions(OptionalBackend):
-    """A caption for each clip that has none: see docs/guide/captions.md. Only a data set has this section."""
+    """A caption for each clip that has none: see docs/guide/captions.md. Only a dataset has this section."""
 
     backend: str | None = None
-    """`transformers`, or the path of your own file, with .py. null = no model writes captions."""
+    """`transformers`, or the path of a custom backend, with .py. null = no model writes captions."""
     options: dict[str, Any] = Field(default={})
-    """Keyword arguments of `build` in the file of the back-end."""
+    """Keyword arguments of `build` in the file of the backend."""
     frames: Few = 3
     """Frames of each clip that the model sees, evenly spread."""
     prefix: str = ""
-    """Text before every caption, such as a trigger word. Changing it computes nothing again."""
+    """Text before every caption, such as a trigger word. Changing it recomputes nothing."""
     corrections: dict[str, str] = Field(default={})
     """Captions by the name of their clip. They replace any other, and no model describes these clips."""
 
@@ -41,7 +41,7 @@ class Captions(OptionalBackend):
         if not isinstance(values, dict) or not isinstance(options := values.get("options", {}), dict):
             return values
         if misplaced := sorted(values.keys() & {"weights", "prompt", "max_tokens"}):
-            raise ValueError(f"{misplaced[0]} is an option of the back-end: move it into `options`")
+            raise ValueError(f"{misplaced[0]} is an option of the backend: move it into `options`")
         if values.get("backend") == "transformers":
             return {**values, "options": {"weights": SMOLVLM2, **options}}
         return values if values.get("backend") else {**values, "options": {}}

@@ -25,11 +25,11 @@ class Thing(Section):
     invert: bool = False
     """Do it to everything but the thing."""
     still: bool = False
-    """Do not follow the masks, but hold them still in the picture, as over a time stamp."""
+    """Do not track the masks, but hold them still in the image, as over a time stamp."""
     shadow: bool = False
     """With `remove`: also find the shadow that it casts, and remove that. New edits have true."""
     steady: bool = False
-    """With `cut_out` or `colour`: average its edge over 7 frames where the picture stands still, against flicker.
+    """With `cut_out` or `colour`: average its edge over 7 frames where the image stands still, against flicker.
     New edits have true."""
     strength: Annotated[float, Field(ge=0.1, le=3)] = 1.0
     """With `blur`: a factor for its width. Below 1, a face may be recognized."""
@@ -92,10 +92,10 @@ class Edit(Section):
     accurate_colours: bool = False
     """Round accurately when frames are converted to RGB. false = videos are read 1 to 2 levels too dark."""
     ignore_flashes: bool = False
-    """Do not take a flash for a cut, nor the next picture of an animation that holds each for several frames."""
+    """Do not take a flash for a cut, nor the next image of an animation that holds each for several frames."""
     carry: Carry = "look"
     """How keyframes are carried to other frames.
-    `auto` takes each apart into a grade, paint and a look; only a look needs a training.
+    `auto` takes each apart into a grade, paint and a look; only a look needs training.
     `grade` keeps only the change of all colours, `paint` sticks all local changes to their surfaces, and `look` trains
     on all."""
     carry_at: dict[int, Carry] = {}  # noqa: RUF012  # pydantic copies it

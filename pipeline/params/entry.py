@@ -207,7 +207,7 @@ def _problems_of_maps(e: Entry) -> Iterator[str]:
     if e.pose.backend == "given" and not (isinstance(e.source, Paired) or cuts_out(e.source)):
         yield "pose.backend is given, but the source has no poses"
     if cuts_out(e.source) and e.pose.backend != "given":
-        yield "source.cut_out finds the poses itself: set pose.backend to given"
+        yield "source.cut_out extracts the poses itself: set pose.backend to given"
     if has_real_person(e.source) and not cuts_out(e.source):
         yield "source.real_pixels is for a person who is cut out: set it to false, or source.cut_out to true"
     if isinstance(e.source, Videos) and e.source.mask and not e.source.real_pixels:
@@ -234,13 +234,13 @@ def _problems_of_portrait(e: Entry) -> Iterator[str]:
 def _problems_of_flow_strides(e: Entry) -> Iterator[str]:
     """Checks that the optical flow is stored at its full size for each stride that needs it."""
     whole = {
-        "every data set": [1],
+        "every dataset": [1],
         "evaluate.stride": [e.evaluate.stride],
         "train.augmentation.spacing": e.train.augmentation.spacing,
     }
     for setting, strides in whole.items():
         if coarse := set(strides) & set(e.optical_flow.coarse_strides):
-            remedy = "remove it from optical_flow.coarse_strides, which computes the flow and all later stages again"
+            remedy = "remove it from optical_flow.coarse_strides, which recomputes the flow and all later stages"
             yield f"{setting} needs the whole optical flow of stride {min(coarse)}: {remedy}"
     if e.evaluate.stride not in e.optical_flow.strides:
         yield f"evaluate.stride is {e.evaluate.stride}: it must be one of optical_flow.strides {e.optical_flow.strides}"

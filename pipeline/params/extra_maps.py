@@ -37,14 +37,14 @@ MapName = Annotated[str, AfterValidator(checked_map_name)]
 
 
 class ExtraMap(Backend):
-    """A map with any number of channels: see docs/guide/maps.md. Only a data set has this section."""
+    """A map with any number of channels: see docs/guide/maps.md. Only a dataset has this section."""
 
     options: dict[str, Any] = Field(default={})
-    """Keyword arguments of `build` in the file of the back-end."""
+    """Keyword arguments of `build` in the file of the backend."""
     batch_size: Count = 4
     """Frames per batch."""
     input: bool = True
-    """Whether the generator sees the map. With false, adding it trains nothing again."""
+    """Whether the generator sees the map. With false, adding it retrains nothing."""
     mirror: bool | None = None
     """Whether the mirrored map is right for the mirrored frame, as `train.augmentation.flip` needs. For normals, it is
     not. null = true for depth, disparity and albedo."""

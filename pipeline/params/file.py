@@ -34,7 +34,7 @@ class Params:
         known = ["machine", *params.SHARED_SECTIONS, "unchanged", "versions", *GROUPS]  # `unchanged` is a YAML anchor
         for name in values:
             if name in params.OPTIONAL_SECTIONS:
-                raise InputError(f"{path}: {name} belongs to a data set: move it to datasets.NAME.{name}")
+                raise InputError(f"{path}: {name} belongs to a dataset: move it to datasets.NAME.{name}")
             if name not in known:
                 raise InputError(f"{path}: unknown section {name}{did_you_mean(name, known)}")
         for group in GROUPS:
@@ -86,7 +86,7 @@ class Params:
         known = [*self.datasets(), *self.catalog()]
         if name not in known:
             raise InputError(
-                f"{self._path}: there is no data set {name}{did_you_mean(name, known) or '; `vid2vid new` adds one'}"
+                f"{self._path}: there is no dataset {name}{did_you_mean(name, known) or '; `vid2vid new` adds one'}"
             )
         if name not in self._entries:
             self._entries[name] = self._checked_entry("datasets" if name in self.datasets() else "catalog", name)
@@ -119,7 +119,7 @@ class Params:
         """Raises InputError unless this is a data set with valid settings. An entry of the catalog is none."""
         self.entry(name)
         if name not in self.datasets():
-            raise InputError(f"{name} is in the catalog, not yet a data set: add it with `{self.command_to_add(name)}`")
+            raise InputError(f"{name} is in the catalog, not yet a dataset: add it with `{self.command_to_add(name)}`")
 
     def command_to_add(self, name: str) -> str:
         """Returns the command that adds an entry of the catalog as a data set. Built-in data has no folder."""
@@ -132,7 +132,7 @@ class Params:
             return {**_released_entries("datasets"), **_released_entries("catalog")}
         group = self._values.get(name) or {}
         if not isinstance(group, dict):
-            raise InputError(f"{self._path}: {name} must contain data sets by name, found {short_repr(group)}")
+            raise InputError(f"{self._path}: {name} must contain datasets by name, found {short_repr(group)}")
         return group
 
     def _checked_entry(self, group: str, name: str) -> params.Entry:
@@ -146,7 +146,7 @@ class Params:
         known = self.datasets() if group == "datasets" else [*self.datasets(), *self.catalog()]
         if entry.segmentation.weights_from not in known:
             raise InputError(
-                f"{where}.segmentation.weights_from: there is no data set {entry.segmentation.weights_from}"
+                f"{where}.segmentation.weights_from: there is no dataset {entry.segmentation.weights_from}"
             )
         return entry
 

@@ -77,7 +77,7 @@ METRICS = (  # the most important first
         "flow_distance",
         "motion distance",
         "lower",
-        "How different the movements are. 0: the same. 1: a still picture.",
+        "How different the movements are. 0: the same. 1: a still image.",
         "default_scores:distances",
         "always",
         is_main=True,
@@ -111,7 +111,7 @@ METRICS = (  # the most important first
         "coverage",
         "coverage",
         "higher",
-        "How much of the edit could be followed from a keyframe. 1: all of it, in every frame.",
+        "How much of the edit could be tracked from a keyframe. 1: all of it, in every frame.",
         when="elsewhere",
     ),
     Metric(
@@ -136,7 +136,7 @@ METRICS = (  # the most important first
         "miou",
         "mIoU",
         "higher",
-        "How well a segmentation network finds the labels in the frames. 1: all of them.",
+        "How well a segmentation network predicts the labels of the frames. 1: all of them.",
         "map_scores:confusions",
         "with labels",
         pool="map_scores:miou",
@@ -227,7 +227,7 @@ METRICS = (  # the most important first
         "motion_distance",
         "motion distance (HED)",
         "lower",
-        "The same for the changes between frames. A still picture has 1. "
+        "The same for the changes between frames. A still image has 1. "
         "Good video can have more, if its details differ.",
         when="elsewhere",
     ),
@@ -245,7 +245,7 @@ UNEDITED = "unedited"
 METHOD_LABELS = {
     "vid2vid": "vid2vid",
     "unchanged_input": "unchanged input",
-    "enlarged": "generated frames, enlarged",
+    "enlarged": "generated frames, upscaled",
     "last_training_frame": "last training frame, frozen",
     "copy_first_frame": "copy first frame",
     "mean_colour_per_label": "mean colour per label",

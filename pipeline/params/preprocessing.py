@@ -39,7 +39,7 @@ class Clips(Section):
     width: Pixels
     height: Pixels
     """Size of the clips in pixels.
-    Source frames are shrunk or enlarged until they cover this size, and the rest is cropped evenly."""
+    Source frames are downscaled or upscaled until they cover this size, and the rest is cropped evenly."""
     crop: Size | None
     """Crop source frames to this size around their centre, before they are scaled; null = no crop."""
     frames: Annotated[int, Field(ge=2, le=1_000_000_000)]
@@ -50,7 +50,7 @@ class Clips(Section):
     full_size: FullSize | None = None
     """Size of the results of a model of label maps, usually that of the footage.
     The model then holds real frames of this size, whose pixels replace those that it generates.
-    The clips show the same picture, squeezed by up to a tenth. null = results have the size of the clips."""
+    The clips show the same image, squeezed by up to a tenth. null = results have the size of the clips."""
     reference_every: Count = 4
     """With `full_size`, every nth training frame is stored at that size, and always the last of a sequence.
     The model takes up to 48."""
@@ -63,11 +63,11 @@ class Clips(Section):
     max_test_frames: Count | None = None
     """Maximum number of test frames of each sequence, taken from the start; null = all."""
     max_repeated: Fraction | None = None
-    """A clip is left out if more than this share of its frames repeat the one before, or if it shows one picture for
+    """A clip is left out if more than this share of its frames repeat the one before, or if it shows one image for
     most of its length. `left_out.csv` lists them. null = all are kept."""
     storage: Literal["lossless", "video"] = "lossless"
     """`video` stores the frames as H.264, in less than a tenth of the space. They lose a little colour detail, and are
-    slower to read. Maps are found in the decoded frames, and ground truth stays exact."""
+    slower to read. Maps are extracted from the decoded frames, and ground truth stays exact."""
     skip_short: bool = False
     """`left_out.csv` lists each shot that is shorter than a clip, and none counts for `max_left_out`."""
     same_orientation: bool = False
@@ -108,7 +108,7 @@ class Clips(Section):
 
 
 class SegmentationModel(Section):
-    """The network that labels the frames of a data set, and its training."""
+    """The network that labels the frames of a dataset, and its training."""
 
     not_in_key: ClassVar[frozenset[str]] = frozenset({"save_every"})
 
@@ -126,18 +126,18 @@ class SegmentationModel(Section):
     """DeepLabV3 takes hours on a GPU. The others train a small head on frozen networks, in a minute.
     `fine` and `fine_dinov2` use only `backbone_weights`, `enlarge`, `label_every`, `scale_range`, `balance` and `seed`.
     Without any labels, `dinov2` finds the parts of the scene. Of the settings below, it uses `label_every`, `parts`,
-    `join_kinds` and `balance`. null = no model, for data sets with given labels. Then `evaluate` does not compute the
+    `join_kinds` and `balance`. null = no model, for datasets with given labels. Then `evaluate` does not compute the
     mIoU."""
     pretrained_weights: str | None = None
     """A finished model that replaces `architecture` and the training: OWNER/MODEL@COMMIT on the Hugging Face hub, or a
-    folder that `save_pretrained` of transformers has written. Only its classes that occur in the data set are used."""
+    folder that `save_pretrained` of transformers has written. Only its classes that occur in the dataset are used."""
     backbone_weights: str | None
     """For DeepLabV3, the path or name of the weights to start from: a classifier with the same backbone, of torchvision
     or timm, or a DeepLabV3. `resnet50.a1_in1k` is on the Hugging Face hub. null = random weights.
     `fine`, `fine_dinov2` and `efficientnet_lite0` take only `efficientnet_lite0.ra_in1k`, which is on the hub.
     Otherwise, they use Google's weights from a Python package."""
     enlarge: PositiveFloat
-    """Frames are enlarged by this factor before the network sees them, because it misses thin objects otherwise."""
+    """Frames are upscaled by this factor before the network sees them, because it misses thin objects otherwise."""
     label_every: Count
     """The model learns from the labels of frames 0, n, 2n, ... of each training sequence."""
     parts: Few = 16
@@ -186,9 +186,9 @@ class Backend(Section):
     """Settings of a stage that can use different libraries."""
 
     backend: str
-    """Name of a file in pipeline/extraction/backends/STAGE/, without .py; or the path of your own file, with .py."""
+    """Name of a file in pipeline/extraction/backends/STAGE/, without .py; or the path of a custom backend, with .py."""
     options: dict[str, Any]
-    """Keyword arguments of `build` in the file of the back-end."""
+    """Keyword arguments of `build` in the file of the backend."""
 
     @property
     def own_file(self) -> Path | None:
@@ -200,7 +200,7 @@ class OptionalBackend(Backend):
     """Settings of a stage that a data set can do without."""
 
     backend: str | None  # type: ignore[assignment]
-    """null = the data set has no such maps."""
+    """null = the dataset has no such maps."""
 
 
 class Map(OptionalBackend):
@@ -209,18 +209,18 @@ class Map(OptionalBackend):
 
 class Segmentation(Map):
     weights_from: str
-    """Data set whose segmentation model labels the frames and scores the synthesized videos."""
+    """Dataset whose segmentation model labels the frames and scores the synthesized videos."""
     batch_size: Count
     """Frames per batch. DINOv2 sees only some frames of a batch.
     With 1, it sees all, which takes two to three times as long."""
     keep_given: bool = False
-    """Frames with true labels keep them, and the back-end labels only the others. false = it labels all, which flickers
+    """Frames with ground truth keep it, and the backend labels only the others. false = it labels all, which flickers
     less."""
     fill_unlabelled: bool = False
     """With `keep_given`, pixels without a label in a labelled frame get the predicted label."""
     votes: Annotated[int, Field(ge=0, le=30)] = 0
     """Against flicker, this many frames before and after each frame vote on its labels, along the optical flow.
-    True labels do not change."""
+    The ground truth does not change."""
 
 
 class Instances(Map):
@@ -234,10 +234,10 @@ class OpticalFlow(OptionalBackend):
     strides: Annotated[list[Count], Field(min_length=1)]
     """For each k in this list, flow is computed from every frame to the one k frames earlier."""
     scale: Annotated[float, Field(ge=0.125, le=4)]
-    """Frames are resized by this factor for the back-end. The stored flow has the original size."""
+    """Frames are resized by this factor for the backend. The stored flow has the original size."""
     binary_confidence: bool = False
     """Store only whether the flow of a pixel is reliable: 0 or 255. Files are smaller.
-    Trainings are the same, and so are scores without `clips.full_size`."""
+    Training runs are the same, and so are scores without `clips.full_size`."""
     round_trip: bool = True
     """Flow is reliable where colours match. With true, it must also stay in the frame, and the flow in the other
     direction must lead back. false is NVIDIA's rule, and takes half the time."""
@@ -290,7 +290,7 @@ class Limits(Section):
 class QualityPage(Section):
     limits: Limits
     clips: Count
-    """For each measure, the page has pictures of this many clips, the worst first."""
+    """For each measure, the page has images of this many clips, the worst first."""
     picture_width: Pixels
 
 

@@ -18,7 +18,7 @@ class Synthesize(Section):
     crf: Crf
     """For the mp4. The frames are also saved without loss."""
     save_input: bool = False
-    """Also save the maps as pictures. `evaluate` then scores them, as the baseline `unchanged_input`."""
+    """Also save the maps as images. `evaluate` then scores them, as the baseline `unchanged_input`."""
 
 
 class VideoNetwork(Section):
@@ -54,7 +54,7 @@ class Evaluate(Section):
     metrics: Annotated[list[str], AfterValidator(checked_metrics)] = Field(default=[])
     """Further scores, such as [ssim, lpips, fvd]: see docs/reference/scores.md."""
     pck_backend: Literal["mediapipe", "detr_mediapipe"] = "mediapipe"
-    """The pose back-end with which `pck` finds people. `mediapipe` also finds them in animals and things."""
+    """The pose backend with which `pck` finds people. `mediapipe` also finds them in animals and things."""
 
     def asked_metrics(self) -> list[Metric]:
         return [BY_KEY[key] for key in self.metrics]
@@ -89,7 +89,7 @@ class Tables(Section):
     """Test clips with this many frames or more are scored in their own table."""
     from_train: bool = False
     """With true, `train.seed` replaces the first seed, and vid2vid with it is the model of the stage `train`.
-    Videos begin as `synthesize.first_frame` says. With false, vid2vid is trained again, and begins with real frames
+    Videos begin as `synthesize.first_frame` says. With false, vid2vid is retrained, and begins with real frames
     if `train.start_from_nothing` is 0."""
 
     def with_first_seed(self, seed: int) -> "Tables":

@@ -55,10 +55,10 @@ class Section(BaseModel):
 class Machine(Section):
     device: Literal["cpu", "cuda"]
     threads: Annotated[int, Field(gt=0, le=MOST_THREADS)]
-    """CPU threads of stages that process the whole data set at once, such as training, and for following things.
+    """CPU threads of stages that process the whole dataset at once, such as training, and for tracking objects.
     Other stages use one thread per worker."""
     devices: Count
-    """Number of GPUs. Each worker gets one of them. A training splits its batches between them: it uses fewer GPUs if a
+    """Number of GPUs. Each worker gets one of them. Training splits its batches between them: it uses fewer GPUs if a
     batch size is no multiple of this number. For several machines see docs/guide/gpu-and-servers.md."""
     workers: Count
     """Number of processes that work on clips at the same time."""

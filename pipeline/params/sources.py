@@ -16,7 +16,7 @@ class SampleStreet(Section):
 
     kind: Literal["sample_street"]
     city: CountOrZero | Annotated[list[CountOrZero], Field(min_length=1)]
-    """Random seed for the colours, facades, light and weather of the whole data set. With a list, clips take turns."""
+    """Random seed for the colours, facades, light and weather of the whole dataset. With a list, clips take turns."""
     seed: CountOrZero
     """Random seed for the streets."""
     width: Pixels
@@ -159,7 +159,7 @@ class Frames(OwnFiles):
     scene_threshold: PositiveFloat | None
     """Split sequences at cuts: see VideoFiles."""
     ignore_flashes: bool = False
-    """Do not take a flash for a cut, nor the next picture of an animation that holds each for several frames."""
+    """Do not take a flash for a cut, nor the next image of an animation that holds each for several frames."""
     cut_bars: bool = False
     """Cut off black bars that all frames of a sequence have."""
     skip_fades: bool = False
@@ -211,7 +211,7 @@ class VideoFiles(OwnFiles):
     accurate_colours: bool = False
     """Round accurately when frames are converted to RGB. false = videos are read 1 to 2 levels too dark."""
     ignore_flashes: bool = False
-    """Do not take a flash for a cut, nor the next picture of an animation that holds each for several frames."""
+    """Do not take a flash for a cut, nor the next image of an animation that holds each for several frames."""
     cut_bars: bool = False
     """Cut off black bars that all frames of a file have."""
     restore_bars: bool = False
@@ -239,14 +239,14 @@ class Videos(VideoFiles):
     frame_range: FrameRange | None = None
     """The first and the last frame to use of each video, counted from 0 at `frames_per_second`; null = all."""
     cut_out: bool = False
-    """Clips show only the person, in a box that follows them; results put them before the real background.
+    """Clips show only the person, in a box that tracks them; results put them before the real background.
     For one video of one shot."""
     real_pixels: bool = False
-    """With `cut_out`: SAM 2 follows the outline, and results are made of real frames of the person, which the model
+    """With `cut_out`: SAM 2 tracks the outline, and results are made of real frames of the person, which the model
     holds."""
     same_person: bool = False
     """With `cut_out`: recognize one person by their clothes, and look only at the frames of the clips. They may fill an
-    upright picture, or reach beyond it. false = take the nearest person in every frame of the video."""
+    upright image, or reach beyond it. false = take the nearest person in every frame of the video."""
     mask: str | None = None
     """With `real_pixels`: a mask of the person, with the number of its frame in its name; null = it is found from the
     pose."""
@@ -269,7 +269,7 @@ class FaceForensics(VideoFiles):
     face_enlarge: PositiveFloat
     """Clips are cropped to a square around the face. Its side is this many times the width of the face."""
     face_follow: PositiveFloat | None
-    """The square follows the face, smoothed by a Gaussian of this many frames; null = it does not move."""
+    """The square tracks the face, smoothed by a Gaussian of this many frames; null = it does not move."""
     one_crop: bool = False
     """Use only the longest shot of a video, with the same square for all of its clips, as a portrait needs."""
 

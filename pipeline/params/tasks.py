@@ -33,7 +33,7 @@ REFUSALS: dict[Task, dict[Ability, str]] = {
         "saved_steps": _NO_SAVED_STEPS,
         "export_maps": "{name} has no maps to export, because its task is portrait: `vid2vid export` copies its model",
         "tables": (
-            "{name} is a portrait, but the paper's tables compare models of sketches: make a data set with --task face"
+            "{name} is a portrait, but the paper's tables compare models of sketches: make a dataset with --task face"
         ),
         "onnx": (
             "{name} is a portrait, which has no ONNX form: export it without --onnx, or train a model with --task face"
@@ -45,7 +45,7 @@ REFUSALS: dict[Task, dict[Ability, str]] = {
         "saved_steps": _NO_SAVED_STEPS,
         "compare": "{name} is an edit: compare its result with `vid2vid score`",
         "export_maps": "{name} has no maps to export, because its task is edit: `vid2vid export` copies its model",
-        "backends": "{name} is an edit, which has no back-ends: leave out --backends",
+        "backends": "{name} is an edit, which has no backends: leave out --backends",
         "tables": "{name} is an edit, but the paper's tables compare models of maps: its report has the scores",
         "play": _NEEDS_WHOLE_VIDEO,
         "onnx": _NEEDS_WHOLE_VIDEO,

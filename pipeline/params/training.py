@@ -61,7 +61,7 @@ class Weights(Section):
 
 
 class OwnLoss(Section):
-    """A loss term of your own: see docs/guide/experiments.md."""
+    """A custom loss term: see docs/guide/experiments.md."""
 
     file: Annotated[str, Field(pattern=r"\.py$")]
     """A Python file with a function `build`."""
@@ -225,7 +225,7 @@ class Augmentation(Section):
     flip: Fraction
     """Probability of a horizontal flip; must be 0 for poses."""
     scale_range: Annotated[list[Annotated[float, Field(ge=1, le=10)]], Field(min_length=2, max_length=2), Ascending]
-    """Frames are enlarged by a random factor in this range, then cropped."""
+    """Frames are upscaled by a random factor in this range, then cropped."""
     crop: Size | None
     """Width and height of the random crop; null = the size of the clips."""
     spacing: Annotated[list[Few], Field(min_length=1)]
@@ -240,7 +240,7 @@ class Augmentation(Section):
     """Whether only objects are added that are surely whole.
     With false, `vid2vid play` may have fewer objects to offer."""
     drop_edges: Fraction = 0.0
-    """Probability of leaving out the edges inside of a class, for data sets with labels and edges.
+    """Probability of leaving out the edges inside of a class, for datasets with labels and edges.
     The model then also knows what an object looks like that somebody has drawn with `vid2vid play`."""
 
     def off(self) -> "Augmentation":
@@ -317,7 +317,7 @@ class Train(PhaseSettings):
     """The loss function for all discriminators; with `features`, it is always hinge."""
     weights: Weights
     losses: Annotated[dict[Annotated[str, AfterValidator(_check_loss_name)], OwnLoss], MayBeEmpty] = Field(default={})
-    """Loss terms of your own, by their names."""
+    """Custom loss terms, by their names."""
     vgg_weights: str | None
     """Path or name of torchvision's VGG19 weights for the perceptual term; null = MobileNetV2."""
     mobilenet_weights: str | None = None
@@ -360,7 +360,7 @@ class Train(PhaseSettings):
     """Precision of convolutions (autocast). float16 needs a GPU. bfloat16 is very slow on processors without
     instructions for it, and needs far more memory on GPUs before Ampere."""
     compile: bool
-    """Use torch.compile, for long trainings on a GPU. The first steps take minutes.
+    """Use torch.compile, for long training runs on a GPU. The first steps take minutes.
     On a CPU, later ones are no faster."""
     checkpointing: bool
     """Use gradient checkpointing. It needs less memory, but computes frames twice."""

@@ -53,7 +53,7 @@ def _refuse_merge_conflict(text: str, path: Path) -> None:
         line = text.count("\n", 0, marker.start()) + 1
         remedy = "keep one version of the lines that git has marked"
         if path.suffix == ".lock":
-            remedy = "delete the file and run again; results that are in the store are not computed again"
+            remedy = "delete the file and run again; cached results are not recomputed"
         raise InputError(f"{path} has a merge conflict in line {line}: {remedy}")
 
 

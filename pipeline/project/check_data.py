@@ -53,7 +53,7 @@ def run(dataset: str, backends: bool = False) -> int:
     print(f"{count}, from {len(used)} of {len(sizes)} files" if sizes else count)
     only_bad_footage = not map_problems and all(isinstance(error, BadFootage) for error in errors.values())
     if problems and only_bad_footage and entry.clips.may_leave_out(len(sequences) - len(usable), len(sequences)):
-        print("A run goes on without the sequences with these problems: see clips.max_left_out")
+        print("A run continues without the sequences with these problems: see clips.max_left_out")
     sequence_checks.check_sequences(sequences, dataset, all_params)
     for warning in split_warnings(dataset, entry, sequences, list(sizes)):
         print(warning)

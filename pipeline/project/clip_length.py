@@ -53,7 +53,7 @@ def choose_clips_and_test_frames(
 
 def _why_no_room(name: str, num_frames: int) -> str:
     if num_frames == 1:
-        return f"{name} is a single picture: vid2vid learns from a video, or from its frames"
+        return f"{name} is a single image: vid2vid learns from a video, or from its frames"
     return (
         f"{name}: has {num_frames} frames, and no room for a training clip and a test clip of {FEWEST} frames, "
         "each without a cut"

@@ -48,7 +48,9 @@ def label_settings(source: params.Frames | params.Paired, palette: str) -> Chang
     if isinstance(source, params.Paired):
         labels = images("train_A", "test_A")
         if labels and source.palette and not palette and _is_picture(labels[0], source.palette):
-            raise InputError(f"{labels[0]} is a picture, not a label image: use --task pairs, or name its --palette")
+            raise InputError(
+                f"{labels[0]} is an ordinary image, not a label image: use --task pairs, or name its --palette"
+            )
     else:
         labels = images(source.labels) if source.labels else []
     new_settings: Changes = {"source": {}}
@@ -167,7 +169,7 @@ def _read_export_settings(root: Path) -> Changes:
         name in params.SECTION_NAMES and isinstance(settings[name], dict) for name in settings
     ):
         raise InputError(
-            f"{file} does not have sections of a data set, as `vid2vid export-dataset` writes them: remove or rename it"
+            f"{file} does not have sections of a dataset, as `vid2vid export-dataset` writes them: remove or rename it"
         )
     if (palette := str(settings.get("source", {}).get("palette"))).endswith(".yaml"):
         settings["source"]["palette"] = (root / palette).as_posix()

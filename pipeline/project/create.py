@@ -25,8 +25,8 @@ PREFECT_CONFIG = (
 )
 
 PARAMS_BEGINNING = """\
-# The settings of this project: first what you have chosen, then the defaults, which your data sets can change.
-# `vid2vid new` adds a data set, and `vid2vid run NAME` trains a model on it.
+# The settings of this project: first what you have chosen, then the defaults, which your datasets can change.
+# `vid2vid new` adds a dataset, and `vid2vid run NAME` trains a model on it.
 
 datasets: {}
 

@@ -54,7 +54,7 @@ def run(
         print(f"The {other} videos are left out: {format_names(turned)}.")
         if not name.endswith(("-upright", "-wide")):  # otherwise, this is the second data set
             command = _format_command(path, [*options.items(), *replace(choices, size=(height, width)).as_options()])
-            print(f"For a data set of them:\n  {command}")
+            print(f"For a dataset of them:\n  {command}")
 
 
 def _choose_size(draft: Draft) -> tuple[int, int]:

@@ -56,7 +56,7 @@ def warn_of_too_many_threads(machine: params.Machine) -> None:
     if machine.task_runner == "local" and machine.threads > (available := cores()):
         notice(
             f"warning: {setting_name('threads')} is {machine.threads}, but this run may use only "
-            f"{with_unit(available, 'core')}, which makes a training slow: lower it, or ask for more cores, "
+            f"{with_unit(available, 'core')}, which makes training slow: lower it, or ask for more cores, "
             "with Slurm by --cpus-per-task"
         )
 

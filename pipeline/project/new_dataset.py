@@ -84,7 +84,7 @@ def _replace_missing_backends(name: str, entry: CommentedMap, copied: params.Ent
         replaced = CommentedMap(backend=other.backend, options=options, **others)
         copied_lines = f"backend: {section.backend}\noptions: {yaml_file.in_one_line(section.options)}"
         replaced.yaml_set_start_comment(
-            f"The paper's back-end, which must be built from source:\n{copied_lines}", indent=6
+            f"The paper's backend, which must be built from source:\n{copied_lines}", indent=6
         )
         entry[section_name] = replaced
         entry.ca.items.pop(section_name, None)  # the catalog's comment on the installation
@@ -99,7 +99,7 @@ def _source_to_copy(name: str, path: Path | None, like: str, palette: str, all_p
     known = [*all_params.catalog(), *all_params.datasets()]
     if like not in known:
         raise InputError(
-            f"there is no data set {like} to copy: choose one with --like: {', '.join(dict.fromkeys(known))}"
+            f"there is no dataset {like} to copy: choose one with --like: {', '.join(dict.fromkeys(known))}"
         )
     if path and not path.expanduser().exists():
         raise InputError(f"{path}: no such folder or file")
@@ -261,7 +261,7 @@ def add_missing(dataset: str, path: Path | None) -> None:
 def require_new(name: str, all_params: Params) -> None:
     check_name(name, f"--name {short_repr(name)}")
     if name in all_params.datasets():
-        raise InputError(f"{paths.PARAMS} already has a data set {name}: edit it there, or choose another name")
+        raise InputError(f"{paths.PARAMS} already has a dataset {name}: edit it there, or choose another name")
 
 
 def _insert(name: str, entry: CommentedMap, *, is_copy: bool = False) -> None:

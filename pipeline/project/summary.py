@@ -129,7 +129,7 @@ def _label_lines(name: str, entry: params.Entry) -> Lines:
             f"from the segmentation model of {entry.segmentation.weights_from}; --weights-from {name} finds new ones",
         )
     elif entry.segmentation.backend:
-        yield "labels", f"found in the footage; `vid2vid label {name}` names and corrects them"
+        yield "labels", f"predicted from the footage; `vid2vid label {name}` names and corrects them"
 
 
 def _extra_map_lines(entry: params.Entry) -> Lines:
@@ -219,9 +219,9 @@ def _size_lines(entry: params.Entry, sizes: Mapping[str, tuple[int, int]]) -> Li
     if most := sorted((name for name in lost if lost[name] > MUCH_LOST), key=lambda name: -lost[name]):
         yield "warning", f"the crop loses {format_names([f'{lost[name]:.0%} of {name}' for name in most], most=10)}"
         if _lost_by_crop(sizes[most[0]], (height, width)) < MUCH_LOST:
-            yield "", f"a data set of their own with --size {height}x{width} would keep more"
+            yield "", f"a dataset of their own with --size {height}x{width} would keep more"
     if enlarged := [name for name, size in named.items() if max(width / size[0], height / size[1]) > MOST_ENLARGED]:
-        yield "enlarged", format_names(enlarged, most=10)
+        yield "upscaled", format_names(enlarged, most=10)
 
 
 def _lost_by_crop(size: tuple[int, int], shape: tuple[int, int]) -> float:

@@ -85,8 +85,8 @@ def _street_settings(
     if num_cuts > MOST_CUTS and not weights_from:
         notice(
             f"The footage shows {num_cuts + 1} shots. "
-            "Labels can only be found for a place that the camera shows for a while, "
-            f"so {name} will learn from edges alone. To find labels all the same, add --weights-from {name}."
+            "Labels can only be predicted for a place that the camera shows for a while, "
+            f"so {name} will learn from edges alone. To predict labels all the same, add --weights-from {name}."
         )
         return None
     # DINOv2 sees about a third of the frames of a large batch.

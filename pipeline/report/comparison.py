@@ -65,7 +65,7 @@ def write(experiments: Sequence[Evaluated], out: Path) -> list[str]:
     notes = [] if are_all_same else ["The test clips differ, so the scores cannot be compared."]
     if clips:
         scores.append(_wins(list(clips.values())))
-        notes.append("With one seed, a small lead can be chance. A clip is won by the lowest distance.")
+        notes.append("With one seed, a small lead can be chance. A clip is won by the lowest ResNet feature distance.")
     rows = [*settings, *scores]
     out.mkdir()
     table = pd.DataFrame([["", *labels], *([row.name, *row.cells] for row in rows)])

@@ -121,7 +121,7 @@ FLAWS = (
         "object_breaks",
         "Objects that end or begin",
         _draw_objects,
-        "Instance ids that end or begin inside the picture, per 100 frames.",
+        "Instance ids that end or begin inside the image, per 100 frames.",
     ),
     Flaw("lost_faces", "Frames without a face", _draw_edges, "Share of frames in which no face was found."),
     Flaw("lost_people", "Frames without a person", _draw_poses, "Share of frames in which the person was not found."),

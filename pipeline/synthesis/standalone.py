@@ -132,7 +132,7 @@ def _store_map_files(model: MapModel, maps: Path, out: Path, palette: str, *, sc
     """Converts the files of --maps. `scale`: to the size of the training."""
     entry, trained_size = model.folder.entry, model.training_size()
     if scale and not trained_size:
-        raise InputError(f"--scale-maps: {model.name} does not record the size of its training: export it again")
+        raise InputError(f"--scale-maps: {model.name} does not record its training resolution: export it again")
     size = model.map_size or (trained_size if scale else None)
     instances = entry.instances if entry else load_or_released().default_section(params.Instances)
     palette = palette or _mislabelled_palette(model)
@@ -263,7 +263,7 @@ def _numbered_path(path: Path, number: int) -> Path:
 def _maps_of_clip(model: MapModel, clip: str) -> tuple[Maps, float]:
     """Returns the maps that the stages have made, and the frame rate."""
     if not model.folder.entry:
-        raise InputError(f"--model {model.name}: --clip needs the name of a data set in {paths.PARAMS}")
+        raise InputError(f"--model {model.name}: --clip needs the name of a dataset in {paths.PARAMS}")
     model.folder.require_same_classes(model.kind)
     clips = paths.stage(model.name, "clips")
     if clip not in manifest.keys(clips):

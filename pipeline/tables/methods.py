@@ -26,7 +26,7 @@ from pipeline.trained.generator import Network
 from pipeline.training import train
 
 TRAINED_AGAIN = (
-    "vid2vid is trained again for the tables, "
+    "vid2vid is retrained for the tables, "
     "because other methods cannot use train.initial_weights, train.appearance or train.validation"
 )
 

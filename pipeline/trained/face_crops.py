@@ -72,9 +72,7 @@ def _choose_track(tracks: list[Track], face: int | None) -> Track:
         return tracks[0] if tracks else {}
     from_left = sorted(tracks, key=lambda candidate: float(np.mean([box.left for box in candidate.values()])))
     number = min(face or 1 + from_left.index(tracks[0]), len(tracks))
-    notice(
-        f"the video shows {len(tracks)} faces; number {number} from the left is followed, and --face chooses another"
-    )
+    notice(f"the video shows {len(tracks)} faces; number {number} from the left is tracked, and --face chooses another")
     return from_left[number - 1]
 
 

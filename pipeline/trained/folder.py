@@ -75,12 +75,12 @@ class ModelFolder:
             if not (networks / "generator.json").is_file():
                 raise InputError(
                     f"{dataset} has no trained model yet: `vid2vid run {dataset}` trains one, "
-                    f"and {dataset}@latest is the newest state of a training that has begun"
+                    f"and {dataset}@latest is the newest state of a training run that has begun"
                 )
             return cls.of_dataset(dataset, networks)
         networks = find_networks(model)
         if not networks.is_dir():
-            raise InputError(f"{model} is neither a data set nor the folder of a model{did_you_mean(model, datasets)}")
+            raise InputError(f"{model} is neither a dataset nor the folder of a model{did_you_mean(model, datasets)}")
         name = path.resolve().name if path.name in ("", "..") else path.name  # it also names a folder of the cache
         return cls(name, networks, None)
 
@@ -100,7 +100,7 @@ class ModelFolder:
             size = f"1/{factor} of the width and height"
             if self.entry:
                 size = f"{ceil(self.entry.clips.width / factor)}x{ceil(self.entry.clips.height / factor)} pixels"
-            yield f"It has learned only its coarse scales, so it generates frames of {size}, and enlarges them"
+            yield f"It has learned only its coarse scales, so it generates frames of {size}, and upscales them"
         refiner = description.get("refiner") or {}
         if "refiner" in description and not refiner:
             yield "Its refiner is not trained yet, so it generates small frames, and upscales them"
@@ -108,7 +108,7 @@ class ModelFolder:
             yield "It has learned only single frames, so its video flickers"
         needs_references = self.entry and (self.entry.clips.full_size or has_real_person(self.entry.source))
         if needs_references and not (self.networks / REFERENCES).is_file():
-            yield "It lacks the real frames, which are added when a training ends: see train.stop_at"
+            yield "It lacks the real frames, which are added when training ends: see train.stop_at"
 
     def task(self) -> Task:
         """Returns the task that the model was trained for.
@@ -118,7 +118,7 @@ class ModelFolder:
         file = self.networks / "generator.json"
         if not file.is_file():
             return self.entry.task if self.entry else "maps"  # loading the generator reports the missing file
-        with as_input_error(f"{self.networks}: the trained generator is damaged, train it again"):
+        with as_input_error(f"{self.networks}: the trained generator is damaged, retrain it"):
             description = json.loads(file.read_text())
             network, kind = description["class"], MapKind.from_attributes(description["maps"])
         if kind.body_channels and self._has_scene(kind):
@@ -227,12 +227,12 @@ class ModelFolder:
             person_warning = "a real person: only share the model with their consent"
             notice(f"{out.name}/{REFERENCES} holds photographs of {place_warning if kind.palette else person_warning}")
         if not preprocessing:
-            return notice(f"{out.name} takes maps, but no video: that needs the data set of the model, with its clips")
+            return notice(f"{out.name} takes maps, but no video: that needs the dataset of the model, with its clips")
         preprocessing = preprocessing.without_code()
         if preprocessing.unavailable:
             notice(
                 f"{out.name} takes maps, but no video, "
-                f"because your own back-end finds its {' and '.join(preprocessing.unavailable)}"
+                f"because a custom backend extracts its {' and '.join(preprocessing.unavailable)}"
             )
         if statistics:
             with outputs.replacing(out / STATISTICS_FILE) as file:

@@ -101,9 +101,9 @@ class TrainedImageGenerator:
 def _load(folder: Path, name: str, device: str) -> tuple[Any, MapKind]:
     description, readable_name = folder / f"{name}.json", name.replace("_", " ")
     if not description.is_file():
-        how = "`vid2vid run NAME` trains the networks of a data set"
+        how = "`vid2vid run NAME` trains the networks of a dataset"
         raise InputError(f"{folder}: no trained {readable_name} there ({description.name} is missing); {how}")
-    with as_input_error(f"{folder}: the trained {readable_name} is damaged, train it again"):
+    with as_input_error(f"{folder}: the trained {readable_name} is damaged, retrain it"):
         values = json.loads(description.read_text())
         _require_known(values, folder)
         network = _build(values)
@@ -232,7 +232,7 @@ def load_generator_weights(
                 notice(f"{parameter}: {differences}")
         elif len(old_names) != len(names):
             raise InputError(
-                f"{parameter}: {path} does not fit the maps of this data set: "
+                f"{parameter}: {path} does not fit the maps of this dataset: "
                 f"it has {len(old_names)} channels, not {len(names)}, so {MATCH_BY_NAME}"
             )
         elif differences := channel_matching.describe_positions(old_names, names):
@@ -245,7 +245,7 @@ def load_generator_weights(
         elif weight.shape != expected:
             shapes = f"{name} has the shape {tuple(weight.shape)} instead of {tuple(expected)}"
             raise InputError(
-                f"{parameter}: {path} does not fit train.generator, or the maps of this data set ({shapes})"
+                f"{parameter}: {path} does not fit train.generator, or the maps of this dataset ({shapes})"
             )
     missing, unexpected = generator.load_state_dict(weights, strict=False)
     # Names begin with `scales.NUMBER`. Whole scales may be missing, but not all, and not a part of one.

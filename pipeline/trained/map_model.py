@@ -61,7 +61,7 @@ class MapModel(Model):
     def generate(self, maps: GivenMaps, *, seed: int = 0, full_size: bool = False) -> Iterator[Picture]:
         if full_size:
             raise InputError(
-                f"{self.name} holds no real frames, so it has no full size: set clips.full_size, and train it again"
+                f"{self.name} holds no real frames, so it has no full size: set clips.full_size, and retrain it"
             )
         checked: Iterable[FrameMaps] = self._convert_maps(maps)
         if self.generator.mixtures:  # the appearances are chosen for the whole video
@@ -91,7 +91,7 @@ class MapModel(Model):
         preprocessing = self.folder.preprocessing(self.kind)
         if not preprocessing:
             raise InputError(
-                f"{self.name} does not say how its {' and '.join(self.kind.names())} are found in a video "
+                f"{self.name} does not say how its {' and '.join(self.kind.names())} are extracted from a video "
                 f"({PREPROCESSING_FILE} is missing): "
                 "export it again in its project with `vid2vid export`, or give it maps with --maps or `generate`"
             )

@@ -112,7 +112,7 @@ class Model(ABC):
         if face is not None:
             preprocessing = self.folder.preprocessing(self.kind)
             if not (preprocessing and preprocessing.face_crop):
-                raise InputError(f"--face is for models that follow a face, but {self.name} does not")
+                raise InputError(f"--face is for models that track a face, but {self.name} does not")
         return Options(seed, face, whole_frame)
 
     @abstractmethod

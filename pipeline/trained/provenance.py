@@ -41,7 +41,7 @@ def summary(record: Mapping[str, Any]) -> dict[str, str]:
     own_losses = record.get("settings", {}).get("train", {}).get("losses", {})
     return {
         "steps of all phases": str(record.get("steps", UNKNOWN)),
-        "data set": f"{data['clips']} clips, {data['frames']} frames, key {data['key'][:12]}" if data else UNKNOWN,
+        "dataset": f"{data['clips']} clips, {data['frames']} frames, cache key {data['key'][:12]}" if data else UNKNOWN,
         "initial weights": with_hashes("initial_weights"),
         "machine": listed("machine"),
         "versions": listed("versions"),

@@ -113,15 +113,17 @@ def require_finders(preprocessing: Preprocessing, labeller: Path, name: str) -> 
     """Raises InputError if something is missing that `find_maps` needs. `name` is that of the model."""
     if stage := next((stage for stage, values in preprocessing.stages.items() if values["backend"] == CHANGED), None):
         raise InputError(
-            f"your back-end for {stage} has changed since {name} was trained: undo the change, or train the model again"
+            f"your backend for {stage} has changed since {name} was trained: undo the change, or retrain the model"
         )
     if stages := " and ".join(preprocessing.unavailable):
         raise InputError(
-            f"{name} needs a back-end of its own project for {stages}, but a model's folder never runs code: "
-            "give it maps with --maps, or use the name of its data set in that project"
+            f"{name} needs a backend of its own project for {stages}, but a model's folder never runs code: "
+            "give it maps with --maps, or use the name of its dataset in that project"
         )
     if given := [stage for stage in preprocessing.extra_maps if preprocessing.stages[stage]["backend"] == "given"]:
-        raise InputError(f"{name} has learned from given {given[0]} maps, which it cannot find in a video: use --maps")
+        raise InputError(
+            f"{name} has learned from given {given[0]} maps, which it cannot extract from a video: use --maps"
+        )
     needs_labeller = "segmentation" in preprocessing.stages and backends.uses_segmentation_model(
         preprocessing.section("segmentation")
     )
@@ -131,5 +133,5 @@ def require_finders(preprocessing: Preprocessing, labeller: Path, name: str) -> 
         )
     for section in map(preprocessing.section, preprocessing.stages):
         if missing := backends.missing_libraries(section):
-            raise InputError(f"{name} needs a library to find its maps: {missing[0]}")
+            raise InputError(f"{name} needs a library to extract its maps: {missing[0]}")
         backends.check_options(section)

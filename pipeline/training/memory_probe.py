@@ -163,10 +163,12 @@ def refuse_too_large(p: params.Train, take_steps: Callable[[params.Train, int], 
         if not devices.any(not _fits(_change_settings(p, changes), take_steps)):
             settings = ", ".join(f"train.{name} {str(value).lower()}" for name, value in changes.items())
             everywhere = " (also in train.earlier_phases)" if "batch_size" in changes and p.earlier_phases else ""
-            raise InputError(f"this training needs more memory than the GPU has; it fits with {settings}{everywhere}")
+            raise InputError(
+                f"this training run needs more memory than the GPU has; it fits with {settings}{everywhere}"
+            )
     frames = "train.refiner.crop, crops or coarse_side" if p.refiner else "clips"
     raise InputError(
-        f"this training needs more memory than the GPU has: try smaller {frames}, or a smaller train.window_frames"
+        f"this training run needs more memory than the GPU has: try smaller {frames}, or a smaller train.window_frames"
     )
 
 

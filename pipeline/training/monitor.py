@@ -105,7 +105,7 @@ class Monitor:
     def stopped(self, step: int) -> None:
         self._bar.say(f"{self.name}: stopped, and saved after step {step}")
         if self.name == "train":
-            self._bar.say(f"Run it again to go on. To make this step the result, first set train.stop_at: {step}")
+            self._bar.say(f"Run it again to resume. To make this step the result, first set train.stop_at: {step}")
 
     def _warn_if_threads_wait(self, threads: int) -> None:
         (then, cpu_then, _), (now, cpu_now, _) = self._last[-BUSY_STEPS], self._last[-1]

@@ -35,8 +35,8 @@ NOT_COMPARED = {"log_every", "preview_every", "checkpoints", "stop_at", "step_sh
 SETTINGS = "settings.json"
 MACHINE = "machine."
 OTHER_MACHINE = (
-    "goes on with another device or number of threads, so its result is not equal, bit for bit, "
-    "to that of an uninterrupted training"
+    "resumes with another device or number of threads, so its result is not equal, bit for bit, "
+    "to that of an uninterrupted training run"
 )
 
 Settings = dict[str, Any]
@@ -105,7 +105,7 @@ class PhaseCache:
             link_folder(state.folder, work)
             where = "after" if state.step in self._ends else "in"
             phase = bisect_left(self._ends, state.step) + 1
-            notice(f"{stage}: goes on from an earlier training, {where} phase {phase} of {len(self._ends)}")
+            notice(f"{stage}: resumes from an earlier training run, {where} phase {phase} of {len(self._ends)}")
             if state.machine != self._machine:
                 notice(f"{stage}: {OTHER_MACHINE}")
         if not own_step and (reason := self.explain_lost_steps(stage)):

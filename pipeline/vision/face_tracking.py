@@ -109,7 +109,7 @@ def make_face_follower(enlarge: float) -> Callable[[UInt8[np.ndarray, "h w 3"]],
         nonlocal smooth
         faces = detect_faces([rgb], every=1)[0]
         if not faces:
-            raise InputError("There is no face in the picture.")
+            raise InputError("There is no face in the image.")
         corners = max(faces, key=lambda face: face.right - face.left).points
         square = np.array([*corners.mean(axis=0), enlarge * (corners[1] - corners[0])[0]])
         smooth = square if smooth is None else STEADY * smooth + (1 - STEADY) * square

@@ -163,7 +163,7 @@ def test_the_ui_shows_how_a_run_and_its_stage_have_ended(ended: dict[str, Ended]
     ("dataset", "message"),
     [
         (IN_CATALOG, f"{IN_CATALOG} needs the folder of its files"),
-        ("tiny-stret", f"there is no data set tiny-stret; did you mean {DATASET}?"),
+        ("tiny-stret", f"there is no dataset tiny-stret; did you mean {DATASET}?"),
     ],
 )
 def test_a_missing_data_set_fails_with_a_one_line_message(

@@ -32,7 +32,7 @@ def test_other_labels_are_refused(footage):
     # the segmentation model of `street` labels it
     new_from_footage.run("later", footage / "drive.mp4", "street", quick=True)
     for name, sentence in (
-        ("nothing", "there is no data set nothing"),
+        ("nothing", "there is no dataset nothing"),
         ("lines", "lines learns without labels: `vid2vid new PATH --task street"),
         ("street", "the labels of street come from its label images"),
         ("later", "come from the segmentation model of street: run `vid2vid label street`"),

@@ -148,10 +148,10 @@ def test_a_kill_leaves_no_lock_on_a_drive_without_file_locks(project: Project, t
 
 def test_a_refused_run_leaves_a_log_and_one_line(project: Project, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(project.root)
-    with pytest.raises(InputError, match=r"^[^\n]*there is no data set other[^\n]*$"):
+    with pytest.raises(InputError, match=r"^[^\n]*there is no dataset other[^\n]*$"):
         run("other")
     (text,) = project.logs()
-    assert re.search(r"ERROR .*there is no data set other.*\n.* ERROR +Failed after 00:0\d.\n$", text)
+    assert re.search(r"ERROR .*there is no dataset other.*\n.* ERROR +Failed after 00:0\d.\n$", text)
 
 
 @pytest.mark.slow

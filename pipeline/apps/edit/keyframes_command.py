@@ -42,7 +42,7 @@ def list_and_add_keyframes(dataset: str, add: int, frames: list[int]) -> None:
     load(paths.PARAMS).require(dataset)
     source = load(paths.PARAMS).entry(dataset).source
     if not isinstance(source, params.Edit) or not source.keys:
-        raise InputError(f"{dataset} has no keyframes: `vid2vid new VIDEO --task edit` makes a data set with some")
+        raise InputError(f"{dataset} has no keyframes: `vid2vid new VIDEO --task edit` makes a dataset with some")
     folder = Path(source.keys).expanduser()
     recording = open_footage(Path(source.path).expanduser(), accurate=source.accurate_colours)
     numbers = recording.numbers

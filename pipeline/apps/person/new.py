@@ -81,7 +81,7 @@ def _person_source(source: params.Source, footage: Sequence[Footage], mask: Path
         if not trimmed.shots:
             reason = "The camera moves, or the background has too little detail to tell"
     notice(
-        f"{reason}, so the model will paint the whole picture, at a small size. "
+        f"{reason}, so the model will paint the whole image, at a small size. "
         "For the real background, film one shot from one place."
     )
     return None
@@ -102,7 +102,7 @@ def _check_presence(
             f"Only frames {frame_range[0]} to {frame_range[1]} are used, which show the person: see source.frame_range."
         )
     if usual_share < 1:
-        notice("A part of the person is mostly outside the picture. Results show as much of them as the footage does.")
+        notice("A part of the person is mostly outside the image. Results show as much of them as the footage does.")
 
 
 def _frame_range(footage: Footage, present: list[int]) -> list[int] | None:

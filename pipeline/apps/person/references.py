@@ -79,7 +79,7 @@ class PersonReferences:
 
     def picture(self, n: int) -> UInt8[np.ndarray, "h w 4"]:
         """Returns reference n. Its colours are multiplied by the matte, which is the fourth channel."""
-        with as_input_error("the references of the person are damaged: train or export the model again"):
+        with as_input_error("the references of the person are damaged: retrain the model, or export it again"):
             stored = n % len(self)  # the numbers from len(self) on are the mirrored references
             rgb, matte = decode_jpeg(self.colours[stored]), decode_jpeg(self.mattes[stored])[..., 0]
             rgba = np.dstack([rgb, matte])
@@ -97,7 +97,7 @@ class PersonReferences:
 
     @classmethod
     def load(cls, file: Path) -> "PersonReferences":
-        with as_input_error(f"{file} is damaged: train or export the model again"), np.load(file) as stored:
+        with as_input_error(f"{file} is damaged: retrain the model, or export it again"), np.load(file) as stored:
             people = list(map(_skeleton, stored["points"], stored["heights"].tolist()))
             colours, mattes = ([stored[f"{name}_{n}"] for n in range(len(people))] for name in ("jpeg", "png"))
             return cls(colours, mattes, people, stored["shadows"], stored["unusual"])

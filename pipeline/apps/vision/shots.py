@@ -76,9 +76,7 @@ def save_arrays(store: Store | None, key: str, arrays: dict[str, np.ndarray]) ->
             with store.writing(key) as folder:
                 np.savez_compressed(folder / "track.npz", allow_pickle=False, **arrays)
         except OSError as error:
-            notice(
-                f"{store.root} cannot be written ({error.strerror}), so the next run has to follow the footage again"
-            )
+            notice(f"{store.root} cannot be written ({error.strerror}), so the next run has to track the footage again")
 
 
 def pixel_hash(image: np.ndarray) -> str:

@@ -204,7 +204,7 @@ class Export:
         remedy = "source.reading to 1" if kind in params.KINDS_WITH_READING else "clips.storage to lossless"
         yield (
             "warning: the videos keep their stored frames, whose colours musubi-tuner and other older readers "
-            f"get wrong: set {remedy} and run {self.dataset} again, which repeats its clips, maps and trainings."
+            f"get wrong: set {remedy} and run {self.dataset} again, which repeats its clips, maps and training runs."
         )
 
     def caption_notes(self) -> Iterator[str]:

@@ -19,7 +19,7 @@ def problems(dataset: str, all_params: Params, stages: Collection[str]) -> Itera
     p = all_params.entry(dataset).train
     assert p.initial_weights
     if Path(p.initial_weights).expanduser().resolve().is_relative_to(paths.stage(dataset, "train").resolve()):
-        reason = "a training from its own output is never up to date"
+        reason = "training from its own output is never up to date"
         yield f"a copy of its model, because {reason}: {_how_to_copy(dataset, dataset)}"
         return
     try:

@@ -113,7 +113,7 @@ def list_missing(stages: set[str], dataset: str, all_params: Params) -> list[str
         lines.append(f"datasets.{dataset}.train.precision: float16 needs a GPU, but machine.device is cpu: use float32")
     if stages & TRAININGS and entry.task in ("maps", "cut_out") and not entry.optical_flow.backend:
         lines.append(
-            f"datasets.{dataset}.optical_flow.backend: a training needs one, such as opencv_dis; "
+            f"datasets.{dataset}.optical_flow.backend: training needs one, such as opencv_dis; "
             "`--stage dataset` does not"
         )
     if stages & {"train", "methods"} and entry.has_maps and (problem := _why_too_narrow(entry.train.generator)):
@@ -158,7 +158,7 @@ def _check_segmentation_model(dataset: str, all_params: Params, where: str) -> N
     if not params.has_labels(labelled_by.source) and labelled_by.segmentation_model.needs_labels:
         raise InputError(
             f"{where}.segmentation.weights_from is {name}, which has no labels to train a model: "
-            "name a data set with labels, "
+            "name a dataset with labels, "
             "or find the parts of the scene without labels (segmentation_model.architecture dinov2)"
         )
 
@@ -173,7 +173,7 @@ def missing_for_section(dataset: str, entry: params.Entry, name: str) -> Iterato
             yield from libraries
             if other := replacement_for(section):
                 lines = f"backend: {other.backend}\n    options: {yaml_file.in_one_line(other.options)}"
-                yield f"or a back-end that needs no build: write these lines in datasets.{dataset}.{name}:\n    {lines}"
+                yield f"or a backend that needs no build: write these lines in datasets.{dataset}.{name}:\n    {lines}"
                 return  # its weights are then of no use
         elif backends.has_options(section):
             backends.check_options(section)

@@ -36,7 +36,7 @@ def require_unchanged(jobs: list[Job], dataset: str, source: params.Source) -> I
     if edited:
         raise InputError(
             f"{jobs[0].stage.name}@{dataset} is not recorded, because {format_names(sorted(edited))} changed while it "
-            "ran; the results of other files are kept in the store, so run again"
+            "ran; the results of other files are cached, so run again"
         )
 
 

@@ -75,5 +75,5 @@ def advice_to_leave_out(bad: int, total: int, dataset: str, all_params: Params) 
     setting = f"datasets.{dataset}.clips.max_left_out to {ceil(100 * bad / total) / 100}"
     return (
         f"{bad} of {total} sequences cannot be used: "
-        f"mend or remove them, or set {setting} in {paths.PARAMS} to leave them out"
+        f"fix or remove them, or set {setting} in {paths.PARAMS} to leave them out"
     )

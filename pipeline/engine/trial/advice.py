@@ -32,4 +32,4 @@ def with_advice(
             return f"{problem}; lower {workers}, or the size of the clips"
         size = {"optical_flow": "scale", "captions": "frames"}.get(stage, "batch_size")
         return f"{problem}; lower {workers}, or {where}.{size}"
-    return f"{problem}; mend the back-end, or change {where}.backend" if has_backend else f"{problem}; see {where}"
+    return f"{problem}; fix the backend, or change {where}.backend" if has_backend else f"{problem}; see {where}"

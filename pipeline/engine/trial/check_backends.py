@@ -35,7 +35,7 @@ def run(dataset: str, all_params: Params, files: list[str], plans: list[PlannedS
     """Tries each back-end, and writes the page."""
     require_ability(all_params.entry(dataset).task, "backends", dataset)
     sequence = max((plan.sequence for plan in plans), key=lambda sequence: bool(sequence.truth.get("label")))
-    notice(f"trying the back-ends on {FRAMES} frames of {sequence.name}")
+    notice(f"trying the backends on {FRAMES} frames of {sequence.name}")
     with workspace(all_params.machine) as folder:
         trial = Trial(dataset, all_params, files=files, plans=plans, sample=[sequence], folder=folder)
         _write_clip(trial, sequence)

@@ -31,7 +31,7 @@ def run(dataset: str, stages: list[str], say: Callable[[str], None] = lambda lin
     all_params.require(dataset)
     entry = all_params.entry(dataset)
     if entry.application:
-        advice = f": `vid2vid check {dataset} --backends` tries its back-ends"
+        advice = f": `vid2vid check {dataset} --backends` tries its backends"
         has_backends = advice if has_ability(entry.task, "backends") else ""
         raise InputError(f"--trial is not for the application {entry.application}, which {dataset} uses{has_backends}")
     targets = with_upstream([Target(stage, dataset) for stage in stages], all_params)

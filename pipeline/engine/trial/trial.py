@@ -111,7 +111,7 @@ class Trial:
         reduced = self.entry.model_copy(update={"extra_maps": working})
         self.all_params = self.all_params.with_entry(self.dataset, reduced)
         folder = self._publish("extra_maps")
-        note = "later stages go on without it" if self.entry.has_maps else self._use_stand_in("edges")
+        note = "later stages continue without it" if self.entry.has_maps else self._use_stand_in("edges")
         return [
             replace(result, maps=folder / name) if name in working else replace(result, note=note)
             for name, result in tried.items()
@@ -238,7 +238,7 @@ class Trial:
         """Lets later stages run although this one has failed. Returns a note on how, or an empty one."""
         if stage == "segmentation" and (true := stand_ins.write_true_labels(self.outputs["clips"])):
             self.outputs[stage] = true
-            return "later stages take the true labels"
+            return "later stages take the ground truth"
         if settings := stand_ins.BACKENDS.get(stage):
             self.change(stage, **settings)
             if not self._try(stage, stage).problem:

@@ -43,7 +43,7 @@ def _read(file: Path) -> bytes:
         return file.read_bytes()
     except OSError as error:
         raise InputError(
-            f"the back-end {file} cannot be read ({error.strerror}): give its path from the folder of params.yaml"
+            f"the backend {file} cannot be read ({error.strerror}): give its path from the folder of params.yaml"
         ) from None
 
 
@@ -52,7 +52,7 @@ def _parse(file: Path, source: bytes) -> ast.Module:
         return ast.parse(source)
     except (SyntaxError, ValueError) as error:
         raise InputError(
-            f"{file}, line {getattr(error, 'lineno', 1) or 1}: {error.args[0]}: correct the back-end"
+            f"{file}, line {getattr(error, 'lineno', 1) or 1}: {error.args[0]}: correct the backend"
         ) from None
 
 

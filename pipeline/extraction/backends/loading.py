@@ -102,7 +102,7 @@ def backend_module(section: params.Backend) -> str:
     names = sorted(file.stem for file in (FOLDER / modality).glob("[!_]*.py"))
     if section.backend not in names:
         raise InputError(
-            f"{modality}.backend is {section.backend!r}: there are {', '.join(names)}; the path of your own ends in .py"
+            f"{modality}.backend is {section.backend!r}: there are {', '.join(names)}; a custom one ends in .py"
         )
     return f"{PACKAGE}.{modality}.{section.backend}"
 

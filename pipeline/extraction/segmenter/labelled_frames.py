@@ -65,6 +65,6 @@ def labelled_pictures(folder: Path) -> tuple[list[LabelledPicture], Palette]:
     palette = palettes.load(str(folder / "palette.yaml"))
     files = [folder / "labels" / name for name in folders.list_files(folder / "labels")]
     if missing := [file for file in files if not (folder / "images" / file.name).is_file()]:
-        raise InputError(f"{missing[0]}: there is no picture of this name in {folder / 'images'}")
+        raise InputError(f"{missing[0]}: there is no image of this name in {folder / 'images'}")
     labels = LabelImages(files, palette)
     return [LabelledPicture(folder / "images" / file.name, file, labels) for file in files], palette

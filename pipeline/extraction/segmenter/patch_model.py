@@ -104,7 +104,7 @@ def sample_frame_pairs(
     rows = manifest.clips(clips, "train")
     pairs = [(row["clip"], t) for row in rows for t in range(row["num_frames"] - 1)]
     if not pairs:
-        raise InputError("there are no training clips in which labels could be found")
+        raise InputError("there are no training clips in which labels could be predicted")
     chosen = [pairs[n] for n in np.linspace(0, len(pairs) - 1, min(most, len(pairs))).round().astype(int)]
     rgb = [arrays.reading(clips / clip / "frames.zip")["rgb"][t : t + 2] for clip, t in chosen]
     return [(now, following) for now, following in rgb]

@@ -24,7 +24,7 @@ def label_scores(clips: Path, segmentation: Path) -> dict[str, Any]:
         if (predicted_palette := Palette(**labels.attributes["palette"])) != palette:
             notice(
                 f"warning: the labels have no scores, because they have the palette {predicted_palette.name}, "
-                f"but the true labels have {palette.name}: see source.palette and segmentation.weights_from"
+                f"but the ground truth has {palette.name}: see source.palette and segmentation.weights_from"
             )
             return {}
         counts += confusion(palette.learned_labels(frame.label()), labels["label"][frame.t], palette.num_labels)

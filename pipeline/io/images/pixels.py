@@ -120,5 +120,5 @@ def encode_jpeg(picture: Picture) -> np.ndarray:
 def decode_jpeg(jpeg: np.ndarray) -> Picture:
     picture = cv2.imdecode(jpeg, cv2.IMREAD_COLOR_RGB)
     if picture is None:
-        raise ValueError("a picture is not a JPEG")
+        raise ValueError("an image is not a JPEG")
     return picture

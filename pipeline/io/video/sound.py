@@ -98,7 +98,7 @@ class Sound:
             if isinstance(error, OSError) and not isinstance(error, av.error.PermissionError):
                 raise
             raise InputError(
-                f"{self._path}: its sound is damaged ({error.strerror}): convert the video, or remove its sound"
+                f"{self._path}: its audio is damaged ({error.strerror}): convert the video, or remove its audio"
             ) from None
 
     def finish(self) -> None:
@@ -183,7 +183,7 @@ def _title(track: Any) -> str:
 
 
 def _describe_track(track: Any) -> str:
-    """Returns the name of a track for notices, such as `sound track 2 (Mix, eng)`."""
+    """Returns the name of a track for notices, such as `audio track 2 (Mix, eng)`."""
     number = [other.index for other in track.container.streams if other.type == track.type].index(track.index) + 1
     name = _title(track) or _tags(track).get("handler_name", "")
     details = [
@@ -191,5 +191,5 @@ def _describe_track(track: Any) -> str:
         for text in (name, track.metadata.get("language"))
         if text and text != "und" and not text.endswith("Handler")
     ]
-    kind = "sound" if track.type == "audio" else track.type
-    return f"{kind} track {number} ({', '.join(details)})" if details else f"{kind} track {number}"
+    label = f"{track.type} track {number}"
+    return f"{label} ({', '.join(details)})" if details else label

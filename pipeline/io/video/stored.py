@@ -127,7 +127,7 @@ class StoredVideo:
 
     @property
     def _problem(self) -> str:
-        return f"{self.path}: is damaged or missing: fetch the data set again, or see docs/guide/failures.md"
+        return f"{self.path}: is damaged or missing: fetch the dataset again, or see docs/guide/failures.md"
 
 
 class _Recent(threading.local):

@@ -264,7 +264,7 @@ def _times_and_sound(original: Video, new_rate: Fraction | None, stack: ExitStac
         if abs(len(seconds) / new_rate - length) > 0.5 / new_rate:
             if source.streams.audio:
                 notice(
-                    f"the sound of {original.path} is left out, "
+                    f"the audio of {original.path} is left out, "
                     f"because {float(new_rate):g} frames/s change the length of the video"
                 )
             return [], None

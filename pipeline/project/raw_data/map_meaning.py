@@ -22,7 +22,7 @@ def guess_for_depth(name: str, frames: Sequence[Values], *, is_picture: bool) ->
     """Returns the meaning of a depth map, and warns if it is in doubt. `is_picture`: it has been saved for viewing."""
     if not all(frame.shape[2] != 3 or is_grey(np.nan_to_num(frame)) for frame in frames):
         notice(
-            f"warning: the {name} maps have colours, as a colour map gives them, so they are used as a picture. "
+            f"warning: the {name} maps have colours, as a colour map gives them, so they are used as an image. "
             "Models expect grey depth: save it in grey, or as .npy or .npz"
         )
         return "picture"

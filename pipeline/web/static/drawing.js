@@ -6,7 +6,7 @@ const TOOLS = {
   add: ['Add', 'Click the map to add one from the training. Drag it to its place.'],
   brush: ['Brush', 'Draw here: the video follows.'],
   fill: ['Fill', 'Click an area to give it the chosen class.'],
-  move: ['Move', 'Drag a car, a person or another object to its new place, or out of the picture.'],
+  move: ['Move', 'Drag a car, a person or another object to its new place, or out of the image.'],
   copy: ['Copy', 'Drag a car, a person or another object to put one more there.'],
 };
 const BACKGROUND = 'This is background, which cannot be moved. Drag a car, a person or another object.';

@@ -107,11 +107,11 @@ def test_centre_crop(run, tmp_path):
     assert stored[0, :, 0].tolist() == list(range(24, 56))
 
 
-@pytest.mark.parametrize(("width", "notice"), [(160, "frames are enlarged to 160x32"), (80, "")])
-def test_enlarged_frames_are_noticed(run, capsys, width, notice):
+@pytest.mark.parametrize(("width", "notice"), [(160, "frames are upscaled to 160x32"), (80, "")])
+def test_upscaled_frames_are_noticed(run, capsys, width, notice):
     progress.notice.cache_clear()
     run(clips(2, width=width))
-    assert notice in (printed := capsys.readouterr().err) and ("enlarged" in printed) == bool(notice)
+    assert notice in (printed := capsys.readouterr().err) and ("upscaled" in printed) == bool(notice)
 
 
 def test_too_large_crop_raises(run):

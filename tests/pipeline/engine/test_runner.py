@@ -57,7 +57,7 @@ def drop_a_clip():
 def test_after_a_change_during_the_run_the_old_output_and_the_new_result_stay(action, cause):
     change(edges={"smooth": 2.0})
     before, read = files(EDGES), {file: file.read_bytes() for file in (paths.PARAMS, paths.manifest(CLIPS))}
-    with pytest.raises(InputError, match=f"edges@drive is not recorded, .*: {cause}.*; its result is kept"):
+    with pytest.raises(InputError, match=f"edges@drive is not recorded, .*: {cause}.*; its result is cached"):
         run_while("edges", action)
     assert files(EDGES) == before
     store_admin.prune()

@@ -125,7 +125,7 @@ def test_prune(project, capsys):
         store_admin.prune()
     store_admin.prune()
     assert list(store.keys()) == ["aa01"] and unfinished.exists()
-    assert "1 unfinished trainings or videos kept: --unfinished removes them, too" in capsys.readouterr().out
+    assert "1 unfinished training runs or videos kept: --unfinished removes them, too" in capsys.readouterr().out
     store_admin.prune(unfinished=True)
     assert not unfinished.exists()
 

@@ -42,7 +42,7 @@ def test_classes_that_are_not_learned_are_ignored(tmp_path):
 
 def test_labels_of_another_palette_have_no_scores_and_stop_no_run(tmp_path, capsys):
     assert scores(tmp_path, [HALF] * 2, replace(PALETTE, name="other")) == {}
-    assert "they have the palette other, but the true labels have toy" in capsys.readouterr().err
+    assert "they have the palette other, but the ground truth has toy" in capsys.readouterr().err
 
 
 def test_true_labels_are_kept_but_not_scored_against_themselves(tmp_path, monkeypatch):

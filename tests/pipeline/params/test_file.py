@@ -56,7 +56,7 @@ def test_other_backend_does_not_inherit_options():
         ({"datasets.smoke.synthesize": REMOVED}, "datasets.smoke.synthesize is missing: add `synthesize: {}`"),
         (
             {"datasets.smoke.segmentation.weights_from": "smok"},
-            "datasets.smoke.segmentation.weights_from: there is no data set smok",
+            "datasets.smoke.segmentation.weights_from: there is no dataset smok",
         ),
     ],
 )
@@ -73,7 +73,7 @@ def test_invalid_setting_raises(change, sentence):
         ("", "params.yaml must contain sections, found None"),
         ("machine: [", "params.yaml is not valid YAML: line 2: "),
         ("datasts: {}", "unknown section datasts; did you mean datasets?"),
-        ("datasets: [a]", "datasets must contain data sets by name, found ['a']"),
+        ("datasets: [a]", "datasets must contain datasets by name, found ['a']"),
         ("datasets: {2024: {}}", "datasets.2024: YAML does not read this name as text: write it in quotes"),
         ("datasets: {a b: {}}", "datasets.a b: a name has up to 60 letters"),
     ],
@@ -91,7 +91,7 @@ def test_errors_in_other_data_sets_are_ignored():
 
 
 def test_unknown_data_set_raises():
-    with pytest.raises(InputError, match="there is no data set smok; did you mean smoke"):
+    with pytest.raises(InputError, match="there is no dataset smok; did you mean smoke"):
         load(PATH).require("smok")
     with pytest.raises(InputError, match="vid2vid new FOLDER --like camvid --name camvid"):
         load(PATH).require("camvid")

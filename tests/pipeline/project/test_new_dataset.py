@@ -83,8 +83,8 @@ def test_dvc_experiments_do_not_ignore_settings_of_sections_that_are_aliases(pro
 @pytest.mark.parametrize(
     ("name", "like", "folder", "sentence"),
     [
-        ("smoke", "videos", "raw", "already has a data set smoke"),
-        ("mine", "nothing", "raw", "there is no data set nothing to copy"),
+        ("smoke", "videos", "raw", "already has a dataset smoke"),
+        ("mine", "nothing", "raw", "there is no dataset nothing to copy"),
         ("mine", "smoke", "raw", "smoke is built in and has no files"),
         ("a b", "videos", "raw", "a name has up to 60 letters"),
         ("mine", "videos", "nowhere", "no such folder"),

@@ -191,8 +191,8 @@ def test_the_segmentation_model_of_another_data_set(raw):
     before = paths.PARAMS.read_text()
     for folder, task, other, sentence in (
         ("all", "street", "first", "leave it out, because the frames have label images"),
-        ("all", "street", "nothing", "there is no data set nothing"),
-        ("some", "street", "nothing", "there is no data set nothing"),
+        ("all", "street", "nothing", "there is no dataset nothing"),
+        ("some", "street", "nothing", "there is no dataset nothing"),
     ):
         with pytest.raises(InputError, match=sentence):
             new_from_footage.run("third", raw / folder, task, quick=True, weights_from=other)

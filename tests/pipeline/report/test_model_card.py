@@ -45,7 +45,7 @@ def test_the_card_says_what_the_model_saw_and_may_be_used_for(shared):
     assert header == "license: cc-by-4.0\ntags: [vid2vid, video-to-video]\n"
     for line in (
         "| trained on | 30 frames: 2 s of video",
-        f"| size of the frames | {WIDTH}x{HEIGHT} |",
+        f"| resolution | {WIDTH}x{HEIGHT} |",
         "| distance | 0.712. How different",
     ):
         assert line in card

@@ -82,7 +82,7 @@ def test_a_folder_of_maps_needs_no_project(street, monkeypatch):
     run(monkeypatch, *FILES, "--lossless", "frames")
     frames = [np.asarray(Image.open(path)) for path in sorted(Path("frames").iterdir())]
     np.testing.assert_array_equal(frames, frames_in(street.synthesize()))
-    with pytest.raises(SystemExit, match="--clip needs the name of a data set in params.yaml"):
+    with pytest.raises(SystemExit, match="--clip needs the name of a dataset in params.yaml"):
         run(monkeypatch, *CLIP[2:])
 
 
@@ -114,7 +114,7 @@ def test_things_look_different_in_each_video_and_the_same_in_all_of_its_frames(s
         (("--maps", "real"), "found no maps in folders named images, labels"),
         (("--maps", "plain"), "--frames-per-second is needed"),
         (("--model", "mine", "--clip", "none"), "--clip must name a clip of mine, such as its test clips: drive"),
-        (("--model", "faces", "--clip", "drive"), "--clip needs the name of a data set"),
+        (("--model", "faces", "--clip", "drive"), "--clip needs the name of a dataset"),
         ((*FILES, "--model", "plain"), "plain: no trained generator"),
         ((*FILES, "--model", "faces"), "plain: found no maps in folders named images, edges"),
         ((*FILES, "--model", "deep"), "48x32 is too small; the generator needs more than 64 pixels a side"),

@@ -62,5 +62,5 @@ def test_missing_and_damaged_files_raise_an_error(tmp_path):
     with pytest.raises(InputError, match=r"no trained generator there \(generator.json is missing\)"):
         TrainedGenerator(tmp_path, "cpu")
     (tmp_path / "image_generator.json").write_text('{"maps": 3')
-    with pytest.raises(InputError, match="the trained image generator is damaged, train it again"):
+    with pytest.raises(InputError, match="the trained image generator is damaged, retrain it"):
         TrainedImageGenerator(tmp_path, "cpu")

@@ -126,7 +126,9 @@ def test_an_export_of_an_earlier_release_says_what_it_lacks(project):
     save_untrained(Path("old"), MapKind(EdgeCondition()))
     model = vid2vid.load("old")
     assert next(model.generate([FRAMES[0, ..., 0]])).shape == (32, 48, 3)
-    with pytest.raises(InputError, match="old does not say how its edges are found in a video .* export it again"):
+    with pytest.raises(
+        InputError, match="old does not say how its edges are extracted from a video .* export it again"
+    ):
         next(model.translate(FRAMES))
 
 

@@ -127,7 +127,7 @@ class _SegmentDrawer:
             return repeat((None, None))
         pictures = track(shot.read(frames), shot.title(f"reading frames {frames[0]} to {frames[-1]}"), len(frames))
         keyframe = small_grey(self._keyframes[next_keyframe].source)
-        return follow_backwards(map(small_grey, pictures), keyframe, shot.title("following the next keyframe"))
+        return follow_backwards(map(small_grey, pictures), keyframe, shot.title("tracking the next keyframe"))
 
 
 def _smoothed(change: Change, change_before: Change, grey: Grey, grey_before: Grey, to_before: Flow) -> Change:

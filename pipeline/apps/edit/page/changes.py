@@ -65,7 +65,7 @@ class Changes:
         logo = Logo.from_picture(rgba, corners, opacity)
         placed = logo.placed(self._size)
         if not placed[..., 3].any():
-            raise InputError("nothing of the picture is in the frame: drag it back")
+            raise InputError("nothing of the image is in the frame: drag it back")
         strokes, logos = {t: self._read_strokes(t)}, {t: read_logos(self._logo_file(t))}
         with self._files.changing() as step:
             if replaces:
@@ -127,7 +127,7 @@ class Changes:
     def mend(self, t: int, points: Path2D, width: Width, thing: str | None, add: bool) -> dict[str, Any]:
         """Adds a line to the mask of a thing, or takes it away."""
         if thing is not None and not self._followed_thing(thing, t).is_known(t):
-            raise InputError(f"{thing} has not been followed to this frame yet: wait for it, or click it here first")
+            raise InputError(f"{thing} has not been tracked to this frame yet: wait for it, or click it here first")
         mask, line = self._mask(thing, t), drawing.line(points, width, self._size)
         return self._put_mask(thing, t, cv2.max(mask, line) if add else cv2.min(mask, ~line))
 

@@ -54,9 +54,7 @@ def find_or_add(footage: str) -> str:
         return footage
     path = paths.as_setting(Path(footage))
     if not path.exists():
-        raise InputError(
-            f"{footage} is neither a video nor a data set of this project{did_you_mean(footage, datasets)}"
-        )
+        raise InputError(f"{footage} is neither a video nor a dataset of this project{did_you_mean(footage, datasets)}")
     for name in datasets:
         with suppress(InputError):  # an error in another data set does not matter
             source = load(paths.PARAMS).entry(name).source
@@ -74,7 +72,7 @@ def find_or_add(footage: str) -> str:
         if name not in taken and not paths.keyframes(name).exists() and not paths.things(name).exists()
     )
     new_edit.add_empty(name, path)
-    print(f"{paths.PARAMS} has {name} now. To go on with it later: vid2vid edit {name}")
+    print(f"{paths.PARAMS} has {name} now. To resume it later: vid2vid edit {name}")
     return name
 
 

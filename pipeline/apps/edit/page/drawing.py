@@ -39,7 +39,7 @@ def placed(picture: Strokes, corners: Sequence[Point], size: tuple[int, int]) ->
     """Puts the corners of a picture on four points, clockwise from the top left."""
     target = np.array(corners, np.float32)
     if not cv2.isContourConvex(target) or cv2.contourArea(target) < 4:
-        raise InputError("the corners of the picture cross each other: drag them apart")
+        raise InputError("the corners of the image cross each other: drag them apart")
     top, right, bottom, left = np.linalg.norm(target - np.roll(target, -1, axis=0), axis=1).tolist()
     width, height = max(round(max(top, bottom)), 1), max(round(max(left, right)), 1)
     source = np.array([(0, 0), (width, 0), (width, height), (0, height)], np.float32) - 0.5

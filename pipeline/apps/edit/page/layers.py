@@ -202,7 +202,7 @@ class ShotLayers:
         )
         priority = Priority.THING if self.shot.is_surveyed else Priority.BEFORE_CUTS
         return FollowedSoFar(
-            thing, self.shot, self._want(job_id, f"Following {thing.name}", priority, follow) if thing.masks else None
+            thing, self.shot, self._want(job_id, f"Tracking {thing.name}", priority, follow) if thing.masks else None
         )
 
     def _follow_paint(self, region: Region) -> PageJob:
@@ -214,7 +214,7 @@ class ShotLayers:
             return frames, track
 
         return self._want(
-            ("paint", self._id, region.t, pixel_hash(region.mask)), "Following paint", Priority.PAINT, follow
+            ("paint", self._id, region.t, pixel_hash(region.mask)), "Tracking paint", Priority.PAINT, follow
         )
 
     def _want_after_things(

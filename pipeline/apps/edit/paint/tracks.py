@@ -63,7 +63,7 @@ def follow_regions(regions: Sequence[Region], shot: Shot) -> dict[str, Track]:
     if missing := [region for region in regions if region.name not in tracks]:
         passes = _TrackingPass(missing, shot, step=-1), _TrackingPass(missing, shot, step=1)
         for tracking_pass in passes:
-            tracking_pass.advance(len(tracking_pass.frames), shot.title("following paint"))
+            tracking_pass.advance(len(tracking_pass.frames), shot.title("tracking paint"))
         for region, track in zip(missing, _join_passes(*passes), strict=True):
             save_arrays(shot.store, _cache_key(region, shot), track)
             tracks[region.name] = track

@@ -186,7 +186,7 @@ def _patches(hole: Hole, shot: Shot, folder: Path) -> Iterator[tuple[int, Filled
     if not any(hole.mask(t).any() for t in shot.frames):
         return
     search = SourceSearch(shot.frames, folder)
-    search.measure_motion(_read_windows(hole, shot, "following the background"))
+    search.measure_motion(_read_windows(hole, shot, "tracking the background"))
     search.find_sources(lambda steps: _with_progress(steps, shot, "finding the background"))
     filling = Filling(search, folder)
     filling.collect(_read_windows(hole, shot, "collecting the background"))

@@ -40,7 +40,7 @@ class MarkedFootage:
         if start is None:
             raise InputError(
                 f"{model} has things, which are marked in other footage: "
-                "for this video, make a data set with its own masks"
+                "for this video, make a dataset with its own masks"
             )
         kept = range(start, start + len(thumbnails))
         shots = [shot for shot in self.shots if shot.start < kept.stop and shot.stop > kept.start]

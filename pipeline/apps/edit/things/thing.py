@@ -92,7 +92,7 @@ class FollowedThing:
     @cached_property
     def _track(self) -> MaskTrack:
         mask_track = MaskTrack(self.masks, self.shot, still=self.settings.still)
-        for _ in track(mask_track.follow(), self.shot.title(f"following {self.name}"), len(self.shot.frames)):
+        for _ in track(mask_track.follow(), self.shot.title(f"tracking {self.name}"), len(self.shot.frames)):
             pass
         return mask_track
 

@@ -155,7 +155,7 @@ class TrackedPersonCutter:
         """
         first = self._first_mask()
         frames = [t for t in self._cutter.used if self._cutter.seen[t].keypoints.any()]
-        pictures = ((t, self._view(rgb, t)) for t, rgb in self._read(set(frames), "following the outline"))
+        pictures = ((t, self._view(rgb, t)) for t, rgb in self._read(set(frames), "tracking the outline"))
         outlines = import_module(OUTLINE).follow_outline(
             *first, pictures, self._device, without_still=self._cutter.corrects_all_outlines
         )

@@ -106,7 +106,7 @@ class PlaceReferences:
 
     @classmethod
     def load(cls, file: Path) -> "PlaceReferences":
-        with as_input_error(f"{file} is damaged: train or export the model again"), np.load(file) as stored:
+        with as_input_error(f"{file} is damaged: retrain the model, or export it again"), np.load(file) as stored:
             frames = list(map(SmallPlaceFrame, stored["generated"], stored["label"], stored["instance"]))
             pictures = [decode_jpeg(stored[f"jpeg_{n}"]) for n in range(len(frames))]
             mean_flow = MeanFlow(stored["moving_classes"], stored["usual_flows"].astype(np.float32))

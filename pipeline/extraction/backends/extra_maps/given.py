@@ -38,5 +38,5 @@ def build(
     except InputError as error:
         if given.name == INPUT:
             raise
-        advice = f"to go on without it, move this map and its footage away, or remove extra_maps.{given.name}"
+        advice = f"to continue without it, move this map and its footage away, or remove extra_maps.{given.name}"
         raise InputError(f"{error}; {advice}") from None

@@ -109,7 +109,7 @@ function addPicture(n) {
   const paper = document.createElement('div'), picture = new Image(), canvas = document.createElement('canvas'), ring = document.createElement('i');
   paper.className = 'paper';
   Object.assign(picture, { src: `pictures/${n}.png`, alt: '' });
-  Object.assign(canvas, { width, height, ariaLabel: `Picture ${n + 1}: click a part, or draw` });
+  Object.assign(canvas, { width, height, ariaLabel: `Image ${n + 1}: click a part, or draw` });
   Object.assign(ring, { className: 'ring', hidden: true });
   paper.append(picture, canvas, ring);
   $('more').before(paper);
@@ -147,7 +147,7 @@ function showFrame() {
 
 async function addFrame() {
   $('app').inert = true;
-  say('Finding the labels of the frame…');
+  say('Predicting the labels of the frame…');
   try {
     await following;
     const answer = await ask(`frames/${$('time').value}.png`, { method: 'POST', body: labels.ids });

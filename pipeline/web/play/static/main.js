@@ -54,7 +54,7 @@ async function waitForTheFasterModel() {
 function setDriving(on) {
   now.driving = on;
   $('drive').textContent = on ? 'Pause' : 'Play';
-  if (on && $('hint').textContent === STILL) $('hint').textContent = 'The example goes on. What you have drawn stays where it is.';
+  if (on && $('hint').textContent === STILL) $('hint').textContent = 'The example continues. What you have drawn stays where it is.';
   changed();
 }
 
@@ -242,7 +242,7 @@ if (paintable) {
 
 const hasCamera = about.server ? about.camera : Boolean(about.canny);
 if (!paintable && !hasCamera)
-  $('hint').textContent = 'This page can only play the example. `vid2vid play` follows a camera or a video with models of faces, edges, and poses found by MediaPipe.';
+  $('hint').textContent = 'This page can only play the example. `vid2vid play` follows a camera or a video with models of faces, edges, and poses extracted by MediaPipe.';
 $('camera').hidden = $('video').hidden = !hasCamera;
 $('camera').onclick = attempt(() => (now.camera ? stopCamera() : useCamera()));
 $('video-file').onchange = attempt(async ({ target }) => {
@@ -279,7 +279,7 @@ $('label').textContent = `vid2vid label ${about.name}`;
 $('name').textContent = document.title = about.name;
 $('seen').hidden = !about.still;
 if (about.still) $('still').src = 'still.png';
-const own = [paintable && 'drawings', hasCamera && 'camera pictures'].filter(Boolean).join(' and ');
+const own = [paintable && 'drawings', hasCamera && 'camera images'].filter(Boolean).join(' and ');
 $('privacy').textContent = own && `Your ${own} never leave this computer.`;
 $('app').hidden = false;
 say('');

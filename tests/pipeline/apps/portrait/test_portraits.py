@@ -71,7 +71,7 @@ def test_one_of_two_faces_is_chosen_and_named(capsys, face, number):
         [cv2.resize(np.pad(rgb, ((40, 40), (70, 70), (0, 0))), rgb.shape[1::-1]) * np.uint8([1, 1, 0]), rgb]
     )
     crop = next(crop_to_face([both] * 3, CROP, face)[0])
-    assert f"shows 2 faces; number {number} from the left is followed" in capsys.readouterr().err
+    assert f"shows 2 faces; number {number} from the left is tracked" in capsys.readouterr().err
     assert crop[len(crop) // 2, len(crop) // 2, 2].any() == (number == 2)  # the left one has no blue
     with pytest.raises(InputError, match="--face is 3, but the video shows 2 faces"):
         crop_to_face([both], CROP, 3)

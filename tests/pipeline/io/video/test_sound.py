@@ -104,7 +104,7 @@ def test_each_channel_keeps_its_tone_and_its_time(
     if new_codec == codec:
         assert not said
     else:
-        assert f"sound track 1 has {count} channel" in said and f"converted to {new_codec} at {new_rate} Hz" in said
+        assert f"audio track 1 has {count} channel" in said and f"converted to {new_codec} at {new_rate} Hz" in said
 
 
 def test_a_custom_channel_order_does_not_corrupt_the_heap(tmp_path, capsys):
@@ -136,7 +136,7 @@ def test_tracks_keep_their_names_languages_and_default(tmp_path, capsys, suffix,
         assert written[1].metadata["name"] == "Mix"
         assert [track.metadata.get("language") for track in written] == languages
         assert [bool(track.disposition & Disposition.default) for track in written] == [False, True, False]
-    assert ("the language of sound track 2 (Mix, fil) is left out" in said) == (suffix == ".mov")
+    assert ("the language of audio track 2 (Mix, fil) is left out" in said) == (suffix == ".mov")
 
 
 def test_subtitles_are_named(tmp_path, capsys):
@@ -167,7 +167,7 @@ def test_damaged_sound_is_found_before_writing_if_it_would_stop_it(tmp_path):
         packet = bytes(list(container.demux(audio=0))[-2])
     source.write_bytes(source.read_bytes().replace(packet, packet[:2] + b"\xff" * (len(packet) - 2)))
     assert notices(source, prores=False) == []  # it is copied
-    with pytest.raises(InputError, match="sound is damaged"):
+    with pytest.raises(InputError, match="audio is damaged"):
         notices(source, prores=True)
-    with pytest.raises(InputError, match="sound is damaged"):
+    with pytest.raises(InputError, match="audio is damaged"):
         write_video(tmp_path / "out.mov", Video(source), like=source)

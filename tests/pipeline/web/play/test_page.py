@@ -225,7 +225,7 @@ def test_the_clip_of_a_slow_machine_has_the_speed_of_the_footage(chromium, stree
     clip = video.Video(download.value.path())
     assert (download.value.suggested_filename, clip.frames_per_second) == ("mine-generated.mp4", 15)
     assert 3 < len(clip) < 15 and clip.width / clip.height == WIDTH / HEIGHT
-    picture = np.asarray(Image.open(saved(page, "Save the picture")).convert("RGB"))
+    picture = np.asarray(Image.open(saved(page, "Save the image")).convert("RGB"))
     assert picture.shape[1] > 900 and np.abs([*clip][-1].mean(axis=(0, 1)) - picture.mean(axis=(0, 1))).max() < 5
     page.close()
 

@@ -63,7 +63,7 @@ def test_a_model_is_exported_once_and_again_after_a_training(tmp_path, monkeypat
     assert len(exports) == 3
     assert "Brush size" in client.get("/").text
     black = client.post("/picture?video=1&height=100", content=bytes(100 * 100 * 4))
-    assert (black.status_code, black.text) == (422, "There is no face in the picture.")
+    assert (black.status_code, black.text) == (422, "There is no face in the image.")
 
 
 def test_a_model_that_cannot_be_quantized_is_exported_all_the_same(tmp_path, monkeypatch, started, capsys):
@@ -75,7 +75,7 @@ def test_a_model_that_cannot_be_quantized_is_exported_all_the_same(tmp_path, mon
 
 
 def test_wrong_arguments_are_explained(started):
-    with pytest.raises(InputError, match="nothing is neither a data set nor the folder of a model"):
+    with pytest.raises(InputError, match="nothing is neither a dataset nor the folder of a model"):
         started("nothing", "64x32")
     with pytest.raises(InputError, match="WIDTHxHEIGHT, such as 256x128"):
         export_model.export("nothing", Path("out"), onnx=True, size="256")

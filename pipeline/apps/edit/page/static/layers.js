@@ -73,7 +73,7 @@ function thingOptions(layer) {
     settings.do === 'remove' && checkbox('shadow', 'With its shadow'),
     settings.do === 'blur' && strengthField(layer),
     !['remove', 'mask'].includes(settings.do) && checkbox('invert', 'Everything else instead'),
-    checkbox('still', 'Do not follow (time stamp)'),
+    checkbox('still', 'Do not track (time stamp)'),
     button('not_here', 'It is not in this frame'),
     marks.length > 1 && marks.includes(model.t) && button('delete_mask', 'Unmark this frame'),
   );

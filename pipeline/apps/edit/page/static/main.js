@@ -31,7 +31,7 @@ function show() {
   for (const options of document.querySelectorAll('[data-for]')) options.hidden = options.dataset.for !== tool;
   const activity = ({ title, progress, left }) => element('label', {}, title, element('progress', progress === null ? {} : { value: progress }), left);
   fill($('activities'), state.activities, () => state.activities.map(activity));
-  const offline = `the server does not answer. Your edits are saved: go on with “vid2vid edit ${about.name}”`;
+  const offline = `the server does not answer. Your edits are saved: resume with “vid2vid edit ${about.name}”`;
   const problems = [model.isOffline && offline, model.message, ...state.problems].filter(Boolean);
   fill($('messages'), problems, () => problems.map(line => element('p', { className: 'problem' }, line)));
   fill($('notices'), state.notices, () => state.notices.map(line => element('p', {}, line)));

@@ -17,7 +17,7 @@ async function decoded(file) {
 // `placed` has the corners, the opacity and the region of a logo that is moved.
 async function openLogo(file, placed = {}) {
   const image = await decoded(file);
-  if (!image) return say(`${file.name} is not a picture that the browser can read: save it as PNG, JPEG or SVG`);
+  if (!image) return say(`${file.name} is not an image that the browser can read: save it as PNG, JPEG or SVG`);
   const longer = Math.max(image.width, image.height), factor = file.type.includes('svg') ? LARGEST / longer : Math.min(1, LARGEST / longer);
   const canvas = Object.assign(document.createElement('canvas'), { width: Math.ceil(image.width * factor), height: Math.ceil(image.height * factor) });
   canvas.getContext('2d').drawImage(image, 0, 0, canvas.width, canvas.height);
@@ -111,7 +111,7 @@ function show() {
   const hints = {
     picture: isPlacing
       ? 'Drag it, and drag its corners onto the surface. Then press Place it.'
-      : 'Choose a logo or another picture, or drop one here. It sticks to its surface. To move a placed one, choose it in the list.',
+      : 'Choose a logo or another image, or drop one here. It sticks to its surface. To move a placed one, choose it in the list.',
     key: path ? 'Edit this file in any program, and save it there. The other frames follow at once.' : 'Retouch, grade or restyle this frame in any program. You can also drop an edited frame here.',
   };
   if (model.tool in hints) $('hint').textContent = hints[model.tool];

@@ -21,7 +21,7 @@ export function save() {
 }
 
 function texts(run) {
-  if (isAsking) return ['The look needs a training first', `That takes ${about.trainingTime}.`];
+  if (isAsking) return ['The look needs training first', `That takes ${about.trainingTime}.`];
   if (run.state === 'running') return [run.isSaving ? 'Saving the video' : 'Training the look', run.detail];
   if (run.state === 'failed') return ['That did not work', run.lines.join('\n')];
   return ['The video is ready', `It is also in ${run.folder}, with the masks of things.`];

@@ -80,7 +80,7 @@ async function ended() {
 
 function hint() {
   const thing = selectedThing();
-  if (model.tool === 'brush') return isPicking ? 'Click the colour in the picture.' : 'Paint on one frame. The paint sticks to what is under it in all other frames.';
+  if (model.tool === 'brush') return isPicking ? 'Click the colour in the image.' : 'Paint on one frame. The paint sticks to what is under it in all other frames.';
   if (model.tool === 'eraser') return 'Rub out paint and logos, in any frame that shows them.';
   if (mode !== 'click') return `Brush over what ${mode === 'add' ? 'belongs' : 'does not belong'} to the thing.`;
   if ($('dots').children.length) return 'Looking at the frame. The first click on a frame takes a few seconds.';

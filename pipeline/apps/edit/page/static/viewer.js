@@ -57,7 +57,7 @@ function draw() {
   canvas.dataset.frame = frame && isCurrent(model.t, model.showsOriginal) && !isUnfinished ? model.t : '';
   $('stage').classList.toggle('original', model.showsOriginal);
   const isWaiting = model.state.layers.some(({ shown, followed }) => isIn(shown, model.t) && !isIn(followed, model.t));
-  $('badge').textContent = model.showsOriginal ? 'Original' : isMoving ? 'Other layers are hidden until you place it' : isWaiting ? 'Not followed to here yet' : isUnfinished ? 'Rough preview' : '';
+  $('badge').textContent = model.showsOriginal ? 'Original' : isMoving ? 'Other layers are hidden until you place it' : isWaiting ? 'Not tracked to here yet' : isUnfinished ? 'Rough preview' : '';
   $('badge').hidden = !$('badge').textContent;
 }
 

@@ -38,7 +38,7 @@ def files(project):
 
 def test_a_video_keeps_its_data_set(files):
     assert files.dataset == edit_page.find_or_add("My Shot.mp4") == edit_page.find_or_add("my-shot") == "my-shot"
-    with pytest.raises(InputError, match="neither a video nor a data set of this project; did you mean my-shot"):
+    with pytest.raises(InputError, match="neither a video nor a dataset of this project; did you mean my-shot"):
         edit_page.find_or_add("my-shoot")
 
 

@@ -222,7 +222,7 @@ def test_a_thing_is_renamed_and_weakly_blurred(editor):
     page = editor.page
     page.get_by_label("Brush that adds").click()
     editor.changing(editor.drag, (30, 50), (40, 50))
-    editor.changing(page.get_by_label("Do not follow").click)
+    editor.changing(page.get_by_label("Do not track").click)
     editor.changing(page.get_by_role("button", name="Blur").click)
     page.get_by_label("Name").press("Control+a")
     page.keyboard.type("Bob Pike")  # B, P, I and others are also shortcuts
