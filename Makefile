@@ -167,6 +167,7 @@ $(DOCS_VENV)/installed: pyproject.toml
 
 docs: $(DOCS_VENV)/installed  ## build the manual, and fail on a broken link: site/index.html
 	@$(DOCS_VENV)/bin/python -m mkdocs build
+	@echo "To read and search it: python3 -m http.server -b 127.0.0.1 -d site, then open http://127.0.0.1:8000"
 
 docs-pages: install  ## write the reference pages of the settings, stages and commands
 	@python -m docs.settings_table

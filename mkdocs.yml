@@ -5,13 +5,11 @@ hooks: [docs/site_hooks.py]
 
 theme:
   name: material
-  custom_dir: docs/theme
   font: false # no requests to Google Fonts
   features: [content.code.copy, navigation.footer, navigation.sections, search.highlight]
 
-plugins: [search, offline]
-extra:
-  polyfills: [iframe-worker.js] # otherwise, `offline` loads it from unpkg.com
+plugins: [search]
+use_directory_urls: false # so that links also work without a web server; the search needs one
 
 markdown_extensions:
   - sane_lists

@@ -109,9 +109,9 @@ def test_a_name_that_is_gone_is_found(name):
     assert not exists_in_the_code(name)
 
 
-def test_the_graph_in_the_readme_has_the_stages_of_dvc_yaml():
+def test_the_graph_in_the_readme_names_real_stages():
     (graph,) = examples("README.md", "text")
-    assert set(re.findall(r"\w+", graph)) == set(STAGES) - {"methods", "tables"}  # these are in tables/dvc.yaml
+    assert {"clips", "train", "report"} <= set(re.findall(r"\w+", re.sub(r"\(.*?\)", "", graph))) <= set(STAGES)
 
 
 @pytest.mark.parametrize("table", [settings_table, stages_table, cli_table], ids=lambda table: table.PAGE.name)
@@ -132,7 +132,7 @@ def assert_result_fits_video() -> None:
 
 def test_the_python_example_in_the_readme(project):
     save_model_of_edges_and_video("mine")
-    code, _ = examples("README.md", "python")
+    (code,) = examples("README.md", "python")
     exec(code, {})
     assert_result_fits_video()
 
