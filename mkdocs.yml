@@ -6,7 +6,7 @@ hooks: [docs/site_hooks.py]
 theme:
   name: material
   font: false # no requests to Google Fonts
-  features: [content.code.copy, navigation.footer, navigation.sections, search.highlight]
+  features: [content.code.copy, navigation.footer, navigation.sections, search.highlight, toc.integrate]
 
 plugins: [search]
 use_directory_urls: false # so that links also work without a web server; the search needs one

@@ -64,7 +64,9 @@ def run(repository: str, dataset: str, rev: str, out: Path | None, remote: str |
         counts = [f"{len(FinishedDataset(new).clips(split))} {split}" for split in SPLITS]
         origin = {"repository": shown, "subfolder": having[0], "dataset": dataset, "rev": rev, "commit": commit}
         (new / ORIGIN).write_text(json.dumps(origin, indent=1) + "\n")
-        (new / ".gitignore").write_text("".join(f"/{stage}/\n" for stage in STAGES) + f"/{FILE_LIST}\n")
+        rules = (out / ".gitignore").read_text().splitlines() if (out / ".gitignore").is_file() else []
+        rules += [*(f"/{stage}/" for stage in STAGES), f"/{FILE_LIST}"]
+        (new / ".gitignore").write_text("".join(f"{rule}\n" for rule in dict.fromkeys(rules)))
         files = sorted(str(file.relative_to(new)) for file in walk_files(new))
         (new / FILE_LIST).write_text(json.dumps({"files": files}))
     print(

@@ -7,16 +7,18 @@ import shutil
 from contextlib import chdir
 from pathlib import Path
 
+import numpy as np
 import pandas as pd
 import pytest
 from markdown_it import MarkdownIt
 
 from pipeline import paths
 from pipeline.cli.main import build_parser, main
-from pipeline.io import outputs
+from pipeline.io import outputs, palettes
 from pipeline.project import create
 from pipeline.trained.folder import ModelFolder
 from pipeline.training.diagnostics import TEST_LOSS
+from pipeline.web.label import pictures
 from tests.conftest import IN_PROCESS, REPOSITORY, change_params
 from tests.support.stored_projects import BASE, as_released, open_copy  # noqa: F401
 from tests.support.teams import sh
@@ -190,3 +192,31 @@ def test_a_model_named_by_dots_has_the_name_of_its_folder(project):
     """`play` replaces the cache folder of that name."""
     Path("model/inner").mkdir(parents=True)
     assert ModelFolder.find("model/inner/..").name == "model"
+
+
+@pytest.mark.slow
+def test_a_readme_of_the_user_beside_a_model_is_no_card(in_project):
+    out = shutil.copytree(REPOSITORY / "tests/releases/0.2.0/exported_edit", Path("old"))
+    before = put(out, ["README.md"])
+    with pytest.raises(SystemExit, match=r"README\.md would be lost"):
+        main(["export", "base", "old"])
+    assert contents(out) == before
+
+
+def test_a_replaced_file_keeps_its_mode_also_in_a_linked_subfolder(tmp_path):
+    put(tmp_path, ["disk/a", "out/marker"])
+    (tmp_path / "disk/a").chmod(0o600)
+    (tmp_path / "out/clips").symlink_to(tmp_path / "disk")
+    with outputs.writing_folder(tmp_path / "out", lambda out: []) as new:
+        (new / "clips").mkdir(parents=True)
+        (new / "clips/a").write_text("new")
+    assert ((tmp_path / "disk/a").read_text(), (tmp_path / "disk/a").stat().st_mode & 0o777) == ("new", 0o600)
+
+
+def test_saving_labels_keeps_other_files(tmp_path):
+    classes = palettes.load("sample_street").classes
+    for count in (2, 1):
+        rgb = np.zeros((count, 4, 4, 3), np.uint8)
+        pictures.save(pictures.Pictures(rgb, rgb[..., 0], classes), tmp_path)
+        put(tmp_path, [f"labels/{count}.xcf"])
+    assert sorted(contents(tmp_path / "labels")) == ["1.png", "1.xcf", "2.xcf"]

@@ -19,17 +19,24 @@ def convert(root: Path, files: Sequence[str], video_filter: str, *, folder: str 
     `files` are relative to `root`. The result has the same path in OUT/`folder`. `renumber` counts images from 0.
     """
     source, out = root / files[0], Path(OUT, folder, files[0])
+    mkdir = f"mkdir -p {shlex.quote(str(out.parent))}"
     if source.name.lower().endswith(VIDEOS):
         reading, writing = ["-i", source], ["-an", "-c:v", "ffv1", out.with_suffix(".mkv")]
     elif numbering := _numbering(files):
         name, start = numbering
         reading = ["-start_number", start, "-i", source.with_name(name)]
         writing = ["-start_number", 0 if renumber else start, out.with_name(name).with_suffix(".png")]
-    else:
+    elif not renumber:  # each image keeps its name, which pairs it with its partner
+        result = f'{shlex.quote(str(out.parent))}/"$(basename "${{f%.*}}")".png'
+        each = f"for f in {shlex.quote(str(source.parent))}/*{source.suffix}"
+        return f'{mkdir} && {each}; do ffmpeg -v error -i "$f" -vf {shlex.quote(video_filter)} -update 1 {result}; done'
+    elif sorted(source.parent.glob(f"*{source.suffix}")) == [root / file for file in files]:  # FFmpeg sorts as text
         reading = ["-pattern_type", "glob", "-i", f"{glob.escape(str(source.parent))}/*{source.suffix}"]
-        writing = [out.with_name("%06d.png")]
+        writing = ["-start_number", 0, out.with_name("%06d.png")]
+    else:
+        return f"# first number the images in {str(source.parent)!r} without gaps, and run `vid2vid check` again"
     command = ["ffmpeg", *reading, "-vf", video_filter, *writing]
-    return f"mkdir -p {shlex.quote(str(out.parent))} && {shlex.join(map(str, command))}"
+    return f"{mkdir} && {shlex.join(map(str, command))}"
 
 
 def _numbering(files: Sequence[str]) -> tuple[str, int] | None:

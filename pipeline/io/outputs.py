@@ -71,7 +71,9 @@ def writing_folder(out: Path, earlier_files: EarlierFiles = lambda out: None) ->
         names = [file.relative_to(new) for file in new.rglob("*") if not file.is_dir()]
         earlier = earlier_files(target)
         require_free(out, names, may_replace=earlier is not None)
-        replaced = {name for name in map(Path, [*(earlier or ()), *names]) if _is_file_in(target, name)}
+        # A name from a marker must not lead out of the folder.
+        inside = [name for name in map(Path, earlier or ()) if (target / name).parent.resolve().is_relative_to(target)]
+        replaced = {name for name in (*inside, *names) if _is_file_or_link(target / name)}
         _exchange_files(target, new, names, replaced, aside=Path(temporary, "old"))
 
 
@@ -79,17 +81,17 @@ def require_free(out: Path, names: Iterable[Path], *, may_replace: bool = False)
     """Raises InputError if a file cannot be written to `out` without deleting something else."""
     target = out.resolve()
     for name in sorted(names):
-        taken = [parent for parent in name.parents if _is_file_in(target, parent) and not (target / parent).is_dir()]
-        if os.path.lexists(target / name) and not (may_replace and _is_file_in(target, name)):
+        taken = [
+            parent for parent in name.parents if os.path.lexists(target / parent) and not (target / parent).is_dir()
+        ]
+        if os.path.lexists(target / name) and not (may_replace and _is_file_or_link(target / name)):
             taken.append(name)
         if taken:
             raise InputError(f"{out / taken[0]} would be lost: move it away, or choose another folder")
 
 
-def _is_file_in(folder: Path, name: Path) -> bool:
-    """Returns whether it is a file or a link. A name from a marker must not lead out of the folder."""
-    path = folder / name
-    return (path.is_file() or path.is_symlink()) and path.parent.resolve().is_relative_to(folder)
+def _is_file_or_link(path: Path) -> bool:
+    return path.is_file() or path.is_symlink()
 
 
 def _exchange_files(out: Path, new: Path, added: list[Path], removed: set[Path], *, aside: Path) -> None:
@@ -102,6 +104,8 @@ def _exchange_files(out: Path, new: Path, added: list[Path], removed: set[Path],
     moves += [(new / name, out / name) for name in by_depth(added)]
     for name in added:
         _flush(new / name)
+        if name in removed and not (out / name).is_symlink():
+            shutil.copymode(out / name, new / name)
     with ExitStack() as undo:
         for source, destination in moves:
             destination.parent.mkdir(parents=True, exist_ok=True)

@@ -65,14 +65,23 @@ def exporting(model: ModelFolder, folder: Path) -> Iterator[Path]:
     """Yields a temporary folder with the exported model. With all that the block adds, it then moves to `folder`."""
     if folder.resolve() == model.networks.resolve():
         raise InputError(f"{folder} is the trained model itself: choose another folder")
-    has_old_card = (folder / CARD).is_file() and _exported_files(folder, _stem(model)) is not None
+    old_card = _card_files(folder)
     has_new_card = False
     with outputs.writing_folder(folder, lambda out: _exported_files(out, _stem(model), with_card=has_new_card)) as new:
         _write(model, new)
         yield new
         has_new_card = (new / CARD).is_file()
-    if has_old_card and not has_new_card:
+        outputs.require_free(folder, [Path(name) for name in {CARD, CARD_PICTURE} - old_card if (new / name).exists()])
+    if old_card and not has_new_card:
         notice(f"warning: {folder / CARD} is unchanged, so it may describe the model that was there before")
+
+
+def _card_files(folder: Path) -> set[str]:
+    """Returns the files of an exported model card. Beside a model without one, these names may be the user's."""
+    text = (folder / CARD).read_text(encoding="utf-8", errors="replace") if (folder / CARD).is_file() else ""
+    if "vid2vid synthesize --model" not in text:
+        return set()
+    return {CARD, CARD_PICTURE} if f"]({CARD_PICTURE})" in text else {CARD}
 
 
 def _stem(model: ModelFolder) -> str:
@@ -101,11 +110,11 @@ def _exported_files(folder: Path, stem: str, *, with_card: bool = False) -> list
         return []
     names = [PREPROCESSING_FILE, STATISTICS_FILE, LABELLER, REFERENCES, examples.FILE, provenance.FILE]
     names += [f"{FIRST_FRAMES}/image_generator.{ending}" for ending in ("json", "safetensors")]
-    if with_card and (folder / CARD).is_file() and f"]({CARD_PICTURE})".encode() in (folder / CARD).read_bytes():
-        names.append(CARD_PICTURE)
+    if with_card:
+        names += _card_files(folder)
     record = outputs.read_marker(folder / provenance.FILE, ["own_files"]) or {}
     for name, sha256 in record.get("own_files", {}).items():
         copy = f"{provenance.OWN_FILES}/{name}"
-        if (folder / copy).is_file() and file_sha256(folder / copy) == sha256:  # an edited copy stays
+        if (folder / copy).is_file() and file_sha256(folder / copy) == sha256:  # an edited copy is not deleted
             names.append(copy)
     return names

@@ -169,7 +169,8 @@ def _matching_layers(layers: dict[str, list[str]], map_name: str) -> list[str]:
         if matches := [layer for layer in layers if re.search(pattern, layer)]:
             return matches
     if not any(word in wanted for word in DEPTH_MAPS):
-        return []
+        with_three_channels = [layer for layer, channels in layers.items() if len(channels) >= 3]
+        return with_three_channels if with_three_channels == [MAIN_LAYER] else []
     named = [layer for layer, channels in layers.items() if "depth" in " ".join(channels).lower()]
     letters = {layer: {name.rpartition(".")[2] for name in channels} for layer, channels in layers.items()}
     return named or [layer for layer in layers if letters[layer] & {*"XYZ"} in ({"Z"}, {"Y"})]

@@ -11,6 +11,7 @@ from PIL import Image
 from pipeline.extraction.segmenter.labelled_frames import labelled_pictures
 from pipeline.extraction.segmenter.network import Segmenter
 from pipeline.io import arrays, manifest, outputs, palettes
+from pipeline.io.images.files import IMAGES
 from pipeline.io.palettes import VOID, Class, Palette
 
 COUNT = 6
@@ -57,7 +58,7 @@ def save(pictures: Pictures, folder: Path) -> None:
         classes.append(replace(c, id=number))
     palette = Palette("own", tuple(classes), (VOID,))
     colours = palette.paint(np.arange(256, dtype=np.uint8)[None])
-    with outputs.replacing(folder) as new:
+    with outputs.writing_folder(folder, _labelled_files) as new:
         for name in ("images", "labels"):
             (new / name).mkdir(parents=True)
         for number, (rgb, label) in enumerate(zip(pictures.rgb, new_ids[pictures.label], strict=True), start=1):
@@ -66,6 +67,17 @@ def save(pictures: Pictures, folder: Path) -> None:
             indexed.putpalette(colours.tobytes())
             indexed.save(new / "labels" / f"{number}.png")
         palettes.save(palette, new / "palette.yaml")
+
+
+def _labelled_files(folder: Path) -> list[Path] | None:
+    """Returns the images that have labels, and these labels. `save` writes them again, with new numbers."""
+    if not (folder / "palette.yaml").is_file():
+        return None
+    images, labels = (
+        [file for file in folder.glob(f"{name}/*") if file.suffix.lower() in IMAGES] for name in ("images", "labels")
+    )
+    stems = {file.stem for file in images} & {file.stem for file in labels}
+    return [file.relative_to(folder) for file in (*images, *labels) if file.stem in stems]
 
 
 def _candidate_frames(clips: Path) -> UInt8[np.ndarray, "n h w 3"]:

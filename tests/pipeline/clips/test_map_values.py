@@ -103,6 +103,8 @@ def test_exr_gives_its_depth_among_other_channels(depth, others):
         ("depth", BLENDER, [32]),
         ("viewlayer_combined", BLENDER, [0, 8, 16]),
         ("normals", "R G B A normal.X normal.Y normal.Z", [32, 40, 48]),
+        ("light", "R G B motion.X motion.Y", [0, 8, 16]),
+        ("normals", "R G B depth.Z", [0, 8, 16]),
         ("world_normal", UNREAL, [48, 56, 64]),
         ("motion_vectors", UNREAL, [72, 80, 88]),
     ],

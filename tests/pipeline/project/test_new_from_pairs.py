@@ -299,6 +299,8 @@ def test_stuck_pixels_do_not_widen_the_range():
 
 def test_narrow_16_bit_targets_get_commands_that_stretch_them(run_ffmpeg_lines):
     save_splits(colour, thermal)
+    for side in "AB":  # a dropped frame must not shift the names
+        Path(f"raw/test_{side}/s/0002.png").unlink()
     with pytest.raises(SystemExit, match=r"only the values 77\d\d to 79\d\d") as error:
         new()
     run_ffmpeg_lines(str(error.value))
