@@ -79,7 +79,7 @@ def exporting(model: ModelFolder, folder: Path) -> Iterator[Path]:
 def _card_files(folder: Path) -> set[str]:
     """Returns the files of an exported model card. Beside a model without one, these names may be the user's."""
     text = (folder / CARD).read_text(encoding="utf-8", errors="replace") if (folder / CARD).is_file() else ""
-    if "vid2vid synthesize --model" not in text:
+    if not any(phrase in text for phrase in ("tags: [vid2vid,", "vid2vid synthesize --model")):
         return set()
     return {CARD, CARD_PICTURE} if f"]({CARD_PICTURE})" in text else {CARD}
 
