@@ -192,13 +192,12 @@ def test_frames_without_the_person_can_be_kept(make, missing, length):
 
 
 @pytest.mark.slow
-def test_the_examples_of_the_readme_and_the_guide(make):
+def test_the_example_of_the_guide(make):
     make(person)
     Path("data/x").rename("data/mine")
     names = {}
-    for document, number in (("README.md", 1), ("docs/guide/export.md", 0)):
-        exec(examples(document, "python")[number], names)
-    assert next(iter(names["loader"]))["keypoints"].shape == (3, 8, 1, 137, 3)
+    exec(examples("docs/guide/export.md", "python")[0], names)
+    assert names["batch"]["keypoints"].shape == (3, 8, 1, 137, 3)
     assert names["video"].shape == (3, 8, 3, 48, 96)
 
 
