@@ -73,9 +73,9 @@ def _close_idle_workers() -> None:
 
 @contextmanager
 def borrowed_worker(gpu: str | None, libraries: Collection[str], *, is_reusable: bool) -> Iterator[Worker]:
-    """Yields a worker that sees this GPU, preferably one that has imported the `libraries`."""
+    """Yields a worker of this project that sees this GPU, preferably one that has imported the `libraries`."""
     with _pool.lock:
-        suitable = [worker for worker in _pool.idle if worker.gpu == gpu]
+        suitable = [worker for worker in _pool.idle if (worker.gpu, worker.project) == (gpu, Path.cwd())]
         worker = max(suitable, key=lambda worker: len(worker.libraries.intersection(libraries)), default=None)
         if worker:
             _pool.idle.remove(worker)

@@ -35,7 +35,7 @@ class Worker:
         self.libraries: set[str] = set()
         """Those that its process has imported, as far as its jobs tell."""
         self._variables = (variables or {}) | ({} if gpu is None else {"CUDA_VISIBLE_DEVICES": gpu})
-        self._project = project
+        self.project = project
         self._heartbeats = get_context("spawn").RawValue(c_uint64)
         self._executor: ProcessPoolExecutor | None = None
 
@@ -52,7 +52,7 @@ class Worker:
                 self.close()
         # it would list its semaphores if this process is killed
         os.environ.setdefault("PYTHONWARNINGS", "ignore:resource_tracker")
-        setup = (os.getpid(), self._project, self._variables, self._heartbeats)
+        setup = (os.getpid(), self.project, self._variables, self._heartbeats)
         self._executor = ProcessPoolExecutor(1, get_context("spawn"), initializer=_set_up, initargs=setup)
         with subprocesses.hiding_main_module():
             return self._executor.submit(_call, function, *arguments)
