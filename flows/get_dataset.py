@@ -14,6 +14,7 @@ from dvc.api import DVCFileSystem
 from dvc.config import Config
 from dvc.repo import Repo
 
+from flows.sync.git import without_credentials
 from pipeline import paths
 from pipeline.dataset.finished import REQUIRED, SPLITS, STAGES, FinishedDataset
 from pipeline.errors import InputError, is_machine_fault, one_line
@@ -42,7 +43,7 @@ def run(repository: str, dataset: str, rev: str, out: Path | None, remote: str |
     if _fetched_files(out.resolve()) is None:  # before a long download
         outputs.require_free(out, map(Path, [*STAGES, ORIGIN, ".gitignore"]))
     logging.getLogger("dvc").setLevel(logging.CRITICAL)
-    shown = re.sub(r"(?<=://)[^/@]*@", "", repository)  # without a password
+    shown = without_credentials(repository)
     if repository.lower().startswith(STORAGE_SCHEMES):
         raise InputError(f"{shown} is not a git repository: name the project's repository, and a bucket with --remote")
     with as_input_errors(f"{shown} cannot be opened at {rev}: check its address, and that this revision is pushed"):

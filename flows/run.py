@@ -56,7 +56,7 @@ def run(
 
         return command.run(dataset, stages).show()
     if sync and (recompute or path):
-        raise InputError("--sync needs committed settings, which --recompute and --path change: run them without it")
+        raise InputError("--sync needs committed settings, but --recompute and --path change them: omit --sync")
     with logged(dataset) as ending:
         if sync:
             status = _run_synced(targets, allow_training=allow_training)

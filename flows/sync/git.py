@@ -38,7 +38,7 @@ def run_unattended(command: Sequence[str], problem: str, timeout: float | None =
         finally:
             process.terminate()  # after Ctrl-C; unlike SIGKILL, it lets git remove its lock files
     if process.returncode:
-        cause = re.sub(r"(?<=://)[^/@\s]*@", "", " ".join(errors.decode(errors="replace").split()))  # no password
+        cause = without_credentials(" ".join(errors.decode(errors="replace").split()))
         raise InputError(f"{problem} ({cause[:MAX_ERROR_CHARACTERS]})" if cause else problem)
     return os.fsdecode(output).rstrip("\n")
 
@@ -78,7 +78,7 @@ class Branch:
 
     def fetch(self) -> str:
         """Returns the newest upstream commit. Raises InputError for local commits, which a push would publish."""
-        git("fetch", "-q", self.remote, problem=f"the git remote {self.remote} cannot be read without a prompt")
+        git("fetch", "-q", self.remote, problem=f"cannot fetch from {self.remote}: check its URL and credentials")
         if git("rev-list", "@{upstream}..HEAD"):
             raise InputError(f"the branch {self.name} has commits that are not pushed: push them first")
         return git("rev-parse", "@{upstream}")
@@ -89,6 +89,11 @@ class Branch:
 
 def head() -> str:
     return git("rev-parse", "HEAD")
+
+
+def without_credentials(text: str) -> str:
+    """Removes user names and passwords from the URLs in `text`."""
+    return re.sub(r"(?<=://)[^/@]*@", "", text)
 
 
 def changed(patterns: Iterable[object]) -> list[str]:

@@ -24,7 +24,7 @@ ABANDON = f"To abandon that run, delete {UNFINISHED}"
 OWN_FILES = (
     *LOCK_FILES,
     paths.TABLES_DVC_YAML,
-    paths.stage("*", "train") / "remarks.txt",  # the report shows it, but it is no output for DVC
+    paths.stage("*", "train") / "remarks.txt",  # the report shows it, but it is not a DVC output
     *(table("*") for table in (paths.files_table, paths.file_hashes, paths.clip_list)),
     *(folder / ".gitignore" for folder in (paths.DATA / "*", paths.stage("*", "*"), paths.REPORTS)),
 )
@@ -62,7 +62,7 @@ class SyncedRun:
     outcome = ""
     """After the push, a sentence that says where the results are."""
     is_superseded = False
-    """Whether the branch has meanwhile got data or settings that need another run."""
+    """Whether the branch has received new data or settings during the run."""
 
     def __init__(self, targets: list[Target]) -> None:
         self._targets = targets
@@ -112,9 +112,8 @@ class SyncedRun:
                     f"Saved the uncommitted {format_names(files)} in the local branch {self._results_branch(commit)}"
                 )
             git.fast_forward(upstream)
-        if Path.cwd() == paths.CHECKOUT and git.git(
-            "diff", "--name-only", before, upstream, "--", *source_code.OWN_PACKAGES
-        ):
+        changed_code = git.git("diff", "--name-only", before, upstream, "--", *source_code.OWN_PACKAGES)
+        if changed_code and Path.cwd() == paths.CHECKOUT:
             raise InputError("the pull has changed the code of vid2vid: start the run again")
         load(paths.PARAMS).require(self._targets[0].dataset)
         run_log.begin(f"Pulling the stages of commit {upstream[:8]}")

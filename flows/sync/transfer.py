@@ -1,4 +1,4 @@
-"""Transfers the outputs of stages with DVC. The footage is no output, so it never reaches the DVC remote."""
+"""Transfers the outputs of stages with DVC. The footage is not an output, so it never reaches the DVC remote."""
 
 import sys
 from pathlib import Path
@@ -41,7 +41,7 @@ def _require_remote() -> None:
 
 
 def pull(stages: list[Target]) -> None:
-    """Pulls those that have run before. DVC stops at a changed output that is not in its cache."""
+    """Pulls the stages that have run before. DVC stops at a changed output that is not in its cache."""
     locked = _locked_stages()
     advice = "check that the DVC remote has all outputs, and move away any that have changed here"
     _dvc("pull", [_address(stage) for stage in stages if stage in locked], advice)
@@ -88,7 +88,10 @@ def require_current_footage(dataset: str, entry: params.Entry) -> None:
     scans = raw_files.last_scan(dataset), raw_scan.list_raw_files(dataset, dry=True)
     listed, present = ({row["path"] for row in rows if raw_files.is_in_source(row["path"])} for rows in scans)
     file = footage_file(entry)
-    if different := listed ^ present if file and is_imported(file) and listed else listed - present:
+    different = listed - present
+    if file and is_imported(file) and listed:  # imported footage must not have extra files either
+        different |= present - listed
+    if different:
         raise InputError(
             f"the footage of {dataset} on this machine differs from the preprocessed one in {min(different)}: "
             f"move an old copy away, or take in the change with `vid2vid run {dataset} --sync --stage dataset`"

@@ -22,7 +22,7 @@ ALL_MAPS = "all_maps"
 
 
 class Need(StrEnum):
-    """A further argument that affects the result, so that only a stage that declares it gets it."""
+    """An optional argument that affects the result. A stage receives it only if it declares it."""
 
     ROOT = "root"
     """The folder of the raw files."""
@@ -61,9 +61,9 @@ class Stage:
     is_used: Callable[[params.Entry, str], bool] | None = None
     """Takes a dataset and its name. By default, the stage is used unless its own section is unset or has no backend."""
     derived_settings: Callable[[params.Entry], dict[str, params.Section]] | None = None
-    """Returns those of `settings` that it does not take as they are written."""
+    """Returns computed sections, which override the sections of `settings` with the same name."""
     ignored_inputs: Callable[[params.Entry], list[str]] | None = None
-    """Returns those of `inputs` that do not count in the keys of this dataset's clips."""
+    """Returns the `inputs` to exclude from the cache keys of this dataset's clips."""
     splits: tuple[str, ...] = ("train", "test")
     """The splits whose clips it works on."""
     only_labelled: bool = False
@@ -71,7 +71,7 @@ class Stage:
     needs_tests: bool = False
     """Whether it fails without test clips."""
     is_shared: bool = False
-    """Whether a dataset reads the result of the one that `segmentation.weights_from` names."""
+    """Whether other datasets can reuse the result through `segmentation.weights_from`."""
     dvc_file: Path = paths.DVC_YAML
     """A plain `dvc repro` runs only the stages of dvc.yaml."""
 
@@ -107,14 +107,14 @@ class Stage:
         return max(number for number in range(1, newest + 1) if number not in skipped)
 
     def for_application(self, application: Application | None) -> "Stage":
-        """Returns the stage with the function that the application has in place of the pipeline's, if it has one."""
+        """Returns the stage with the application's overrides applied."""
         stage = replace(self, function=applications.hook_name(application, self.name) or self.function)
         traits = applications.traits(application)
         if self.name in traits.reads_footage_in:
             stage = replace(stage, needs=(*stage.needs, Need.ROOT))
-        return (
-            replace(stage, uses_device=False, has_clip_subjobs=False) if self.name in traits.single_cpu_job else stage
-        )
+        if self.name in traits.single_cpu_job:
+            stage = replace(stage, uses_device=False, has_clip_subjobs=False)
+        return stage
 
     @property
     def caches_phases(self) -> bool:

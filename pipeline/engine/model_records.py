@@ -76,7 +76,7 @@ class ModelRecord:
 
 
 def count_training_videos(clips: Iterable[dict[str, Any]]) -> int:
-    """`clips`: the manifest of that stage."""
+    """Counts the source videos of the training split in the manifest of the `clips` stage."""
     return len({row["item_key"] for row in clips if row["split"] == "train"})
 
 

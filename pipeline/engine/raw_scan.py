@@ -34,7 +34,8 @@ def list_raw_files(dataset: str, *, dry: bool = False, hashes_later: bool = Fals
     all_params = load(paths.PARAMS)
     all_params.require(dataset)
     entry = all_params.entry(dataset)
-    for name in sorted(entry.recompute.keys() - STAGES.keys()):  # the settings do not know the stages
+    if unknown := entry.recompute.keys() - STAGES.keys():  # `params` cannot import the stages to check this
+        name = min(unknown)
         raise InputError(
             f"{paths.PARAMS}: datasets.{dataset}.recompute: unknown stage {name}{did_you_mean(name, STAGES)}"
         )

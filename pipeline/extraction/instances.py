@@ -48,10 +48,8 @@ def run_clip(clips: Path, segmentation: Path, optical_flow: Path, p: params.Inst
         labels.batches("label", p.batch_size),
         flow.batches("optical_flow_1", p.batch_size),
     )
-    attributes = {
-        **context.made_by,
-        "objects": {},
-    }  # they are saved at the end of the block, when all objects are known
+    # The attributes are saved at the end of the block, when all objects are known.
+    attributes = {**context.made_by, "objects": {}}
     with (
         arrays.writing(context.out / "instances.zip", attributes) as writer,
         background_writer(writer.append) as append,

@@ -36,7 +36,7 @@ def require_file(option: str, out: Path, endings: tuple[str, ...], inputs: Itera
 
 
 def require_new_folder(option: str, out: Path) -> None:
-    """For outputs that other programs read as a whole, where any other file would count as a part."""
+    """Raises InputError if `out` exists. Use it where a reader would mistake old files for part of the output."""
     if out.resolve().exists():
         raise InputError(f"{option}: {out} exists already; choose a new folder")
 

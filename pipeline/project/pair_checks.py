@@ -35,7 +35,7 @@ def alignment_warnings(inputs: Sequence[GivenMap]) -> Iterator[str]:
             gradients = _read_gradients(given)
             if offset := alignment.time_offset(*gradients):
                 yield _offset_warning(given, offset)
-            elif alignment.show_different_views(*gradients):
+            elif alignment.views_differ(*gradients):
                 different.append(given.sequence.name)
     if different:
         yield (

@@ -95,9 +95,8 @@ def written_files(out: Path) -> list[str] | None:
 
 
 def _escape_cell(cell: str) -> object:
-    return (
-        cell if re.fullmatch(r"-[\d.]+(e[-+]\d+)?", cell) else escape_formula(cell)
-    )  # a negative number is no formula
+    is_negative_number = re.fullmatch(r"-[\d.]+(e[-+]\d+)?", cell)
+    return cell if is_negative_number else escape_formula(cell)
 
 
 def _differing_settings(experiments: Sequence[Evaluated]) -> list[TableRow]:

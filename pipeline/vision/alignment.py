@@ -40,7 +40,7 @@ def time_offset(inputs: Gradients, targets: Gradients) -> int:
     return best if correlation[best] > max(CLEAR_CORRELATION, CLEARLY_BETTER * correlation[0]) else 0
 
 
-def show_different_views(inputs: Gradients, targets: Gradients) -> bool:
+def views_differ(inputs: Gradients, targets: Gradients) -> bool:
     """Returns whether both have stable edges, which match clearly better with some shift or zoom than in place.
 
     For unrelated content, the best shift is arbitrary. For aligned frames it is 0, however weakly they correlate.

@@ -2,19 +2,11 @@ import torch
 
 from models.slim import factorize, slim_weights
 from models.video_generator import VideoGenerator
+from tests.support.tiny_generators import tiny
 
 
 def generator(architecture: str) -> VideoGenerator:
-    sizes = {
-        "map_channels": 3,
-        "width": 8,
-        "downsamplings": 2,
-        "blocks": 2,
-        "fine_blocks": 1,
-        "scales": 2,
-        "past_frames": 2,
-    }
-    return VideoGenerator(**sizes, foreground=False, warping=True, architecture=architecture)
+    return tiny(foreground=False, architecture=architecture)
 
 
 def simplified(weight, channels):
