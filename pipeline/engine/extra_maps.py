@@ -27,7 +27,8 @@ def find_given_maps(entry: params.Entry, files: Sequence[str]) -> GivenMaps:
         name_in_files = str(p.options.get("named") or name)
         by_sequence = find_map_files(name_in_files, entry.source, [*sequences.values()], root, files)
         for sequence_name, map_files in by_sequence.items():
-            given_maps[name, sequence_name] = GivenMap(name, sequences[sequence_name], root, map_files, entry.clips)
+            sequence, layer = sequences[sequence_name], p.options.get("layer")
+            given_maps[name, sequence_name] = GivenMap(name, sequence, root, map_files, entry.clips, layer)
     return given_maps
 
 

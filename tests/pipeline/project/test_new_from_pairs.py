@@ -130,15 +130,29 @@ def test_an_export_takes_a_video_of_16_bits_and_begins_anew_at_its_cut(capsys):
     assert video.properties(Path("out.mp4")) == video.VideoProperties(3, 32, 48, "10/1")
 
 
+def convert_to_layered_exr(pattern):
+    for file in [*Path("raw").glob(pattern)]:
+        rgb = np.asarray(Image.open(file), np.float32) / 255
+        layers = {"Composite.Combined": 0 * rgb, "ViewLayer.Combined": rgb}
+        OpenEXR.File({}, layers).write(str(file.with_suffix(".exr")))
+        file.unlink()
+
+
+def test_check_finds_an_offset_in_the_chosen_exr_layer(capsys):
+    frames = [np.roll(colour(0)[0], t, axis=1) for t in range(33)]
+    save("A/s", frames[3:])
+    save("B/s", frames[:30])
+    convert_to_layered_exr("A/s/*.png")
+    new("--task pairs --quick --exr-layer input_video=ViewLayer.Combined")
+    capsys.readouterr()
+    check_data.run("mine")
+    assert "starts 3 frames later than its target" in capsys.readouterr().out
+
+
 @pytest.mark.slow
 def test_the_chosen_exr_layer_is_the_input_of_training_and_inference():
     save_splits(colour)
-    for file in [*Path("raw").glob("*_A/s/*.png")]:
-        rgb = np.asarray(Image.open(file), np.float32) / 255
-        OpenEXR.File({}, {"Composite.Combined": 0 * rgb, "ViewLayer.Combined": rgb}).write(
-            str(file.with_suffix(".exr"))
-        )
-        file.unlink()
+    convert_to_layered_exr("*_A/s/*.png")
     with pytest.raises(SystemExit, match="--exr-layer input_video=LAYER"):
         new()
     new("--task pairs --quick --exr-layer input_video=ViewLayer.Combined")
