@@ -98,6 +98,7 @@ class SavedModels:
     def _complete(self, saved: SavedStep, step: int, folder: Path) -> int:
         """Adds what the training writes only at its end. Returns the step, which a running training may have raised."""
         from pipeline.io.split_table import read_index  # these import pandas and torch
+        from pipeline.trained.generator import update_description
         from pipeline.training import appearance, setup, validation
 
         assert self.planned
@@ -107,6 +108,8 @@ class SavedModels:
             kind = folders["maps"].for_clip(clips["clip"].iloc[0]).kind
             step = setup.write_generator_of_state(paths.training_state(saved.folder), p, kind, folder)
         mark_unfinished(folder, p, step)
+        if p.refiner:  # a reused checkpoint may have been saved with another scale
+            update_description(folder, input_scale=p.refiner.input_scale)
         if not (folder / provenance.FILE).is_file():  # the machine and versions are recorded only at the end
             record = self.planned.model_record()
             known = {name: value for name, value in record.values.items() if name not in ("machine", "versions")}

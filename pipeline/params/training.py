@@ -166,9 +166,6 @@ class RefinerSettings(Section):
     weights: dict[str, NonNegativeFloat] = Field(default={})
     """Loss weights that replace those of `train.weights`. The refiner uses `reconstruction`, `perceptual`,
     `temporal_warp`, `image_gan`, `image_real` and `image_fake`."""
-    input_scale: PositiveFloat | None = None
-    """For pairs: a generated video has this many times the width and height of its input.
-    null = it has the resolution of the clips."""
 
     @model_validator(mode="after")
     def _weights_are_known(self) -> "RefinerSettings":
@@ -191,6 +188,9 @@ class RefinerTraining(RefinerSettings):
     coarse_side: Pixels | None
     """The generator is trained on whole frames, downscaled to about this shorter side. Its upscaled output is the base
     frame. null = the input is the base frame, and the generator and its phases are not used."""
+    input_scale: PositiveFloat | None = None
+    """For pairs: a generated video has this many times the width and height of its input.
+    null = it has the resolution of the clips. Only inference uses it."""
     single_frame_steps: CountOrZero = 400
     """Steps without past frames, at a constant learning rate."""
     steps: CountOrZero = 1200

@@ -26,6 +26,7 @@ from models.video_generator import VideoGenerator
 from pipeline import applications
 from pipeline.conditions.maps import ChannelName, MapKind
 from pipeline.errors import InputError, as_input_error
+from pipeline.io import outputs
 from pipeline.progress import notice
 from pipeline.trained import channel_matching
 
@@ -74,12 +75,11 @@ def save_generator(
     (folder / f"{name}.json").write_text(json.dumps(description, indent=1, sort_keys=True))
 
 
-def save_mixtures(folder: Path, mixtures: dict[str, Any]) -> None:
-    """Adds the mixtures of Gaussians of `train.appearance` to the description of a saved generator."""
-    description = folder / "generator.json"
-    description.write_text(
-        json.dumps({**json.loads(description.read_text()), "mixtures": mixtures}, indent=1, sort_keys=True)
-    )
+def update_description(folder: Path, **values: Any) -> None:
+    """Sets these values in the description of a saved generator."""
+    file = folder / "generator.json"
+    with outputs.replacing(file) as new:
+        new.write_text(json.dumps(json.loads(file.read_text()) | values, indent=1, sort_keys=True))
 
 
 class TrainedGenerator:

@@ -17,7 +17,7 @@ from pipeline.conditions.appearance_ids import appearance_classes, appearance_id
 from pipeline.conditions.maps import Maps
 from pipeline.conditions.tensors import frames_to_tensor
 from pipeline.io import arrays
-from pipeline.trained.generator import TrainedGenerator, save_mixtures
+from pipeline.trained.generator import TrainedGenerator, update_description
 
 FRAMES = 4
 """Frames of each clip that the encoder sees."""
@@ -40,7 +40,7 @@ def fit_mixtures(networks: Path, clips: Path, maps: Maps, index: pd.DataFrame, d
         str(label): fit_mixture(np.stack(rows["features"].tolist()), rows["pixels"].to_numpy())
         for label, rows in by_class
     }
-    save_mixtures(networks, mixtures)
+    update_description(networks, mixtures=mixtures)
 
 
 @torch.inference_mode()

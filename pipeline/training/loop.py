@@ -41,6 +41,8 @@ def fit(
         step_input = StepInput(step, batch, None if step.starts_sequence else state.carried)
         fake, read_terms = part.trainer.step(step_input, p, devices)
         state.step = step.number
+        if state.validation and training.part_of(int(state.validation[0]["step"])) is not part:
+            state.validation = []  # the generator's losses on whole frames cannot be compared with those on crops
         state.carried = carry_over(fake, step_input.carried, p.group_strides)
 
         # Show how the training goes.
@@ -51,8 +53,8 @@ def fit(
             if step.number == last_step or step.number % p.preview_every == 0:
                 picture = preview(batch, fake, part.windows.kind, warping=p.generator.warping)
                 monitor.preview(picture, paths.preview(state.work, step.number), step.number)
-            is_whole_model = part is training.parts[-1] and step.phase.scales == p.generator.scales
-            if p.validation.every and is_whole_model and step.number % p.validation.every == 0:
+            has_all_scales = step.phase.scales == p.generator.scales
+            if p.validation.every and has_all_scales and step.number % p.validation.every == 0:
                 _validate(training, state, monitor)
             if p.checkpoints.keep and step.number % p.checkpoints.every == 0:
                 _keep_checkpoint(training, state)
@@ -112,7 +114,7 @@ def _log(
 
 def _validate(training: Training, state: TrainingState, monitor: Monitor) -> None:
     """Computes loss terms on the held-out clips. Saves the generator if `validation.measure` is the lowest so far."""
-    terms = training.parts[-1].validation.run()
+    terms = training.part_of(state.step).validation.run()
     measure = training.p.validation.measure
     monitor.validation(state.step, terms)
     if terms[measure] < min((row[measure] for row in state.validation), default=math.inf):

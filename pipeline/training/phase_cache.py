@@ -128,7 +128,7 @@ class PhaseCache:
             shared = {name: first[name] for name in first.keys() - machine if name.split(".")[1] not in NOT_COMPARED}
             shared = _without_unused_losses(shared)
             with suppress(ValidationError):  # a newer release may share the store
-                phases = [_phase_class(values).model_validate(values) for values in others]
+                phases = [_read_phase(values) for values in others]
                 same = same_steps(phases, self._phases) if shared == self._shared else 0
                 for folder in _state_folders(file.parent):
                     yield CachedState(folder, shared, machine, phases, same)
@@ -193,12 +193,14 @@ def _without_unused_losses(settings: Settings) -> Settings:
 
 
 def _settings_of_phase(phase: params.Phase) -> Settings:
-    """A phase of the refiner also lists its default settings, by which `_phase_class` recognizes it."""
+    """A phase of the refiner also lists its default settings, by which `_read_phase` recognizes it."""
     return phase.model_dump() if isinstance(phase, RefinerPhase) else phase.key_fields()
 
 
-def _phase_class(settings: Settings) -> type[params.Phase]:
-    return RefinerPhase if "crops" in settings else params.Phase
+def _read_phase(settings: Settings) -> params.Phase:
+    """Ignores `input_scale`, which release 0.10 has written, although it changes no step."""
+    values = {name: value for name, value in settings.items() if name != "input_scale"}
+    return (RefinerPhase if "crops" in values else params.Phase).model_validate(values)
 
 
 def saved_step(work: Path) -> int:

@@ -19,7 +19,7 @@ from pipeline import params
 from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.conditions.maps import MapKind
 from pipeline.errors import InputError
-from pipeline.io.torch_files import load_weights, read_state
+from pipeline.io.torch_files import load_weights
 from pipeline.params.training import TORCHVISION_MOBILENET
 from pipeline.progress import notice
 from pipeline.trained.generator import Network, load_generator_weights, load_refiner_weights, save_generator
@@ -28,6 +28,7 @@ from pipeline.training.devices import Devices
 from pipeline.training.discriminator_scores import FACE, IMAGE, VIDEO
 from pipeline.training.muon import Muon
 from pipeline.training.trainer import Trainer
+from pipeline.training.training_state import read_training_state
 from pipeline.weights import imagenet, path_of
 
 MAX_FIRST_STEP_SHARE = 0.02
@@ -128,7 +129,7 @@ def whole_model(p: params.Train, generator: Network | Refiner | None, refiner: N
 
 def write_generator_of_state(state: Path, p: params.Train, maps: MapKind, folder: Path) -> int:
     """Saves the generator that a training would give if it ended at this state. Returns the step."""
-    saved = read_state(state, lazily=True)
+    saved = read_training_state(state, lazily=True)
     arguments = generator_arguments(p, maps) if p.generator_steps else {}
     with torch.device("meta"):
         generator = VideoGenerator(**arguments) if p.generator_steps else None

@@ -20,7 +20,7 @@ from pipeline.context import TrainingContext
 from pipeline.errors import InputError, exceeds_cuda_index, is_out_of_memory
 from pipeline.runtime import gpu_checks
 from pipeline.runtime.stop_signals import delayed_signals
-from pipeline.trained.generator import Network
+from pipeline.trained.generator import Network, update_description
 from pipeline.training import appearance, diagnostics, loop, saved_steps
 from pipeline.training.batch import start_of_sequence
 from pipeline.training.losses import generate
@@ -122,8 +122,10 @@ def save(training: Training, state: TrainingState, data: TrainingData, out: Path
     """Writes the trained networks, their checkpoints, the previews and the tables."""
     if training.devices.is_main:
         _write_result(training, state, out, is_early=is_early)
-        if training.p.appearance:
-            for networks in (paths.networks(out), *paths.checkpoints(out).glob("*")):
+        for networks in (paths.networks(out), *paths.checkpoints(out).glob("*")):
+            if training.p.refiner and training.refiner:  # a reused checkpoint may have been saved with another scale
+                update_description(networks, input_scale=training.p.refiner.input_scale)
+            if training.p.appearance:
                 appearance.fit_mixtures(networks, data.clips, data.maps, data.training, training.devices.device.type)
     training.devices.wait()
 

@@ -22,6 +22,16 @@ from pipeline.training.saved_steps import SavedStep
 
 Row = dict[str, int | float]
 """Loss terms and other values by name, for a row of losses.csv or validation.csv."""
+FINISHED = "finished.pt"
+"""Beside a saved state: the components whose training has ended. It is written only once."""
+
+
+def read_training_state(file: Path, *, lazily: bool = False) -> dict[str, Any]:
+    """Reads a saved state with all its components, including the finished ones."""
+    saved = read_state(file, lazily=lazily)
+    if file.with_name(FINISHED).is_file():
+        saved["parts"] = read_state(file.with_name(FINISHED), lazily=lazily) | saved["parts"]
+    return saved
 
 
 @dataclass
@@ -35,7 +45,8 @@ class TrainingState:
     devices: Devices
     cache: PhaseCache | None = None
     starts: dict[str, int] = field(default_factory=dict)
-    """The step after which a component of `stateful` begins to train, if not 0. Earlier states do not have it."""
+    """The step after which a component of `stateful` begins to train, if not 0. Earlier states do not have it.
+    The components that began before it are then finished."""
     saves_rng: bool = False
     """Only custom losses draw from torch's global random number generators during a step."""
     step: int = 0
@@ -52,7 +63,7 @@ class TrainingState:
     def resume(self) -> None:
         """Loads the saved state if there is one."""
         if paths.training_state(self.work).is_file():
-            saved = read_state(paths.training_state(self.work))
+            saved = read_training_state(paths.training_state(self.work))
             for name in ("step", "recent", "losses", "validation"):
                 setattr(self, name, saved[name])
             for name, component in self._begun().items():
@@ -108,6 +119,10 @@ class TrainingState:
         if self.devices.is_main:
             saved = {name: getattr(self, name) for name in ("step", "recent", "losses", "validation")}
             state_dicts = {name: component.state_dict() for name, component in self._begun().items()}
+            if state_dicts.keys() & self.starts:
+                finished = {name: state_dicts.pop(name) for name in self.stateful if name not in self.starts}
+                if finished and not (self.work / FINISHED).is_file():
+                    save_state(self.work / FINISHED, finished)
             save_state(paths.training_state(self.work), {**saved, **rng, "parts": state_dicts, "carried": carried})
             if self.cache:
                 self.cache.keep(self.work, self.step)

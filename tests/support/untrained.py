@@ -13,7 +13,7 @@ from pipeline.conditions.maps import MapKind
 from pipeline.context import StageContext
 from pipeline.io import arrays
 from pipeline.synthesis import synthesize
-from pipeline.trained.generator import TrainedGenerator, save_generator, save_mixtures
+from pipeline.trained.generator import TrainedGenerator, save_generator, update_description
 from tests.support.mapped_clips import CAR, MappedClips
 
 N = TypeVar("N", bound=torch.nn.Module)
@@ -68,7 +68,7 @@ def save_untrained_with_looks(folder: Path, kind: MapKind) -> None:
     save_untrained(folder, kind, appearance={"width": 2, "downsamplings": 1})
     nothing = [0.0] * 3
     mixture = {"weights": [0.5, 0.5], "means": [[-0.9] * 3, [0.9] * 3], "deviations": [nothing, nothing]}
-    save_mixtures(paths.networks(folder), {str(CAR): mixture})
+    update_description(paths.networks(folder), mixtures={str(CAR): mixture})
 
 
 def save_untrained_image_generator(folder: Path, kind: MapKind) -> None:

@@ -114,6 +114,33 @@ def test_discriminators_can_be_added_to_a_trained_refiner(edges, tmp_path):
     torch.testing.assert_close(weights(cached), weights(expected), rtol=0, atol=0)
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("order", [1, -1], ids=["added", "removed"])
+def test_the_best_model_does_not_depend_on_an_earlier_run_with_other_refiner_steps(edges, tmp_path, order):
+    before, after = [with_refiner(single_frame_steps=0, steps=0), SETTINGS][::order]
+    edges.train(f"before {order}", phases=tmp_path, validation=VALIDATION, **before)
+    cached = edges.train(f"after {order}", phases=tmp_path, validation=VALIDATION, **after)
+    fresh = edges.train(f"fresh {order}", validation=VALIDATION, **after)
+    assert paths.training_validation(cached).read_text() == paths.training_validation(fresh).read_text()
+    torch.testing.assert_close(weights(cached), weights(fresh), rtol=0, atol=0)
+
+
+@pytest.mark.slow
+def test_another_input_scale_takes_no_step_and_reaches_every_saved_model(edges, monkeypatch, tmp_path):
+    edges.train("twice", phases=tmp_path, validation=VALIDATION, **with_refiner(input_scale=2))
+    call_in_step(10, lambda: pytest.fail("the refiner is retrained"), monkeypatch)
+    out = edges.train("four times", phases=tmp_path, validation=VALIDATION, **with_refiner(input_scale=4))
+    assert [json.loads(file.read_text())["input_scale"] for file in out.rglob("generator.json")] == [4] * 6
+
+
+@pytest.mark.slow
+def test_the_frozen_generator_is_saved_once(edges, tmp_path):
+    edges.train("frozen", phases=tmp_path, **SETTINGS)
+    assert all(name.startswith("refiner/") for name in torch.load(paths.training_state(edges.work("frozen")))["parts"])
+    inodes = [file.stat().st_ino for file in tmp_path.rglob("finished.pt")]
+    assert len(inodes) > 1 and len(set(inodes)) == 1
+
+
 def test_validation_needs_a_loss_that_the_refiner_has():
     with pytest.raises(ValueError, match="refiner.weights.perceptual must be above 0"):
         section(**with_refiner(weights={"perceptual": 0.0}), validation=VALIDATION | {"measure": "perceptual"})
