@@ -6,6 +6,7 @@ The others have a README.
 """
 
 import json
+import shutil
 from pathlib import Path
 from typing import Any
 
@@ -26,8 +27,9 @@ from pipeline.engine.workers import worker
 from pipeline.io import arrays, captions
 from pipeline.io.images.pixels import decode_jpeg
 from pipeline.io.store import Store
-from pipeline.params.file import Params
+from pipeline.params.file import Params, load
 from pipeline.trained import provenance
+from tests.conftest import change_params
 from tests.support.stored_projects import (
     BASE,
     EDIT,
@@ -36,8 +38,10 @@ from tests.support.stored_projects import (
     LABELLED,
     PAIRS,
     PLACE,
+    REFINED,
     STORED,
     STREETS,
+    UPSCALER,
     Stored,
     as_released,  # noqa: F401
     open_copy,
@@ -123,6 +127,21 @@ def test_a_run_ends_with_the_main_scores_beside_a_baseline(project, monkeypatch,
     assert table[1].split() == ["vid2vid", "unchanged", "input"]
     (psnr,) = (line.split()[2:] for line in table if line.startswith("PSNR"))
     assert psnr == [f"{scores[method]['psnr']:.3g}" for method in ("vid2vid", "unchanged_input")]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("stored", [REFINED, UPSCALER], ids=str)
+def test_a_stored_refiner_is_not_retrained_for_another_input_scale(project, monkeypatch, stored):
+    open_copy(stored)
+    shutil.copytree("phases", paths.store() / "phases")
+    change_params(paths.PARAMS, {"datasets": {stored.name: {"train": {"refiner": {"input_scale": 3.0}}}}})
+    monkeypatch.setattr("pipeline.training.trainer.Trainer.step", lambda *_: pytest.fail("it is retrained"))
+    (job,) = jobs("train", stored, load(paths.PARAMS))
+    (out := project / "out").mkdir()
+    worker.call(job, out)
+    old, new = (paths.networks(folder) for folder in (paths.stage(stored.name, "train"), out))
+    assert (new / "generator.safetensors").read_bytes() == (old / "generator.safetensors").read_bytes()
+    assert json.loads((new / "generator.json").read_text())["input_scale"] == 3
 
 
 def test_given_depth_keeps_its_range(project):

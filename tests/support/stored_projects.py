@@ -60,6 +60,7 @@ PLACE, DRIVE = Stored("0.4.0", "street", "place"), Stored("0.5.0", "drive")
 LABELLED, FILM = Stored("0.6.0", "labelled"), Stored("0.7.0", "film")
 BASE, TUNED = Stored("0.8.0", "base"), Stored("0.8.0", "tuned", last_stage="dataset")
 PAIRS, FINE = Stored("0.9.0", "pairs"), Stored("0.9.0", "fine", last_stage="dataset")
+REFINED, UPSCALER = Stored("0.10.0", "edges"), Stored("0.10.0", "upscaler")
 STORED = [
     STREETS,
     EDIT,
@@ -79,6 +80,8 @@ STORED = [
     TUNED,
     PAIRS,
     FINE,
+    REFINED,
+    UPSCALER,
 ]
 
 
