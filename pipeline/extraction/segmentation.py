@@ -16,6 +16,7 @@ from pipeline.io import arrays
 from pipeline.io.palettes import VOID, Palette
 from pipeline.prefetch import background_writer, read_ahead
 from pipeline.progress import track
+from pipeline.vision.label_scaling import limit_frame, upscale_labels
 from pipeline.vision.label_votes import Label, steady_labels
 
 
@@ -49,8 +50,12 @@ def run_clip(clips: Path, segmentation_model: Path, p: params.Segmentation, cont
 
 
 def _label_shot(labels: Labels, rgb: arrays.ArrayView, shot: range, p: params.Segmentation) -> Iterator[Label]:
-    batches = read_ahead(rgb.take(shot[first : first + p.batch_size]) for first in range(0, len(shot), p.batch_size))
+    is_predicted = p.backend != "given"
+
+    def read(frames: range) -> np.ndarray:
+        return np.stack([limit_frame(rgb[t], p.max_side if is_predicted else None) for t in frames])
+
+    batches = read_ahead(read(shot[first : first + p.batch_size]) for first in range(0, len(shot), p.batch_size))
     labelled = chain.from_iterable(zip(batch, labels.find(batch), strict=True) for batch in batches)
-    if p.votes and p.backend != "given":
-        return steady_labels(labelled, p.votes)
-    return (label for _, label in labelled)
+    voted = steady_labels(labelled, p.votes) if p.votes and is_predicted else (label for _, label in labelled)
+    return (upscale_labels(label, rgb.shape[1:3]) for label in voted)

@@ -58,7 +58,9 @@ def run(
     elif p.pretrained_weights:
         segmenter = pretrained_model.from_frames(p.pretrained_weights, clips, context.device)
     elif p.architecture == "dinov2" and not labelled:
-        segmenter = patch_model.from_frames(clips, p.parts, p.balance, context.device, join_kinds=p.join_kinds)
+        segmenter = patch_model.from_frames(
+            clips, p.parts, p.balance, context.device, join_kinds=p.join_kinds, max_side=p.max_side
+        )
     else:
         seen = _select_frames(labelled, p, dataset_name)
         if p.architecture == "dinov2":
@@ -69,7 +71,7 @@ def run(
             segmenter = _rehearse(seen, p, context.work, context.device, context.trial)
         else:
             segmenter = _train_segmenter(seen, p, context.work, context.device)
-    segmenter.save(context.out / "network.safetensors")
+    replace(segmenter, max_side=p.max_side).save(context.out / "network.safetensors")
 
 
 def _select_frames(
@@ -82,7 +84,7 @@ def _select_frames(
             f"{dataset_name}: no training frame has a label: "
             f"set {where}.segmentation.weights_from to a dataset with labels"
         )
-    seen = [frame for frame in labelled if frame.number % p.label_every == 0]
+    seen = [replace(frame, max_side=p.max_side) for frame in labelled if frame.number % p.label_every == 0]
     if not seen:
         raise InputError(
             f"{where}.segmentation_model.label_every {p.label_every} skips all {len(labelled)} labelled frames: "

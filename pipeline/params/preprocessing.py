@@ -124,7 +124,8 @@ class SegmentationModel(Section):
         | None
     )
     """DeepLabV3 takes hours on a GPU. The others train a small head on frozen networks, in a minute.
-    `fine` and `fine_dinov2` use only `backbone_weights`, `enlarge`, `label_every`, `scale_range`, `balance` and `seed`.
+    `fine` and `fine_dinov2` use only `backbone_weights`, `enlarge`, `max_side`, `label_every`, `scale_range`,
+    `balance` and `seed`.
     Without any labels, `dinov2` finds the parts of the scene. Of the settings below, it uses `label_every`, `parts`,
     `join_kinds` and `balance`. null = no model, for datasets with given labels. Then `evaluate` does not compute the
     mIoU."""
@@ -138,6 +139,8 @@ class SegmentationModel(Section):
     Otherwise, they use Google's weights from a Python package."""
     enlarge: PositiveFloat
     """Frames are upscaled by this factor before the network sees them, because it misses thin objects otherwise."""
+    max_side: Pixels | None = None
+    """The model learns and predicts on frames with at most this shorter side, before `enlarge`; null = any size."""
     label_every: Count
     """The model learns from the labels of frames 0, n, 2n, ... of each training sequence."""
     parts: Few = 16
@@ -221,6 +224,9 @@ class Segmentation(Map):
     votes: Annotated[int, Field(ge=0, le=30)] = 0
     """Against flicker, this many frames before and after each frame vote on its labels, along the optical flow.
     The ground truth does not change."""
+    max_side: Pixels | None = None
+    """Labels are predicted and voted on at this shorter side, and then upscaled. The ground truth keeps its resolution.
+    null = at the size of the clips."""
 
 
 class Instances(Map):

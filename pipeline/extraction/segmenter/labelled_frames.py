@@ -3,6 +3,7 @@
 from dataclasses import dataclass
 from pathlib import Path
 
+import cv2
 import numpy as np
 from jaxtyping import UInt8
 
@@ -10,6 +11,7 @@ from pipeline.errors import InputError
 from pipeline.io import arrays, folders, images, manifest, palettes
 from pipeline.io.annotations.label_files import LabelImages
 from pipeline.io.palettes import Palette
+from pipeline.vision.label_scaling import limit_frame, limited_size
 
 
 @dataclass(frozen=True)
@@ -22,12 +24,15 @@ class LabelledFrame:
     """Frame number in the clip."""
     number: int
     """Frame number in the source video or folder of images, which can have several clips."""
+    max_side: int | None = None
+    """Larger frames and labels are downscaled to this shorter side."""
 
     def rgb(self) -> UInt8[np.ndarray, "h w 3"]:
-        return arrays.reading(self.folder / "frames.zip")["rgb"][self.t]
+        return limit_frame(arrays.reading(self.folder / "frames.zip")["rgb"][self.t], self.max_side)
 
     def label(self) -> UInt8[np.ndarray, "h w"]:
-        return arrays.reading(self.folder / "segmentation.zip")["label"][self.t]
+        label = arrays.reading(self.folder / "segmentation.zip")["label"][self.t]
+        return cv2.resize(label, limited_size(label.shape, self.max_side), interpolation=cv2.INTER_NEAREST_EXACT)
 
     def palette(self) -> Palette:
         return Palette(**arrays.reading(self.folder / "segmentation.zip").attributes["palette"])

@@ -5,7 +5,7 @@ It is DeepLabV3, a small trained head on a frozen DINOv2 or EfficientNet-Lite0, 
 
 import json
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from math import isqrt
 from pathlib import Path
 from typing import cast
@@ -24,6 +24,7 @@ from pipeline.extraction.segmenter.pretrained_network import PretrainedNetwork
 from pipeline.io.palettes import VOID, Palette
 from pipeline.io.torch_files import read_weights
 from pipeline.params.preprocessing import FINE, GOOGLE_EFFICIENTNET
+from pipeline.vision.label_scaling import limit_frame, upscale_labels
 from pipeline.weights import imagenet
 
 MEAN = (123.675, 116.28, 103.53)
@@ -85,6 +86,8 @@ class Segmenter:
     """Frames are enlarged by this factor for the network. Labels keep the original size."""
     efficientnet: str = GOOGLE_EFFICIENTNET
     """The name of the weights of EfficientNet-Lite0, if the network has one. A checkpoint records it as `backbone`."""
+    max_side: int | None = None
+    """`predict` downscales frames to this shorter side, and upscales their labels."""
     saved_submodule = ""
     """The name of the submodule that a checkpoint has. Empty for the whole network."""
 
@@ -120,6 +123,7 @@ class Segmenter:
                 Palette(**metadata["palette"]),
                 "transformers",
                 metadata["enlarge"],
+                max_side=metadata.get("max_side"),
             )
         weights, palette = load_file(path), Palette(**metadata["palette"])
         if metadata["architecture"] == "dinov2":
@@ -135,7 +139,7 @@ class Segmenter:
             segmenter = kind.untrained(metadata["architecture"], palette, metadata["enlarge"], device, efficientnet)
         segmenter.network.get_submodule(segmenter.saved_submodule).load_state_dict(weights)
         segmenter.network.eval().requires_grad_(False)
-        return segmenter
+        return replace(segmenter, max_side=metadata.get("max_side"))
 
     def load_backbone(self, path: Path) -> None:
         """Loads torchvision's weights of a classifier or a DeepLabV3.
@@ -163,6 +167,8 @@ class Segmenter:
         metadata = {"architecture": self.architecture, "palette": self.palette.as_attributes(), "enlarge": self.enlarge}
         if self.efficientnet != GOOGLE_EFFICIENTNET:
             metadata["backbone"] = self.efficientnet
+        if self.max_side:
+            metadata["max_side"] = self.max_side
         weights = self.network.get_submodule(self.saved_submodule).state_dict()
         if isinstance(self.network, PretrainedNetwork):
             weights, metadata["settings"] = self.network.packed()
@@ -189,10 +195,11 @@ class Segmenter:
         self, rgb: UInt8[np.ndarray, "b h w 3"], precision: str = "float32", *, successive: bool = False
     ) -> UInt8[np.ndarray, "b h w"]:
         """Returns label ids. `successive`: see `logits`."""
+        small = np.stack([limit_frame(frame, self.max_side) for frame in rgb])
         with torch.autocast(self.device.type, torch.bfloat16, enabled=precision == "bfloat16"):
-            channel = self.logits(rgb, successive=successive).argmax(dim=1)
-        label: np.ndarray = np.array(self.palette.learned, np.uint8)[channel.cpu().numpy()]
-        return label
+            channel = self.logits(small, successive=successive).argmax(dim=1)
+        labels = np.array(self.palette.learned, np.uint8)[channel.cpu().numpy()]
+        return np.stack([upscale_labels(label, rgb.shape[1:3]) for label in labels])
 
     def images(self, rgb: UInt8[np.ndarray, "b h w 3"]) -> Float[Tensor, "b 3 height width"]:
         """Enlarges and normalises frames for the network."""

@@ -18,6 +18,7 @@ from pipeline.extraction.segmenter.patches import CELLS, PatchFeatures, fit_clas
 from pipeline.io import arrays, manifest
 from pipeline.io.palettes import VOID, Class, Palette, colours
 from pipeline.progress import track
+from pipeline.vision.label_scaling import limit_frame
 
 MOST_LABELLED = 200
 """Of more labelled frames, this many are used, evenly spread."""
@@ -42,17 +43,19 @@ def from_labels(
     return Segmenter.linear(backbone, palette, fit_classifier(features, shares, balance))
 
 
-def from_frames(clips: Path, count: int, balance: float, device: str, *, join_kinds: bool = False) -> Segmenter:
+def from_frames(
+    clips: Path, count: int, balance: float, device: str, *, join_kinds: bool = False, max_side: int | None = None
+) -> Segmenter:
     """Fits a model to about `count` regions of the scene, and to the objects that DETR knows.
 
-    `join_kinds`: see kinds.py.
+    `join_kinds`: see kinds.py. `max_side`: see `segmentation_model.max_side`.
     """
     backbone, find_outlines = PatchFeatures().to(device), OutlineFinder(device)
     features: list[Tensor] = []
     views: list[clusters.AugmentedView] = []
     shown: list[np.ndarray] = []
     outlines: list[Outlines] = []
-    frames = sample_frame_pairs(clips)
+    frames = [[limit_frame(rgb, max_side) for rgb in pair] for pair in sample_frame_pairs(clips)]
     for t, (rgb, following) in enumerate(track(frames, "finding the parts of the scene", len(frames))):
         image = normalise_frames(np.stack([rgb, following]), device)
         features.append(backbone(image[:1])["out"][0])
