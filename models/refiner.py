@@ -3,12 +3,13 @@
 The refiner has no normalization, so it can be trained on crops and run on frames of any size.
 """
 
-from dataclasses import replace
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
 from typing import Any
 
 import torch
 import torch.nn.functional as F
-from jaxtyping import Float
+from jaxtyping import Float, Shaped, UInt8
 from torch import Tensor, nn
 
 from models.generator import GeneratedFrame, Image, without_colour
@@ -19,9 +20,12 @@ from models.warp import warp
 
 PATCH = 2
 """The U-Net sees each square of PATCH x PATCH pixels as the channels of one position, which is several times faster."""
-DOWNSAMPLINGS = 2
 RESIDUAL_GAIN = 0.3
 """The U-Net's output is multiplied by this, so that the first steps change the base frame only a little."""
+EMBEDDING = 8
+"""The number of channels in which the U-Net sees a class."""
+NEAR = 8 / 255
+"""The U-Net sees a distance d as exp(-d / NEAR). Otherwise, all pixels of an eye would have almost the same value."""
 
 
 class Refiner(nn.Module):
@@ -33,17 +37,58 @@ class Refiner(nn.Module):
     sees_real_flow = False
     past_frames = 1
     foreground = False
-    multiple = PATCH * 2**DOWNSAMPLINGS
 
-    def __init__(self, *, map_channels: int, width: int, grey: bool = False, each_alone: bool = False) -> None:
-        """`grey`: generate no colours. `each_alone`: ignore the previous output."""
+    def __init__(
+        self,
+        *,
+        map_channels: int,
+        width: int,
+        downsamplings: int = 2,
+        classes: int = 0,
+        distances: Sequence[int] = (),
+        tracked_channels: int | None = None,
+        grey: bool = False,
+        each_alone: bool = False,
+    ) -> None:
+        """`grey`: generate no colours. `each_alone`: ignore the previous output.
+
+        `classes`: the maps begin with this many one-hot channels, which are embedded.
+        `distances`: the adjacent channels that hold distances, counted from the first one after the classes.
+        `tracked_channels`: motion is estimated from only this many first channels of `encode`; None = from all.
+        """
         super().__init__()
-        self.grey, self.each_alone = grey, each_alone
-        self.arguments = {"map_channels": map_channels, "width": width, "grey": grey, "each_alone": each_alone}
+        self.classes, self.distances, self.grey, self.each_alone = classes, list(distances), grey, each_alone
+        self.arguments: dict[str, Any] = {"map_channels": map_channels, "width": width, "downsamplings": downsamplings}
         """They are saved with the weights."""
-        inputs = 2 * (3 + map_channels)  # the base frame, the maps, and how each differs from its warped past
+        self.arguments |= {"classes": classes, "distances": self.distances, "tracked_channels": tracked_channels}
+        self.arguments |= {"grey": grey, "each_alone": each_alone}
+        self.multiple: int = PATCH * 2**downsamplings
+        if classes:
+            self.embedding = nn.Parameter(torch.rand(classes, EMBEDDING))
+            map_channels += EMBEDDING - classes
+        self.tracked_channels = tracked_channels or map_channels
+        # The base frame, the maps, and how each differs from its warped past.
+        inputs = 3 + map_channels + 3 + self.tracked_channels
         outputs = 3 + 1  # the residual and the mask
-        self.network = UNet(inputs * PATCH**2, outputs * PATCH**2, width=width, downsamplings=DOWNSAMPLINGS, blocks=1)
+        self.network = UNet(inputs * PATCH**2, outputs * PATCH**2, width=width, downsamplings=downsamplings, blocks=1)
+
+    def encode(
+        self, maps: Float[Tensor, "b t c h w"], label: UInt8[Tensor, "b t h w"] | None = None
+    ) -> Float[Tensor, "b t _ h w"]:
+        """Returns the maps as the U-Net sees them, with the embedded classes last. Void pixels are embedded as zeros.
+
+        With `label`, the maps lack their one-hot channels, which would take gigabytes for large frames.
+        """
+        if label is not None:
+            of_every_id = F.pad(self.embedding, (0, 0, 0, 256 - self.classes))
+            maps = torch.cat([maps, F.embedding(label.int(), of_every_id).movedim(-1, 2)], dim=2)
+        elif self.classes:
+            one_hot, others = maps.tensor_split([self.classes], dim=2)
+            maps = torch.cat([others, torch.einsum("btchw,ce->btehw", one_hot, self.embedding)], dim=2)
+        if self.distances:
+            before, distances, after = maps.tensor_split([self.distances[0], self.distances[-1] + 1], dim=2)
+            maps = torch.cat([before, torch.exp(-distances / NEAR), after], dim=2)
+        return maps
 
     def forward(
         self,
@@ -58,6 +103,7 @@ class Refiner(nn.Module):
         if isinstance(past, Tensor):
             past = State((past[:, -1],))
         previous = past.past[0] if past is not None and past.past else None
+        maps = self.encode(maps)
         frames = []
         for t in range(maps.shape[1] - 1):
             frames.append(self.refine(maps[:, t : t + 2], None if base is None else base[:, t], previous))
@@ -65,20 +111,21 @@ class Refiner(nn.Module):
         return Generated.from_frames(frames, State((frames[-1].image,)))
 
     def refine(self, maps: Float[Tensor, "b 2 c h w"], base: Image | None, previous: Image | None) -> GeneratedFrame:
-        """Refines one frame. `maps` are those of the previous frame and of this one."""
-        earlier, now = maps.unbind(dim=1)
+        """Refines one frame. `maps` are the encoded maps of the previous frame and of this one."""
+        now = maps[:, 1]
+        earlier, tracked = maps[:, :, : self.tracked_channels].detach().unbind(dim=1)
         if base is None:
             base = (2 * now - 1).expand(-1, 3, -1, -1)
         if previous is None or self.each_alone:
-            raw, _ = self._predict(base, now, torch.zeros_like(base), torch.zeros_like(now))
+            raw, _ = self._predict(base, now, torch.zeros_like(base), torch.zeros_like(tracked))
             return GeneratedFrame.without_warping(raw)
-        optical_flow = _flow_at_half_size(now, earlier)
+        optical_flow = _flow_at_half_size(tracked, earlier)
         warped = warp(previous, optical_flow, "bicubic").clamp(-1, 1)
-        raw, mask = self._predict(base, now, warped - base, 2 * (warp(earlier, optical_flow) - now))
+        raw, mask = self._predict(base, now, warped - base, 2 * (warp(earlier, optical_flow) - tracked))
         return GeneratedFrame(raw * mask + warped * (1 - mask), raw, optical_flow, mask)
 
     def _predict(
-        self, base: Image, maps: Float[Tensor, "b c h w"], frame_change: Image, map_change: Float[Tensor, "b c h w"]
+        self, base: Image, maps: Float[Tensor, "b c h w"], frame_change: Image, map_change: Float[Tensor, "b _ h w"]
     ) -> tuple[Image, Float[Tensor, "b 1 h w"]]:
         """Returns the base frame with the residual, and the mask."""
         height, width = base.shape[-2:]
@@ -89,13 +136,23 @@ class Refiner(nn.Module):
         return without_colour(raw) if self.grey else raw, mask.sigmoid()
 
 
+@dataclass(frozen=True)
+class TwoScaleMaps:
+    """The maps of one step of a RefinedGenerator. Those of a network that it lacks are None."""
+
+    size: tuple[int, ...]
+    """The height and width of the result."""
+    coarse: Float[Tensor, "b past_and_1 c _ _"] | None
+    fine: Float[Tensor, "b 2 _ h w"] | None
+    """See `Refiner.encode`."""
+
+
 class RefinedGenerator(nn.Module):
-    """Runs a coarse generator on downscaled maps, and refines its upscaled frames. Has the interface of VideoGenerator.
+    """Runs a coarse generator on downscaled maps, and refines its upscaled frames.
 
     The state has the refiner's last frame, if there is a refiner, and then the state of the coarse generator.
     """
 
-    foreground = False
     encoder = None
 
     def __init__(
@@ -109,6 +166,7 @@ class RefinedGenerator(nn.Module):
         super().__init__()
         self.coarse, self.refiner = coarse, refiner
         self.coarse_side, self.input_scale = coarse_side, input_scale
+        self.foreground = coarse is not None and coarse.foreground
         networks = [network for network in (coarse, refiner) if network is not None]
         self.past_frames: int = max(network.past_frames for network in networks)
         self.multiple: int = max(network.multiple for network in networks)
@@ -119,42 +177,43 @@ class RefinedGenerator(nn.Module):
         return all(network.each_alone for network in self.children())
 
     def forward(
-        self, maps: Float[Tensor, "b past_and_t c h w"], foreground: None = None, past: Tensor | None = None
+        self, maps: Float[Tensor, "b past_and_t c h w"], foreground: Tensor | None = None, past: Tensor | None = None
     ) -> Generated:
         """Generates base frames, for pix2pixHD and the methods that predict frames. These have no refiner."""
         assert self.refiner is None
-        factor, size = self._factor(maps), maps.shape[-2:]
-        generated = self.coarse(downscale(maps, factor), None, None if past is None else downscale(past, factor))
+        factor, size = self.factor(maps.shape), maps.shape[-2:]
+        generated = self.coarse(*(None if x is None else downscale(x, factor) for x in (maps, foreground, past)))
         predicted_maps = None if generated.maps is None else upscale(generated.maps, factor, size).clamp(0, 1)
         return replace(Generated.without_warping(upscale(generated.image, factor, size)), maps=predicted_maps)
 
     def start(self, past: Float[Tensor, "b past 3 h w"]) -> State:
         """Returns the state after these frames."""
-        of_coarse = () if self.coarse is None else self.coarse.start(downscale(past, self._factor(past))).past
+        of_coarse = () if self.coarse is None else self.coarse.start(downscale(past, self.factor(past.shape))).past
         return State(of_coarse if self.refiner is None else (past[:, -1], *of_coarse))
 
     def step(
-        self, maps: Float[Tensor, "b past_and_1 c h w"], foreground: None, state: State, *real_flow: Tensor
+        self, maps: TwoScaleMaps, foreground: Float[Tensor, "b 1 _ _"] | None, state: State, *real_flow: Tensor
     ) -> tuple[GeneratedFrame, State]:
-        """Generates the next frame. Returns it with the new state."""
+        """Generates the next frame. Returns it with the new state. `foreground` has the coarse size."""
         previous, base = None, None
         if self.refiner is not None and state.past:
             previous, state = state.past[0], State(state.past[1:] or None)
-        if self.coarse is not None:
-            factor = self._factor(maps)
+        if maps.coarse is not None:
+            factor = self.factor(maps.size)
             small_flow = [downscale(flow, factor) / factor for flow in real_flow]
-            seen = maps[:, -1:].expand_as(maps) if self.coarse.each_alone else maps
-            small, state = self.coarse.step(downscale(seen, factor), None, state, *small_flow)
-            base = upscale(small.image, factor, maps.shape[-2:])
+            seen = maps.coarse[:, -1:].expand_as(maps.coarse) if self.coarse.each_alone else maps.coarse
+            small, state = self.coarse.step(seen, foreground, state, *small_flow)
+            base = upscale(small.image, factor, maps.size)
             if self.refiner is None:
                 return GeneratedFrame.without_warping(base), state
-        assert self.refiner is not None
-        frame = self.refiner.refine(maps[:, -2:], base, previous)
+        assert self.refiner is not None and maps.fine is not None
+        frame = self.refiner.refine(maps.fine, base, previous)
         return frame, State((frame.image, *(state.past or ())))
 
-    def _factor(self, frames: Tensor) -> int:
+    def factor(self, shape: tuple[int, ...]) -> int:
+        """Returns the downscaling factor for a shape that ends with height and width."""
         assert self.coarse_side
-        return downscaling_factor(frames.shape[-2:], self.coarse_side)
+        return downscaling_factor(shape[-2:], self.coarse_side)
 
 
 def downscaling_factor(size: tuple[int, ...], coarse_side: int) -> int:
@@ -166,6 +225,14 @@ def downscale(x: Float[Tensor, "*b c h w"], factor: int) -> Float[Tensor, "*b c 
     """Averages squares of `factor` x `factor` pixels. Those at the bottom and on the right may be incomplete."""
     small = F.avg_pool2d(_pad_to_multiple(x.flatten(0, -4), factor), factor)
     return small.reshape(*x.shape[:-2], *small.shape[-2:])
+
+
+def subsample(x: Shaped[Tensor, "t h w *c"], factor: int) -> Shaped[Tensor, "t _ _ *c"]:
+    """Takes the centre pixel of each square that `downscale` would average."""
+    for axis in (1, 2):
+        centres = torch.arange(0, x.shape[axis], factor, device=x.device) + factor // 2
+        x = x.index_select(axis, centres.clamp(max=x.shape[axis] - 1))
+    return x
 
 
 def upscale(x: Float[Tensor, "*b c _ _"], factor: int, size: tuple[int, ...]) -> Float[Tensor, "*b c h w"]:

@@ -327,6 +327,19 @@ CASES = {
         ["synthesize --model refiner --video street.mp4 --out refined.mp4"],
         prepare=street_video,
     ),
+    "refined-labels": Case(
+        ["train", "synthesize"],
+        {
+            "segmentation_model": {"max_side": 16},
+            "segmentation": {"max_side": 16, "weights_from": "refined-labels"},
+            "train": {
+                **SHORT,
+                "steps": 1,
+                "generator": {"width": 4, "foreground": True},
+                "refiner": {"coarse_side": 16, "crop": 16, "single_frame_steps": 1, "steps": 2, "focus": 0.5},
+            },
+        },
+    ),
     "captions": Case(
         ["captions"],
         {**TWO_FRAMES, "captions": {"backend": "transformers", "options": {"weights": "llava", "max_tokens": 3}}},

@@ -7,6 +7,7 @@ from typing import Any, ClassVar, Literal, NamedTuple
 
 import cv2
 import numpy as np
+from jaxtyping import Bool
 
 from pipeline import params, visualize
 from pipeline.conditions.preprocessing import Preprocessing, for_new_video
@@ -56,6 +57,19 @@ class Condition:
         """The number of first channels that are 0 where nobody is."""
         return 0
 
+    @property
+    def averaged_channels(self) -> int:
+        """The number of first channels that are averaged for a coarse generator, which keeps thin lines.
+
+        The others are subsampled, because they are ids, or so smooth that averaging them would only take time.
+        """
+        return 0 if self.encoding in ("classes", "borders") else self.channels
+
+    @property
+    def distance_channels(self) -> range:
+        """The channels that hold distances to lines."""
+        return range(0)
+
     def __str__(self) -> str:
         return self.title
 
@@ -93,6 +107,10 @@ class Condition:
     def augment(self, maps: np.ndarray, transform: Transform) -> np.ndarray:
         """Crops, scales and flips the maps of a training sequence."""
         return transform.maps(maps)
+
+    def salient_pixels(self, frame_map: np.ndarray) -> Bool[np.ndarray, "h w"]:
+        """Returns the pixels that viewers look at most, for `train.refiner.focus`."""
+        return np.zeros(frame_map.shape[:2], bool)
 
     def draw(self, frame_map: np.ndarray) -> list[Picture]:
         """Returns layers of a picture of one map. Black is transparent."""

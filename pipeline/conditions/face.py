@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 import numpy as np
-from jaxtyping import Float, Float32
+from jaxtyping import Bool, Float, Float32
 
 from pipeline import params, paths
 from pipeline.clips.fit import fit
@@ -32,6 +32,8 @@ ENLARGE = 2.2
 """Side of the square around a face, divided by its width, if the model does not say it."""
 HEAD = slice(0, 31)
 """Landmarks of the jaw, the brows and the bridge of the nose, which show how the head is held."""
+EYES_AND_TEETH = [7, 8, 9, 10, 13, 14]
+"""The channels with the distances to the eyelids and to the inside of the lips."""
 
 MAX_FRAMES = 1000
 """From longer trainings, this many frames are used, evenly spread."""
@@ -52,6 +54,17 @@ class FaceCondition(Condition):
     @property
     def channels(self) -> int:
         return face_sketch.CHANNELS
+
+    @property
+    def averaged_channels(self) -> int:
+        return 1
+
+    @property
+    def distance_channels(self) -> range:
+        return range(1, self.channels)
+
+    def salient_pixels(self, frame_map: np.ndarray) -> Bool[np.ndarray, "h w"]:
+        return np.asarray(frame_map[..., EYES_AND_TEETH].min(axis=-1) <= 1)
 
     @classmethod
     def from_file(cls, file: arrays.ArrayFile) -> Condition | None:

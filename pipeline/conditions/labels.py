@@ -4,6 +4,7 @@ from dataclasses import dataclass
 from typing import Any
 
 import numpy as np
+from jaxtyping import Bool
 
 from pipeline import visualize
 from pipeline.conditions.condition import Condition, FileFormat
@@ -45,6 +46,12 @@ class LabelCondition(Condition):
 
     def file_formats(self) -> dict[str, FileFormat]:
         return {self.name: FileFormat("A", ".png", visualize.save)}
+
+    def salient_pixels(self, frame_map: np.ndarray) -> Bool[np.ndarray, "h w"]:
+        """Returns the foreground objects, and the outlines of all classes."""
+        salient = np.isin(frame_map, self.palette.foreground or self.palette.things)
+        salient[1:, 1:] |= frame_map[1:, 1:] != frame_map[:-1, :-1]
+        return salient
 
     def draw(self, frame_map: np.ndarray) -> list[Picture]:
         return [self.palette.paint(frame_map)]

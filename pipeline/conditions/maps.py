@@ -76,6 +76,19 @@ class MapKind:
         return built_in[0].body_channels if len(built_in) == 1 else 0
 
     @property
+    def is_averaged(self) -> bool:
+        """Whether all channels are downscaled like an image. This holds for edges and extra maps."""
+        return all(condition.averaged_channels == condition.channels for condition in self)
+
+    def without_labels(self) -> "MapKind":
+        return MapKind(*(condition for condition in self if not isinstance(condition, LabelCondition)))
+
+    @property
+    def distance_channels(self) -> list[int]:
+        is_distance = [n in condition.distance_channels for condition in self for n in range(condition.channels)]
+        return np.flatnonzero(is_distance).tolist()
+
+    @property
     def shows_person(self) -> bool:
         return any(condition.shows_person for condition in self)
 

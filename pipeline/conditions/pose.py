@@ -11,6 +11,7 @@ from typing import Any
 
 import cv2
 import numpy as np
+from jaxtyping import Bool
 
 from pipeline import params, paths, visualize
 from pipeline.clips.fit import fit_picture
@@ -45,6 +46,13 @@ class PoseCondition(Condition):
     @property
     def body_channels(self) -> int:
         return 3 * self.layers
+
+    @property
+    def averaged_channels(self) -> int:
+        return self.body_channels
+
+    def salient_pixels(self, frame_map: np.ndarray) -> Bool[np.ndarray, "h w"]:
+        return np.asarray(frame_map[..., : self.body_channels].any(axis=-1))
 
     def __str__(self) -> str:
         return f"poses of {self.channels} channels"

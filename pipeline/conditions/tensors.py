@@ -1,6 +1,6 @@
 """Convert frames and maps between stored arrays and the networks' tensors."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 
 import numpy as np
 import torch
@@ -8,8 +8,9 @@ from jaxtyping import Bool, Float, UInt8
 from torch import Tensor
 
 from models.maps import dilate, foreground_mask, instance_edges, one_hot
+from models.refiner import downscale, subsample
 from pipeline.conditions.extra import ExtraMapCondition
-from pipeline.conditions.maps import MapKind, Maps
+from pipeline.conditions.maps import MapKind
 from pipeline.io.palettes import VOID
 
 AROUND_BODY = 0.1
@@ -50,6 +51,20 @@ def network_input(maps: Mapping[str, Tensor], kind: MapKind) -> Float[Tensor, "*
     return torch.cat(groups, dim=-3)
 
 
+def coarse_input(maps: Mapping[str, Tensor], kind: MapKind, factor: int) -> Float[Tensor, "t c h w"]:
+    """Returns `network_input` with height and width divided by `factor`, for the generator before a refiner."""
+    channels = []
+    for condition in kind:
+        values, averaged = maps[condition.name], condition.averaged_channels
+        if averaged:
+            first = {condition.name: values[..., :averaged]}
+            channels.append(downscale(network_input(first, MapKind(condition)), factor))
+        if averaged < condition.channels:
+            centres = {condition.name: subsample(values, factor)}
+            channels.append(network_input(centres, MapKind(condition))[:, averaged:])
+    return torch.cat(channels, dim=1)
+
+
 def window_input(maps: Mapping[str, Tensor], kind: MapKind) -> Float[Tensor, "b t c h w"]:
     """Returns the values of `network_input`, stored in the order b h w t c.
 
@@ -86,11 +101,6 @@ def _extra_map_channels(maps: Mapping[str, Tensor], kind: MapKind) -> list[Float
         for condition in kind
         if isinstance(condition, ExtraMapCondition)
     ]
-
-
-def maps_to_tensor(maps: Maps, frames: Sequence[int], kind: MapKind | None = None) -> Float[Tensor, "t c h w"]:
-    """Returns the networks' input for these frames of a clip. `kind`: that of the model, for maps of a new video."""
-    return network_input(maps_as_tensors(maps.read(frames)), kind or maps.kind)
 
 
 def foreground_from_maps(maps: Float[Tensor, "*t c h w"], kind: MapKind) -> Float[Tensor, "*t 1 h w"] | None:

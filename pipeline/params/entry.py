@@ -313,8 +313,13 @@ def _problems_of_refiner(e: Entry) -> Iterator[str]:
     p, refiner = e.train, e.train.refiner
     if not refiner:
         return
-    if e.application or e.segmentation.backend or e.pose.backend or str(e.edges.backend).startswith("face_"):
-        yield "train.refiner is for edges, pairs and other extra maps, but not for labels, faces or poses: remove it"
+    if e.application:
+        yield (
+            f"train.refiner does not work with the {e.application} application, which reuses real pixels: "
+            "remove it, or add a dataset with `vid2vid new --resolution`"
+        )
+    if p.appearance:
+        yield "train.refiner does not work with train.appearance: set one of them to null"
     if refiner.crop > (side := min(e.clips.width, e.clips.height)):
         yield f"train.refiner.crop is {refiner.crop}, but the clips have a side of {side} pixels: lower it"
     if p.augmentation.crop:
@@ -323,7 +328,7 @@ def _problems_of_refiner(e: Entry) -> Iterator[str]:
         smallest = 2 ** (p.generator.downsamplings + p.generator.scales - 1)
         if refiner.coarse_side < 2 * smallest:
             yield f"train.refiner.coarse_side must be {2 * smallest} or more for this train.generator"
-    elif e.edges.backend or len(e.extra_inputs) != 1:
+    elif e.edges.backend or e.segmentation.backend or e.pose.backend or len(e.extra_inputs) != 1:
         yield "train.refiner.coarse_side can be null only for pairs, whose input is the base frame: set it to 120"
     elif e.train_image_generator.enabled:
         yield "train_image_generator needs a generator of whole frames, but train.refiner.coarse_side is null"
@@ -383,6 +388,8 @@ def _problems_of_frame_size(e: Entry) -> Iterator[str]:
             yield f"train.face_discriminator.from_scales must be at most {p.generator.scales}, the generator's scales"
         fewest = max(face.from_scales, min(phase.scales for phase in p.phases()))
         reduction = 2 ** (p.generator.scales - fewest)
+        if p.refiner and p.refiner.coarse_side:
+            reduction *= max(1, round(min(width, height) / p.refiner.coarse_side))
         pixels = face.pixels(ceil(height / reduction), ceil(width / reduction))
         if pixels < face.min_pixels():
             yield (

@@ -158,10 +158,15 @@ class RefinerSettings(Section):
 
     width: Count = 32
     """Channels of the U-Net before its first downsampling."""
+    downsamplings: Annotated[int, Field(ge=1, le=5)] = 2
+    """Downsamplings of the U-Net. Each one doubles its receptive field."""
     crop: Pixels = 96
     """Side of the square crops that it is trained on, in pixels."""
     crops: Few = 2
     """Crops of each sequence. A step has `batch_size` times as many."""
+    focus: Fraction = 0.0
+    """The share of crops that are placed on eyes and mouths, on bodies, or on objects and the outlines of classes.
+    The others are placed uniformly, as are all crops of edges and extra maps."""
     optimizer: Literal["adam", "muon"] = "muon"
     weights: dict[str, NonNegativeFloat] = Field(default={})
     """Loss weights that replace those of `train.weights`. The refiner uses `reconstruction`, `perceptual`,
@@ -417,7 +422,9 @@ class Train(PhaseSettings):
             "weights": self.weights.model_copy(update=self.refiner.weights),
             "discriminators_see": "features" if self.refiner.discriminators else "maps_and_frames",
             "video_discriminator": self.video_discriminator.model_copy(update={"strides": []}),
-            "augmentation": self.augmentation.model_copy(update={"scale_range": [1.0, 1.0], "crop": None}),
+            "face_discriminator": None,
+            # Base frames exist only for the stored maps, and can only be flipped.
+            "augmentation": self.augmentation.off().model_copy(update={"flip": self.augmentation.flip, "crop": None}),
             "start_from_nothing": 1.0,
         }
         return self.model_copy(update=changes)

@@ -47,8 +47,10 @@ def write(dataset: str, folder: Path, licence: str | None, *, has_results: bool 
         example.save(folder)
     generated = paths.stage(dataset, "synthesize")
     has_results = has_results and generated.is_dir()
+    shows_real = example.still is not None
     if has_results:
-        Image.fromarray(_picture(dataset, generated, model)).save(folder / CARD_PICTURE, quality=90)
+        picture = _picture(dataset, generated, model, shows_real=shows_real)
+        Image.fromarray(picture).save(folder / CARD_PICTURE, quality=90)
     metrics = paths.stage(dataset, "evaluate") / "metrics.json"
     scores = json.loads(metrics.read_text()) if has_results and metrics.is_file() else {"vid2vid": {}}
     seen = manifest.clips(paths.stage(dataset, "clips"), "train")
@@ -58,6 +60,7 @@ def write(dataset: str, folder: Path, licence: str | None, *, has_results: bool 
         "licence": licence,
         "licence_id": licence_id(licence) if licence else licence,
         "picture": CARD_PICTURE if has_results else None,
+        "shows_real": shows_real,
         "maps": " and ".join(kind.names()),
         "frames": sum(row["num_frames"] for row in seen),
         "seconds": sum(row["num_frames"] / float(Fraction(row["frames_per_second"])) for row in seen),
@@ -88,7 +91,7 @@ def licence_id(licence: str) -> str:
     return licence.lower() if re.fullmatch(r"[A-Za-z][A-Za-z0-9.+-]*", licence) else "other"
 
 
-def _picture(dataset: str, generated: Path, model: Model) -> np.ndarray:
+def _picture(dataset: str, generated: Path, model: Model, *, shows_real: bool) -> np.ndarray:
     """Returns frames of the first test clip: maps, generated frames and real frames below each other."""
     clip = read_index(paths.stage(dataset, "dataset"), "test").to_dict("records")[0]
     name, start = clip["clip"], clip["start"]
@@ -98,7 +101,9 @@ def _picture(dataset: str, generated: Path, model: Model) -> np.ndarray:
     size = fitting_size(made.shape[2:0:-1], 640) if model.full_size or has_refiner else made.shape[2:0:-1]
     maps = Maps.of_clip(dataset, name)
     times = np.linspace(0, len(made) - 1, COLUMNS).round().astype(int).tolist()
-    rows = [[maps.picture(start + t) for t in times], [made[t] for t in times], [real[start + t] for t in times]]
+    rows = [[maps.picture(start + t) for t in times], [made[t] for t in times]]
+    if shows_real:
+        rows.append([real[start + t] for t in times])
     return np.concatenate(
         [visualize.side_by_side([resized(frame, size) for frame in row], gap=0)[..., :3] for row in rows]
     )

@@ -12,7 +12,7 @@ from torch import Tensor
 from pipeline import params, paths
 from pipeline.clips.clips import fit_to_clip
 from pipeline.clips.sources import SourceFrame
-from pipeline.conditions.tensors import maps_to_tensor, tensor_to_frames
+from pipeline.conditions.tensors import tensor_to_frames
 from pipeline.errors import InputError
 from pipeline.io import arrays, outputs, video
 from pipeline.io.video.writing import FORMATS, write_video
@@ -20,7 +20,7 @@ from pipeline.params.file import load
 from pipeline.synthesis.standalone import footage, prepare_torch
 from pipeline.trained import video_maps
 from pipeline.trained.folder import ModelFolder
-from pipeline.trained.generate import append_predicted_maps, predict_frames, require_suitable
+from pipeline.trained.generate import append_predicted_maps, predict_frames, read_for_prediction, require_suitable
 from pipeline.trained.generator import TrainedGenerator
 
 
@@ -74,4 +74,4 @@ def _find_maps(
         arrays.write(Path(clip) / "frames.zip", {}, rgb=rgb)
         maps = video_maps.find_maps(Path(clip), preprocessing, model.labeller, device)
         require_suitable(maps, predictor, "--video")
-        return maps_to_tensor(maps, range(len(rgb)), predictor.kind)
+        return read_for_prediction(predictor, maps, range(len(rgb)))

@@ -11,14 +11,14 @@ from torch import Tensor
 
 from pipeline import paths, progress, visualize
 from pipeline.conditions.maps import Maps
-from pipeline.conditions.tensors import maps_to_tensor, tensor_to_frames
+from pipeline.conditions.tensors import tensor_to_frames
 from pipeline.errors import InputError
 from pipeline.evaluation.frame_metrics import psnr, squared_error
 from pipeline.evaluation.perceptual_distance import FrameFeatures, differences, distance
 from pipeline.evaluation.real_clips import RealClip
 from pipeline.extraction.segmenter.iou import confusion, mean_iou
 from pipeline.io.palettes import VOID
-from pipeline.trained.generate import append_empty_maps, append_predicted_maps, predict_frames
+from pipeline.trained.generate import append_empty_maps, append_predicted_maps, predict_frames, read_for_prediction
 from pipeline.trained.generator import TrainedGenerator
 
 FRAMES = (1, 5, 10, 30)
@@ -54,7 +54,7 @@ def score(
     continuations = _continuations(clips, seen)
     for clip, times in progress.track(continuations, "predictions", len(continuations)):
         rgb = clip.frames["rgb"].take(times)
-        real_maps = maps_to_tensor(maps.for_clip(clip.name), times)
+        real_maps = read_for_prediction(generators[names[0]], maps.for_clip(clip.name), times)
         scored = [n for n in FRAMES if seen + n <= len(times)]
         real_features = {n: network(rgb[seen + n - 1][None]) for n in scored}
         pictures.setdefault("real", _picture(rgb[seen:], scored))

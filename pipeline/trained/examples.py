@@ -70,7 +70,10 @@ class ExampleMaps:
 
 
 def from_dataset(dataset: str, kind: MapKind) -> ExampleMaps:
-    """Returns the maps of the first test clip, with a frame of the first training clip."""
+    """Returns the maps of the first test clip, with a frame of the first training clip.
+
+    Models of labels, faces and poses with a refiner get no frame, so that their exports hold no photographs.
+    """
     clips = paths.stage(dataset, "clips")
     test, train = ((manifest.clips(clips, split) or manifest.clips(clips))[0]["clip"] for split in ("test", "train"))
     maps, real = Maps.of_clip(dataset, test), arrays.reading(clips / test / "frames.zip")
@@ -89,7 +92,7 @@ def from_dataset(dataset: str, kind: MapKind) -> ExampleMaps:
     added.pop("rgb", None)
     return ExampleMaps(
         {condition.name: read[condition.name] for condition in kind},
-        still,
+        None if p.refiner and not kind.is_averaged else still,
         float(Fraction(real.attributes["frames_per_second"])),
         added,
     )

@@ -15,7 +15,6 @@ from pipeline.conditions.tensors import (
     foreground_from_maps,
     frames_to_tensor,
     maps_as_tensors,
-    network_input,
     tensor_to_frames,
 )
 from pipeline.errors import InputError
@@ -23,7 +22,7 @@ from pipeline.params.extra_maps import INPUT
 from pipeline.prefetch import read_ahead
 from pipeline.trained.appearances import Appearances
 from pipeline.trained.generator import TrainedGenerator, TrainedImageGenerator
-from pipeline.trained.step import next_window, step
+from pipeline.trained.step import forward_input, next_window, step
 
 FrameMaps = dict[str, np.ndarray]
 """The maps of one frame by name, as the stages store them."""
@@ -86,7 +85,7 @@ def generate_single_frames(
     stacked = {
         condition.name: np.stack([frame_maps[condition.name] for frame_maps in maps]) for condition in generator.kind
     }
-    channels = network_input(maps_as_tensors(stacked), generator.kind)
+    channels = forward_input(generator.network, generator.kind, maps_as_tensors(stacked))
     return tensor_to_frames(generator.network(channels.to(device)[None]).image[0])
 
 
@@ -120,6 +119,11 @@ def generate(
         with torch.autocast(device, torch.bfloat16, enabled=faster):
             rgb, state = step(network, generator.kind, window, state, flow)
         yield rgb.cpu().contiguous().numpy()
+
+
+def read_for_prediction(generator: TrainedGenerator, maps: Maps, frames: range) -> Float[Tensor, "t c h w"]:
+    """Returns these maps of a clip as `predict_frames` takes them."""
+    return forward_input(generator.network, generator.kind, maps_as_tensors(maps.read(frames)))
 
 
 @torch.inference_mode()

@@ -184,6 +184,8 @@ def load_refiner_weights(refiner: Refiner, path: Path, parameter: str, *, has_co
         problem = f"has train.refiner.coarse_side {json.dumps(description['coarse_side'])}"
     elif any(weight is None or weight.shape != own[name].shape for name, weight in weights.items()):
         problem = "has a refiner with another width or other input channels"
+    elif sum(name.startswith("refiner.") for name in saved) != len(own):
+        problem = "has a refiner with more layers"
     if not problem:
         refiner.load_state_dict(weights)
     elif has_coarse:

@@ -7,12 +7,14 @@ from collections.abc import Mapping
 from typing import Any
 
 import torch
+import torch.nn.functional as F
 from jaxtyping import Float, UInt8
 from torch import Tensor
 
+from models.refiner import RefinedGenerator, Refiner, TwoScaleMaps
 from models.video_generator import State
 from pipeline.conditions.maps import MapKind
-from pipeline.conditions.tensors import foreground_from_maps, network_input
+from pipeline.conditions.tensors import coarse_input, foreground_from_maps, network_input
 
 Window = dict[str, Tensor]
 """The maps of successive frames by name, as the stages store them."""
@@ -35,8 +37,39 @@ def step(
 
     `optical_flow` leads to the frame before, if the network `sees_real_flow`.
     """
-    channels = network_input(window, kind)
-    foreground = foreground_from_maps(channels[-1:], kind) if network.foreground else None
+    maps: Tensor | TwoScaleMaps
+    if isinstance(network, RefinedGenerator):
+        size = _size(window)
+        channels = None if network.coarse is None else coarse_input(window, kind, network.factor(size))[None]
+        fine = None if network.refiner is None else _refiner_input(network.refiner, kind, window)
+        maps = TwoScaleMaps(size, channels, fine)
+    else:
+        maps = channels = network_input(window, kind)[None]
+    foreground = foreground_from_maps(channels[:, -1], kind) if network.foreground and channels is not None else None
     motion = [] if optical_flow is None else [optical_flow.movedim(-1, 0)[None].float()]
-    frame, state = network.step(channels[None], foreground, state, *motion)
+    frame, state = network.step(maps, foreground, state, *motion)
     return ((frame.image[0].float() + 1) * 127.5).round().clamp(0, 255).to(torch.uint8).movedim(0, -1), state
+
+
+def forward_input(network: Any, kind: MapKind, window: Window) -> Float[Tensor, "t c h w"]:
+    """Returns the maps for `network.forward`, which generates several frames at once.
+
+    A RefinedGenerator averages them. Each coarse pixel is therefore repeated, so that classes are not mixed.
+    """
+    if not isinstance(network, RefinedGenerator) or kind.is_averaged:
+        return network_input(window, kind)
+    height, width = _size(window)
+    factor = network.factor((height, width))
+    return F.interpolate(coarse_input(window, kind, factor), scale_factor=float(factor))[..., :height, :width]
+
+
+def _refiner_input(refiner: Refiner, kind: MapKind, window: Window) -> Float[Tensor, "1 2 c h w"]:
+    last_two = {name: maps[None, -2:] for name, maps in window.items()}
+    label = last_two["label"] if kind.palette else None
+    if label is not None and kind.only:
+        return refiner.encode(torch.empty(1, 2, 0, *_size(window), device=label.device), label)
+    return refiner.encode(network_input(last_two, kind.without_labels()), label)
+
+
+def _size(window: Window) -> tuple[int, ...]:
+    return tuple(next(iter(window.values())).shape[1:3])

@@ -6,6 +6,7 @@ Because the same few objects come again and again, a training of minutes learns 
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from functools import cached_property
 
 import cv2
 import numpy as np
@@ -44,6 +45,11 @@ class AddedObject:
     is_brushed: bool
     """Whether its label is a rounded box: see BRUSHED_SHARE."""
 
+    @cached_property
+    def indices(self) -> tuple[np.ndarray, ...]:
+        """The rows and columns of `pixels`. In large frames, they index much faster than the mask."""
+        return np.unravel_index(np.flatnonzero(self.pixels), self.pixels.shape)
+
 
 def crop_objects(objects: dict[str, np.ndarray]) -> list[CutOut]:
     """Crops each frame to its object. `objects` has frames with one object in each: see conditions/objects.py."""
@@ -58,7 +64,7 @@ def random_objects(
     sides = np.sqrt([obj["instance"].size for obj in objects])
     added = list[AddedObject]()
     for number in range(random.integers(most + 1)):
-        if sum(obj.pixels.mean() for obj in added) < MAX_COVERED_SHARE:
+        if sum(len(obj.opacity) / obj.pixels.size for obj in added) < MAX_COVERED_SHARE:
             chosen = objects[random.choice(len(objects), p=sides / sides.sum())]
             added.append(_place_randomly(random, chosen, number, size))
     return added
@@ -123,8 +129,8 @@ def paste_objects(frames: np.ndarray, name: str, objects: list[AddedObject]) -> 
     for obj in objects:
         values = obj.values[name]
         if name in ("rgb", "flow"):
-            values = obj.opacity * values + (1 - obj.opacity) * frames[:, obj.pixels]
-        frames[:, obj.pixels] = np.rint(values) if name == "rgb" else values
+            values = obj.opacity * values + (1 - obj.opacity) * frames[:, *obj.indices]
+        frames[:, *obj.indices] = np.rint(values) if name == "rgb" else values
         if name == "edge" and obj.is_brushed:
             frames[:, borders(obj.pixels)] = 255
     return frames

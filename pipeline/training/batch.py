@@ -21,7 +21,7 @@ from pipeline.prefetch import map_in_threads
 from pipeline.runtime import torchrun
 from pipeline.training.devices import Devices
 from pipeline.training.schedule import TrainingStep
-from pipeline.training.windows import Window, Windows, frame_groups
+from pipeline.training.windows import COARSE_MAPS, Window, Windows, frame_groups
 
 MAX_SEQUENCES = 8
 """Maximum number of threads, for a batch of one sequence. Each one holds up to three batches in memory."""
@@ -168,6 +168,8 @@ def flatten_time(video: Float[Tensor, "b t c h w"]) -> Float[Tensor, "b*t c h w"
 
 def _map_channels(window: Window, kind: MapKind, halvings: int) -> Float[Tensor, "b past_and_t c _ _"]:
     """Returns the generator's input, with height and width halved `halvings` times."""
+    if COARSE_MAPS in window:
+        return _halve(window[COARSE_MAPS].movedim(-1, -3), halvings)
     stored: Window = {condition.name: window[condition.name] for condition in kind}
     if not halvings:
         return window_input(stored, kind)
@@ -195,7 +197,7 @@ def _downscale_window(window: Window, kind: MapKind, factor: int) -> Window:
             smaller_window[name] = resize(x, "bicubic").round().clamp(0, 255).to(x.dtype)
         elif name.startswith(("optical_flow", "group_flow/")):
             smaller_window[name] = resize(x, "area") / factor
-        elif name in ("confidence", "appearance_id", *(condition.name for condition in kind)):
+        elif name in ("confidence", "appearance_id", COARSE_MAPS, *(condition.name for condition in kind)):
             nearest = resize(x, "nearest-exact") if x.ndim == 5 else resize(x[..., None], "nearest-exact")[..., 0]
             smaller_window[name] = nearest.to(x.dtype)
     return smaller_window

@@ -13,21 +13,24 @@ import cv2
 import numpy as np
 import pandas as pd
 import torch
-from jaxtyping import UInt8
+from jaxtyping import Int, UInt8
 from torch import Tensor
 
-from models.refiner import downscale, downscaling_factor
+from models.refiner import downscaling_factor, subsample
 from models.video_generator import State
 from pipeline import params
 from pipeline.conditions.maps import Maps
-from pipeline.conditions.tensors import maps_as_tensors, network_input, tensor_to_frames
+from pipeline.conditions.tensors import coarse_input, foreground_from_maps, maps_as_tensors, tensor_to_frames
 from pipeline.conditions.transform import Transform
 from pipeline.io import arrays, outputs
 from pipeline.progress import track
 from pipeline.training.augmentation import random_transform
 from pipeline.training.schedule import TrainingStep
 from pipeline.training.trainer import Trainer
-from pipeline.training.windows import Excerpt, Window, Windows
+from pipeline.training.windows import COARSE_MAPS, Excerpt, Window, Windows
+
+SALIENCE_STRIDE = 4
+"""Salient pixels are looked for in every n-th row and column."""
 
 
 def coarse_size(size: Sequence[int], coarse_side: int) -> tuple[int, int]:
@@ -37,13 +40,34 @@ def coarse_size(size: Sequence[int], coarse_side: int) -> tuple[int, int]:
 
 
 class CoarseWindows(Windows):
-    """Whole frames, downscaled to `train.refiner.coarse_side`."""
+    """Whole frames, downscaled to `train.refiner.coarse_side`.
+
+    Edges and extra maps are downscaled while they are read. Other maps are augmented at their full size first.
+    """
 
     def _random_excerpt(self, random: np.random.Generator, step: TrainingStep, *, from_nothing: bool) -> Excerpt:
         assert self.p.refiner and self.p.refiner.coarse_side
         excerpt = super()._random_excerpt(random, step, from_nothing=from_nothing)
+        if not self.kind.is_averaged:
+            return excerpt
         size = coarse_size(excerpt.transform.size, self.p.refiner.coarse_side)
         return replace(excerpt, transform=replace(excerpt.transform, size=size, area_interpolation=True))
+
+    def _samples(self, excerpt: Excerpt, step: TrainingStep) -> list[Window]:
+        assert self.p.refiner and self.p.refiner.coarse_side
+        window = self._read(excerpt, step)
+        if self.kind.is_averaged:
+            return [window]
+        factor = downscaling_factor(excerpt.transform.size, self.p.refiner.coarse_side)
+        maps = {condition.name: window.pop(condition.name) for condition in self.kind}
+        small = {COARSE_MAPS: coarse_input(maps, self.kind, factor).movedim(1, -1)}
+        small["faces"] = window.pop("faces") // factor
+        small["confidence"] = subsample(window.pop("confidence"), factor)
+        for name in ("before", "real"):
+            small[name] = torch.from_numpy(_downscale_frames(window.pop(name).numpy(), factor))
+        for name, flow in window.items():
+            small[name] = subsample(flow.flatten(0, -4), factor).unflatten(0, flow.shape[:-3]) / factor
+        return [small]
 
     def _flow(self, excerpt: Excerpt, step: TrainingStep, strides: Sequence[int]) -> Window:
         is_only_first_frame = step.sequence_frames == 1 and not excerpt.past_frames
@@ -93,12 +117,13 @@ class BaseFrames:
         device = next(self._generator.parameters()).device
         state, window = State(None), list[Tensor]()
         for stored in maps.read_each_frame(range(len(maps))):
-            tensors = {name: values.to(device) for name, values in maps_as_tensors(stored).items()}
-            channels = network_input(tensors, self.trainer.kind)[None]
-            small = downscale(channels, downscaling_factor(channels.shape[-2:], self.coarse_side))
+            tensors = {name: values[None].to(device) for name, values in maps_as_tensors(stored).items()}
+            factor = downscaling_factor(next(iter(stored.values())).shape[:2], self.coarse_side)
+            small = coarse_input(tensors, self.trainer.kind, factor)
+            foreground = foreground_from_maps(small, self.trainer.kind) if self._generator.foreground else None
             has_past = window and not self._generator.each_alone
             window = [*window[1:], small] if has_past else [small] * (self._generator.past_frames + 1)
-            frame, state = self._generator.step(torch.stack(window, dim=1), None, state)
+            frame, state = self._generator.step(torch.stack(window, dim=1), foreground, state)
             yield tensor_to_frames(frame.image[0])
 
 
@@ -125,11 +150,44 @@ class RefinerWindows(Windows):
         random = np.random.default_rng([self.p.seed, step.sequence_start, excerpt.start, *excerpt.clip.encode()])
         crop = self.p.augmentation.off().model_copy(update={"crop": [self.p.refiner.crop] * 2})
         transforms = [random_transform(random, crop, *excerpt.transform.size) for _ in range(self.p.refiner.crops)]
+        focused = np.flatnonzero(random.random(len(transforms)) < self.p.refiner.focus)
+        if len(focused) and len(points := self._salient_points(excerpt, step)):
+            for number in focused:
+                transforms[number] = _moved_to(transforms[number], random.choice(points), excerpt, random)
         return [_cropped(whole, transform) for transform in transforms]
+
+    def _salient_points(self, excerpt: Excerpt, step: TrainingStep) -> Int[np.ndarray, "n 2"]:
+        """Returns the rows and columns of salient pixels in the middle frame of the sequence."""
+        stored = self.maps.for_clip(excerpt.clip).read(excerpt.frames([step.sequence_frames // 2]))
+        masks = []
+        for condition in self.kind:
+            (frame_map,) = condition.augment(stored[condition.name], excerpt.transform)
+            masks.append(condition.salient_pixels(frame_map[::SALIENCE_STRIDE, ::SALIENCE_STRIDE]))
+        return np.argwhere(np.any(masks, axis=0)) * SALIENCE_STRIDE
 
     def _flow(self, excerpt: Excerpt, step: TrainingStep, strides: Sequence[int]) -> Window:
         is_used = step.sequence_frames > 1 and (self.p.weights.temporal_warp or self.p.own_terms())
         return super()._flow(excerpt, step, strides) if is_used else _no_flow(excerpt, step)
+
+
+def _moved_to(
+    crop: Transform, point: Int[np.ndarray, " 2"], excerpt: Excerpt, random: np.random.Generator
+) -> Transform:
+    """Moves a crop so that the point lies in its central half, as far as the frame allows."""
+    side = crop.size[0]
+    corner = point - random.integers(side // 4, side - side // 4, size=2)
+    top, left = corner.clip(0, np.subtract(excerpt.transform.size, side)).tolist()
+    return replace(crop, rows=slice(top, top + side), columns=slice(left, left + side))
+
+
+def _downscale_frames(frames: UInt8[np.ndarray, "t h w 3"], factor: int) -> UInt8[np.ndarray, "t _ _ 3"]:
+    """Averages the same squares as `models.refiner.downscale`, without converting large frames to floats."""
+    height, width = frames.shape[1:3]
+    small = np.empty((len(frames), ceil(height / factor), ceil(width / factor), 3), np.uint8)
+    for frame, out in zip(frames, small, strict=True):
+        padded = cv2.copyMakeBorder(frame, 0, -height % factor, 0, -width % factor, cv2.BORDER_REPLICATE)
+        cv2.resize(padded, out.shape[1::-1], out, interpolation=cv2.INTER_AREA)
+    return small
 
 
 def _cropped(window: Window, crop: Transform) -> Window:

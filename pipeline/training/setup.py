@@ -40,6 +40,9 @@ BETAS = 0.5, 0.999
 REFINER = "refiner/"
 """In a saved state, the names of the refiner's networks and optimizers begin with this."""
 
+TRACKED_CHANNELS = 4
+"""For labels, faces and poses, the refiner estimates motion from this many first channels, which have the outlines."""
+
 VIDEO_CHANNELS = 3 * 3 + 2 * 2
 """A video discriminator sees three frames and the optical flow between them."""
 
@@ -114,8 +117,16 @@ def initial_refiner(p: params.Train, maps: MapKind) -> Refiner:
 
 def _new_refiner(p: params.Train, maps: MapKind) -> Refiner:
     assert p.refiner
-    each_alone = p.phases()[-1].sequence_frames == 1
-    return Refiner(map_channels=maps.channels, width=p.refiner.width, grey=p.generator.grey, each_alone=each_alone)
+    return Refiner(
+        map_channels=maps.channels,
+        width=p.refiner.width,
+        downsamplings=p.refiner.downsamplings,
+        classes=maps.num_labels,
+        distances=maps.without_labels().distance_channels,
+        tracked_channels=None if maps.is_averaged else TRACKED_CHANNELS,
+        grey=p.generator.grey,
+        each_alone=p.phases()[-1].sequence_frames == 1,
+    )
 
 
 def whole_model(p: params.Train, generator: Network | Refiner | None, refiner: Network | Refiner | None) -> Any:

@@ -38,6 +38,7 @@ from pipeline.training.augmentation import (
 from pipeline.training.face_position import face_positions
 from pipeline.training.schedule import Schedule, TrainingStep
 
+COARSE_MAPS = "coarse/maps"
 T = TypeVar("T")
 Window = dict[str, Tensor]
 """A batch with the data types of the stored files. `batch.py` converts it to floats on the training device.
@@ -48,6 +49,7 @@ optical_flow               float16 b t h w 2   from each frame to the one before
 confidence                 uint8 b t h w       0 to 255; 0 for a first frame without past frames
 group_flow/STRIDE          float16 b groups 2 h w 2   between the three frames of each group, see `frame_groups`
 label, edge, ...           maps of `real` and of the past frames that the generator sees, see `maps_as_tensors`
+coarse/maps                float32 b _ h w c   the result of `coarse_input`, in place of these maps
 seen, appearance_id        real frames (uint8 b _ h w 3) and instance ids (int32 b _ h w) of all maps; only for
                            `train.appearance`
 faces                      int16 b t 2         (x, y) of the main person's face, -1 if there is none

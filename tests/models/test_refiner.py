@@ -5,6 +5,9 @@ import torch
 
 from models.refiner import RefinedGenerator, Refiner, downscale, upscale
 from models.video_generator import State, VideoGenerator
+from pipeline.conditions.edges import EdgeCondition
+from pipeline.conditions.maps import MapKind
+from pipeline.trained.step import step
 
 SMALL = {"width": 4, "downsamplings": 1, "blocks": 1, "fine_blocks": 1, "scales": 1, "past_frames": 2}
 
@@ -54,6 +57,7 @@ def test_the_coarse_generator_runs_at_its_training_scale_for_any_size(size, coar
     coarse = VideoGenerator(map_channels=1, foreground=False, warping=True, **SMALL)
     network, state = RefinedGenerator(coarse, Refiner(map_channels=1, width=4), coarse_side=16), State(None)
     for _ in range(2):
-        frame, state = network.step(torch.rand(1, 3, 1, *size), None, state)
-    assert frame.image.shape[-2:] == size
+        edges = torch.randint(256, (3, *size, 1), dtype=torch.uint8)
+        rgb, state = step(network, MapKind(EdgeCondition()), {"edge": edges}, state)
+    assert rgb.shape[:2] == size
     assert [tuple(frames.shape[-2:]) for frames in state.past] == [size, coarse_size]

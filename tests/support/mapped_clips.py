@@ -14,6 +14,7 @@ import numpy as np
 from pipeline import params
 from pipeline.clips.sources import SourceFrame
 from pipeline.conditions.maps import Maps
+from pipeline.conditions.tensors import maps_as_tensors, network_input
 from pipeline.io import arrays, manifest, palettes
 from pipeline.params.file import load
 
@@ -37,6 +38,10 @@ STAGES = {
 STRIDES = (1, 2, 3)
 HEAD_ROWS = slice(0, 17)
 """The upper half of the car."""
+
+
+def maps_to_tensor(maps: Maps, frames):
+    return network_input(maps_as_tensors(maps.read(frames)), maps.kind)
 
 
 def street(seed: int, num_frames: int) -> Iterator[SourceFrame]:

@@ -10,13 +10,13 @@ from pipeline.conditions.tensors import (
     frames_to_tensor,
     maps_as_tensors,
     maps_to_picture,
-    maps_to_tensor,
     network_input,
     tensor_to_frames,
     window_input,
 )
 from pipeline.extraction.pose_map import POSITION_CHANNELS
 from pipeline.io import arrays, palettes
+from tests.support.mapped_clips import maps_to_tensor
 
 ARRAYS = {"segmentation": "label", "instances": "instance", "edges": "edge", "pose": "iuv"}
 LABEL = np.array([[8, 8, 255, 0]], np.uint8)  # car, car, void, sky

@@ -1,0 +1,121 @@
+"""The refiner with labels, instances, face sketches and poses."""
+
+import numpy as np
+import pytest
+import torch
+
+from pipeline import paths
+from pipeline.conditions.maps import MapKind
+from pipeline.conditions.tensors import coarse_input, frames_to_tensor, maps_as_tensors, network_input
+from pipeline.io import arrays
+from pipeline.trained import generate, step
+from pipeline.trained.generator import TrainedGenerator
+from pipeline.training import parts, setup
+from pipeline.training.refiner_windows import RefinerWindows
+from pipeline.training.windows import Windows
+from tests.support.mapped_clips import CAR, TRAINING
+from tests.support.tiny_trainings import TINY, Folder, section
+from tests.support.training_runs import short_perceptual_network
+
+REFINER = {"coarse_side": 16, "width": 8, "crop": 16, "single_frame_steps": 2, "steps": 3, "sequence_frames": 3}
+KINDS = [("labels",), ("labels", "canny"), ("face",), ("points",), ("iuv", "points")]
+
+
+@pytest.fixture(scope="module", params=KINDS, ids="+".join)
+def folder(request, tmp_path_factory):
+    with short_perceptual_network():
+        yield Folder(tmp_path_factory.mktemp("maps"), has=request.param)
+
+
+def settings(folder, **refiner):
+    generator = TINY["generator"] | {"foreground": not folder.kind.distance_channels}
+    return {"generator": generator, "refiner": REFINER | refiner, "steps": 3}
+
+
+def build(folder, work):
+    p = section(**settings(folder))
+    data = parts.TrainingData.read(**folder.stages, p=p.validation)
+    return parts.build(p, data, "cpu", work, image=None, network=setup.VideoGenerator, reader=Windows, is_trial=False)
+
+
+def video_of(generator, folder, frames=range(12)):
+    maps = generate.read_frame_maps(folder.stages["maps"].for_clip("a"), frames, generator)
+    return np.array(list(generate.generate(generator, maps, "cpu")))
+
+
+def test_the_coarse_generator_gets_the_same_maps_in_training_and_at_inference(folder, tmp_path, monkeypatch):
+    training = build(folder, tmp_path / "work")
+    training.save_model(tmp_path, step=1)
+    generator, seen = TrainedGenerator(tmp_path, "cpu"), []
+    coarse_step = generator.network.coarse.step
+    monkeypatch.setattr(generator.network.coarse, "step", lambda *given: seen.append(given) or coarse_step(*given))
+    video = video_of(generator, folder)
+
+    _, batch = next(training.batches([2]))
+    assert batch.real.shape[-2:] == batch.maps.shape[-2:] == (16, 24)
+    torch.testing.assert_close(batch.optical_flow[0, 0, :, 5, 5], torch.tensor([0.5, 0]), atol=1e-3, rtol=0)
+    foreground, *_ = [foreground for maps, foreground, _ in seen if torch.equal(maps, batch.maps[:, :3])]
+    if generator.network.foreground:
+        assert foreground.any() and torch.equal(foreground, batch.foreground[:, 2])
+    base = training.refiner.windows.base_frames.read("a", list(range(12)), (32, 48))
+    assert np.abs(base.astype(int) - video).mean() < 1
+
+
+def test_the_generator_of_predictions_gets_the_same_maps_as_that_of_videos(folder, tmp_path):
+    build(folder, tmp_path / "work").save_model(tmp_path, step=1)
+    generator, maps = TrainedGenerator(tmp_path, "cpu"), folder.stages["maps"].for_clip("a")
+    repeated = generate.read_for_prediction(generator, maps, range(3))
+    assert torch.equal(repeated[..., 1::2, ::2], coarse_input(maps_as_tensors(maps.read(range(3))), folder.kind, 2))
+    rgb = arrays.reading(folder.stages["clips"] / "a/frames.zip")["rgb"][:2]
+    assert generate.predict_frames(generator, rgb, repeated).image.shape == (1, 1, 3, 32, 48)
+
+
+def test_the_refiner_gets_the_same_maps_in_training_and_at_inference(folder):
+    window = maps_as_tensors(folder.stages["maps"].for_clip("a").read([3, 4]))
+    if "label" in window:
+        window["label"][:, 0] = 255
+    for kind in (folder.kind, MapKind(folder.kind.conditions[0])):
+        refiner = setup.initial_refiner(section(**settings(folder)), kind)
+        in_training = refiner.encode(network_input(window, kind)[None])
+        torch.testing.assert_close(step._refiner_input(refiner, kind, window), in_training)
+
+
+def test_classes_are_subsampled_and_edges_averaged(tmp_path):
+    kind = Folder(tmp_path, has=("labels", "canny")).kind
+    maps = {name: blank[None] for name, blank in kind.blank(3, 6).items()}
+    maps["label"][0, 1, 1], maps["edge"][0, 0, 3:] = CAR, 255
+    (small,) = coarse_input(maps_as_tensors(maps), kind, 3)
+    assert small[CAR].tolist() == [[1, 0]] and small[: kind.num_labels].sum() == 2
+    assert small[-1, 0].tolist() == pytest.approx([0, 1 / 3])
+
+
+@pytest.mark.parametrize("has", ["labels", "face", "iuv"])
+def test_focused_crops_show_the_subject_and_stay_in_place_during_a_sequence(tmp_path, has):
+    folder = Folder(tmp_path, has=[has])
+    condition, shares = folder.kind.conditions[0], []
+    for focus in (0.0, 1.0):
+        flipping = TRAINING.augmentation.model_dump() | {"flip": 0.5 * (has != "iuv")}
+        p = section(**settings(folder, focus=focus, crops=8, batch_size=8), augmentation=flipping).refiner_settings()
+        stages = [folder.stages[name] for name in ("clips", "optical_flow", "maps")]
+        windows = RefinerWindows(*stages, folder.index, p, past_frames=1)
+        first, second = windows[6], windows[7]
+        assert torch.equal(first["real"], second["before"])
+        centres = second[condition.name][:, 1, 2:-2, 2:-2].numpy()
+        shares.append(np.mean([condition.salient_pixels(crop).any() for crop in centres]))
+    assert shares[0] < shares[1] and shares[1] > 0.95
+
+
+def test_the_refiner_sees_no_augmentation_that_its_base_frames_lack():
+    changes = {"flip": 0.5, "add_things": 3, "drop_edges": 0.5, "drop_parts": 0.5}
+    p = section(refiner=REFINER, augmentation=TRAINING.augmentation.model_dump() | changes)
+    assert [getattr(p.refiner_settings().augmentation, name) for name in changes] == [0.5, 0, 0, 0]
+
+
+@pytest.mark.slow
+def test_training_brings_the_frames_closer_to_the_real_ones(folder):
+    out = folder.train("refined", **settings(folder, single_frame_steps=20, focus=0.5, weights={"perceptual": 0.0}))
+    generator = TrainedGenerator(paths.networks(out), "cpu")
+    real = frames_to_tensor(arrays.reading(folder.stages["clips"] / "a/frames.zip")["rgb"][:])
+    refined = frames_to_tensor(video_of(generator, folder))
+    generator.network.refiner = None
+    assert (refined - real).abs().mean() < (frames_to_tensor(video_of(generator, folder)) - real).abs().mean()
