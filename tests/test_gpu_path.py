@@ -30,7 +30,7 @@ LARGE = {
     "large dance 0 -1 pose synthesize": 22,
 }
 """The most gigabytes that each needs, as in the guide. All parts would take a quarter of an hour."""
-ON_SHAPES = ("limits", "small", "recipe", *LARGE)
+ON_SHAPES = ("limits", "small", "recipe", "recipe street", *LARGE)
 
 
 @cache
@@ -125,6 +125,13 @@ def test_on_shapes_the_recipe_for_1080p_fits_into_12_gigabytes():
     assert [one["what"] for one in found] == [
         f"1080p: {part}" for part in ("train 1", "train 2", "train 3", "synthesize", "evaluate")
     ]
+    assert [one for one in found if one["waits"] or one["problems"] or 1.2 * one["gigabytes"] > 12] == []
+
+
+@pytest.mark.slow
+def test_on_shapes_streets_of_2048x1024_fit_into_12_gigabytes():
+    found = results("recipe street")
+    assert {"1024p: train 1", "1024p: train 3", "1024p: synthesize"} <= {one["what"] for one in found}
     assert [one for one in found if one["waits"] or one["problems"] or 1.2 * one["gigabytes"] > 12] == []
 
 

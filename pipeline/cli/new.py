@@ -78,9 +78,9 @@ def add_new(commands: Commands) -> None:
         "--resolution",
         default="",
         metavar="720p|source|low",
-        help="for edges, pairs and depth: the shorter side of the generated video, but at most that of the footage; "
-        "`low` is small and fast, without a refiner; default: source for pairs, low for depth, and for edges 480p with "
-        "--quick, 720p without it, and 1080p on a GPU",
+        help="the shorter side of the generated video, but at most that of the footage; `low` is small and fast, "
+        "without a refiner; a street or person then gets a plain model instead of an application; "
+        "the default depends on the task: see docs/guide/resolution.md",
     )
     new.add_argument("--gpus", type=int, metavar="N", help="write the recipe for N GPUs, even if this machine has none")
     new.add_argument(

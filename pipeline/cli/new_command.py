@@ -63,8 +63,10 @@ def _check_recipe_options(args: Namespace, task: str | None) -> None:
         raise InputError("--caption only works with --task street, person, face, edges or depth")
     if args.like and args.quick:
         raise InputError("--quick only works with --task: with --like, train.step_share shortens the training")
-    if args.resolution and task not in ("edges", "pairs", "depth"):
-        raise InputError("--resolution only works with --task edges, pairs or depth")
+    if args.resolution and task in WITHOUT_CHOICES:
+        raise InputError("--resolution only works with --task street, person, face, edges, depth or pairs")
+    if args.resolution and args.cut_out:
+        raise InputError("--resolution generates whole frames, and --cut-out reuses real pixels: choose one")
     if args.gpus is not None and (args.quick or task in WITHOUT_CHOICES):
         raise InputError("--gpus only works with --task street, person, face, edges, depth or pairs, without --quick")
 

@@ -66,14 +66,23 @@ def from_footage(name: str, path: Path, task: Any, choices: Choices, *, quick: b
         new_from_pairs.run(name, path, quick=quick, **given)
     elif choices.for_diffusion:
         for_diffusion.run(name, path, task=task, quick=quick, **given)
-    elif choices.keeps_all:
+    elif choices.keeps_all or choices.resolution:
         new_from_footage.run(name, path, task=task, quick=quick, **given)
     else:
         new_from_footage.function_for_task(task)(name, path, quick=quick, **given)
         if task == "face":
             print("For the video of one person, --task portrait is faster, and has the size of the footage.")
-    if choices.size and not choices.for_diffusion and task in ("edges", "pairs", "depth"):
+        if task in ("street", "person", "face") and "mask" not in given:
+            _print_other_resolution(name, task)
+    if choices.size and not choices.for_diffusion:
         print("--size is for other trainers. To train here at a high resolution, with a test split, use --resolution.")
+
+
+def _print_other_resolution(name: str, task: str) -> None:
+    if load(paths.PARAMS).entry(name).train.refiner:
+        print("For a small and faster model without a refiner, add --resolution low.")
+    elif task != "face":
+        print("For a model that generates large frames itself, and holds no photographs, add --resolution 480p.")
 
 
 def _print_training_length(name: str) -> None:

@@ -4,12 +4,15 @@ import shutil
 from dataclasses import dataclass, field
 from itertools import islice
 from pathlib import Path
+from typing import Any
 
 from pipeline import applications, paths, weights
 from pipeline.io import outputs, video
 from pipeline.io.images.pixels import resized
 from pipeline.params.file import load
 from pipeline.project import new_from_footage
+from pipeline.project.choices import Choices
+from pipeline.project.resolution import LOW
 
 
 @dataclass(frozen=True)
@@ -46,7 +49,9 @@ def add_missing(name: str) -> None:
         return
     if add := applications.load_hook(applications.OF_TASK.get(demo.task), "demo"):
         return add(name, path)
-    options = {"weights_from": name} if demo.task == "street" else {}  # not the model of another street in this project
+    options: dict[str, Any] = {"choices": Choices(resolution=LOW)} if demo.task == "face" else {}
+    if demo.task == "street":
+        options["weights_from"] = name  # not the model of another street in this project
     new_from_footage.function_for_task(demo.task)(name, path, quick=True, **options)
 
 

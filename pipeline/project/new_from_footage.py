@@ -29,7 +29,7 @@ from pipeline.progress import track
 from pipeline.project import machine, new_dataset, recipes, resolution, summary, task_maps
 from pipeline.project.choices import Choices
 from pipeline.project.clip_length import FEWEST, choose_clips_and_test_frames, choose_training_clips
-from pipeline.project.raw_data import footage_source, maps_beside
+from pipeline.project.raw_data import footage_source, maps_beside, sequence_table
 from pipeline.project.raw_data.footage_source import FootageTask
 from pipeline.project.recipes import GOOD, ON_GPU, QUICK, Recipe
 from pipeline.project.resolution import Resolution
@@ -167,26 +167,44 @@ def make_draft(
     if given_maps := maps_beside.settings(find_all_maps(source, usable, root, files), usable, root, task, choices):
         maps["extra_maps"] = maps.get("extra_maps", {}) | given_maps
     width, height = _usual_size([*sizes.values()])
-    clip_size = frame_size(1.0 if task == "face" else width / height, min(recipe.pixels, width * height))
+    chosen = footage_source.with_face(source, all_params) if task == "face" else source
+    sizing = _choose_resolution(task, chosen, footage, size=(width, height), recipe=recipe, choices=choices)
     if choices.keeps_all:
-        sizing = Resolution(choices.size or (clip_size if task == "face" else (width, height)), None)
         maps = task_maps.adapt_to_other_trainers(maps, choices.clip_frames)
     else:
-        sizing = resolution.choose(
-            choices.resolution or resolution.default_for(task, recipe), (width, height), clip_size
-        )
         recipe = resolution.within_budget(recipe, sizing)
+        maps = task_maps.adapt_to_refiner(maps, sizing, all_params)
     sections = {"clips": {"width": sizing.size[0], "height": sizing.size[1]}, **maps}
     if choices.caption:
         sections["captions"] = {"backend": "transformers", "options": {"weights": SMOLVLM2}}
-    chosen = footage_source.with_face(source, all_params) if task == "face" else source
     captioned = captions.with_own_captions(source, {sequence.name: sequence.files[0] for sequence in usable}, files)
     tested &= footage.keys()
     size = width, height
     draft = Draft(name, chosen, footage, size, recipe, sections, left_out, sizes, tested, choices, captioned, sizing)
     if sizing.coarse_side:
-        draft.add_refiner(**recipes.GENERATING)
+        draft.add_refiner(**recipes.GENERATING | recipes.REFINER_OF_TASK.get(task, {}))
     return draft
+
+
+def _choose_resolution(
+    task: FootageTask,
+    source: params.Videos | params.Frames | params.FaceForensics,
+    footage: dict[str, Footage],
+    *,
+    size: tuple[int, int],
+    recipe: Recipe,
+    choices: Choices,
+) -> Resolution:
+    """`size`: the usual width and height of the footage."""
+    width, height = size
+    low = frame_size(1.0 if task == "face" else width / height, min(recipe.pixels, width * height))
+    if choices.keeps_all:
+        return Resolution(choices.size or (low if task == "face" else size), None)
+    is_published = sequence_table.has_published_test(source.sequences)
+    wanted = choices.resolution or resolution.default_for(task, recipe, has_published_split=is_published)
+    if isinstance(source, params.FaceForensics) and wanted != resolution.LOW:
+        size = resolution.face_crop_size([*footage.values()], source)
+    return resolution.choose(wanted, size, low)
 
 
 def _choose_recipe(*, quick: bool, gpus: int | None) -> Recipe:

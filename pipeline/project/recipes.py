@@ -34,7 +34,7 @@ class Recipe:
     refiner_alone: dict[str, Any] = field(default_factory=dict)
     """Changes to `refiner` if the input is the base frame. The refiner then also has the generator's time."""
     resolution: str = "low"
-    """The default of --resolution for edges."""
+    """The default of --resolution for edges, and for streets that get a refiner."""
     train_pixels: int | None = None
     test_pixels: int | None = None
     """Budgets for all frames of a split together. They limit the number of large frames. None = no limit."""
@@ -82,6 +82,12 @@ RESTORING = {"discriminators": False, "weights": {"perceptual": 0.0, "temporal_w
 """For the refiner of pairs whose input has the target's detail or colours. L1 alone gives the smallest error."""
 GENERATING = {"discriminators": True, "weights": {"image_gan": 0.2, "temporal_warp": 2.0}}
 """For a refiner that must invent detail. A higher `image_gan` leaves a regular pattern in flat areas."""
+REFINER_OF_TASK: dict[str, dict[str, Any]] = {
+    "street": {"focus": 0.6},
+    "face": {"focus": 0.5},
+    "person": {"focus": 0.5},
+}
+"""Changes to GENERATING."""
 
 QUICK = Recipe(
     pixels=25_000,

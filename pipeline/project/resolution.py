@@ -1,7 +1,13 @@
 """`vid2vid new --resolution`: chooses the resolution of a new dataset, and the settings that train at it."""
 
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from itertools import islice
+from math import ceil
+from statistics import median_low
 
+from pipeline import params
+from pipeline.clips.sources import Footage
 from pipeline.project.recipes import Recipe
 
 LOW = "low"
@@ -18,6 +24,10 @@ CHEAP_FLOW = {"strides": [1], "scale": 0.25, "round_trip": False, "binary_confid
 CHEAP_FLOW_SIDE = 240
 """The shorter side from which frames count as large."""
 
+FACE_VIDEOS = 5
+FACE_FRAMES = 100
+"""The size of a face is measured in this many videos, and in this many frames of each."""
+
 
 @dataclass(frozen=True)
 class Resolution:
@@ -31,8 +41,27 @@ class Resolution:
         return self.size[0] * self.size[1]
 
 
-def default_for(task: str, recipe: Recipe) -> str:
-    return {"pairs": SOURCE, "edges": recipe.resolution}.get(task, LOW)
+def default_for(task: str, recipe: Recipe, *, has_published_split: bool = False) -> str:
+    """A published test split shows other streets, for which the place application would have no pixels."""
+    if task == "street" and (recipe.is_for_gpu or has_published_split):
+        return recipe.resolution
+    return {"pairs": SOURCE, "edges": recipe.resolution, "face": "480p"}.get(task, LOW)
+
+
+def face_crop_size(footage: Sequence[Footage], source: params.FaceForensics) -> tuple[int, int]:
+    """Estimates the size of the square around the face, from the first frames of a few videos."""
+    from pipeline.clips.sources.faceforensics import crop_boxes  # slow to import
+    from pipeline.vision import face_tracking
+
+    sides = []
+    for video in footage[:: ceil(len(footage) / FACE_VIDEOS)]:
+        frames = range(min(video.num_frames, FACE_FRAMES))
+        height, width = next(video.pictures()).shape[:2]
+        faces = face_tracking.detect_faces(islice(video.pictures(), len(frames)), source.face_every)
+        if track := face_tracking.main_track(faces):
+            sides.append(crop_boxes(track, frames, source.face_follow, source.face_enlarge, height, width)[0].width)
+    side = median_low(sides or [min(height, width)]) // 2 * 2
+    return side, side
 
 
 def choose(wanted: str, footage: tuple[int, int], low: tuple[int, int]) -> Resolution:

@@ -12,6 +12,7 @@ from pipeline.progress import notice
 from pipeline.project import new_dataset
 from pipeline.project.clip_length import FEWEST
 from pipeline.project.raw_data.footage_source import FootageTask
+from pipeline.project.resolution import Resolution
 
 MOST_CUTS = 5
 """In footage with more cuts, no labels are looked for: each shot would get its own."""
@@ -96,6 +97,20 @@ def _street_settings(
         "segmentation": segmentation,
         **street,
     }
+
+
+def adapt_to_refiner(
+    maps: dict[str, dict[str, Any]], resolution: Resolution, all_params: Params
+) -> dict[str, dict[str, Any]]:
+    """Changes the settings so that labels are predicted at the generator's resolution, which is much faster."""
+    side = resolution.coarse_side
+    if not side or not maps["segmentation"].get("backend", "trained"):
+        return maps
+    changes = {name: {"max_side": side} for name in ("segmentation", "segmentation_model") if name in maps}
+    if "instances" not in maps:
+        min_pixels = all_params.default_section(params.Instances).min_pixels
+        changes["instances"] = {"min_pixels": round(min_pixels * (min(resolution.size) / side) ** 2)}
+    return {name: maps.get(name, {}) | changes.get(name, {}) for name in maps | changes}
 
 
 def adapt_to_other_trainers(maps: dict[str, dict[str, Any]], clip_frames: int | None) -> dict[str, dict[str, Any]]:

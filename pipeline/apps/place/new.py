@@ -21,7 +21,8 @@ def run(name: str, path: Path, **options: Any) -> None:
     large = tuple(clips.crop or draft.size)
     small = draft.sections["clips"]["width"], draft.sections["clips"]["height"]
     has_labels = draft.sections["segmentation"].get("backend", "trained")
-    if has_labels and _is_much_larger(large, small) and has_similar_shape(large, small):
+    can_be_place = has_labels and not draft.resolution.coarse_side
+    if can_be_place and _is_much_larger(large, small) and has_similar_shape(large, small):
         width, height = fitting_size(large, LARGEST_RESULT)
         every = ceil(count_training_frames(draft.training_footage, test_frames, clips) / MOST_REFERENCES)
         draft.sections["clips"] |= {

@@ -114,6 +114,11 @@ def lists_divide(root: Path, files: list[str], frames: dict[str, list[str]]) -> 
     return 0 < changes * SHORT <= sum(map(len, mixed))
 
 
+def has_published_test(table: str | None) -> bool:
+    rows = tables.read(Path(table), COLUMNS) if table else []
+    return any(row["split"] == "test" and row["published"] in HELD_OUT for row in rows)
+
+
 def describe(table: str) -> Iterator[str]:
     """Yields a line for each group of sequences."""
     groups: dict[tuple[int, str], list[str]] = {}

@@ -1,13 +1,15 @@
 """`vid2vid new --resolution` and `--gpus`, and the resolution of what the models generate."""
 
 import json
+from itertools import islice
 from pathlib import Path
 
 import cv2
+import numpy as np
 import pytest
 
 import vid2vid
-from pipeline import paths
+from pipeline import paths, sample_world
 from pipeline.__main__ import main
 from pipeline.errors import InputError
 from pipeline.params.file import load
@@ -53,7 +55,8 @@ def test_the_shorter_side_is_chosen_and_never_upscaled(wanted, footage, low, exp
 @pytest.mark.parametrize(
     ("options", "problem"),
     [
-        ("--task street --resolution 720p", "only works with --task edges, pairs or depth"),
+        ("--task portrait --resolution 720p", "only works with --task street, person, face, edges, depth or pairs"),
+        ("--task person --resolution 720p --cut-out params.yaml", "--cut-out reuses real pixels: choose one"),
         ("--task edges --resolution 1280x720", "write the shorter side in pixels, as in 720p, or source or low"),
         ("--task edges --resolution 720p --size 64x32", "choose one"),
         ("--task edges --resolution 720p --clip-frames 5", "at least 10 frames"),
@@ -159,3 +162,55 @@ def test_an_edge_model_with_a_refiner_works_with_the_other_commands(capsys):
     edges = [cv2.Canny(frame, 100, 200)[..., None] for frame in scaled(grey(1, 3), 96, 64)]
     exported, coarse = Model(Path("onnx")), vid2vid.load("mine@1").generate(edges)
     assert all(abs(exported.frame(edge=edge).astype(int) - next(coarse)).mean() < 1 for edge in edges)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("videos", "options", "application", "coarse_side"),
+    [
+        (["a"], "street --quick", "place", None),
+        (["a"], "street --quick --resolution 480p", None, 120),
+        (["a"], "street --quick --resolution low", None, None),
+        (["a"], "street --gpus 1", None, 320),
+        (["train/a", "test/b"], "street --quick", None, 120),
+        (["a"], "person --quick --resolution 480p", None, 120),
+    ],
+)
+def test_streets_and_people_get_a_refiner_or_an_application(capsys, videos, options, application, coarse_side):
+    for seed, name in enumerate(videos):
+        save(f"{name}.mp4", scaled(colour(seed), 960, 640))
+    entry = new(f"--task {options}")
+    refiner = entry.train.refiner
+    assert entry.application == application and (refiner and refiner.coarse_side) == coarse_side
+    assert ("add --resolution 480p" in capsys.readouterr().out) == bool(application)
+    if refiner:
+        assert refiner.focus > 0
+        assert entry.segmentation.max_side == (coarse_side if "street" in options else None)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("size", "sides"), [((1024, 960), [480]), ((256, 240), range(200, 240))])
+def test_a_face_gets_480p_but_at_most_the_size_of_its_crop(shared_data, size, sides):
+    save("a.mp4", scaled(islice(vid2vid.read_video(shared_data / "clips/face/face_talk_512x480.mp4"), 20), *size))
+    entry = new("--task face --quick")
+    assert entry.clips.width == entry.clips.height and entry.clips.width in sides and entry.train.refiner
+
+
+@pytest.mark.slow
+def test_a_labelled_street_is_generated_and_exported_at_its_resolution():
+    frames = list(sample_world.render(city=2, seed=1, num_frames=20, width=322, height=161))
+    save("images/a", [frame.rgb for frame in frames])
+    save("labels/a", [frame.label for frame in frames])
+    new("--task street --quick --resolution source --palette sample_street")
+    labeller = {"architecture": "efficientnet_lite0", "steps": 2}
+    change_params(paths.PARAMS, {"datasets": {"mine": {"segmentation_model": labeller}}})
+    run("synthesize", **TINY, refiner=SHORT)
+    main(["export", "mine", "shared"])
+    assert not Path("shared/references.npz").exists() and "still" not in np.load("shared/example.npz")
+    assert size_of_result("shared", 644, 322) == (322, 161)
+    main(["export", "mine", "live", "--onnx"])
+    maps = {name: np.load("shared/example.npz")[name][0] for name in ("label", "instance", "edge")}
+    model = vid2vid.load("shared")
+    model.generator.network.refiner = None
+    exported = Model(Path("live")).frame(**maps | {"instance": maps["instance"].astype(np.int32)})
+    assert np.abs(exported.astype(int) - next(model.generate([maps]))).mean() < 1
