@@ -8,7 +8,7 @@ export DO_NOT_TRACK = 1
 unexport PYTHONDONTWRITEBYTECODE  # without compiled files, each stage would compile its imports again
 
 .DEFAULT_GOAL := help
-.PHONY: help install demo demo-street demo-edit demo-remove demo-portrait demo-face demo-person tables train-demo pretrained smoke camvid test test-fast test-slow test-without-browser test-with-browser test-browser test-gpu-when-idle check-hashes test-all check format server test-detectron2 gpu-check release-hashes dvc-yaml docs docs-pages
+.PHONY: help install demo demo-2k demo-street demo-edit demo-remove demo-portrait demo-face demo-person tables train-demo pretrained smoke camvid test test-fast test-slow test-without-browser test-with-browser test-browser test-gpu-when-idle check-hashes test-all check format server test-detectron2 gpu-check release-hashes dvc-yaml docs docs-pages
 
 help:  ## list the targets
 	@grep -E '^[a-z0-9-]+:.*##' Makefile | sed -E 's/:.*## /\t/' | expand -t 18
@@ -57,6 +57,9 @@ endif
 demo: install  ## run the whole pipeline on rendered streets: reports/sample-street/index.html
 	@vid2vid demo
 
+demo-2k: install  ## generate 2048x1024 video from labels, without training: reports/demo-2k/video.mp4
+	@vid2vid demo-2k
+
 demo-street: install  ## make a highway from labels, at the size of its real video: reports/demo-street/index.html; VIDEO=FILE takes your copy
 	@test -z "$(VIDEO)" || vid2vid weights add demo-street "$(VIDEO)"
 	@vid2vid demo-street
@@ -84,7 +87,7 @@ train-demo: install  ## like demo, but train from scratch, in ten minutes: repor
 	@vid2vid run train-demo
 
 pretrained: install  ## retrain the included models (pretrained/), in hours
-	@for name in street street-live; do \
+	@for name in street street-live street-2k; do \
 	  vid2vid run $$name && vid2vid export $$name reports/$$name/model \
 	  && cp reports/$$name/model/generator.* pretrained/$$name/ || exit 1; \
 	done

@@ -1,4 +1,10 @@
-"""Trains models with `--quick` at 480p on shots of DAVIS, and scores them at that resolution.
+"""Trains models with `--quick` at 480p, and scores them at that resolution.
+
+python -m benchmarks.resolution --paper 2k 2k-long face=VIDEO street=FOLDER person=VIDEO
+
+2k          pretrained/street-2k on unseen rendered streets at 2048x1024, without training
+2k-long     30 seconds of such a street, which take up to an hour
+TASK=PATH   trains on this footage, and scores the last 30 test frames
 
 python -m benchmarks.resolution FOLDER [ROW ...]
 
@@ -11,17 +17,17 @@ edges       edges to video, on the same frames
 long        plays one shot forwards and backwards for 600 frames through each model, and denoises frames of 4K
 
 Flicker is the change of the error along the real optical flow, in levels of 255. `alone` is the same model without
-past frames. Each row takes about five minutes on 2 cores.
+past frames. Each row of DAVIS takes about five minutes on 2 cores.
 """
 
 import argparse
 import json
 import resource
 import time
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterator
 from contextlib import chdir, nullcontext
 from dataclasses import dataclass
-from itertools import cycle, islice
+from itertools import chain, cycle, islice
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -33,11 +39,10 @@ import psutil  # type: ignore[import-untyped]
 import vid2vid
 from benchmarks.deployments import vid2vid as command
 from benchmarks.measure import print_table
+from benchmarks.paper_tasks import COLUMNS, Video, flicker, parse_row, psnr
 from pipeline import paths, visualize
-from pipeline.io.images.pixels import Picture
 from pipeline.project import machine
 from pipeline.runtime import determinism
-from pipeline.vision import warping
 
 TRAINING_SHOTS = ("blackswan", "camel", "dog", "drift-straight", "horsejump-high", "scooter-black")
 TRAINING_FRAMES = 30
@@ -46,8 +51,6 @@ WIDTH = 848
 LONG_FRAMES = 600
 NLMEANS = "s=8:p=5:r=11"
 """The best of the strengths 6, 8 and 11 on the scored frames."""
-
-Video = list[Picture]
 
 
 def add_noise(frames: Video) -> Video:
@@ -124,20 +127,6 @@ def train(name: str, row: Row, splits: dict[str, dict[str, Video]]) -> float:
     return time.perf_counter() - start
 
 
-def psnr(made: Iterable[Picture], real: Iterable[Picture]) -> float:
-    return float(np.mean([cv2.PSNR(*pair) for pair in zip(made, real, strict=True)]))
-
-
-def flicker(made: Video, real: Video) -> float:
-    errors = [fake.astype(np.float32) - true for fake, true in zip(made, real, strict=True)]
-    grey = [cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY) for rgb in real]
-    changes = [
-        errors[t] - warping.warped(errors[t - 1], warping.optical_flow(grey[t], grey[t - 1]), cv2.INTER_CUBIC)
-        for t in range(4, len(real), 3)
-    ]
-    return float(np.abs(changes).mean())
-
-
 def score(method: Callable[[Video], Video], row: Row, tests: list[Video]) -> list[str]:
     """Returns the PSNR, the flicker and the seconds for a frame."""
     inputs = [row.degrade(real) for real in tests]
@@ -192,15 +181,21 @@ def peak_memory_at_4k(name: str, real: Video) -> float:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("folder", type=lambda text: Path(text).resolve())
+    parser.add_argument("folder", nargs="?", type=lambda text: Path(text).resolve())
     parser.add_argument("rows", nargs="*", default=[*ROWS, "long"], metavar="ROW")
     parser.add_argument("--shot", default="camel", help="for colour and edges")
     parser.add_argument("--unseen", nargs="+", default=["libby", "car-shadow"], help="for denoising and upscaling")
     parser.add_argument("--project", type=Path, help="keep the datasets in this folder, or use those that it has")
+    parser.add_argument("--paper", nargs="+", type=parse_row, metavar="ROW", help="rows of the paper's tasks")
+    parser.add_argument("--threads", type=int, default=min(2, machine.cores()), help="for scoring")
     arguments = parser.parse_args()
+    if bool(arguments.folder) == bool(arguments.paper):
+        parser.error("give either FOLDER or --paper")
     folder = arguments.folder
-    determinism.make_reproducible("cpu", min(2, machine.cores()))
+    determinism.make_reproducible("cpu", arguments.threads)
     with nullcontext(arguments.project) if arguments.project else TemporaryDirectory() as project, chdir(project):
+        if arguments.paper:
+            return print_table(COLUMNS, chain.from_iterable(arguments.paper))
         names = [name for name in arguments.rows if name in ROWS]
         rows = [cells for name in names for cells in measure_row(name, folder, arguments.shot, arguments.unseen)]
         print_table(["row", "method", "PSNR", "flicker", "s a frame", "distance", "sharpness", "run"], rows)

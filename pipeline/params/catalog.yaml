@@ -197,6 +197,51 @@ catalog:
       weights: {image_gan: 0.5, image_feature_matching: 5.0, video_gan: 0.5, video_feature_matching: 5.0}
       seed: 1
 
+  # The training of pretrained/street-2k: a refiner brings the frames of pretrained/street to the paper's resolution.
+  street-2k:
+    <<: *unchanged
+    source:
+      kind: sample_street
+      city: 2
+      seed: 8              # other streets than those of pretrained/street
+      width: 2048
+      height: 1024
+      train_clips: 32
+      train_frames: 5
+      test_clips: 2
+      test_frames: 5
+      long_frames: 0
+      strides: []
+      frames_per_second: 15
+    clips: {width: 2048, height: 1024, frames: 5}
+    segmentation_model: {architecture: null}
+    segmentation: {backend: given, weights_from: street-2k}
+    instances: {backend: given}
+    optical_flow: {strides: [1], scale: 0.25, round_trip: false, binary_confidence: true}
+    dataset: {min_frames: 5}
+    train:
+      initial_weights: pretrained/street/generator.safetensors
+      mobilenet_weights: mobilenetv2_100.ra_in1k
+      earlier_phases: []
+      steps: 1             # the generator stays almost as it is
+      learning_rate: 0.000001
+      window_frames: 2
+      sequence_frames: 2
+      discriminators: false
+      video_discriminator: {strides: []}
+      save_every: 100
+      refiner:
+        coarse_side: 128
+        downsamplings: 3
+        crop: 128
+        crops: 3
+        focus: 0.7
+        single_frame_steps: 2400
+        steps: 1600
+        sequence_frames: 4
+        discriminators: true
+        weights: {image_gan: 0.2, temporal_warp: 2.0}
+
   # 101 frames of CamVid, sequence 0016E5 at 15 Hz: images/*.png and labels/*.png (ids 0 to 10, 11 = none).
   # Frames 0 to 79 are for training, 80 to 100 for testing. The model sees labels and edges, because
   # labels alone give blurred frames.

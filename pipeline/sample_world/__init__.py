@@ -11,6 +11,6 @@ shading.py     the colour and the label (labels.py) of each pixel
 motion.py      its optical flow
 """
 
-from pipeline.sample_world.rendering import RenderedFrame, render, render_depth
+from pipeline.sample_world.rendering import RenderedFrame, render, render_depth, render_maps
 
-__all__ = ["RenderedFrame", "render", "render_depth"]
+__all__ = ["RenderedFrame", "render", "render_depth", "render_maps"]

@@ -36,7 +36,8 @@ class RasterFrame:
     samples: Float[np.ndarray, " panels"]
     """Number of samples within these bounds; 0 for panels that are not seen."""
 
-    def __init__(self, world: World, time: int, width: int, height: int) -> None:
+    def __init__(self, world: World, time: int, width: int, height: int, *, only_centres: bool = False) -> None:
+        """`only_centres`: keep only the samples at the centres of the pixels, which are enough for labels."""
         self.world, panels = world, world.panels
         self.to_image = world.to_image(time, width, height)
         corners = np.array([[0, 0, 1], [1, 0, 1], [1, 1, 1], [0, 1, 1]]) @ self.to_image.transpose(0, 2, 1)
@@ -50,6 +51,10 @@ class RasterFrame:
         self.samples = np.prod(np.maximum(last - first, 0), axis=1) * self.to_texture[:, 2].any(axis=1)
         self._prepare_lookup(high - low)
         self.columns, self.rows = (np.arange(-1, 2 * size, dtype=np.float32) / 2 for size in (width, height))
+        self.centres = np.s_[:, :] if only_centres else np.s_[1::2, 1::2]
+        """Selects the samples at the centres of the pixels."""
+        if only_centres:
+            self.columns, self.rows, self.bounds = self.columns[1::2], self.rows[1::2], self.bounds // 2
         self.owner = np.zeros((len(self.rows), len(self.columns)), int)
         self.inverse_depth = np.zeros(self.owner.shape, np.float32)
         drawn = ~panels["is_shadow"] & (self.samples > _FEWEST_SAMPLES)
@@ -82,7 +87,7 @@ class RasterFrame:
             panel = panels[number]
             left, top, right, bottom = self.bounds[panel]
             known = self.inverse_depth[top:bottom, left:right]
-            if known.min() <= closest[number]:  # otherwise, nearer panels hide it completely
+            if known.min(initial=np.inf) <= closest[number]:  # otherwise, nearer panels hide it completely
                 inverse_depth, seen = self.covers(panel, self.columns[left:right], self.rows[top:bottom, None])
                 seen &= inverse_depth > known
                 np.copyto(known, inverse_depth, where=seen)

@@ -52,12 +52,22 @@ def render_world(
         yield RenderedFrame(
             rgb=shading.pixel_colours(raster, places),
             label=shading.pixel_labels(raster, places),
-            instance=world.panels["instance"][raster.owner[1::2, 1::2]].astype(
-                np.uint16
-            ),  # at the centres of the pixels
+            instance=_instances(raster),
             optical_flow={k: optical_flow for k, (optical_flow, _) in motions.items()},
             visible={k: visible for k, (_, visible) in motions.items()},
         )
+
+
+def render_maps(*, city: int, seed: int, num_frames: int, width: int, height: int) -> Iterator[dict[str, np.ndarray]]:
+    """Yields only `label` and `instance` of the frames of `render`, which is several times faster."""
+    world = street.build_world(city, seed, num_frames)
+    for time in range(num_frames):
+        raster = RasterFrame(world, time, width, height, only_centres=True)
+        yield {"label": shading.pixel_labels(raster, shading.atlas_places(raster)), "instance": _instances(raster)}
+
+
+def _instances(raster: RasterFrame) -> UInt16[np.ndarray, "h w"]:
+    return raster.world.panels["instance"][raster.owner[raster.centres]].astype(np.uint16)
 
 
 def render_depth(

@@ -49,8 +49,8 @@ def pixel_labels(raster: RasterFrame, places: tuple[Samples, Samples]) -> UInt8[
     A detail of the texture, such as a window, has its own label. It counts where it fills more than half of the pixel's
     middle sample.
     """
-    atlas, panels, owner = raster.world.atlas, raster.world.panels, raster.owner[1::2, 1::2]
-    column, row = (place[1::2, 1::2] for place in places)
+    atlas, panels, owner = raster.world.atlas, raster.world.panels, raster.owner[raster.centres]
+    column, row = (place[raster.centres] for place in places)
     shares = cv2.remap(atlas.shares, column, row, cv2.INTER_LINEAR)
     label = panels["label"][owner]
     for share, detail_label in zip(cv2.split(shares), atlas.detail_labels[panels["texture"]].T, strict=True):

@@ -187,7 +187,7 @@ def test_the_result_begins_anew_at_a_cut(project, option):
     np.testing.assert_array_equal(list(vid2vid.read_video("cut2"))[3:], list(vid2vid.read_video("alone2")))
 
 
-@pytest.mark.parametrize("name", ["street", "street-live"])
+@pytest.mark.parametrize("name", ["street", "street-live", "street-2k"])
 def test_the_included_models_know_the_size_of_their_training(name):
     clips = load(REPOSITORY / "params.yaml").example(name).clips
     assert vid2vid.load(REPOSITORY / "pretrained" / name).training_size() == (clips.width, clips.height)
