@@ -66,6 +66,9 @@ def _palette_from_table(rows: list[class_tables.ClassRow], path: Path) -> Palett
     ids = [number if row.id is None else row.id for number, row in enumerate(rows)]
     if twice := [id_ for id_ in ids if ids.count(id_) > 1 and (id_ != VOID or min(ids) == VOID)]:
         raise InputError(f"{path}: several classes have the id {twice[0]}: give each its own")
+    names = [row.name for row in rows]
+    if repeated := [name for name in names if names.count(name) > 1]:
+        notice(f"warning: {path}: several classes are named {repeated[0]}: put distinct names in a column `name`")
     classes = (replace(c, id=id_) for c, id_ in zip(palette.classes, ids, strict=True) if id_ != VOID)
     return replace(palette, classes=tuple(classes))
 

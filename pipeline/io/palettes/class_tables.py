@@ -1,6 +1,8 @@
 """Reads a table with the name, the colour and perhaps the id of each class. Its header gives the column order."""
 
 import re
+from contextlib import suppress
+from itertools import pairwise
 from pathlib import Path
 from typing import NamedTuple
 
@@ -16,6 +18,9 @@ COLUMNS = {
     "name": r"(class|label|category|object)?names?",
 }
 """Matches the titles of each column, in lower case and without punctuation."""
+NAME_TITLES = ("class", "label", "object", "category")
+"""Without a column `name`, these may hold the names. The one with the most distinct values is used."""
+TWO_WORD_TITLE = re.compile(rf"({'|'.join(NAME_TITLES)}) (name|id)\b")
 NUMBER = re.compile(r"-?\d+([.,]\d+)?")
 WITHOUT_HEADER = {"NTNNN": ["id", "name", *RGB], "TNNN": ["name", *RGB], "NNNT": [*RGB, "name"]}
 """The unambiguous orders of text (T) and numbers (N) in a row."""
@@ -39,8 +44,18 @@ def read(path: Path) -> list[ClassRow]:
             header = [_column(title) for title in line if (title, delimiter) != ("#", " ")]
             rows = _without_comments(lines[number + 1 :]) if {*RGB} <= {*header} else []
             if rows := [row for row in rows if row != line]:
-                header = _complete_header(header, rows, path)
-                return [_parse_row(row, header, delimiter, path) for row in rows]
+                try:
+                    return _parse_with_header(header, rows, delimiter, path)
+                except InputError:
+                    if [title for title in header if title in RGB] == [*RGB]:  # as in a table without a header
+                        with suppress(InputError):
+                            if classes := _read_without_header(readings, path):
+                                return classes
+                    raise
+    return _read_without_header(readings, path)
+
+
+def _read_without_header(readings: dict[str, list[list[str]]], path: Path) -> list[ClassRow]:
     for delimiter, lines in readings.items():
         rows = [[*filter(None, row)] for row in _without_comments(lines)]
         if 2 * sum(len(row) > len(RGB) and _count_numbers(row) >= len(RGB) for row in rows) >= max(len(rows), 1):
@@ -61,34 +76,71 @@ def _count_numbers(cells: list[str]) -> int:
     return sum(bool(NUMBER.fullmatch(cell)) for cell in cells)
 
 
+def _parse_with_header(header: list[str], rows: list[list[str]], delimiter: str, path: Path) -> list[ClassRow]:
+    if delimiter == " ":
+        header = _align_words(header, rows, path)
+    header = _complete_header(header, rows, path)
+    return [_parse_row(row, header, delimiter, path) for row in rows]
+
+
+def _align_words(header: list[str], rows: list[list[str]], path: Path) -> list[str]:
+    """Returns one title per column, for a header that was split at spaces."""
+    has_leading_numbers = all(len(row) > len(header) and row[0].isdecimal() for row in rows)
+    if has_leading_numbers and header[0] == "name" and "id" not in header:  # the ids have the title #, or none
+        return ["id", *header]
+    with_text = [row for row in rows if _count_numbers(row) < len(row)]
+    if _lacks_names(header, [row for row in rows if len(row) < len(header)] or with_text):
+        header = TWO_WORD_TITLE.sub(r"\2", " ".join(header)).split(" ")
+    if _lacks_names(header, [row for row in rows if len(row) < len(header)]):
+        raise InputError(f"{path}: the header has more words than the rows have values: use one word per column")
+    return header
+
+
+def _lacks_names(header: list[str], rows: list[list[str]]) -> bool:
+    """Returns whether most rows have a number or nothing in the column `name`."""
+    names = [dict(zip(header, row, strict=False)).get("name", "0") for row in rows]
+    return "name" in header and 2 * _count_numbers(names) > len(names)
+
+
 def _complete_header(header: list[str], rows: list[list[str]], path: Path) -> list[str]:
-    """Finds columns with other titles: the first text is the name, and a first column of distinct numbers the id."""
+    """Finds the name and the id among columns with other titles."""
     header = header.copy()
     others = {n: [*cells] for n, cells in enumerate(zip(*rows, strict=False)) if n < len(header)}
     others = {n: cells for n, cells in others.items() if header[n] not in COLUMNS and any(cells)}
-    for n, cells in others.items():
-        if _count_numbers(cells) < len(cells):
-            if "name" not in header:
-                header[n] = "name"
-        elif "id" not in header and len({*cells}) == len(cells):
-            if n == 0:
-                header[n] = "id"
-            else:
-                notice(f"{path}: the column {header[n]} is ignored; if it has the class ids, rename it to id")
+    texts = [n for n, cells in others.items() if _count_numbers(cells) < len(cells)]
+    if texts and "name" not in header:
+        is_aligned = not any(any(row[len(header) :]) for row in rows)  # a name with spaces shifts later columns
+        titled = [n for title in NAME_TITLES for n in texts if is_aligned and header[n] == title]
+        header[max([*titled, texts[0]], key=lambda n: len({*others[n]}))] = "name"
+    distinct = [n for n, cells in others.items() if n not in texts and len({*cells}) == len(cells)]
+    if 0 in distinct and "id" not in header:
+        is_row_index = not header[0]  # as pandas writes it
+        header[next((n for n in distinct if is_row_index and header[n] == "value"), 0)] = "id"
+    for title in (header[n] for n in distinct if header[n] not in ("", "id")):
+        notice(f"{path}: the column {title} is ignored; if it has the class ids, make it the only one named id")
     if "name" not in header or any(header.count(column) > 1 for column in COLUMNS):
         raise InputError(f"{path}: a class table needs the columns name, r, g and b once each, and at most one id")
     return header
 
 
 def _parse_without_header(rows: list[list[str]], delimiter: str, path: Path) -> list[ClassRow]:
-    if not _count_numbers(rows[0]) and len(rows[0]) > len(RGB):  # a header in another language
+    if not _count_numbers(rows[0]):  # a title, or a header with unknown words
         notice(f"{path}: the header {short_repr(rows[0])} is unknown, so colours are read as red, green, blue")
         rows = rows[1:]
     shapes = [re.sub("T.*T", "T", "".join("N" if NUMBER.fullmatch(cell) else "T" for cell in row)) for row in rows]
+    if delimiter == " " and (WITHOUT_HEADER.keys() & shapes or _has_numbered_names(rows)):
+        shapes = [shape if shape in WITHOUT_HEADER else shape.replace("TN", "T") for shape in shapes]
     for shape, header in WITHOUT_HEADER.items():
         if 2 * shapes.count(shape) >= len(rows):
             return [_parse_row(row, header, delimiter, path) for row in rows]
     raise InputError(f"{path}: cannot tell which numbers in {short_repr(rows[-1])} are the colour: {ADD_HEADER}")
+
+
+def _has_numbered_names(rows: list[list[str]]) -> bool:
+    """Returns whether a number is part of each name, as in "class 1": the words repeat, or each is counted from 1."""
+    words = [tuple(cell for cell in row if not NUMBER.fullmatch(cell)) for row in rows]
+    with_one = {name for name, row in zip(words, rows, strict=True) if name and (name[-1], "1") in pairwise(row)}
+    return 2 * len({*words}) <= len(rows) or with_one == {*words}
 
 
 def _parse_row(row: list[str], header: list[str], delimiter: str, path: Path) -> ClassRow:

@@ -258,15 +258,34 @@ def test_flat_colours_are_not_taken_for_footage_without_a_word(raw, capsys, endi
     assert sentence in said and "camera has" not in said
 
 
-def test_new_takes_the_ids_of_a_class_table_and_fills_partial_labels(raw):
+@pytest.mark.parametrize(
+    ("text", "names"),
+    [
+        ("name,id,r,g,b|sky,0,1,2,3|car,2,4,5,6|road,1,7,8,9", "sky,road,car"),
+        ("Class Name R G B|sky 1 2 3|wet road 7 8 9|car 4 5 6", "sky,wet road,car"),
+        ("Category(:id) r g b|Sky 1 2 3|Van:0 7 8 9|Van:1 4 5 6", "Sky,Van:0,Van:1"),
+        ("zone 1 1 2 3|zone 2 7 8 9|zone 3 4 5 6", "zone 1,zone 2,zone 3"),
+        (",name,value,r,g,b|0,car,2,4,5,6|1,sky,0,1,2,3|2,road,1,7,8,9", "sky,road,car"),
+        ("#No. Label Name: R G B A|0 sky 1 2 3 0|2 car 4 5 6 0|1 road 7 8 9 0", "sky,road,car"),
+        ("category,class,r,g,b|stuff,sky,1,2,3|stuff,road,7,8,9|thing,car,4,5,6", "sky,road,car"),
+    ],
+)
+def test_new_takes_the_ids_of_a_class_table_and_fills_partial_labels(raw, text, names):
     write_frames(raw / "images")
     for t in SOME:
         save(truth(t), raw / "labels" / f"frame {t}.png")
-    (raw / "a.csv").write_text("name,id,r,g,b\nsky,0,1,2,3\ncar,2,4,5,6\nroad,1,7,8,9\n")
+    (raw / "a.csv").write_text(text.replace("|", "\n"))
     main(["new", str(raw), "--palette", str(raw / "a.csv"), "--task", "street", "--quick", "--name", "mine"])
     entry = load(paths.PARAMS).entry("mine")
-    assert palettes.load(entry.source.palette).names() == {0: "sky", 1: "road", 2: "car"}
+    assert palettes.load(entry.source.palette).names() == dict(enumerate(names.split(",")))
     assert entry.segmentation.fill_unlabelled
+
+
+def test_repeated_names_and_ignored_numbers_are_reported(tmp_path, capsys):
+    (path := tmp_path / "a.csv").write_text(",name,code,r,g,b\n0,car,7,1,2,3\n1,car,5,4,5,6")
+    assert class_lists.read(path).names() == {0: "car", 1: "car"}
+    printed = capsys.readouterr().err
+    assert "column code is ignored" in printed and "several classes are named car" in printed
 
 
 @pytest.mark.parametrize(
@@ -278,6 +297,8 @@ def test_new_takes_the_ids_of_a_class_table_and_fills_partial_labels(raw):
         "sep=;|My classes|Class;B;G;R;note|wet road;3.0;2;1;x;|car;6;5;4",
         "wet road,1,2,3,|car,4,5,6,",
         "1 2 3\twet road|4 5 6\t\tcar",
+        "# name r g b|1 car 4 5 6|0 wet road 1 2 3",
+        "name colour|wet road 1 2 3|car 4 5 6",
         "1 car 4 5 6|0 wet road 1 2 3",
     ],
 )
@@ -294,6 +315,9 @@ def test_class_tables_are_read_in_any_column_order(tmp_path, text):
     [
         ("sky,1,2|road,1,2,3|car,4,5,6", "sky.*as its blue"),
         ("road,0,1,2,3|car,1,4,5,6", "add a header"),
+        ("void 9 2 3 255|void 4 5 6 255|car 7 8 9 255", "add a header"),
+        ("road 0 1 2 3|car 1 4 5 6", "add a header"),
+        ("Full Name B G R|road 1 2 3|car 4 5 6", "one word per column"),
         ("name,id,r,g,b|road,1,1,2,3|car,1,4,5,6", "have the id 1"),
     ],
 )
