@@ -29,8 +29,8 @@ CAMERA_SIDE = 4
 LARGEST_NPZ = 32 * 10**9
 """In bytes, unpacked. Such a file is loaded whole. This is 3,800 frames of 1920x1080 in float32."""
 PFM_HEADER = re.compile(rb"P([Ff])\s+(\d+)\s+(\d+)\s+(\S+)(?:[ \t]*\r?\n| )")
-EXR_CHANNELS = ("XYZ", "XY", "Z", "Y", "RGB")
-"""What a layer shows, by the first of these that it has: a direction, motion, depth, grey, or colours."""
+EXR_CHANNELS = ("XYZ", "XY", "Z", "Y", "RGB", "UV")
+"""A layer shows the first of these that it has: a direction, motion, depth, grey, colours or texture coordinates."""
 MAIN_LAYER = "rgba"
 """The name for the channels that belong to no layer, as in Nuke."""
 

@@ -140,6 +140,19 @@ def test_new_and_the_stage_choose_among_exr_parts():
         assert (arrays.reading(file)[name][:] == level).all()
 
 
+def test_the_uv_pass_of_blender_gives_two_channels():
+    as_images("raw/rgb", pan(5))
+    Path("raw/passes").mkdir()
+    names = ["ViewLayer.UV.U", "ViewLayer.UV.V", "ViewLayer.UV.A", *BLENDER.split()]
+    for frame in Path("raw/rgb").iterdir():
+        write_exr(f"raw/passes/{frame.stem}.exr", {name: np.full((24, 48), n, "f") for n, name in enumerate(names)})
+    options = " --footage rgb/{frame}.png --map texture=passes/{frame}.exr --exr-layer texture=ViewLayer.UV"
+    new(OPTIONS.replace("depth", "edges") + options)
+    build("x", {})
+    (file,) = paths.stage("x", "extra_maps").glob("texture/*/texture.zip")
+    assert arrays.reading(file)["texture"][0][0, 0].tolist() == [0, 1]
+
+
 def test_exr_with_a_direction_gives_all_three_channels_and_unknown_ones_are_refused():
     write_exr("0.exr", {f"N.{name}": n * METRES[..., 0] for n, name in enumerate("XYZ")})
     assert read("0.exr", grey=False)[0, 0, 0].tolist() == [0, 8, 16]
