@@ -56,7 +56,9 @@ def _from_sequence_table(
         published_as = {row.get("published") for row in rows if row["split"].lower() == "test"}
         tested = (published_as & set(HELD_OUT)) or set(HELD_OUT)
         own_files = files_by_sequence or {name: [name] for name in default}
-        for name, published in splits_of_sequences(folders.root(paths.raw(source.path)), files, own_files).items():
+        root = folders.root(paths.raw(source.path))
+        has_published = any(row.get("published") for row in rows)  # older KAIST datasets keep their split
+        for name, published in splits_of_sequences(root, files, own_files, kaist_sets=has_published).items():
             if published in HELD_OUT:
                 split_of.setdefault(name, "test" if published in tested else "none")
     # A sequence that `source.test_videos` or `source.test_sequences` names is used even if its split is none.

@@ -1,5 +1,6 @@
 """Gives each raw file its published split, from the names of its folders and from lists such as val.txt."""
 
+import re
 from collections.abc import Collection, Mapping, Sequence
 from functools import cache
 from pathlib import Path
@@ -9,13 +10,21 @@ from pipeline.clips.published_splits.names import HELD_OUT, WORD, has_train_and_
 from pipeline.clips.published_splits.path_index import PathIndex, PathSegments
 from pipeline.progress import notice
 
+KAIST_SET = re.compile(r"(?:^|/)set(?:(?P<train>0[0-5])|(?P<test>0[6-9]|1[01]))/V\d{3}/(?:visible|lwir)/")
+"""From data/README.md of github.com/SoonminHwang/rgbt-ped-detection."""
 
-def splits_of_sequences(root: Path, files: Sequence[str], sequences: Mapping[str, Sequence[str]]) -> dict[str, str]:
+
+def splits_of_sequences(
+    root: Path, files: Sequence[str], sequences: Mapping[str, Sequence[str]], *, kaist_sets: bool = True
+) -> dict[str, str]:
     """Returns train, val, test or an empty string for each sequence.
 
     `files`: all files in `root`. `sequences`: the video of each, or its frames and label images.
+    `kaist_sets`: use the numbers of KAIST's sets if no folder or list gives a split.
     """
     split_of = splits_of_files(root, files, [file for own in sequences.values() for file in own])
+    if kaist_sets and not any(split_of.values()):
+        split_of |= {file: str(match.lastgroup) for file in split_of if (match := KAIST_SET.search(file))}
     return {name: most_held_out({split_of[file] for file in own}) for name, own in sequences.items()}
 
 
