@@ -29,15 +29,19 @@ def gradient_magnitude(frame: Num[np.ndarray, "h w c"]) -> Float32[np.ndarray, "
 def time_offset(inputs: Gradients, targets: Gradients) -> int:
     """Returns k if input frame t clearly shows target frame t + k, and otherwise 0.
 
-    Changes between frames are compared, because a static background matches at any offset.
+    Changes between frames are compared, because a static background matches at any offset. The offset must also
+    fit better than any zoom, which resembles a later frame if the camera moves forward.
     """
     reach = len(inputs) // 2 - 1
     if reach < 1:
         return 0
-    changes = _unit_rows(np.diff(inputs, axis=0)) @ _unit_rows(np.diff(targets, axis=0)).T
+    input_changes, target_changes = np.diff(inputs, axis=0), np.diff(targets, axis=0)
+    changes = _unit_rows(input_changes) @ _unit_rows(target_changes).T
     correlation = {k: changes.diagonal(k).mean() for k in range(-reach, reach + 1)}
     best = max(correlation, key=correlation.__getitem__)
-    return best if correlation[best] > max(CLEAR_CORRELATION, CLEARLY_BETTER * correlation[0]) else 0
+    if correlation[best] <= max(CLEAR_CORRELATION, CLEARLY_BETTER * correlation[0]):
+        return 0
+    return best if correlation[best] > _best_zoom_correlation(input_changes, target_changes) else 0
 
 
 def views_differ(inputs: Gradients, targets: Gradients) -> bool:
@@ -50,12 +54,19 @@ def views_differ(inputs: Gradients, targets: Gradients) -> bool:
     by_shift = _correlation_by_shift(inputs, targets)
     near = np.arange(-TOLERATED_SHIFT, TOLERATED_SHIFT + 1)
     threshold = CLEARLY_BETTER * by_shift[np.ix_(near, near)].max()
-    zoomed = max(
-        _correlation_by_shift(_zoom(wide, margin), narrow).max()
+    if by_shift.max() > threshold or _best_zoom_correlation(inputs, targets) > max(threshold, CLEAR_CORRELATION):
+        return True
+    changes = np.diff(inputs, axis=0), np.diff(targets, axis=0)  # the lines of a road look the same at any zoom
+    in_place = _correlation_by_shift(*changes)[np.ix_(near, near)].max()
+    return bool(_best_zoom_correlation(*changes) > max(CLEARLY_BETTER * in_place, CLEAR_CORRELATION))
+
+
+def _best_zoom_correlation(inputs: Gradients, targets: Gradients) -> float:
+    return max(
+        float(_correlation_by_shift(_zoom(wide, margin), narrow).max())
         for wide, narrow in ((inputs, targets), (targets, inputs))
         for margin in ZOOM_MARGINS
     )
-    return bool(by_shift.max() > threshold or zoomed > max(threshold, CLEAR_CORRELATION))
 
 
 def _correlation_by_shift(first: Gradients, second: Gradients) -> Float32[np.ndarray, "side side"]:
