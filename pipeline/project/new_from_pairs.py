@@ -41,9 +41,10 @@ def run(
     name: str, path: Path, *, quick: bool, inputs: str = "", targets: str = "", choices: Choices | None = None
 ) -> None:
     """Adds the data set. `inputs` and `targets` are the values of --input and --target."""
-    if not path.expanduser().is_dir():
-        raise InputError(f"{path} is not a folder: give the one that holds both --input and --target")
     root = paths.as_setting(path)
+    if not root.is_dir():
+        advice = pair_layouts.advice_for_clean_footage(root.parent, [root.name]) if root.is_file() else ""
+        raise InputError(f"{path} is not a folder: give the one that holds both --input and --target{advice}")
     files = raw_files.names(root)
     layout = pair_layouts.find(root, files, inputs, targets)
     pair_checks.require_wide_range(root, [*layout.targets.values()])

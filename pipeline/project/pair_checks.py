@@ -9,7 +9,7 @@ from typing import TypeVar
 import numpy as np
 
 from pipeline.clips.given_maps import GivenMap
-from pipeline.clips.given_maps.reading import MapFiles, clip_stuck_pixels
+from pipeline.clips.given_maps.reading import MapFiles, Values, clip_stuck_pixels
 from pipeline.errors import InputError, format_names, with_unit
 from pipeline.io import ffmpeg_commands, video
 from pipeline.io.images.reading import white_level
@@ -27,16 +27,24 @@ NARROW_RANGE = 0.1
 
 
 def alignment_warnings(inputs: Sequence[GivenMap]) -> Iterator[str]:
-    """Yields a warning for each sampled pair with an offset in time, and one for all that show different views."""
+    """Yields a warning for each sampled pair with an offset in time, and for identical pairs and different views."""
     sample = _evenly_spaced([given for given in inputs if "pages" not in given.sequence.parameters])  # no TIFF stacks
-    different = []
+    identical, different = [], []
     for given in track(sample, "comparing inputs and targets", len(sample)):
         with suppress(InputError):  # other checks report unreadable files
-            gradients = _read_gradients(given)
+            if all(map(np.array_equal, *_read_frames(given))):
+                identical.append(given.sequence.name)
+                continue
+            gradients = [np.array([*map(alignment.gradient_magnitude, side)]) for side in _read_frames(given)]
             if offset := alignment.time_offset(*gradients):
                 yield _offset_warning(given, offset)
             elif alignment.views_differ(*gradients):
                 different.append(given.sequence.name)
+    if identical:
+        yield (
+            f"warning: the input and the target of {format_names(identical)} are identical "
+            f"({len(identical)} of {len(sample)} compared), so there is nothing to learn: check --input and --target"
+        )
     if different:
         yield (
             f"warning: the input and the target of {format_names(different)} do not line up "
@@ -44,14 +52,13 @@ def alignment_warnings(inputs: Sequence[GivenMap]) -> Iterator[str]:
         )
 
 
-def _read_gradients(given: GivenMap) -> tuple[alignment.Gradients, alignment.Gradients]:
+def _read_frames(given: GivenMap) -> tuple[Iterator[Values], Iterator[Values]]:
+    """Returns the inputs and the targets from the middle of a sequence."""
     pairs = given.paired()
     start = max(0, pairs.num_paired - COMPARED_FRAMES) // 2
     frames = range(start, pairs.num_paired)[:COMPARED_FRAMES]
     targets, numbers = _open_target(given)
-    both = pairs.read(frames, grey=False, name=given.name), targets.read([numbers[t] for t in frames], grey=False)
-    first, second = (np.array([alignment.gradient_magnitude(frame) for frame in side]) for side in both)
-    return first, second
+    return pairs.read(frames, grey=False, name=given.name), targets.read([numbers[t] for t in frames], grey=False)
 
 
 def _open_target(given: GivenMap) -> tuple[MapFiles, Sequence[int]]:

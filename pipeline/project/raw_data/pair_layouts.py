@@ -7,6 +7,7 @@ from pathlib import Path
 from pipeline.clips import published_splits
 from pipeline.clips.given_maps.files import MAP_FILES
 from pipeline.clips.given_maps.paired_maps import have_similar_length
+from pipeline.clips.published_splits.names import has_train_and_other
 from pipeline.clips.sources import VIDEOS, pairing
 from pipeline.errors import BadFootage, InputError, format_names
 from pipeline.io import ffmpeg_commands, images, patterns
@@ -39,12 +40,14 @@ class PairLayout:
 
 def find(root: Path, files: list[str], inputs: str, targets: str) -> PairLayout:
     """Returns the layout for the values of --input and --target. Raises InputError for targets without an input."""
-    files = [file for file in files if file.lower().endswith(MAP_FILES)]
-    input_pattern = _find_pattern("--input", inputs, root, files)
-    target_pattern = _find_pattern("--target", targets, root, files)
+    media = [file for file in files if file.lower().endswith(MAP_FILES)]
+    input_pattern = _find_pattern("--input", inputs, root, media)
+    target_pattern = _find_pattern("--target", targets, root, media)
     if input_pattern == target_pattern:
         raise InputError(f"--input and --target are both {input_pattern}: name two different ones")
-    layout = _with_held_out_folders(PairLayout(files, input_pattern, target_pattern), root, files)
+    layout = _with_held_out_folders(PairLayout(media, input_pattern, target_pattern), root, media)
+    if layout.targets.keys() - layout.inputs.keys():
+        _drop_unlisted_targets(layout, root, files)
     if alone := layout.targets_without_input():
         raise InputError(
             f"these targets have no input: {format_names(alone)}; add their inputs, or move them away. "
@@ -53,6 +56,25 @@ def find(root: Path, files: list[str], inputs: str, targets: str) -> PairLayout:
     if alone := _without_partner(layout.inputs, layout.targets):
         notice(f"warning: these inputs have no target, and are not used: {format_names(alone)}")
     return layout
+
+
+def _drop_unlisted_targets(layout: PairLayout, root: Path, files: list[str]) -> None:
+    """Drops the targets without an input that a published split omits. The dataset leaves them out, too."""
+    splits = published_splits.splits_of_sequences(root, files, layout.targets)
+    if has_train_and_other(filter(None, splits.values())):
+        layout.targets = {name: own for name, own in layout.targets.items() if splits[name] or name in layout.inputs}
+
+
+def advice_for_clean_footage(root: Path, files: list[str]) -> str:
+    """Returns the end of an error message, with commands that make pairs from the videos or else the images."""
+    videos = [[file] for file in files if file.lower().endswith(VIDEOS)]
+    commands = [
+        ffmpeg_commands.convert(root, sort_by_number(group), video_filter, folder=side)
+        for group in videos or group_by_folder(files, ".").values()
+        for side, video_filter in (("A", "noise=alls=20:allf=t"), ("B", "null"))
+    ]
+    advice = f"; or if you have only clean footage, make noisy inputs, and give `new` the folder {ffmpeg_commands.OUT}:"
+    return advice + ffmpeg_commands.as_lines(commands) if commands else ""
 
 
 def _find_pattern(option: str, text: str, path: Path, files: list[str]) -> str:
@@ -73,9 +95,10 @@ def _find_pattern(option: str, text: str, path: Path, files: list[str]) -> str:
         _reject_side_by_side(path, files)
     usual = " or ".join(USUAL_FOLDERS[option]).replace(patterns.NAME, "train")
     there = format_names(sorted({file.partition("/")[0] for file in files})) or "no videos or images"
+    advice = advice_for_clean_footage(path, files) if option == "--input" and not text else ""
     raise InputError(
         f"{path} has no {text or usual}: "
-        f"name two folders, videos or patterns in it with --input and --target; it has {there}"
+        f"name two folders, videos or patterns in it with --input and --target; it has {there}{advice}"
     )
 
 

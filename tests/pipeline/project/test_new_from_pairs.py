@@ -3,6 +3,7 @@
 import json
 import re
 import shutil
+from itertools import islice
 from pathlib import Path
 
 import cv2
@@ -17,6 +18,7 @@ from pipeline.__main__ import main
 from pipeline.io import arrays, manifest, tables, video
 from pipeline.project import check_data
 from tests.conftest import PARAMS_TEXT
+from tests.support.new_project import splits as used_splits
 from tests.support.pairs import colour, grey, new, run, save, save_splits
 
 
@@ -201,18 +203,84 @@ def test_the_lists_of_kaist_name_frames_without_their_camera(capsys):
     assert "warning" not in capsys.readouterr().err
 
 
+def save_kaist(*sets):
+    for number in sets:
+        save(f"set{number:02d}/V000/lwir", thermal(number))
+        save(f"set{number:02d}/V000/visible", colour(number))
+
+
+def test_kaist_without_lists_is_split_as_its_readme_says():
+    save_kaist(5, 6)
+    new("--task pairs --quick --input lwir --target visible")
+    save_kaist(11)
+    assert [*used_splits("mine").values()] == ["train", "test", "test"]
+
+
+def test_a_stored_kaist_dataset_keeps_its_split_and_gets_a_warning(capsys):
+    save_kaist(0, 6)
+    new("--task pairs --quick --input lwir --target visible")
+    paths.sequences("mine").write_text("sequence,split,published\nset00/V000/visible,test,\n")
+    assert [*used_splits("mine").values()] == ["test", "train"]
+    check_data.run("mine")
+    assert "of the published split test" in "".join(capsys.readouterr())
+
+
+VIMEO = "--task pairs --quick --input vimeo_septuplet_matlabLRx4/sequences --target vimeo_septuplet/sequences"
+
+
+def save_vimeo(inputs):
+    """Writes the folders that BasicSR reads. The third sequence is in no list, and has no input."""
+    for seed in (1, 2, 3):
+        save(f"vimeo_septuplet/sequences/0000{seed}/0001", colour(seed, 7))
+    for seed, split in enumerate(["train", "test"], start=1):
+        small = [cv2.resize(frame, (12, 8), interpolation=cv2.INTER_AREA) for frame in inputs(seed, 7)]
+        save(f"vimeo_septuplet_matlabLRx4/sequences/0000{seed}/0001", small)
+        Path(f"raw/vimeo_septuplet/sep_{split}list.txt").write_text(f"0000{seed}/0001\n")
+    for file in [*Path("raw").rglob("*.png")]:
+        file.rename(file.with_stem(f"im{int(file.stem) + 1}"))
+
+
+def test_only_the_listed_sequences_of_vimeo_need_an_input():
+    save_vimeo(colour)
+    new(VIMEO)
+    assert splits() == {"00001/0001": "train", "00002/0001": "test", "00003/0001": "none"}
+    assert check_data.run("mine") == 0
+    run("extra_maps")
+    paths.PARAMS.write_text(PARAMS_TEXT)
+    shutil.rmtree("raw/vimeo_septuplet_matlabLRx4/sequences/00001")
+    with pytest.raises(SystemExit, match="no input: vimeo_septuplet/sequences/00001/0001;"):
+        new(VIMEO)
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("inputs", [colour, grey])
 def test_the_septuplets_of_vimeo_train(inputs):
-    for seed, split in enumerate(["train", "test"]):
-        save(f"low_resolution/0000{seed}/0001", [cv2.resize(frame, (24, 16)) for frame in inputs(seed, 7)])
-        save(f"sequences/0000{seed}/0001", colour(seed, 7))
-        Path(f"raw/sep_{split}list.txt").write_text(f"0000{seed}/0001\n")
-    new("--task pairs --quick --input low_resolution --target sequences")
-    assert splits() == {"00000/0001": "train", "00001/0001": "test"}
+    save_vimeo(inputs)
+    new(VIMEO)
     run("synthesize", step_share=0.002)
     (file,) = paths.stage("mine", "synthesize").glob("*/frames.zip")
     assert arrays.reading(file)["rgb"].shape == (7, 32, 48, 3)
+
+
+@pytest.mark.parametrize(("name", "path"), [("s", "raw"), ("it's.mp4", "raw"), ("s.mp4", "raw/s.mp4")])
+def test_clean_footage_gets_commands_that_make_inputs(name, path, run_ffmpeg_lines, capsys):
+    save(name, colour(0))
+    with pytest.raises(SystemExit, match="only clean footage") as error:
+        main(["new", path, "--task", "pairs", "--name", "mine"])
+    run_ffmpeg_lines(str(error.value))
+    use_converted()
+    new()
+    assert "warning" not in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("name", ["s", "s.mp4"])
+def test_identical_inputs_and_targets_get_a_warning(name, capsys):
+    save(f"A/{name}", colour(0))
+    shutil.copytree("raw/A", "raw/B")
+    new()
+    assert "are identical (1 of 1" in capsys.readouterr().err
+    check_data.run("mine")
+    assert "are identical (1 of 1" in capsys.readouterr().out
 
 
 def test_side_by_side_images_get_commands_that_split_them(run_ffmpeg_lines):
@@ -273,6 +341,17 @@ def test_only_pairs_that_do_not_line_up_get_a_warning(inputs, targets, warns, ca
     new()
     printed = capsys.readouterr().err
     assert printed.count("warning") == printed.count("do not line up") == warns
+
+
+@pytest.mark.slow
+def test_a_zoom_on_a_highway_is_not_an_offset(shared_data, capsys):
+    highway = vid2vid.read_video(shared_data / "clips/street/highway_960x540.mp4")
+    frames = [cv2.resize(rgb, (160, 90), interpolation=cv2.INTER_AREA) for rgb in islice(highway, 70, 134)]
+    save("A", [rgb[9:-9, 16:-16] for rgb in frames])
+    save("B", frames)
+    new()
+    printed = capsys.readouterr().err
+    assert "do not line up" in printed and "than its target" not in printed
 
 
 @pytest.mark.parametrize(("name", "inputs", "targets"), [("s.mp4", 22, 20), ("s.mp4", 20, 22), ("s", 20, 22)])
