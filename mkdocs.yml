@@ -35,7 +35,6 @@ nav:
       - docs/support.md
   - Data:
       - docs/guide/own-data.md
-      - docs/guide/labels.md
       - docs/guide/pairs.md
       - docs/guide/maps.md
       - docs/guide/captions.md
@@ -43,6 +42,9 @@ nav:
       - docs/guide/export.md
   - Training and inference:
       - docs/guide/training.md
+      - docs/guide/labels.md
+      - docs/guide/faces.md
+      - docs/guide/poses.md
       - docs/guide/resolution.md
       - docs/guide/experiments.md
       - docs/guide/paper.md
@@ -54,7 +56,6 @@ nav:
       - docs/guide/failures.md
   - Applications:
       - docs/guide/places.md
-      - docs/guide/faces.md
       - docs/guide/portraits.md
       - docs/guide/people.md
       - docs/guide/edits.md
