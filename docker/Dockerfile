@@ -4,7 +4,7 @@ ARG BASE=python:3.11-slim-bookworm
 FROM $BASE
 ARG GPU=
 
-RUN apt-get update && apt-get install -y --no-install-recommends git ${GPU:+gcc libc6-dev} && rm -rf /var/lib/apt/lists/*
+RUN apt-get update && apt-get install -y --no-install-recommends git git-lfs openssh-client ${GPU:+gcc libc6-dev} && rm -rf /var/lib/apt/lists/*
 COPY requirements.txt /tmp/
 # uv wrote this complete list, and pip would refuse it for two reasons: it leaves out a second OpenCV (see pyproject.toml),
 # and it has backports-strenum, which declares Python below 3.11 but works.

@@ -5,6 +5,7 @@ import re
 import shlex
 import subprocess
 import sys
+import tomllib
 from importlib.metadata import Distribution, distributions
 from pathlib import Path
 from zipfile import ZipFile
@@ -84,6 +85,19 @@ def test_compose_passes_on_credentials_and_all_machine_settings():
     passed = YAML(typ="safe").load(REPOSITORY / "docker/compose.yaml")["services"]["vid2vid"]["environment"]
     machine = [f"V2V_MACHINE_{name.upper()}" for name in Machine.model_fields]
     assert set(passed) >= {"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", *machine}
+    assert set(passed) >= {"GIT_AUTHOR_NAME", "GIT_AUTHOR_EMAIL", "GIT_COMMITTER_NAME", "GIT_COMMITTER_EMAIL"}
+
+
+def test_the_image_has_the_programs_of_a_synced_run():
+    assert {"git", "git-lfs", "openssh-client"} <= set(command_with("apt-get").split())
+
+
+def test_the_build_context_has_only_what_the_installation_needs():
+    rules = re.findall(r"(?m)^[^#\n].*", (REPOSITORY / ".dockerignore").read_text())
+    build = tomllib.loads((REPOSITORY / "pyproject.toml").read_text())["tool"]["hatch"]["build"]
+    needed = {path.removeprefix("/") for path in build["targets"]["sdist"]["include"]}
+    needed |= {"LICENSE", "README.md", "pyproject.toml", "requirements.txt", "docker/detectron2.txt", "docker/wheels"}
+    assert rules[0] == "*" and {rule[1:] for rule in rules if rule.startswith("!")} == needed
 
 
 def test_compose_and_the_old_path_lead_to_the_one_dockerfile():

@@ -13,7 +13,7 @@ from pipeline.errors import InputError
 from pipeline.extraction.backends import raised_versions
 from pipeline.project import machine, stage_files
 
-IGNORED_BY_GIT = ("/.prefect/", "/.store", "/dvc_plots/", "/reports/*.backends/", "/runs/")
+IGNORED_BY_GIT = ("/.prefect/", "/.store", "/dvc_plots/", "/reports/*.backends/", "/runs/", ".env")
 IGNORED_BY_DVC = ("/.prefect", "/.store", "/runs")
 DVC_CONFIG = (
     "[core]\n    analytics = false\n    autostage = false\n    check_update = false\n[cache]\n    type = "

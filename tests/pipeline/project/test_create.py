@@ -52,6 +52,12 @@ def test_a_folder_of_another_user_becomes_a_project_and_git_says_how_to_allow_it
     assert not (project / "below" / ".git").exists()
 
 
+def test_git_ignores_the_file_with_the_password_of_prefect(project):
+    create.create_if_missing()
+    subprocess.run(["git", "check-ignore", "-q", ".env"], check=True)
+    assert ".env" in (REPOSITORY / ".gitignore").read_text().split()
+
+
 def test_files_of_the_user_stay(project):
     subprocess.run(["git", "init", "-q"], check=True)
     (project / "models").mkdir()
