@@ -11,16 +11,23 @@ FILE = "made_by.json"
 OWN_FILES = "own_files"
 """A folder beside it, with copies of the project's losses and tables that the settings name. Nothing runs them."""
 UNKNOWN = "unknown"
+NON_FINITE = "$float"
+"""JSON has no infinity or NaN, so such an option is stored as {"$float": "Infinity"}."""
 
 
 def read(networks: Path) -> dict[str, Any]:
     """Returns an empty record for a model of a release before 0.9."""
     file = networks / FILE
     with as_input_error(f"{file} is damaged"):
-        return dict(json.loads(file.read_bytes())) if file.is_file() else {}
+        return dict(json.loads(file.read_bytes(), object_hook=_decode_float)) if file.is_file() else {}
+
+
+def _decode_float(values: dict[str, Any]) -> dict[str, Any] | float:
+    return float(values[NON_FINITE]) if NON_FINITE in values else values
 
 
 def write(networks: Path, record: Mapping[str, Any]) -> None:
+    record = json.loads(json.dumps(record), parse_constant=lambda name: {NON_FINITE: name})
     (networks / FILE).unlink(missing_ok=True)  # it may be a link into the store
     (networks / FILE).write_text(json.dumps(record, indent=1, ensure_ascii=False) + "\n", encoding="utf-8")
 

@@ -28,7 +28,7 @@ def test_a_model_passes_on_its_options_and_warns_of_other_inputs(capsys):
     main(["scan", "base"])
     runner.run("train", "base")
     main(["export", "base", "model"])
-    assert json.loads(Path("model/made_by.json").read_text())["machine"]["devices"] == 1
+    assert json.loads(Path("model/made_by.json").read_text(), parse_constant=pytest.fail)["machine"]["devices"] == 1
 
     shutil.copytree("footage/film", "moved")
     assert "differs" not in printed(capsys, "new moved --like model --name same")
