@@ -14,7 +14,7 @@ from dvc.api import DVCFileSystem
 from dvc.config import Config
 from dvc.repo import Repo
 
-from flows.sync.git import without_credentials
+from flows.sync.unattended import without_credentials
 from pipeline import paths
 from pipeline.dataset.finished import REQUIRED, SPLITS, STAGES, FinishedDataset
 from pipeline.errors import InputError, is_machine_fault, one_line

@@ -6,15 +6,17 @@ import shutil
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import chdir
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from queue import Queue
+from threading import Thread
 from unittest import mock
 
 import numpy as np
 import pytest
 
 from flows import driver, environment, stage_locks
-from flows.sync import synced_run, transfer
+from flows.sync import synced_run, transfer, unattended
 from pipeline.__main__ import main
 from pipeline.io import dvc_lock, video
 from tests.conftest import IN_PROCESS, REPOSITORY, change_params
@@ -39,6 +41,10 @@ def sync(clone, options=""):
 
 def upstream(lab):
     return sh(lab / "origin.git", "git rev-parse --short=8 main").strip()
+
+
+def results_branches(lab):
+    return sh(lab / "origin.git", "git branch --list 'results/*'").split()
 
 
 def commit_settings(clone, changes):
@@ -87,6 +93,7 @@ def test_a_new_video_becomes_a_report_although_the_branch_moves(lab, capsys):
     assert f"on commit {start}" in printed and f"as commit {upstream(lab)}" in printed
     assert printed.count("train@m: 1 computed") == 1 and '"operations": 0' not in printed
     assert sh(gpu, "git status --short") == "A  notes.txt\n" and not (gpu / "raw").exists()
+    assert not results_branches(lab)
 
     end = upstream(lab)
     sync(laptop, "--no-training")
@@ -110,11 +117,12 @@ def test_a_failed_push_is_finished_and_other_settings_leave_a_results_branch(lab
     commit_settings(lab / "laptop", {"datasets": {"m": {"clips": {"width": 48}}}})
     moved = upstream(lab)
     sync(footage, PREPROCESS)
-    results = sh(lab / "origin.git", "git branch --list 'results/m/*'").strip()
+    [results] = results_branches(lab)
     assert f"only on the branch {results}" in capsys.readouterr().out and upstream(lab) == moved
     assert "1.mp4" in sh(lab / "origin.git", f"git show {results}:data/m.files.csv")
     sync(footage, PREPROCESS)
     assert upstream(lab) != moved and sh(footage, "git status --short") == ""
+    assert results_branches(lab) == [results]
 
 
 @pytest.mark.parametrize(
@@ -122,6 +130,15 @@ def test_a_failed_push_is_finished_and_other_settings_leave_a_results_branch(lab
     [
         ("git switch -q --detach", "needs a branch"),
         ("git remote remove origin", "has no upstream"),
+        ("git switch -qc trial origin/main", "pulls from origin/main, .* `git push -u origin trial`"),
+        ("git remote add fork ../fork.git && git config remote.pushDefault fork", "git push -u fork main"),
+        ("git config remote.origin.push HEAD:refs/for/main", "redirects pushes to refs/for/main"),
+        ("git config branch.main.remote file://a:SECRET@/missing", "^(?!.*SECRET).*needs a named remote"),
+        ("echo '*.csv filter=lfs' > .gitattributes", "data/m.files.csv needs Git LFS"),
+        (
+            "echo '*.csv' > data/.gitignore && git rm -q data/*.csv && git commit -qm m && git push -q",
+            r"must commit data/m.files.csv, .* data/.gitignore:1:\*.csv",
+        ),
         ("mv ../remote ../unmounted", "mount its drive"),
         ("git config --unset user.email", "needs a git identity"),
         ("dvc remote remove lab && git commit -qam m && git push -q", "needs a default DVC remote"),
@@ -167,3 +184,86 @@ def test_a_clone_recovers_from_wrong_settings_and_from_another_unfinished_run(la
     with pytest.raises(SystemExit, match=r"differs from the preprocessed one in 0\.mp4"):
         sync(gpu)
     assert "abandoning the unfinished synced run up to train@other" in capsys.readouterr().err
+
+
+def test_a_cancelled_run_takes_in_new_settings(lab, capsys):
+    with mock.patch.object(driver, "prepare", side_effect=KeyboardInterrupt), mock.patch.object(transfer, "pull"):
+        with pytest.raises(SystemExit):
+            sync(lab / "gpu")
+        commit_settings(lab / "laptop", {"datasets": {"m": {"clips": {"width": 48}}}})
+        with pytest.raises(SystemExit):
+            sync(lab / "gpu")
+    printed = capsys.readouterr().out
+    assert "have changed on origin/main" in printed and f"Running on commit {upstream(lab)}" in printed
+
+
+def test_a_protected_branch_gets_one_results_branch_until_it_is_merged(lab, capsys):
+    footage, start = lab / "footage", upstream(lab)
+    hook = lab / "origin.git/hooks/update"
+    hook.write_text('#!/bin/sh\ntest "$1" != refs/heads/main\n')
+    hook.chmod(0o755)
+    add_video(lab, 1)
+    for _ in range(2):
+        sync(footage, "--stage clips")
+        [results] = results_branches(lab)
+        printed = capsys.readouterr()
+        assert f"only on the branch {results}" in printed.out and "retrying" not in printed.err
+    assert upstream(lab) == start
+
+    sh(lab / "origin.git", f"git update-ref refs/heads/main {results}")
+    sync(footage, "--stage clips")
+    assert not results_branches(lab) and sh(footage, "git status --short") == ""
+
+
+@pytest.mark.skipif(not shutil.which("git-lfs") and not os.environ.get("CI"), reason="Git LFS is not installed")
+def test_lfs_files_reach_a_colleague_through_the_branch_that_git_would_push_to(lab, capsys):
+    footage, laptop = lab / "footage", lab / "laptop"
+    for clone in (footage, laptop):
+        sh(clone, "git lfs install --local", f"git remote set-url origin file://{lab}/origin.git")
+    sh(footage, "git switch -qc trial origin/main", "git config push.default upstream")
+    sh(footage, "git lfs track '*.csv' dvc.lock", "git add .", "git commit -qm lfs", "git push -q")
+    add_video(lab, 1)
+    sync(footage, "--stage clips")
+    assert "Pushed the results to origin/main" in capsys.readouterr().out
+    assert "1.mp4" in sh(laptop, "git pull -q", "cat data/m.files.csv")
+    assert sh(footage, "git status --short") == ""
+
+
+@pytest.fixture
+def failing_server(monkeypatch):
+    """Yields a URL with a password. The first part of a request's path is the status of the answer, or `stall`."""
+
+    class Handler(BaseHTTPRequestHandler):
+        def do_GET(self):
+            status = self.path.split("/")[1]
+            if status == "stall":
+                self.rfile.read()  # until the client has ended
+            else:
+                self.send_error(int(status))
+
+        do_HEAD = do_GET
+
+    monkeypatch.setattr(unattended, "RETRY_DELAYS", (0,))
+    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+        Thread(target=server.serve_forever, args=[0.01]).start()
+        yield f"http://a:SECRET@127.0.0.1:{server.server_port}"
+        server.shutdown()
+
+
+@pytest.mark.parametrize(("status", "retries"), [(503, 1), (403, 0)])
+def test_only_network_failures_are_retried_and_no_token_is_shown(lab, failing_server, capsys, status, retries):
+    sh(lab / "gpu", f"git remote set-url origin {failing_server}/{status}/?token=SECRET")
+    with pytest.raises(SystemExit, match=r"^(?!.*SECRET).*cannot fetch from origin"):
+        sync(lab / "gpu")
+    warnings = [line for line in capsys.readouterr().err.splitlines() if "retrying" in line]
+    assert len(warnings) == retries and "SECRET" not in str(warnings)
+
+
+def test_a_stalled_transfer_is_stopped_and_retried(lab, failing_server, monkeypatch):
+    gpu = lab / "gpu"
+    sh(gpu, f"dvc remote modify --local lab url {failing_server}/stall")
+    monkeypatch.setattr(unattended, "STALL_SECONDS", 3)
+    with mock.patch.object(unattended, "log") as log:
+        log.warn.side_effect = lambda _: (gpu / ".dvc/config.local").unlink()  # the remote is back
+        sync(gpu, "--stage clips")
+    assert "without progress" in log.warn.call_args.args[0] and (gpu / "data/m/clips").is_dir()

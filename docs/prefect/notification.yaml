@@ -1,11 +1,11 @@
-# Sends one notification when a run of a deployment fails or crashes.
+# Sends one notification when a run of a deployment fails, crashes or is superseded.
 # Put in the ID of your notification block (`prefect block ls`), and run once:
 # prefect automation create --from-file notification.yaml
 name: Notify when a run of vid2vid fails
 trigger:
   type: event
   posture: Reactive
-  expect: [prefect.flow-run.Failed, prefect.flow-run.Crashed]
+  expect: [prefect.flow-run.Failed, prefect.flow-run.Crashed, prefect.flow-run.Superseded]
   match_related:
     - {prefect.resource.id: prefect.tag.vid2vid}
     - {prefect.resource.role: deployment}  # leaves out the subflows of the stages

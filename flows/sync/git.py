@@ -1,52 +1,31 @@
 """The git commands of a synced run. None of them forces a push, discards a change or asks for a password."""
 
 import os
-import re
-import subprocess
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from flows import environment
+from flows.sync.unattended import SyncError, run_unattended, with_retries
 from pipeline.errors import InputError
-
-NO_PROMPTS = {"GIT_TERMINAL_PROMPT": "0", "GIT_ASKPASS": "", "SSH_ASKPASS_REQUIRE": "never", "GCM_INTERACTIVE": "never"}
-GIT_SECONDS = 900
-"""A stalled connection would otherwise block all runs in the clone."""
-MAX_ERROR_CHARACTERS = 600
-
-
-def run_unattended(command: Sequence[str], problem: str, timeout: float | None = None, /, **variables: str) -> str:
-    """Returns the output of a command. It runs in a session without a terminal, so ssh cannot ask for a passphrase."""
-    try:
-        process = subprocess.Popen(
-            command,
-            env=environment.variables(**NO_PROMPTS, **variables),
-            stdin=subprocess.DEVNULL,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.PIPE,
-            start_new_session=True,
-        )
-    except FileNotFoundError:
-        raise InputError(f"a synced run needs {command[0]}: install it") from None
-    with process:
-        try:
-            output, errors = process.communicate(timeout=timeout)
-        except subprocess.TimeoutExpired:
-            raise InputError(f"{problem} (no answer after {timeout} seconds)") from None
-        finally:
-            process.terminate()  # after Ctrl-C; unlike SIGKILL, it lets git remove its lock files
-    if process.returncode:
-        cause = without_credentials(" ".join(errors.decode(errors="replace").split()))
-        raise InputError(f"{problem} ({cause[:MAX_ERROR_CHARACTERS]})" if cause else problem)
-    return os.fsdecode(output).rstrip("\n")
 
 
 def git(*arguments: str, problem: str = "", **variables: str) -> str:
     """Runs git without hooks, because those of `dvc install` would transfer the footage."""
     command = ["git", "-c", f"core.hooksPath={os.devnull}", "-c", "user.useConfigOnly=true", *arguments]
-    return run_unattended(command, problem or f"`git {arguments[0]}` failed", GIT_SECONDS, **variables)
+    return run_unattended(command, problem or f"`git {arguments[0]}` failed", LC_ALL="C", **variables)
+
+
+def _lookup(*arguments: str) -> str:
+    """Runs a git command that fails if it finds nothing, and then returns an empty string."""
+    with suppress(SyncError):
+        return git(*arguments)
+    return ""
+
+
+def _transfer(*arguments: str, problem: str = "") -> None:
+    with_retries(lambda: git(*arguments, problem=problem))
 
 
 @dataclass(frozen=True)
@@ -74,26 +53,92 @@ class Branch:
             raise InputError(
                 "a synced run needs a git identity: set user.name and user.email with `git config`"
             ) from None
-        return cls(name, remote, ref)
+        branch = cls(name, remote, ref)
+        branch._require_push_to_upstream()
+        return branch
+
+    @property
+    def upstream(self) -> str:
+        return f"{self.remote}/{self.remote_ref.removeprefix('refs/heads/')}"
+
+    def _require_push_to_upstream(self) -> None:
+        """Raises InputError if a plain `git push` would not update the upstream branch."""
+        name = self.name
+        remote = _lookup("config", f"branch.{name}.pushRemote") or _lookup("config", "remote.pushDefault")
+        remote = remote or self.remote
+        if not {remote, self.remote} <= set(git("remote").split()):
+            raise InputError(
+                f"the branch {name} needs a named remote: run `git remote add NAME URL` and `git push -u NAME {name}`"
+            )
+        allows_other_name = _lookup("config", "push.default") in ("upstream", "tracking")
+        if remote != self.remote or not (allows_other_name or self.remote_ref == f"refs/heads/{name}"):
+            raise InputError(
+                f"the branch {name} pulls from {self.upstream}, but `git push` would not push there: "
+                f"run `git push -u {remote} {name}`"
+            )
+        for refspec in _lookup("config", "--get-all", f"remote.{remote}.push").split():
+            source, _, destination = refspec.removeprefix("+").partition(":")
+            if destination not in ("", source, self.remote_ref):
+                raise InputError(f"git's remote.{remote}.push redirects pushes to {destination}: unset it to sync")
 
     def fetch(self) -> str:
         """Returns the newest upstream commit. Raises InputError for local commits, which a push would publish."""
-        git("fetch", "-q", self.remote, problem=f"cannot fetch from {self.remote}: check its URL and credentials")
+        _transfer("fetch", "-q", self.remote, problem=f"cannot fetch from {self.remote}: check its URL and credentials")
         if git("rev-list", "@{upstream}..HEAD"):
             raise InputError(f"the branch {self.name} has commits that are not pushed: push them first")
         return git("rev-parse", "@{upstream}")
 
     def push(self, commit: str, ref: str) -> None:
-        git("push", "-q", "--no-follow-tags", self.remote, f"{commit}:{ref}")
+        if _lfs_files(git("diff", "--name-only", "--relative", f"{commit}^", commit).splitlines()):
+            _transfer("lfs", "push", self.remote, commit)  # usually done by a hook
+        _transfer("push", "-q", "--no-follow-tags", self.remote, f"{commit}:{ref}")
+
+    def fetch_results(self, dataset: str) -> list[str]:
+        """Returns the commits of the remote's results branches, except branches that somebody has committed to."""
+        tracking = f"refs/remotes/{self.remote}/results/{dataset}"
+        refspec = f"+refs/heads/results/{dataset}/*:{tracking}/*"
+        _transfer("fetch", "-q", "--prune", "--no-tags", self.remote, refspec)
+        lines = git("for-each-ref", "--format=%(objectname) %(refname)", tracking).splitlines()
+        return [commit for commit, ref in map(str.split, lines) if ref.endswith(results_branch(dataset, commit))]
+
+    def delete_remote(self, name: str, commit: str) -> None:
+        """Deletes a branch of the remote, if it still points to `commit`."""
+        _transfer("push", "-q", "--no-follow-tags", f"--force-with-lease={name}:{commit}", "-d", self.remote, name)
+
+
+def results_branch(dataset: str, commit: str) -> str:
+    return f"results/{dataset}/{commit[:8]}"
 
 
 def head() -> str:
     return git("rev-parse", "HEAD")
 
 
-def without_credentials(text: str) -> str:
-    """Removes user names and passwords from the URLs in `text`."""
-    return re.sub(r"(?<=://)[^/@]*@", "", text)
+def read(commit: str, file: Path) -> str:
+    """Returns the text of a file in a commit, also if Git LFS stores it."""
+    return git("cat-file", "--filters", f"{commit}:{git('rev-parse', '--show-prefix')}{file}")
+
+
+def differ(first: str, second: str, files: Iterable[object] = ()) -> bool:
+    """Returns whether two commits differ in these files, by default in any."""
+    return bool(git("diff", "--name-only", first, second, "--", *map(str, files)))
+
+
+def require_committable(files: list[str]) -> None:
+    """Raises InputError if a commit would leave out one of the files, or bypass Git LFS. They need not exist yet."""
+    if ignored := _lookup("check-ignore", "--", *files).splitlines():
+        rule = _lookup("check-ignore", "-v", "--", ignored[0]).partition("\t")[0]
+        raise InputError(
+            f"a synced run must commit {ignored[0]}, but git ignores it by the rule {rule}: "
+            "remove the rule, or add an exception to the project's .gitignore"
+        )
+    if (in_lfs := _lfs_files(files)) and not _lookup("config", "filter.lfs.clean"):
+        raise InputError(f"{in_lfs[0]} needs Git LFS: install it, and run `git lfs install` and `git lfs pull`")
+
+
+def _lfs_files(files: list[str]) -> list[str]:
+    lines = _lookup("check-attr", "filter", "--", *files).splitlines()
+    return [line.partition(": ")[0] for line in lines if line.endswith(": lfs")]
 
 
 def changed(patterns: Iterable[object]) -> list[str]:

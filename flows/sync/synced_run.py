@@ -9,23 +9,25 @@ from typing import Literal
 from flows import driver, stage_locks
 from flows.last_run import LOCK_FILES
 from flows.sync import git, transfer
+from flows.sync.unattended import SyncError
 from pipeline import log, params, paths, source_code
 from pipeline.engine import run_log
 from pipeline.engine.file_hashes import named_files
-from pipeline.engine.stages import TRAININGS
+from pipeline.engine.stages import STAGES, TRAININGS
 from pipeline.engine.targets import Target, with_upstream
 from pipeline.errors import InputError, format_names
 from pipeline.io import outputs
-from pipeline.params.file import load
+from pipeline.params.file import load, parse
 
 UNFINISHED = stage_locks.DVC_TMP / "unfinished-sync.json"
 """It exists from the end of the pull to the end of the push."""
 ABANDON = f"To abandon that run, delete {UNFINISHED}"
+DATASET_LISTS = (paths.files_table, paths.file_hashes, paths.clip_list)
 OWN_FILES = (
     *LOCK_FILES,
     paths.TABLES_DVC_YAML,
     paths.stage("*", "train") / "remarks.txt",  # the report shows it, but it is not a DVC output
-    *(table("*") for table in (paths.files_table, paths.file_hashes, paths.clip_list)),
+    *(table("*") for table in DATASET_LISTS),
     *(folder / ".gitignore" for folder in (paths.DATA / "*", paths.stage("*", "*"), paths.REPORTS)),
 )
 """Patterns of the files in git that runs write."""
@@ -62,7 +64,7 @@ class SyncedRun:
     outcome = ""
     """After the push, a sentence that says where the results are."""
     is_superseded = False
-    """Whether the branch has received new data or settings during the run."""
+    """Whether the branch lacks the results: it is protected, or has received new data or settings during the run."""
 
     def __init__(self, targets: list[Target]) -> None:
         self._targets = targets
@@ -73,7 +75,8 @@ class SyncedRun:
     def begin(self) -> None:
         self._require_committed_settings()
         unfinished = outputs.read_marker(UNFINISHED, ["run"])
-        if unfinished and unfinished["run"] == self._name:
+        if unfinished and unfinished["run"] == self._name and self._can_resume(has_results="has_results" in unfinished):
+            self._require_committable_results()
             run_log.begin(f"Found {UNFINISHED}")
             log.say(f"Resuming an unfinished synced run, without a pull. {ABANDON}")
             transfer.prepare()
@@ -85,12 +88,12 @@ class SyncedRun:
                 UNFINISHED.unlink()
             with stage_locks.using_workspace(alone=True):
                 self._pull()
-            with outputs.replacing(UNFINISHED) as file:
-                file.write_text(json.dumps({"run": self._name}))
+            self._mark_unfinished()
         self._settings = [*self._entries().values()]
         log.say(f"Running on commit {git.head()[:8]} of {self._branch.name}")
 
     def push(self) -> None:
+        self._mark_unfinished(has_results=True)
         try:
             with stage_locks.using_workspace(alone=True):
                 self.outcome = self._push()
@@ -99,7 +102,26 @@ class SyncedRun:
                 raise
             raise InputError(f"{error}. The results are kept, and the same command pushes them. {ABANDON}") from None
         UNFINISHED.unlink(missing_ok=True)
+        if not self.is_superseded:
+            self._delete_merged_results()
         log.say(self.outcome)
+
+    def _mark_unfinished(self, **state: bool) -> None:
+        with outputs.replacing(UNFINISHED) as file:
+            file.write_text(json.dumps({"run": self._name, **state}))
+
+    def _can_resume(self, *, has_results: bool) -> bool:
+        """Returns whether only the push is missing, or the run's settings are unchanged upstream."""
+        upstream = self._branch.fetch()
+        if has_results:
+            return True
+        with suppress(InputError):  # the pull reports wrong settings
+            new = parse(git.read(upstream, paths.PARAMS), paths.PARAMS)
+            same_entries = all(new.entry(name) == entry for name, entry in self._entries().items())
+            if same_entries and not git.differ("HEAD", upstream, self._settings_files()):
+                return True
+        log.say(f"The settings of {self._targets[0].dataset} have changed on {self._branch.upstream}")
+        return False
 
     def _pull(self) -> None:
         before, upstream = git.head(), self._branch.fetch()
@@ -112,10 +134,10 @@ class SyncedRun:
                     f"Saved the uncommitted {format_names(files)} in the local branch {self._results_branch(commit)}"
                 )
             git.fast_forward(upstream)
-        changed_code = git.git("diff", "--name-only", before, upstream, "--", *source_code.OWN_PACKAGES)
-        if changed_code and Path.cwd() == paths.CHECKOUT:
+        if Path.cwd() == paths.CHECKOUT and git.differ(before, upstream, source_code.OWN_PACKAGES):
             raise InputError("the pull has changed the code of vid2vid: start the run again")
         load(paths.PARAMS).require(self._targets[0].dataset)
+        self._require_committable_results()
         run_log.begin(f"Pulling the stages of commit {upstream[:8]}")
         transfer.prepare()
         stages = with_upstream(self._targets, load(paths.PARAMS))
@@ -130,17 +152,21 @@ class SyncedRun:
     def _push(self) -> str:
         if git.Branch.current() != self._branch or [*self._entries().values()] != self._settings:
             raise InputError("the branch or the dataset's settings have changed during the run: change them back")
+        upstream = self._branch.upstream
         where = f"those of commit {git.head()[:8]}"
         for _ in range(PUSH_ATTEMPTS):
             transfer.push(self._stages(), load(paths.PARAMS))
             if files := self._changed_own_files():
                 commit = self._commit(files)
-                if self._push_unless_moved(commit):
+                status = self._push_to_upstream(commit)
+                if status == "pushed":
                     git.advance_to(commit, files)
-                    return f"Pushed the results to {self._branch.name} as commit {commit[:8]}"
-                results = self._results_branch(commit)
-                self._branch.push(commit, f"refs/heads/{results}")
-                log.say(f"{self._branch.name} has moved during the run: pushed the results to the branch {results}")
+                    return f"Pushed the results to {upstream} as commit {commit[:8]}"
+                results = self._push_results_branch(commit)
+                if status == "rejected":
+                    self.is_superseded = True
+                    return f"The results are only on the branch {results}, because {upstream} rejects pushes: merge it"
+                log.say(f"{upstream} has moved during the run: pushed the results to the branch {results}")
                 where = f"only on the branch {results}"
                 git.restore(files)
             elif self._branch.fetch() == git.head():
@@ -153,24 +179,43 @@ class SyncedRun:
             except InputError as error:
                 raise InputError(f"{error}. The results are {where}") from None
         self.is_superseded = True
-        return f"The results are {where}, because {self._branch.name} has changes that need another run"
+        return f"The results are {where}, because {upstream} has changes that need another run"
 
-    def _push_unless_moved(self, commit: str) -> bool:
+    def _push_to_upstream(self, commit: str) -> Literal["pushed", "moved", "rejected"]:
         if self._branch.fetch() != git.head():
-            return False
+            return "moved"
         try:
             self._branch.push(commit, self._branch.remote_ref)
-        except InputError:
-            if self._branch.fetch() == git.head():  # nobody else was faster
+        except SyncError as error:
+            if error.is_network_failure:
                 raise
-            return False
-        return True
+            if self._branch.fetch() != git.head():  # somebody else was faster
+                return "moved"
+            log.warn(f"warning: {error}")
+            return "rejected"
+        return "pushed"
+
+    def _push_results_branch(self, commit: str) -> str:
+        """Returns the name of the branch. A repeated run reuses the branch that has the same files."""
+        for earlier in self._branch.fetch_results(self._targets[0].dataset):
+            if not git.differ(earlier, commit):
+                return self._results_branch(earlier)
+        self._branch.push(commit, f"refs/heads/{self._results_branch(commit)}")
+        return self._results_branch(commit)
+
+    def _delete_merged_results(self) -> None:
+        try:
+            for commit in filter(transfer.has_results_of, self._branch.fetch_results(self._targets[0].dataset)):
+                self._branch.delete_remote(self._results_branch(commit), commit)
+                log.say(f"Deleted the branch {self._results_branch(commit)}: {self._branch.upstream} has its results")
+        except InputError as error:
+            log.warn(f"warning: cannot delete merged results branches: {error}")
 
     def _commit(self, files: list[str]) -> str:
         return git.commit_files(files, f"Run {self._targets[0].dataset} up to the stage {self._targets[0].stage}")
 
     def _results_branch(self, commit: str) -> str:
-        return f"results/{self._targets[0].dataset}/{commit[:8]}"
+        return git.results_branch(self._targets[0].dataset, commit)
 
     def _stages(self) -> list[Target]:
         """Returns none if the dataset is missing or has wrong settings, because the pull may fix that."""
@@ -187,12 +232,21 @@ class SyncedRun:
     def _changed_own_files(self) -> list[str]:
         return git.changed([*OWN_FILES, *filter(transfer.is_imported, self._footage_files())])
 
+    def _require_committable_results(self) -> None:
+        files = [table(name) for name in self._entries() for table in DATASET_LISTS]
+        files += sorted({STAGES[target.stage].dvc_file.with_suffix(".lock") for target in self._stages()})
+        git.require_committable([*map(str, files)])
+
     def _require_committed_settings(self) -> None:
-        files = [paths.PARAMS, paths.DVC_YAML, Path(".dvc/config")]
+        if changed := git.changed([paths.PARAMS, paths.DVC_YAML, *self._settings_files()]):
+            raise InputError(f"a synced run needs committed settings: commit and push {format_names(changed)}")
+
+    def _settings_files(self) -> list[Path]:
+        """Returns the files with settings of this run, apart from params.yaml and dvc.yaml."""
+        files = [Path(".dvc/config")]
         files += [file for file in self._footage_files() if not transfer.is_imported(file)]
         for name, entry in self._entries().items():
             named = (file for section in params.SECTION_NAMES for _, file in named_files(entry, section))
             files += [file for file in named if file.suffix == ".py" or file == params.palette_file(entry.source)]
             files += [path(name) for path in (paths.sequences, paths.own_labels, paths.keyframes, paths.things)]
-        if changed := git.changed(file for file in files if file.resolve().is_relative_to(Path.cwd())):
-            raise InputError(f"a synced run needs committed settings: commit and push {format_names(changed)}")
+        return [file for file in files if file.resolve().is_relative_to(Path.cwd())]

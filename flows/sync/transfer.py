@@ -10,7 +10,8 @@ from dvc.repo import Repo
 from flows.dvc_records import Recorder
 from flows.get_dataset import as_input_errors
 from flows.last_run import LOCK_FILES
-from flows.sync.git import git, run_unattended
+from flows.sync.git import git, read
+from flows.sync.unattended import run_unattended, with_retries, without_credentials
 from pipeline import log, params
 from pipeline.clips import raw_files
 from pipeline.engine import raw_scan
@@ -57,6 +58,13 @@ def push(stages: list[Target], all_params: Params) -> None:
     )
 
 
+def has_results_of(commit: str) -> bool:
+    """Returns whether the lock files of HEAD have all entries that this commit has changed."""
+    before, current = _locked_stages(f"{commit}^"), _locked_stages("HEAD")
+    results = {stage: entry for stage, entry in _locked_stages(commit).items() if entry != before.get(stage)}
+    return bool(results) and results.items() <= current.items()
+
+
 def footage_file(entry: params.Entry) -> Path | None:
     """Returns the .dvc file of the footage, or of a folder that holds it."""
     path = params.raw_path(entry.source)
@@ -72,6 +80,11 @@ def is_imported(file: Path) -> bool:
 
 def update_footage(file: Path) -> None:
     """Runs `dvc update`, unless it would delete a file that is neither at the source nor in DVC's cache."""
+    with_retries(lambda: _require_safe_update(file))
+    _dvc("update", [str(file)], "check the source of the footage")
+
+
+def _require_safe_update(file: Path) -> None:
     with as_input_errors(f"the source of {file} cannot be read: check its address and credentials"), Repo() as repo:
         stage = repo.stage.load_one(str(file))
         source, folder = stage.deps[0], Path(stage.outs[0].fs_path)
@@ -80,7 +93,6 @@ def update_footage(file: Path) -> None:
             is_download = local.suffix == ".tmp"  # of a killed update
             if not (is_download or repo.cache.local.exists(dvc_lock.file_md5(local))):
                 raise InputError(f"`dvc update` would delete {local}: move it to {source.def_path}, or elsewhere")
-    _dvc("update", [str(file)], "check the source of the footage")
 
 
 def require_current_footage(dataset: str, entry: params.Entry) -> None:
@@ -103,7 +115,7 @@ def _locked_stages(revision: str = "") -> dict[Target, Any]:
     entries: dict[str, Any] = {}
     for file in LOCK_FILES:
         if revision and git("ls-tree", revision, "--", str(file)):
-            entries |= yaml_file.values(git("show", f"{revision}:./{file}"), file).get("stages", {})
+            entries |= yaml_file.values(read(revision, file), file).get("stages", {})
         elif not revision and file.is_file():
             entries |= yaml_file.read(file).get("stages", {})
     return {Target(*name.split("@")): entry for name, entry in entries.items() if name.rpartition("@")[0] in STAGES}
@@ -117,5 +129,6 @@ def _dvc(action: str, targets: list[str], advice: str) -> None:
     if targets:  # without any, DVC would take all files, and the footage with them
         command = [sys.executable, "-m", "dvc", "--wait-for-lock", action, *targets]
         with waiting(f"`dvc {action}` is still transferring files"):
-            output = run_unattended(command, f"`dvc {action}` failed: {advice}")
-        log.say(f"dvc {action}: {(output.splitlines() or ['done'])[0 if action == 'update' else -1]}")
+            output = with_retries(lambda: run_unattended(command, f"`dvc {action}` failed: {advice}"))
+        lines = without_credentials(output).splitlines() or ["done"]
+        log.say(f"dvc {action}: {lines[0 if action == 'update' else -1]}")
