@@ -1,30 +1,31 @@
 """The Prefect flows preprocess, train and evaluate. Each runs all stages up to a target, independent ones in parallel.
 
-driver.py prepares the run, as for `vid2vid run`. It also runs the stages, each in a task.
+driver.py prepares the run, as for `vid2vid run`. Each stage runs in a thread, and stage_flow.py shows it as a subflow.
 """
 
 import logging
+import os
+import select
 import signal
 import time
+import traceback
 from collections import Counter
-from contextlib import nullcontext, suppress
+from collections.abc import Iterator
+from concurrent.futures import Future, ThreadPoolExecutor, wait
+from contextlib import ExitStack, contextmanager, nullcontext, suppress
 from dataclasses import dataclass
 from itertools import zip_longest
 from pathlib import Path
-from threading import Lock
+from threading import Lock, Thread
 from typing import Any, Literal
 from uuid import UUID
 
-from prefect import State, flow, task
-from prefect.cache_policies import NO_CACHE
-from prefect.exceptions import FailedRun, TerminationSignal
-from prefect.futures import PrefectFuture
+from prefect import State, flow
+from prefect.exceptions import CancelledRun, FailedRun, TerminationSignal
 from prefect.runtime import flow_run
 from prefect.states import Cancelled, Completed, Failed
-from prefect.task_runners import TaskRunner, ThreadPoolTaskRunner
-from prefect.utilities.annotations import quote
 
-from flows import driver, environment, stage_locks
+from flows import driver, environment, stage_flow, stage_locks
 from flows.artifacts import Artifacts
 from flows.logged_run import logged
 from flows.run_display import RunDisplay
@@ -36,8 +37,7 @@ from pipeline.engine.runner import StageSummary
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target, all_up_to, with_upstream
 from pipeline.engine.unused_stages import is_unused
-from pipeline.errors import InputError, with_unit
-from pipeline.graphs import reachable
+from pipeline.errors import InputError, one_line, with_unit
 from pipeline.io.manifest import WHOLE, Row
 from pipeline.io.store import Store
 from pipeline.params.file import load
@@ -50,15 +50,15 @@ OUTAGE_SECONDS = 24 * 3600.0
 CANCELLED = "Cancelled, or interrupted by SIGTERM; finished work is kept"
 SUPERSEDED = "Superseded"
 """State of a synced run whose results do not fit the branch any more. It triggers no deployment."""
-BUSY = "Busy"
-"""State of a stage whose files are in use by another DVC command. It is tried again."""
+BUSY_RETRIES, BUSY_SECONDS = 60, 5.0
+"""Number of retries, and the delay between them, for a stage whose files another run or DVC command uses."""
 
-IN_PARALLEL: TaskRunner[Any] = ThreadPoolTaskRunner[Any](max_workers=8)
 GPUS = Lock()
 """Stages that compute on the GPUs take turns, because each fills all of them. Other stages run beside them."""
 
-logging.getLogger("prefect.flow_runs").addFilter(  # Prefect logs a failed state twice: as a message and as an exception
-    lambda record: not (record.exc_info and isinstance(record.exc_info[1], FailedRun))
+# Prefect logs a failed or cancelled state twice: as a message, and as an "unexpected exception" with a traceback.
+logging.getLogger("prefect.flow_runs").addFilter(
+    lambda record: not (record.exc_info and isinstance(record.exc_info[1], FailedRun | CancelledRun))
 )
 
 
@@ -66,8 +66,8 @@ logging.getLogger("prefect.flow_runs").addFilter(  # Prefect logs a failed state
 class StageEnding:
     """How a stage has ended."""
 
-    result: Literal["ran", "unchanged", "failed", "not run"]
-    """`not run`: a stage before it has failed."""
+    result: Literal["ran", "unchanged", "failed", "cancelled", "not run"]
+    """`not run`: an upstream stage has failed or was cancelled."""
     counts: str = ""
     """How many clips were computed, reused and failed."""
     errors: str = ""
@@ -80,32 +80,43 @@ class StageEnding:
         return cls("failed" if summary.failed else "ran", summary.counts(), errors)
 
 
-@flow(flow_run_name="preprocess {dataset}", task_runner=IN_PARALLEL)
+@flow(flow_run_name="preprocess {dataset}")
 def preprocess(dataset: str, path: str | None = None, trial: bool = False, sync: bool = False) -> State[Any]:
     """Turns raw video into the data set that a model is trained on.
 
     Args:
-        dataset: One of `datasets` in params.yaml. Each deployment is for one.
-        path: Folder of the raw files. Needed once, to add a data set of the catalog to params.yaml.
-        trial: Only rehearse the run on a few clips, to find faults, and its time, memory and disk space.
+        dataset: The name of a dataset in params.yaml.
+        path: Folder of the raw files. Needed once, to add a dataset of the catalog to params.yaml.
+        trial: Only rehearse the run on a few clips, to find faults and to estimate time, memory and disk space.
         sync: Pull with git and DVC before the run. Commit and push its results afterwards.
     """
     return run_up_to(all_up_to("dataset"), dataset, path, trial, sync=sync)
 
 
-@flow(flow_run_name="train {dataset}", task_runner=IN_PARALLEL)
+@flow(flow_run_name="train {dataset}")
 def train(dataset: str, path: str | None = None, trial: bool = False, sync: bool = False) -> State[Any]:
-    """Runs all stages up to the trained networks. The parameters are those of `preprocess`."""
+    """Runs all stages up to the trained networks.
+
+    Args:
+        dataset: The name of a dataset in params.yaml.
+        path: Folder of the raw files. Needed once, to add a dataset of the catalog to params.yaml.
+        trial: Only rehearse the run on a few clips, to find faults and to estimate time, memory and disk space.
+        sync: Pull with git and DVC before the run. Commit and push its results afterwards.
+    """
     return run_up_to(["train", "train_image_generator"], dataset, path, trial, sync=sync)
 
 
-@flow(flow_run_name="evaluate {dataset}", task_runner=IN_PARALLEL)
+@flow(flow_run_name="evaluate {dataset}")
 def evaluate(
     dataset: str, path: str | None = None, trial: bool = False, sync: bool = False, allow_training: bool = True
 ) -> State[Any]:
-    """Runs all stages up to the scores and the report. The other parameters are those of `preprocess`.
+    """Runs all stages up to the scores and the report.
 
     Args:
+        dataset: The name of a dataset in params.yaml.
+        path: Folder of the raw files. Needed once, to add a dataset of the catalog to params.yaml.
+        trial: Only rehearse the run on a few clips, to find faults and to estimate time, memory and disk space.
+        sync: Pull with git and DVC before the run. Commit and push its results afterwards.
         allow_training: With false, a model that is out of date is an error.
     """
     return run_up_to(["report"], dataset, path, trial, sync=sync, allow_training=allow_training)
@@ -124,13 +135,15 @@ def run_up_to(
     display = RunDisplay(flow_run.name, environment.api_urls()[0], UUID(flow_run.id) if flow_run.id else None)
     if display.flow_run:
         display.start()
+        for descriptor in (1, 2):  # stdout and stderr
+            Thread(target=_discard_output_once_closed, args=[descriptor], daemon=True).start()
     try:
         with logged(dataset, f"the flow run {flow_run.name} of Prefect, {flow_run.id}") as ending:
             folder = Path(path) if path else None
             state = _run(stages, dataset, folder, display, trial=trial, sync=sync, allow_training=allow_training)
             if state.is_failed():
                 log.note(state.message, logging.ERROR)
-            ending.result = "Succeeded" if state.is_completed() else str(state.name)
+            ending.result = "Succeeded" if state.name == "Completed" else str(state.name)
     finally:
         if display.flow_run:
             display.finish()
@@ -138,10 +151,19 @@ def run_up_to(
     return state
 
 
+def _discard_output_once_closed(descriptor: int) -> None:
+    """Redirects a pipe to /dev/null when its reader, the Prefect worker, dies. A broken pipe would end the run."""
+    poller = select.poll()
+    poller.register(descriptor, select.POLLERR | select.POLLHUP)
+    [(_, event)] = poller.poll()
+    if event != select.POLLNVAL:
+        os.dup2(os.open(os.devnull, os.O_WRONLY), descriptor)
+
+
 def _wait_for_server(display: RunDisplay) -> None:
     """Waits until all updates are sent, unless SIGTERM ends the run. Prefect needs its server to record the end."""
     deadline = time.monotonic() + OUTAGE_SECONDS
-    for shown in (*display.children, display):
+    for shown in (*display.children.values(), display):
         while not shown.wait_until_sent(1) and not display.cancelled.is_set() and time.monotonic() < deadline:
             continue
 
@@ -180,13 +202,31 @@ def _run_synced(targets: list[Target], display: RunDisplay, *, allow_training: b
     from flows.sync.synced_run import synced  # it imports DVC
 
     on_sigterm = signal.getsignal(signal.SIGTERM)
-    with synced(targets) as run:
+    dataset = targets[0].dataset
+    with ExitStack() as syncing:
+        with _showing_transfer("pull", dataset, display):
+            run = syncing.enter_context(synced(targets))
         state = _run_stages(targets, display, allow_training=allow_training)
-        if not state.is_cancelled():
-            run.result = "succeeded" if state.is_completed() else "failed"
-            signal.signal(signal.SIGTERM, on_sigterm)  # so that the push can be cancelled
-    name = SUPERSEDED if run.is_superseded else "Completed"
-    return Completed(name=name, message=f"{state.message}. {run.outcome}") if state.is_completed() else state
+        if state.is_failed():
+            run.result = "failed"
+        if not state.is_completed():
+            return state
+        run.result = "succeeded"
+        signal.signal(signal.SIGTERM, on_sigterm)  # so that the push can be cancelled
+        with _showing_transfer("push", dataset, display):
+            syncing.close()  # `synced` pushes on exit
+    return Completed(name=SUPERSEDED if run.is_superseded else "Completed", message=f"{state.message}. {run.outcome}")
+
+
+@contextmanager
+def _showing_transfer(name: str, dataset: str, display: RunDisplay) -> Iterator[None]:
+    """Shows the pull or the push as a subflow, like a stage without clips."""
+    if not display.flow_run:
+        yield
+        return
+    with stage_flow.open_display(Target(name, dataset), environment.api_urls()[0], display) as transfer:
+        subprocesses.terminate_when(transfer.cancelled.is_set)
+        yield
 
 
 def _run_stages(targets: list[Target], display: RunDisplay, *, allow_training: bool) -> State[Any]:
@@ -200,9 +240,11 @@ def _run_stages(targets: list[Target], display: RunDisplay, *, allow_training: b
         return Cancelled(message=CANCELLED)
     if failed := [f"{row['stage']}: {row['why']}" for row in rows.values() if row["result"] == "failed"]:
         return Failed(message="\n".join(failed))
+    results = Counter(row["result"] for row in rows.values())
+    if results["cancelled"]:
+        return Cancelled(message=CANCELLED)
     if prepared.steps:
         prepared.remember_success()
-    results = Counter(row["result"] for row in rows.values())
     ran = f"{with_unit(results['ran'], 'stage')} ran"
     unchanged = f"{results['unchanged']} {'was' if results['unchanged'] == 1 else 'were'} up to date"
     return Completed(message=f"{ran}, {unchanged}")
@@ -236,90 +278,59 @@ def _show_artifacts(rows: dict[Target, Row], last: Target, display: RunDisplay) 
 
 
 def _run_all(prepared: driver.PreparedRun, display: RunDisplay) -> dict[Target, StageEnding]:
-    """Runs each stage as a task, after the stages that it reads.
+    """Runs each stage in a thread, after the stages that it reads.
 
     SIGTERM cancels the stages, so that a training saves its state. Prefect's own handler would wait for their end.
     """
     signal.signal(signal.SIGTERM, lambda *_: display.cancelled.set())
-    futures: dict[_StageTask, PrefectFuture[Any]] = {}
-    with prepared.running():
-        for stage_task in _tasks(prepared):
-            earlier = [futures[other] for other in stage_task.waits_for]
-            futures[stage_task] = run_stages.submit(
-                stage_task.name, quote((prepared, stage_task.steps, display)), return_state=False, wait_for=earlier
-            )
-        for future in futures.values():
-            future.wait()
-    return {
-        step.target: _ending(step.target, future.state)
-        for stage_task, future in futures.items()
-        for step in stage_task.steps
-    }
+    pull = Target("pull", prepared.targets[0].dataset)
+    futures: dict[Target, Future[StageEnding]] = {}
+    with prepared.running(), ThreadPoolExecutor(len(prepared.steps)) as threads:
+        for step in prepared.steps:
+            display.upstream[step.target] = {pull, *with_upstream([step.target], prepared.all_params)} - {step.target}
+            inputs = [futures[target] for target in step.target.reads(prepared.all_params)]
+            futures[step.target] = threads.submit(_run_after, inputs, step, prepared=prepared, display=display)
+        try:
+            wait(futures.values())
+        except KeyboardInterrupt:
+            display.cancelled.set()
+    return {target: future.result() for target, future in futures.items()}
 
 
-@dataclass(eq=False)
-class _StageTask:
-    name: str
-    steps: list[StageForecast]
-    waits_for: list["_StageTask"]
-
-    def ancestors(self) -> set["_StageTask"]:
-        return reachable(self.waits_for, lambda earlier: earlier.waits_for)
-
-
-def _tasks(prepared: driver.PreparedRun) -> list[_StageTask]:
-    """Returns a task for each stage with work to do, in an order in which they can run.
-
-    The stages that are up to date share the first task. One that is not used joins the task that it waits for.
-    """
-    outdated = {step.target for step in prepared.steps if step.is_outdated and step.is_used}
-    up_to_date, task_of = _StageTask("check the stages that are up to date", [], []), dict[Target, _StageTask]()
-    for step in prepared.steps:
-        read = list(dict.fromkeys(task_of[target] for target in step.target.reads(prepared.all_params)))
-        last = [earlier for earlier in read if not any(earlier in other.ancestors() for other in read)]
-        if outdated.isdisjoint(with_upstream([step.target], prepared.all_params)):
-            task_of[step.target] = up_to_date
-        elif not step.is_used and len(last) == 1:
-            task_of[step.target] = last[0]
-        else:
-            task_of[step.target] = _StageTask(str(step.target), [], last)
-        task_of[step.target].steps.append(step)
-    return list(dict.fromkeys(task_of.values()))
+def _run_after(
+    inputs: list[Future[StageEnding]], step: StageForecast, *, prepared: driver.PreparedRun, display: RunDisplay
+) -> StageEnding:
+    """Waits for the stages that this one reads, and runs it if they have succeeded."""
+    if any(future.result().result not in ("ran", "unchanged") for future in inputs):
+        return StageEnding("not run")
+    try:
+        return _run_when_free(step, prepared, display)
+    except InputError as error:
+        subflow = display.children.get(step.target, display)
+        if display.cancelled.is_set() or subflow.cancelled.is_set():
+            return StageEnding("cancelled")
+        return StageEnding("failed", errors=str(error))
+    except Exception as error:  # independent stages still run
+        log.error(traceback.format_exc())
+        return StageEnding("failed", errors=one_line(error))
 
 
-def _ending(target: Target, state: State[Any]) -> StageEnding:
-    endings = state.result(raise_on_failure=False) if state.is_final() else {}
-    if not isinstance(endings, dict):  # an exception
-        return StageEnding("failed", errors=state.message or "")
-    return endings.get(target, StageEnding("not run"))
-
-
-@task(
-    task_run_name="{name}",
-    retries=60,
-    retry_delay_seconds=5,
-    retry_condition_fn=lambda _task, _run, state: state.name == BUSY,
-    cache_policy=NO_CACHE,
-    persist_result=False,
-)
-def run_stages(name: str, work: Any) -> State[dict[Target, StageEnding]]:
-    """Runs some stages in their order, until one fails. `work`: the prepared run, their forecasts, its display."""
-    prepared, steps, display = work
-    endings: dict[Target, StageEnding] = {}
-    for step in steps:
-        state = "Failed"
+def _run_when_free(step: StageForecast, prepared: driver.PreparedRun, display: RunDisplay) -> StageEnding:
+    """Runs a stage once its GPUs and files are free. Its subflow starts only then."""
+    retries = 0
+    while True:
         try:
             with GPUS if step.missing and _uses_gpus(*step.target) else nullcontext():
                 if display.cancelled.is_set():
-                    raise InputError(CANCELLED)
-                summary = prepared.run_stage(step, environment.api_urls()[0], display)
-            endings[step.target] = StageEnding.from_summary(summary)
-        except InputError as error:
-            endings[step.target] = StageEnding("failed", errors=str(error))
-            state = BUSY if isinstance(error, FilesInUse) else state
-        if endings[step.target].result == "failed":
-            return Failed(name=state, message=endings[step.target].errors, data=endings)
-    return Completed(message=endings[steps[0].target].counts or "up to date", data=endings)
+                    return StageEnding("cancelled")
+                return StageEnding.from_summary(prepared.run_stage(step, environment.api_urls()[0], display))
+        except FilesInUse as error:
+            if retries == BUSY_RETRIES:
+                raise
+            if retries == 0:
+                log.say(f"{step.target} is waiting for its files: {error}")
+        retries += 1
+        display.cancelled.wait(BUSY_SECONDS)
 
 
 def _uses_gpus(stage: str, dataset: str) -> bool:

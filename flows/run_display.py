@@ -27,6 +27,7 @@ from flows import connection, environment
 from flows.artifacts import Artifacts
 from flows.training_view import TrainingView
 from pipeline import log, progress
+from pipeline.engine.targets import Target
 
 POLL_SECONDS = 2.0
 """How often to look for news of a training, and whether somebody has cancelled the run."""
@@ -51,8 +52,10 @@ class RunDisplay(logging.Handler):
         super().__init__()
         self._title, self._url = name, url
         self.flow_run: Any = flow_run
-        self.children: list[RunDisplay] = []
-        """The displays of its stages."""
+        self.children: dict[Target, RunDisplay] = {}
+        """The displays of the stages that have started."""
+        self.upstream: dict[Target, set[Target]] = {}
+        """The direct and indirect dependencies of each stage. A step without an entry follows all earlier ones."""
         self.cancelled = Event()
         self.trainings: dict[str, TrainingView] = {}
         """The trainings that this run shows, by their names."""
@@ -66,6 +69,14 @@ class RunDisplay(logging.Handler):
     def start(self) -> None:
         log.LOGGER.addHandler(self)
         self._thread.start()
+
+    def add_child(self, target: Target, child: "RunDisplay") -> list["RunDisplay"]:
+        """Adds a node to the run graph. Returns its nearest upstream nodes, where its arrows start."""
+        started = set(self.children)
+        ancestors = started & self.upstream.get(target, started)
+        indirect = {earlier for ancestor in ancestors for earlier in self.upstream.get(ancestor, ())}
+        self.children[target] = child
+        return [self.children[ancestor] for ancestor in ancestors - indirect]
 
     def emit(self, record: logging.LogRecord) -> None:
         self._records.append(record)

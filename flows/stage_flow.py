@@ -11,6 +11,8 @@ from typing import Any
 from uuid import UUID, uuid4
 
 from prefect import Flow, State, Task
+from prefect.client.schemas.objects import FlowRunResult
+from prefect.exceptions import TerminationSignal
 from prefect.states import Cancelled, Completed, Crashed, Failed, Pending, Retrying, Running
 
 from flows import environment
@@ -35,18 +37,21 @@ MAX_TASKS = 100
 
 @contextmanager
 def open_display(target: Target, url: str, parent: RunDisplay | None) -> Iterator["StageDisplay"]:
-    """Shows the block as a flow run on this server. The block sets `summary`. `parent`: the run of a deployment."""
+    """Shows the block as a flow run on this server. A stage sets `summary`. `parent`: the run of a deployment."""
     display = StageDisplay(*target, url, parent)
     display.start()
     state: State[Any]
     try:
         yield display
-        summary = display.summary
-        assert summary
-        display.show(Artifacts.show_table, *target, rows=_summary_table(summary), description=str(summary))
-        if STAGES[target.stage].page_title and not summary.failed:
-            display.show(Artifacts.show_page, *target)
-        state = Failed(message=summary.errors()) if summary.failed else Completed(message=str(summary))
+        state = Completed()
+        if summary := display.summary:
+            display.show(Artifacts.show_table, *target, rows=_summary_table(summary), description=str(summary))
+            if STAGES[target.stage].page_title and not summary.failed:
+                display.show(Artifacts.show_page, *target)
+            state = Failed(message=summary.errors()) if summary.failed else Completed(message=str(summary))
+    except TerminationSignal:
+        state = Cancelled(message="Cancelled; finished work is kept")
+        raise
     except (KeyboardInterrupt, SystemExit) as stop:
         state = Cancelled(message=f"{describe_interruption(stop)}; finished work is kept")
         raise
@@ -80,8 +85,8 @@ class StageDisplay(RunDisplay, Observer):
         self._group_of: dict[str, JobGroup] = {}
         self._trainings_of_jobs: dict[str, TrainingView] = {}
         self._updates += [self._create, partial(self._set_state, Running())]
-        if parent:
-            parent.children.append(self)
+        self._inputs = parent.add_child(Target(stage, dataset), self) if parent else []
+        self._task_key = uuid4().hex  # a repeated request must not add a second node
 
     def emit(self, record: logging.LogRecord) -> None:
         """Takes the records of this stage, and those of the whole run. Other stages may run beside it."""
@@ -110,6 +115,13 @@ class StageDisplay(RunDisplay, Observer):
             for display in filter(None, (self, self._parent)):
                 display.end_training(self._title_of_job(outcome.name))
 
+    def finish(self, state: State[Any] | None = None) -> None:
+        """Also gives this state to the unfinished clips, which would otherwise stay Running."""
+        if state:
+            for group in {group.key: group for group in self._group_of.values()}.values():
+                self._updates.append(partial(self._end_unfinished, group, state))
+        super().finish(state)
+
     def _title_of_job(self, name: str) -> str:
         return self._title if name == WHOLE else f"{self._title} {name}"
 
@@ -118,14 +130,22 @@ class StageDisplay(RunDisplay, Observer):
 
     def _create(self) -> None:
         flow = Flow(lambda stage, dataset: None, name=f"{self._stage} stage")  # the server stores only its name
-        task_run = None
-        if self._parent:  # as in any subflow, the parent has a task run that stands for the child
-            child, parent = Task(runner.run, name=self._title), self._parent.flow_run
-            task_run = self._client.create_task_run(child, parent, uuid4().hex, name=self._title, state=Pending()).id
+        task_run = self._create_parent_task(self._parent.flow_run) if self._parent else None
         parameters = {"stage": self._stage, "dataset": self._dataset}
         tags = [environment.TAG, *(f"{key}:{value}" for key, value in parameters.items())]
         created = self._client.create_flow_run(flow, self._title, parameters, tags=tags, parent_task_run_id=task_run)
         self.flow_run = created.id
+
+    def _create_parent_task(self, parent: UUID) -> UUID:
+        """Creates the task run that Prefect merges with this subflow into one node. Its inputs are the arrows."""
+        for earlier in self._inputs:
+            while not earlier.flow_run and not earlier.wait_until_sent(0.5):  # it began during an outage
+                self._client.hello()  # raises while the outage lasts, so that `finish` does not wait
+        inputs: list[Any] = [FlowRunResult(id=earlier.flow_run) for earlier in self._inputs if earlier.flow_run]
+        task = Task(runner.run, name=self._title)
+        return self._client.create_task_run(
+            task, parent, self._task_key, name=self._title, state=Pending(), task_inputs={"wait_for": inputs}
+        ).id
 
     def _task_run(self, group: JobGroup) -> UUID:
         """Creates the task run at the first call.
@@ -155,6 +175,10 @@ class StageDisplay(RunDisplay, Observer):
             errors = "\n".join(str(ended) for ended in group.outcomes.values() if ended.state == "failed")
             state: State[Any] = Failed(message=errors) if errors else Completed(message=f"{len(group.names)} computed")
             self._client.set_task_run_state(task_run, state, force=True)
+
+    def _end_unfinished(self, group: JobGroup, state: State[Any]) -> None:
+        if group.task_run and len(group.outcomes) < len(group.names):
+            self._client.set_task_run_state(group.task_run, state, force=True)
 
 
 def _summary_table(summary: StageSummary) -> list[dict[str, object]]:

@@ -43,6 +43,14 @@ class Run:
             tasks = client.read_task_runs(task_run_filter=TaskRunFilter(flow_run_id={"any_": [self.id]}))
         return {task.name: task for task in tasks}
 
+    def graph(self) -> dict[str, set[str]]:
+        """The nodes that the UI draws, each with the nodes that point to it. Each must be a different subflow."""
+        with get_client(sync_client=True) as client:
+            nodes = dict(client.request("GET", f"/flow_runs/{self.id}/graph-v2").json()["nodes"])
+        names = {str(run.id): name for name, run in self.stages().items()}
+        assert nodes.keys() == names.keys()
+        return {names[key]: {names[parent["id"]] for parent in node["parents"]} for key, node in nodes.items()}
+
     def logs(self) -> list[tuple[int, str]]:
         with get_client(sync_client=True) as client:
             return [(one.level, one.message) for one in client.read_logs(LogFilter(flow_run_id={"any_": [self.id]}))]

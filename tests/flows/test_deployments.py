@@ -52,7 +52,7 @@ ENDINGS = {
     "kill-stage": (kill_stage, ("FAILED", "FAILED")),
     "cancel-flow": (cancel, ("CANCELLED", "CANCELLED")),
     "sigterm": (lambda run: run.processes()[0].terminate(), ("CANCELLED", "CANCELLED")),
-    "cancel-stage": (lambda run: cancel(run.stages()[CLIPS]), ("FAILED", "CANCELLED")),
+    "cancel-stage": (lambda run: cancel(run.stages()[CLIPS]), ("CANCELLED", "CANCELLED")),
 }
 """How a run is ended, and the states that it and its stage then get."""
 
@@ -121,6 +121,7 @@ def test_a_bad_clip_fails_its_stage_and_prevents_those_that_depend_on_it(served:
     assert {rows[stage][0] for stage in (CLIPS, OPTICAL_FLOW, PAGE)} == {"ran"}
     assert {row["stage"]: row["why"] for row in run.table()}[OPTICAL_FLOW] == "clips has new results"
 
+    assert run.graph() == {CLIPS: set(), SEGMENTATION: {CLIPS}, OPTICAL_FLOW: {CLIPS}, PAGE: {CLIPS}}
     stages = run.stages()
     for shown in (run, Run(stages[SEGMENTATION].id)):
         assert (logging.WARNING, "warning: the labels are odd\nin two lines") in shown.logs()
@@ -142,10 +143,12 @@ def test_runs_for_the_same_data_set_wait_for_each_other(served: Project) -> None
     repro = served.start("dvc", "repro", TRAINING_DATA)
     wait_for_slow_clip(served)
     runs = [start(), start()]  # the server may begin with either
-    wait_for(
-        lambda: any(task.state_name == "AwaitingRetry" for run in runs for task in run.tasks().values()), MAX_SECONDS
-    )
-    assert {} in [run.tasks() for run in runs]  # the other one has not begun
+
+    def logs() -> str:
+        return str([run.logs() for run in runs])
+
+    wait_for(lambda: "is waiting for its files" in logs() and "waiting for an earlier run" in logs(), MAX_SECONDS)
+    assert [run.graph() for run in runs] == [{}, {}]
     (served.root / "go").touch()
     _, errors = repro.communicate()
     assert repro.returncode == 0, errors
@@ -157,6 +160,11 @@ def test_runs_for_the_same_data_set_wait_for_each_other(served: Project) -> None
 def test_the_ui_shows_how_a_run_and_its_stage_have_ended(ended: dict[str, Ended], name: str) -> None:
     run, states = ended[name].run, ENDINGS[name][1]
     wait_for(lambda: (state_of(run), state_of(run.stages()[CLIPS])) == states, MAX_SECONDS)
+    if "CANCELLED" in states:
+        stage = Run(run.stages()[CLIPS].id)
+        assert {state_of(task) for task in (*run.tasks().values(), stage.tasks()["slow"])} == {"CANCELLED"}
+        assert not [message for _, message in run.logs() + stage.logs() if "Traceback" in message]
+        assert run.table()[0]["result"] == "cancelled"
 
 
 @pytest.mark.parametrize(

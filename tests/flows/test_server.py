@@ -90,6 +90,9 @@ def test_each_data_set_has_its_own_deployments_even_if_it_is_added_later(server:
         for flow in ("preprocess", "train", "evaluate")
         for name in (DATASET, IN_CATALOG)
     )
+    for flow in ("preprocess", "train", "evaluate"):
+        parameters = found(f"{flow}/{DATASET}").json()["parameter_openapi_schema"]["properties"]
+        assert all(parameter.get("description") for parameter in parameters.values())
     deployment = found(f"preprocess/{DATASET}").json()["id"]
     refused = httpx.post(
         f"{server.url}/api/deployments/{deployment}/create_flow_run", json={"parameters": {"dataset": IN_CATALOG}}

@@ -3,9 +3,10 @@
 import logging
 import shutil
 import signal
+from contextlib import nullcontext
 from functools import partial
 from pathlib import Path
-from unittest.mock import Mock
+from unittest.mock import Mock, create_autospec
 from uuid import uuid4
 
 import httpx
@@ -164,6 +165,24 @@ def test_a_proxy_without_its_server_is_not_waited_for(monkeypatch, capsys):
     )
     show_whole_stage(str(request.url))
     assert create.call_count == 2 and "answers with the status 503" in capsys.readouterr().err
+
+
+@pytest.mark.slow
+def test_stages_that_ran_during_an_outage_keep_their_arrow(monkeypatch):
+    client = create_autospec(SyncPrefectClient, instance=True)
+    client.create_flow_run.return_value.id = uuid4()
+    client.hello.side_effect = client.create_flow_run.side_effect = httpx.ConnectError("refused")
+    monkeypatch.setattr("flows.connection.client", lambda url: nullcontext(client))
+    url = "http://127.0.0.1:1/api"
+    parent = RunDisplay("train a", url, uuid4())
+    stages = [StageDisplay(stage, "a", url, parent) for stage in ("clips", "edges")]
+    for stage in stages:
+        stage.start()
+        stage.finish(Completed())
+    client.hello.side_effect = client.create_flow_run.side_effect = None
+    assert all(stage.wait_until_sent(30) for stage in stages)
+    [request] = (call.kwargs for call in client.create_task_run.call_args_list if call.kwargs["name"] == "edges@a")
+    assert [earlier.id for earlier in request["task_inputs"]["wait_for"]] == [stages[0].flow_run]
 
 
 def test_a_refused_update_does_not_keep_the_end_from_being_shown(monkeypatch):

@@ -9,6 +9,7 @@ import pytest
 from prefect import State
 from prefect.blocks.notifications import CustomWebhookNotificationBlock
 from prefect.client.orchestration import get_client
+from prefect.client.schemas.actions import WorkPoolCreate
 from prefect.client.schemas.filters import DeploymentFilter
 from prefect.events.schemas.automations import AutomationCore
 from prefect.states import Completed, Crashed, Running
@@ -16,8 +17,10 @@ from ruamel.yaml import YAML
 
 from flows.run_deployments import CRASH_DETECTION
 from tests.conftest import REPOSITORY
-from tests.flows.tiny_project import DATASET, Project
+from tests.flows.deployment_run import MAX_SECONDS, Run, write_slow_clip
+from tests.flows.tiny_project import DATASET, STAGES, Project
 from tests.support.processes import wait_for
+from tests.support.teams import sh
 
 EXAMPLES = REPOSITORY / "docs/prefect"
 
@@ -108,3 +111,45 @@ def test_deployments_trigger_each_other_and_a_failure_notifies_once(server, proj
     assert evaluation.parameters == preprocess.parameters | {"allow_training": False}
     assert messages[0].startswith(f"preprocess {DATASET}: Failed. segmentation@{DATASET}")
     assert messages[1:] == [f"{evaluation.name}: Crashed. killed"]
+
+
+@pytest.mark.server
+def test_a_synced_run_outlives_its_worker_and_is_superseded(server, project, client, tmp_path):
+    project.variables = server.project.variables
+    write_slow_clip(project)
+    (project.root / ".dvc/config").write_text("[core]\nremote = lab\n['remote \"lab\"']\nurl = ../../remote\n")
+    identity = "git config user.name a && git config user.email a@example.org"
+    sh(tmp_path, "mkdir remote", "git init -q --bare -b main origin")
+    sh(project.root, "git init -q -b main", identity, "git add raw *.yaml .dvc/config", "git commit -qm start")
+    sh(project.root, "git remote add origin ../origin", "git push -qu origin main")
+    client.create_work_pool(WorkPoolCreate(name="killed", type="process"))
+    deployment = client.create_deployment(
+        client.create_flow_from_name("preprocess"),
+        "nightly-mine",
+        entrypoint="flows.deployments.preprocess",
+        parameters={"dataset": DATASET, "sync": True},
+        work_pool_name="killed",
+        job_variables={"working_dir": "."},
+    )
+    run = Run(client.create_flow_run_from_deployment(deployment).id)
+    with project.start("prefect", "worker", "start", "--pool", "killed") as worker:
+        try:
+            wait_for(lambda: (project.root / "slow").exists() or run.state().is_final(), MAX_SECONDS)
+        finally:
+            worker.kill()
+    new_footage = "echo 3 > raw/new.txt", "git add raw", "git commit -qm footage", "git push -q"
+    sh(tmp_path, "git clone -q origin colleague", "cd colleague", identity, *new_footage)
+    (project.root / "go").touch()
+
+    assert run.final_state().name == "Superseded", run.logs()
+    assert "Superseded after" in project.logs()[-1] and "results/" in sh(tmp_path / "origin", "git branch")
+    pull, clips, labels, optical_flow, dataset, page, push = (f"{name}@{DATASET}" for name in ("pull", *STAGES, "push"))
+    assert run.graph() == {
+        pull: set(),
+        clips: {pull},
+        labels: {clips},
+        optical_flow: {clips},
+        page: {clips},
+        dataset: {labels, optical_flow},
+        push: {dataset, page},
+    }
