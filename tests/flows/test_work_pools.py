@@ -112,6 +112,9 @@ def test_deployments_trigger_each_other_and_a_failure_notifies_once(server, proj
     assert messages[0].startswith(f"preprocess {DATASET}: Failed. segmentation@{DATASET}")
     assert messages[1:] == [f"{evaluation.name}: Crashed. killed"]
 
+    end(client.create_flow_run_from_deployment(preprocess.id), Completed(name="Superseded"))
+    wait_for(lambda: "Superseded" in messages[-1], 60)
+
 
 @pytest.mark.server
 def test_a_synced_run_outlives_its_worker_and_is_superseded(server, project, client, tmp_path):
