@@ -27,7 +27,7 @@ from prefect.states import Cancelled, Completed, Failed
 
 from flows import driver, environment, stage_flow, stage_locks
 from flows.artifacts import Artifacts
-from flows.logged_run import logged
+from flows.logged_run import SUPERSEDED, logged
 from flows.run_display import RunDisplay
 from flows.stage_locks import FilesInUse
 from pipeline import log, paths
@@ -48,8 +48,6 @@ MAX_ERROR_LINES = 20
 OUTAGE_SECONDS = 24 * 3600.0
 """How long a run that has ended waits for its server to come back."""
 CANCELLED = "Cancelled, or interrupted by SIGTERM; finished work is kept"
-SUPERSEDED = "Superseded"
-"""State of a synced run whose results do not fit the branch any more. It triggers no deployment."""
 BUSY_RETRIES, BUSY_SECONDS = 60, 5.0
 """Number of retries, and the delay between them, for a stage whose files another run or DVC command uses."""
 

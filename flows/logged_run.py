@@ -23,6 +23,8 @@ from pipeline.engine.run_log import RunLog
 from pipeline.errors import InputError, format_names, storage_problem
 from pipeline.params.file import load
 
+SUPERSEDED = "Superseded"
+"""State of a synced run whose results have not reached its branch. It triggers no deployment."""
 MAX_NAME = 100
 SIGNAL_OF_STATUS: dict[object, signal.Signals] = {128 + number: number for number in (signal.SIGTERM, signal.SIGHUP)}
 """During a run, these signals raise SystemExit with this status."""

@@ -6,7 +6,7 @@ import sys
 from pathlib import Path
 
 from flows import driver, environment, recomputing, stage_locks
-from flows.logged_run import logged
+from flows.logged_run import SUPERSEDED, RunEnding, logged
 from pipeline import log, paths, progress
 from pipeline.dataset.page_address import quality_page_hint
 from pipeline.engine.dry_run import table
@@ -59,7 +59,7 @@ def run(
         raise InputError("--sync needs committed settings, but --recompute and --path change them: omit --sync")
     with logged(dataset) as ending:
         if sync:
-            status = _run_synced(targets, allow_training=allow_training)
+            status = _run_synced(targets, ending, allow_training=allow_training)
         else:
             driver.add_missing(dataset, path)
             if recompute:
@@ -71,12 +71,14 @@ def run(
     return status
 
 
-def _run_synced(targets: list[Target], *, allow_training: bool) -> int:
+def _run_synced(targets: list[Target], ending: RunEnding, *, allow_training: bool) -> int:
     from flows.sync.synced_run import synced  # it imports DVC
 
     with synced(targets) as synced_run:
         status = _run_up_to(targets, SAME_COMMAND, allow_training=allow_training)
         synced_run.result = "failed" if status else "succeeded"
+    if synced_run.is_superseded:
+        ending.result = SUPERSEDED
     return status
 
 

@@ -209,6 +209,7 @@ def test_a_protected_branch_gets_one_results_branch_until_it_is_merged(lab, caps
         printed = capsys.readouterr()
         assert f"only on the branch {results}" in printed.out and "retrying" not in printed.err
     assert upstream(lab) == start
+    assert "Superseded after" in max(footage.glob("runs/*.log"), key=os.path.getmtime).read_text().splitlines()[-1]
 
     sh(lab / "origin.git", f"git update-ref refs/heads/main {results}")
     sync(footage, "--stage clips")
