@@ -236,6 +236,8 @@ datasets:
       sequence_frames: 8
       video_discriminator: {strides: [1]}
       discriminators_see: features
+      # With less weight on the colours, the bundled model's cloud turns into a purple stripe in this city's clear sky.
+      weights: {reconstruction: 100.0, perceptual: 4.0, image_gan: 0.5}
       save_every: 100
     train_image_generator: {}
     synthesize: {}
