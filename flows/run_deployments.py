@@ -25,7 +25,8 @@ from prefect.runner import Runner
 from prefect.utilities.annotations import freeze
 
 from flows import environment
-from flows.deployments import SUPERSEDED, evaluate, preprocess, train
+from flows.deployments import evaluate, preprocess, train
+from flows.logged_run import SUPERSEDED
 from flows.run_display import HEARTBEAT
 from pipeline import paths
 from pipeline.errors import InputError, one_line

@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import TypeVar
 
-import psutil
+import psutil  # type: ignore[import-untyped]
 
 from flows import environment
 from pipeline import log

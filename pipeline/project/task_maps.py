@@ -106,7 +106,9 @@ def adapt_to_refiner(
     side = resolution.coarse_side
     if not side or not maps["segmentation"].get("backend", "trained"):
         return maps
-    changes = {name: {"max_side": side} for name in ("segmentation", "segmentation_model") if name in maps}
+    changes: dict[str, dict[str, Any]] = {
+        name: {"max_side": side} for name in ("segmentation", "segmentation_model") if name in maps
+    }
     if "instances" not in maps:
         min_pixels = all_params.default_section(params.Instances).min_pixels
         changes["instances"] = {"min_pixels": round(min_pixels * (min(resolution.size) / side) ** 2)}

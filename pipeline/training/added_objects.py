@@ -127,10 +127,11 @@ def paste_objects(frames: np.ndarray, name: str, objects: list[AddedObject]) -> 
     """Puts the objects into all frames (t h w ...) of the array with this name. They stand still."""
     frames = frames.copy() if objects else frames
     for obj in objects:
+        rows, columns = obj.indices
         values = obj.values[name]
         if name in ("rgb", "flow"):
-            values = obj.opacity * values + (1 - obj.opacity) * frames[:, *obj.indices]
-        frames[:, *obj.indices] = np.rint(values) if name == "rgb" else values
+            values = obj.opacity * values + (1 - obj.opacity) * frames[:, rows, columns]
+        frames[:, rows, columns] = np.rint(values) if name == "rgb" else values
         if name == "edge" and obj.is_brushed:
             frames[:, borders(obj.pixels)] = 255
     return frames

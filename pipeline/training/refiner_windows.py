@@ -66,7 +66,7 @@ class CoarseWindows(Windows):
         for name in ("before", "real"):
             small[name] = torch.from_numpy(_downscale_frames(window.pop(name).numpy(), factor))
         for name, flow in window.items():
-            small[name] = subsample(flow.flatten(0, -4), factor).unflatten(0, flow.shape[:-3]) / factor
+            small[name] = torch.unflatten(subsample(flow.flatten(0, -4), factor), 0, flow.shape[:-3]) / factor
         return [small]
 
     def _flow(self, excerpt: Excerpt, step: TrainingStep, strides: Sequence[int]) -> Window:
