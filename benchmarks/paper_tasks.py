@@ -77,7 +77,6 @@ def compare_methods(name: str, clips: list[ScoredClip]) -> Iterator[list[str]]:
     yield [row, "refined", *score([list(model.generate(clip.maps)) for clip in clips], clips)]
     alone = [[next(model.generate([maps])) for maps in clip.maps] for clip in clips]
     yield [row, "alone", *score(alone, clips)]
-    yield [row, "first real frame", *score([clip.real[:1] * len(clip.real) for clip in clips], clips)]
 
 
 def measure_streets() -> Iterator[list[str]]:

@@ -189,9 +189,11 @@ def test_streets_and_people_get_a_refiner_or_an_application(capsys, videos, opti
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("size", "sides"), [((1024, 960), [480]), ((256, 240), range(200, 240))])
+@pytest.mark.parametrize(("size", "sides"), [((1024, 960), [480]), ((256, 240), range(220, 300))])
 def test_a_face_gets_480p_but_at_most_the_size_of_its_crop(shared_data, size, sides):
-    save("a.mp4", scaled(islice(vid2vid.read_video(shared_data / "clips/face/face_talk_512x480.mp4"), 20), *size))
+    """The video is a face's crop. A border makes the frames larger than that."""
+    frames = scaled(islice(vid2vid.read_video(shared_data / "clips/face/face_talk_512x480.mp4"), 20), *size)
+    save("a.mp4", [cv2.copyMakeBorder(rgb, 80, 80, 80, 80, cv2.BORDER_REPLICATE) for rgb in frames])
     entry = new("--task face --quick")
     assert entry.clips.width == entry.clips.height and entry.clips.width in sides and entry.train.refiner
 
