@@ -120,11 +120,15 @@ def measure_footage(task: str, footage: str) -> Iterator[list[str]]:
     start = time.perf_counter()
     command("run", task)
     yield [task, f"the run took {time.perf_counter() - start:.0f} s", "", "", "", ""]
-    clip = manifest.clips(paths.stage(task, "clips"), "test")[-1]["clip"]
-    maps = Maps.of_clip(task, clip)
+    yield from score_dataset(task)
+
+
+def score_dataset(name: str) -> Iterator[list[str]]:
+    clip = manifest.clips(paths.stage(name, "clips"), "test")[-1]["clip"]
+    maps = Maps.of_clip(name, clip)
     frames = maps.usable_frames(len(maps))[-MAX_TEST_FRAMES:]
-    real = arrays.reading(paths.stage(task, "clips") / clip / "frames.zip")["rgb"].take(frames)
-    yield from compare_methods(task, [ScoredClip(list(maps.read_each_frame(frames)), list(real))])
+    real = arrays.reading(paths.stage(name, "clips") / clip / "frames.zip")["rgb"].take(frames)
+    yield from compare_methods(name, [ScoredClip(list(maps.read_each_frame(frames)), list(real))])
 
 
 RENDERED = {"2k": measure_streets, "2k-long": measure_long_street}

@@ -24,6 +24,7 @@ from pipeline.conditions.pose import PoseCondition
 from pipeline.evaluation import perceptual_distance, video_fid
 from pipeline.extraction.backends.optical_flow import ptlflow
 from pipeline.extraction.backends.pose import detr_mediapipe
+from pipeline.extraction.segmentation_model import OPTIMIZERS
 from pipeline.extraction.segmenter import outlines
 from pipeline.extraction.segmenter.network import FineSegmenter, Segmenter
 from pipeline.io import palettes
@@ -34,7 +35,7 @@ from pipeline.training import setup
 from pipeline.training.devices import Devices
 from pipeline.weights import resnet50
 
-PAPER = "cityscapes", "apolloscape", "faceforensics", "dance"
+PAPER = "cityscapes", "cityscapes-fast", "apolloscape", "faceforensics", "dance"
 WITHOUT_FILE = {"path_of": mock.DEFAULT, "load_weights": mock.DEFAULT, "load_once": lambda load, *rest: load(*rest)}
 """Patches for a module that loads weights."""
 
@@ -110,7 +111,7 @@ def _train_segmenter(entry: params.Entry) -> None:
     p, segmenter = entry.segmentation_model, _segmenter(entry.segmentation_model)
     width, height = p.crop or (entry.clips.width, entry.clips.height)
     rgb = np.zeros((p.batch_size, height, width, 3), np.uint8)
-    optimizer = torch.optim.SGD(segmenter.network.parameters(), momentum=0.9)
+    optimizer = OPTIMIZERS[p.optimizer](segmenter.network.parameters())
     for _ in range(2):  # the second step has the momentum and the gradients of the first
         with torch.autocast("cuda", torch.bfloat16, enabled=p.precision == "bfloat16"):
             logits = segmenter.logits(rgb)

@@ -72,6 +72,11 @@ def add_new(commands: Commands) -> None:
     new.add_argument(
         "--packing", default="", help="where label images have classes and objects, as in red:green,blue or grey:1000"
     )
+    new.add_argument(
+        "--stills",
+        action="store_true",
+        help="for a street: the labelled images are not a video; each becomes a clip with a simulated camera move",
+    )
     new.add_argument("--caption", action="store_true", help="let a model write a caption for each clip that has none")
     new.add_argument("--quick", action="store_true", help="train only briefly, for a first result")
     new.add_argument(

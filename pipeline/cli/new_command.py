@@ -24,7 +24,7 @@ def new(**arguments: Any) -> None:
     _check_choices(args, chosen, person_mask)
     create_if_missing()
     if args.like:
-        add_dataset.copy_entry(args.name, args.path, args.like, args.weights_from, args.palette)
+        add_dataset.copy_entry(args.name, args.path, args.like, args.weights_from, args.palette, args.gpus)
     elif args.path and args.task:
         options: dict[str, Any] = {"edited": args.edited, "weights_from": args.weights_from, "mask": person_mask}
         options |= {"inputs": args.inputs, "targets": args.targets}
@@ -54,6 +54,8 @@ def _check_file_options(args: Namespace, task: str | None, path: Path | None) ->
         raise InputError(
             "--task pairs takes --input and --target, not --footage, --map, --frames, --labels, --for or --weights-from"
         )
+    if args.stills and task != "street":
+        raise InputError("--stills only works with --task street; for Cityscapes, use --like cityscapes-fast")
     if args.exr_layers and task in WITHOUT_CHOICES:
         raise InputError("--exr-layer only works with --task street, person, face, edges, depth or pairs")
 
@@ -67,8 +69,11 @@ def _check_recipe_options(args: Namespace, task: str | None) -> None:
         raise InputError("--resolution only works with --task street, person, face, edges, depth or pairs")
     if args.resolution and args.cut_out:
         raise InputError("--resolution generates whole frames, and --cut-out reuses real pixels: choose one")
-    if args.gpus is not None and (args.quick or task in WITHOUT_CHOICES):
-        raise InputError("--gpus only works with --task street, person, face, edges, depth or pairs, without --quick")
+    if args.gpus is not None and (args.quick or task in WITHOUT_CHOICES) and args.like not in add_dataset.GPU_ENTRIES:
+        raise InputError(
+            "--gpus only works with --task street, person, face, edges, depth or pairs, without --quick, "
+            f"and with --like {', '.join(add_dataset.GPU_ENTRIES)}"
+        )
 
 
 def _parse_choices(args: Namespace) -> choices.Choices:
@@ -88,6 +93,7 @@ def _parse_choices(args: Namespace) -> choices.Choices:
         estimate_depth=args.estimate_depth,
         resolution=choices.parse_resolution(args.resolution),
         gpus=args.gpus,
+        stills=args.stills,
     )
 
 

@@ -56,7 +56,7 @@ def _plan_sequence(sequence: SourceSequence, root: Path, entry: params.Entry) ->
         properties = video.properties(root / sequence.files[0], sequence.parameters["frames_per_second"])
         num_frames, width, height = properties.num_frames, properties.width, properties.height
     else:
-        num_frames = len(sequence.files)
+        num_frames = entry.clips.frames if sequence.is_still else len(sequence.files)
         width, height = read_size(root / sequence.files[0])
     if sequence.files:
         centre_crop(width, height, entry.clips.crop, sequence.name)
@@ -73,7 +73,7 @@ def most_clips(sequence: SourceSequence, root: Path, p: params.Clips, *, look: b
     if not sequence.is_video:
         return {sequence.parameters["image_split"]: 1}
     test_frames = sequence.parameters.get("test_frames")
-    if not look or test_frames is None:
+    if not look or test_frames is None or sequence.is_still:
         return {"train": int(test_frames != "all"), "test": int(test_frames != 0)}
     frames = _num_frames(sequence, root)
     test = frames if test_frames == "all" else min(test_frames, frames)

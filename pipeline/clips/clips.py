@@ -12,7 +12,7 @@ from tempfile import SpooledTemporaryFile
 from typing import Any
 
 from pipeline import params, paths
-from pipeline.clips import clip_files, overlaps, repeats, telecine
+from pipeline.clips import camera_moves, clip_files, overlaps, repeats, telecine
 from pipeline.clips.fit import centre_crop, fit
 from pipeline.clips.parts import PART_FRAMES, divide
 from pipeline.clips.sources import Footage, SourceFrame, SourceSequence, open_sequence
@@ -45,7 +45,7 @@ Tap = Callable[[int, Iterator[SourceFrame], Path], Iterator[SourceFrame]]
 
 def run_sequence(sequence: SourceSequence, root: Path, p: params.Clips, context: StageContext) -> None:
     """Writes the clips of a sequence."""
-    footage = open_sequence(sequence, root, context.in_parts)
+    footage = camera_moves.animate_if_still(open_sequence(sequence, root, context.in_parts), sequence, p)
     if problem := _why_other_orientation(footage, p):
         split = "test" if sequence.parameters["test_frames"] == "all" else "train"
         _write_tables(
@@ -176,10 +176,12 @@ def _write_planned(
                 clip = tap(number, clip, folder)
             fitted = (fit_to_clip(frame, p, sequence.name, boxes[t] if boxes else None) for t, frame in enumerate(clip))
             attributes = {**made_by, **row, "source_kind": sequence.kind}
+            if sequence.is_still:
+                attributes["simulated_motion"] = True
             if footage.picture or boxes:
                 attributes["crop"] = {"picture": footage.picture, "boxes": boxes}
             labelled = clip_files.write(fitted, folder, footage, attributes, as_video=as_video, portable=portable)
-            if frozen := _why_frozen(repeat_counter, row["clip"], p):
+            if not sequence.is_still and (frozen := _why_frozen(repeat_counter, row["clip"], p)):
                 shutil.rmtree(folder)
                 left_out.append({**row, "reason": frozen})
                 continue

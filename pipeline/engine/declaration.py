@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Literal
 
 from pipeline import applications, params, paths
+from pipeline.io.manifest import Row
 from pipeline.params.tasks import Application
 
 MAPS = "maps"
@@ -62,8 +63,8 @@ class Stage:
     """Takes a dataset and its name. By default, the stage is used unless its own section is unset or has no backend."""
     derived_settings: Callable[[params.Entry], dict[str, params.Section]] | None = None
     """Returns computed sections, which override the sections of `settings` with the same name."""
-    ignored_inputs: Callable[[params.Entry], list[str]] | None = None
-    """Returns the `inputs` to exclude from the cache keys of this dataset's clips."""
+    ignored_inputs: Callable[[params.Entry, Row], list[str]] | None = None
+    """Returns the `inputs` to exclude from the cache key of a clip. Takes its row of the manifest."""
     splits: tuple[str, ...] = ("train", "test")
     """The splits whose clips it works on."""
     only_labelled: bool = False

@@ -228,11 +228,12 @@ class ClipJobs(JobKind):
     unit = "clip"
 
     def inputs(self) -> dict[str, Inputs]:
-        keys = self._earlier_keys()
-        for name in self.stage.ignored_inputs(self.entry) if self.stage.ignored_inputs else ():
-            keys.pop(name, None)
-        clips = [row["clip"] for row in self.clips]
-        return {clip: {read: self._key_of_clip(clip, read, keys[read]) for read in keys} for clip in clips}
+        keys, inputs = self._earlier_keys(), {}
+        for row in self.clips:
+            clip = row["clip"]
+            ignored = self.stage.ignored_inputs(self.entry, row) if self.stage.ignored_inputs else []
+            inputs[clip] = {read: self._key_of_clip(clip, read, keys[read]) for read in keys if read not in ignored}
+        return inputs
 
     def arguments(self, name: str, inputs: Inputs) -> dict[str, Any]:
         clip_folders = {

@@ -7,7 +7,7 @@ from pipeline import params, paths
 from pipeline.engine.declaration import ALL_MAPS, MAPS, Need, Stage
 from pipeline.errors import InputError, did_you_mean
 from pipeline.extraction.backends import uses_segmentation_model
-from pipeline.io.manifest import TEST_IMAGE, TRAIN_IMAGE
+from pipeline.io.manifest import TEST_IMAGE, TRAIN_IMAGE, Row
 
 SCAN = "scan"
 """The first stage in dvc.yaml. It only lists files for DVC, so it has no results and is not in STAGES."""
@@ -36,8 +36,10 @@ def _has_image_generator(entry: params.Entry, dataset: str) -> bool:
     return entry.train_image_generator.enabled
 
 
-def _model_if_labels_are_given(entry: params.Entry) -> list[str]:
-    return ["segmentation_model"] if entry.segmentation.backend == "given" else []
+def _model_if_labels_are_given(entry: params.Entry, clip: Row) -> list[str]:
+    p = entry.segmentation
+    keeps_labels = p.prefer_given and clip["split"] != TEST_IMAGE and clip["labelled"] == clip.get("num_frames")
+    return ["segmentation_model"] if p.backend == "given" or keeps_labels else []
 
 
 def _for_single_frames(entry: params.Entry) -> dict[str, params.Section]:

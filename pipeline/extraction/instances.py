@@ -16,6 +16,7 @@ from pipeline import params
 from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.extraction import backends
+from pipeline.extraction.backends import _source_maps
 from pipeline.extraction.backends.instances import DetectedObject, Find, Objects
 from pipeline.io import arrays, palettes, stored_flow
 from pipeline.prefetch import background_writer, read_ahead
@@ -41,6 +42,7 @@ def run_clip(clips: Path, segmentation: Path, optical_flow: Path, p: params.Inst
     labels = arrays.reading(segmentation / "segmentation.zip")
     flow = arrays.reading(optical_flow / "optical_flow.zip")
     palette = palettes.Palette(**labels.attributes["palette"])
+    p = _source_maps.settings_for_clip(p, clips)
     find: Find = backends.load(p, clips=clips, palette=palette, min_pixels=p.min_pixels, device=context.device)
     tracker = InstanceTracker()
     batches = (

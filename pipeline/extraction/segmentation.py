@@ -11,6 +11,7 @@ from pipeline.clips.scene_cuts import shots_of_clip
 from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.extraction import backends
+from pipeline.extraction.backends import _source_maps
 from pipeline.extraction.backends.segmentation import Labels
 from pipeline.io import arrays
 from pipeline.io.palettes import VOID, Palette
@@ -25,11 +26,14 @@ def run_clip(clips: Path, segmentation_model: Path, p: params.Segmentation, cont
 
     Where true labels are kept, `predicted.zip` has what the back-end has found, for the scores.
     """
+    p = _source_maps.settings_for_clip(p, clips)
     labels: Labels = backends.load(p, clips=clips, segmentation_model=segmentation_model, device=context.device)
     frames = arrays.reading(clips / "frames.zip")
     attributes = {**context.made_by, "palette": labels.palette.as_attributes()}
+    if p.prefer_given:
+        attributes["backend"] = p.backend
     given = clips / "segmentation.zip"
-    keeps_given = p.keep_given and given.is_file()
+    keeps_given = p.keep_given and given.is_file() and p.backend != "given"
     predicted_file = context.out / ("predicted.zip" if keeps_given else "segmentation.zip")
     with arrays.writing(predicted_file, attributes) as writer, background_writer(writer.append) as append:
         shots = (_label_shot(labels, frames["rgb"], shot, p) for shot in shots_of_clip(frames))

@@ -605,6 +605,65 @@ catalog:
       video_network: {name: i3d, weights: i3d-kinetics400, window_frames: 10, window_stride: 10}
     tables: {methods: [vid2vid, pix2pix_hd, covst]}
 
+  # For one GPU and the standard download: the default generator and a refiner learn from the 2,975 labelled images.
+  # The length of this training is untested: see docs/guide/paper.md.
+  cityscapes-fast:
+    <<: *unchanged
+    source:
+      kind: cityscapes
+      path: ""
+      stills: true
+    clips: {width: 2048, height: 1024, frames: 6}
+    segmentation_model:    # it labels the demo videos
+      architecture: deeplabv3_resnet50
+      backbone_weights: resnet50.a1_in1k
+      enlarge: 1.0
+      label_every: 1
+      crop: [513, 513]
+      scale_range: [0.5, 1.5]
+      balance: 0.0
+      steps: 20000
+      batch_size: 8
+      optimizer: adamw
+      learning_rate: 0.0003
+      save_every: 200
+    segmentation: {weights_from: cityscapes-fast, batch_size: 1, prefer_given: true, votes: 2}
+    instances: {backend: components, min_pixels: 400, batch_size: 1, prefer_given: true}
+    optical_flow: {strides: [1], scale: 0.25, round_trip: false, binary_confidence: true}
+    dataset: {min_frames: 6}
+    train:
+      generator: {width: 64, flow_from_maps: true}
+      video_discriminator: {strides: []}
+      discriminators: false
+      mobilenet_weights: mobilenetv2_100.ra_in1k
+      optimizer: muon
+      weights: {temporal_warp: 10.0}
+      augmentation: {flip: 0.5}
+      step_share: 1.0      # for a short run, divide it by 100
+      earlier_phases:
+        - {steps: 60000, learning_rate: 0.002, window_frames: 1, sequence_frames: 1}
+      steps: 15000
+      window_frames: 4
+      sequence_frames: 4
+      batch_size: 2
+      precision: bfloat16   # float16 on GPUs older than Ampere
+      save_every: 500
+      log_every: 100
+      preview_every: 2000
+      refiner:
+        coarse_side: 256
+        width: 64
+        downsamplings: 3
+        crop: 256
+        crops: 4
+        focus: 0.6
+        batch_size: 2
+        single_frame_steps: 20000
+        steps: 40000
+        sequence_frames: 5
+        discriminators: true
+        weights: {image_gan: 0.2, temporal_warp: 2.0}
+
   # ApolloScape scene parsing. The paper does not give the frame size; here it is 1024x512.
   # The training is that of cityscapes up to this size.
   apolloscape:

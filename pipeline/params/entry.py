@@ -24,6 +24,7 @@ from pipeline.params.sources import (
     has_labels,
     has_objects,
     has_real_person,
+    has_stills,
 )
 from pipeline.params.tasks import Application, Task, application_of
 from pipeline.params.training import Train
@@ -218,6 +219,17 @@ def _problems_of_maps(e: Entry) -> Iterator[str]:
             "because the first frames of a clip may show nobody"
         )
     yield from _problems_of_flow_strides(e)
+    if has_stills(e.source):
+        yield from _problems_of_stills(e)
+
+
+def _problems_of_stills(e: Entry) -> Iterator[str]:
+    if not has_labels(e.source):
+        yield "source.stills needs labelled images: set source.labels"
+    if e.clips.full_size:
+        yield "clips.full_size must be null with source.stills: for a high resolution, use train.refiner"
+    if given := [name for name, p in e.extra_maps.items() if p.backend == "given"]:
+        yield f"extra_maps.{given[0]} is given, but source.stills moves only labels and instances: remove that map"
 
 
 def _problems_of_portrait(e: Entry) -> Iterator[str]:

@@ -142,7 +142,7 @@ class SegmentationModel(Section):
     max_side: Pixels | None = None
     """The model learns and predicts on frames with at most this shorter side, before `enlarge`; null = any size."""
     label_every: Count
-    """The model learns from the labels of frames 0, n, 2n, ... of each training sequence."""
+    """The model learns from the labels of frames 0, n, 2n, ... of each training sequence, and from each still once."""
     parts: Few = 16
     """The number of parts that `dinov2` finds if there are no labels.
     Cars, people and other objects that it knows come in addition."""
@@ -210,7 +210,14 @@ class Map(OptionalBackend):
     """Settings of a stage whose maps a generator sees."""
 
 
-class Segmentation(Map):
+class AnnotatedMap(Map):
+    """Settings of labels and instances, which some clips of a dataset may have as ground truth."""
+
+    prefer_given: bool = False
+    """Clips with ground truth in every frame keep it, and the backend runs only on the other clips."""
+
+
+class Segmentation(AnnotatedMap):
     weights_from: str
     """Dataset whose segmentation model labels the frames and scores the synthesized videos."""
     batch_size: Count
@@ -229,7 +236,7 @@ class Segmentation(Map):
     null = at the size of the clips."""
 
 
-class Instances(Map):
+class Instances(AnnotatedMap):
     min_pixels: Count
     """Objects with fewer pixels are ignored."""
     batch_size: Count

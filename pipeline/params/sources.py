@@ -129,6 +129,19 @@ class OwnFiles(Section):
         return {name: settings[name] for name in ("kind", "path")} | settings
 
 
+class Stills(Section):
+    """The images are not a video. Each one with labels becomes a clip of `clips.frames` frames, by a simulated zoom and
+    pan. Images without labels are left out."""
+
+    videos: list[str] = []  # noqa: RUF012  # pydantic copies it
+    """Real videos: subfolders of `frames`, and video files in `path`, which are converted to `frames_per_second`."""
+    test_share: Fraction = 0.0
+    """Share of the training stills that are held out for testing."""
+    max_train: Count | None = None
+    max_test: Count | None = None
+    """The largest number of stills in each split; null = all. The hashes of their names decide which are used."""
+
+
 class Frames(OwnFiles):
     """Folders of images, optionally with label images."""
 
@@ -187,6 +200,11 @@ class Frames(OwnFiles):
     objects_tracked: bool = False
     """Whether a number in the labels means the same object in all frames. false = the stage `instances` assigns new
     ids."""
+    stills: Stills | None = None
+    """null = each folder is a video."""
+
+    def has_stills_in(self, folder: str) -> bool:
+        return self.stills is not None and folder not in self.stills.videos
 
 
 class VideoFiles(OwnFiles):
@@ -302,6 +320,10 @@ class Cityscapes(Section):
     single_images: bool = False
     """For the usual download, without leftImg8bit_sequence. The labelled images of leftImg8bit train and score the
     segmentation model. The first demo video is for testing, and the others are for training."""
+    stills: bool = False
+    """For the same download, instead of `single_images`. Each labelled image of `train` becomes a training clip, by a
+    simulated zoom and pan. `val` scores the segmentation model. All demo videos are for testing; without them, the
+    images of `val` become the test clips."""
 
 
 class Apolloscape(Section):
@@ -352,6 +374,10 @@ def cuts_out(source: Source) -> bool:
 
 def has_real_person(source: Source) -> bool:
     return isinstance(source, Videos) and source.real_pixels
+
+
+def has_stills(source: Source) -> bool:
+    return isinstance(source, Frames | Cityscapes) and bool(source.stills)
 
 
 def has_labels(source: Source) -> bool:

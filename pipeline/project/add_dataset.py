@@ -27,12 +27,14 @@ from pipeline.project import (
 )
 from pipeline.project.choices import Choices
 
-PAPER_ENTRIES = ("cityscapes", "apolloscape", "faceforensics", "dance")
+GPU_ENTRIES = ("cityscapes", "cityscapes-fast", "apolloscape", "faceforensics", "dance")
 
 
-def copy_entry(name: str, path: Path | None, like: str, weights_from: str | None, palette: str) -> None:
-    """Adds a data set with the settings of the entry `like`. Those of the paper are adapted to the number of GPUs."""
-    gpus = machine.count_gpus() if like in PAPER_ENTRIES else 0
+def copy_entry(
+    name: str, path: Path | None, like: str, weights_from: str | None, palette: str, wanted_gpus: int | None = None
+) -> None:
+    """Adds a data set with the settings of the entry `like`. GPU_ENTRIES are adapted to the number of GPUs."""
+    gpus = machine.count_gpus() if like in GPU_ENTRIES else 0
     chosen = load(paths.PARAMS).machine
     if gpus and chosen.device == "cuda" and chosen.devices > 1:
         gpus = chosen.devices
@@ -44,10 +46,10 @@ def copy_entry(name: str, path: Path | None, like: str, weights_from: str | None
     if like not in (*all_params.datasets(), *all_params.catalog()) and Path(like, "generator.json").is_file():
         new_dataset.add_from_model(name, path, Path(like))
     else:
-        new_dataset.run(name, path, like, weights_from, palette, gpus)
-    machine.use_gpus(replace_single_gpu=gpus > 1)
+        new_dataset.run(name, path, like, weights_from, palette, wanted_gpus or gpus)
+    machine.use_gpus(replace_single_gpu=gpus > 1, wanted=wanted_gpus)
     print(f"{paths.PARAMS} has {name} now.")
-    if like in PAPER_ENTRIES:
+    if like in GPU_ENTRIES:
         _print_training_length(name)
 
 

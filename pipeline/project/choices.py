@@ -41,6 +41,7 @@ class Choices:
     estimate_depth: bool = False
     resolution: str = ""
     gpus: int | None = None
+    stills: bool = False
 
     def __post_init__(self) -> None:
         if self.clip_frames is not None and self.clip_frames < SHORTEST_CLIP:
@@ -51,6 +52,8 @@ class Choices:
             raise InputError(
                 f"--clip-frames {self.clip_frames}: with --resolution, a clip has at least {FEWEST} frames"
             )
+        if self.stills and self.keeps_all:
+            raise InputError("--stills does not work with --size or --for; --clip-frames and --fps need --resolution")
         if self.gpus is not None and not 1 <= self.gpus <= MAX_GPUS:
             raise InputError(f"--gpus {self.gpus}: it must be 1 to {MAX_GPUS}")
         if self.frames_per_second is not None and not 0.01 <= self.frames_per_second <= 1000:

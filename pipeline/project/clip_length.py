@@ -20,6 +20,8 @@ FEWEST = CLIP_FRAMES[-1][-1]
 """The frames of the shortest training clip."""
 FEWEST_OF_SNIPPETS = 6
 """The same if all sequences are shorter, as in Vimeo-90K. A training step needs two past frames and four others."""
+STILL_FRAMES = 8
+"""The length of the clip that a still becomes."""
 SHORT = 5 * CLIP_FRAMES[0][-1]
 """Of footage with fewer frames, a fifth is for testing, even if test clips are then shorter than training clips."""
 

@@ -28,6 +28,7 @@ Changes = dict[str, dict[str, Any]]
 
 PAPER_CLIPS = 2975
 """The training clips of Cityscapes, which the steps of its entry are made for."""
+USE_STILLS = "To train the generator on the labelled images of this download, use --like cityscapes-fast."
 
 
 def label_settings(source: params.Frames | params.Paired, palette: str) -> Changes:
@@ -82,13 +83,17 @@ def cityscapes_settings(name: str, copied: params.Entry, path: Path) -> Changes:
     assert isinstance(copied.source, params.Cityscapes)
     files = raw_files.names(path)
     present = set(cityscapes.unpacked_archives(files))
+    if copied.source.stills:
+        if cityscapes.DEMO_ZIP not in present:
+            notice(f"Without {cityscapes.DEMO_ZIP}, the test clips are stills of val, whose motion is simulated.")
+        return {}
     if cityscapes.SEQUENCES_ZIP in present or not present & {cityscapes.IMAGES_ZIP, cityscapes.DEMO_ZIP}:
         return {"source": {"single_images": False}} if copied.source.single_images else {}
     source = params.Cityscapes(kind="cityscapes", path=str(path), single_images=True)
     if cityscapes.DEMO_ZIP not in present:
         raise InputError(
             f"{cityscapes.missing_archives(source, files)}, because vid2vid learns from videos; "
-            f"the paper's are in {cityscapes.SEQUENCES_ZIP}"
+            f"the paper's are in {cityscapes.SEQUENCES_ZIP}. {USE_STILLS}"
         )
     videos = [sequence for sequence in cityscapes.find_sequences(source, files) if sequence.is_video]
     training = [video for video in videos if video.parameters["test_frames"] != "all"]
@@ -98,7 +103,7 @@ def cityscapes_settings(name: str, copied: params.Entry, path: Path) -> Changes:
     notice(
         f"This is not the paper's data, which is in {cityscapes.SEQUENCES_ZIP}: scores cannot be compared with it.\n"
         "The labelled images train the segmentation model, which labels the demo videos. "
-        f"Of these, {len(training)} are for training, and {len(videos) - len(training)} for testing."
+        f"Of these, {len(training)} are for training, and {len(videos) - len(training)} for testing.\n{USE_STILLS}"
     )
     if clips and not copied.source.single_images:  # otherwise, the steps are fitted already
         share = float(f"{copied.train.step_share * min(1, clips / PAPER_CLIPS):.2g}")

@@ -106,6 +106,10 @@ def fit_training(entry: dict[str, Any], example: params.Entry, gpus: int) -> Non
     batch_size = ceil(before / gpus) * gpus
     step_share = entry["train"].get("step_share", 1.0)
     entry["train"].update(batch_size=batch_size, step_share=step_share * before / batch_size)
+    if example.train.refiner:
+        entry["train"]["refiner"]["batch_size"] = batch_size
+        print(f"For {gpus} GPUs, batches have {batch_size} windows, and there are fewer steps.")
+        return
     settings = "train.batch_size"
     if example.train_image_generator.enabled:
         entry["train_image_generator"]["batch_size"] = batch_size

@@ -64,7 +64,7 @@ def run(
     _replace_missing_backends(name, entry, all_params.entry(like))
     if gpus > 1 and in_catalog:
         machine.fit_training(entry, all_params.example(like), gpus)
-    if gpus and in_catalog and all_params.example(like).train.precision == "bfloat16":
+    if gpus and in_catalog and all_params.example(like).train.precision == "bfloat16" and machine.count_gpus():
         entry["train"]["precision"] = gpu_checks.half_precision()
     _insert(name, entry, is_copy=not in_catalog)
     if not weights_from and shares_labels:

@@ -15,20 +15,21 @@ from pipeline import applications, params, paths
 from pipeline.clips import raw_files, repeats, scene_cuts
 from pipeline.clips.clips import plan_clips
 from pipeline.clips.given_maps.files import find_all_maps
-from pipeline.clips.sources import Footage, SourceSequence, find_sequences, open_sequence
+from pipeline.clips.sources import Footage, SourceSequence, find_sequences, image_files, open_sequence
 from pipeline.engine.checks import duplicates, preflight
 from pipeline.errors import BadFootage, InputError
 from pipeline.io import captions, video
 from pipeline.io.file_order import frames_after_gaps
+from pipeline.io.images import read_size
 from pipeline.params.captions import SMOLVLM2
 from pipeline.params.file import load
 from pipeline.params.preprocessing import has_similar_shape
-from pipeline.params.sources import cuts_out
+from pipeline.params.sources import cuts_out, has_stills
 from pipeline.params.training import RefinerTraining
 from pipeline.progress import track
 from pipeline.project import machine, new_dataset, recipes, resolution, summary, task_maps
 from pipeline.project.choices import Choices
-from pipeline.project.clip_length import FEWEST, choose_clips_and_test_frames, choose_training_clips
+from pipeline.project.clip_length import FEWEST, STILL_FRAMES, choose_clips_and_test_frames, choose_training_clips
 from pipeline.project.raw_data import footage_source, maps_beside, sequence_table
 from pipeline.project.raw_data.footage_source import FootageTask
 from pipeline.project.recipes import GOOD, ON_GPU, QUICK, Recipe
@@ -95,7 +96,10 @@ class Draft:
             limit = self._test_frame_limit(len(self.footage))
             is_long = limit and test_frames > limit
             return clips.model_copy(update={"max_test_frames": limit if is_long else None}), test_frames
-        clips = choose_training_clips(self.training_footage, self.recipe, defaults, length)
+        if has_stills(self.source):
+            clips = defaults.model_copy(update={"frames": length or STILL_FRAMES, "stride": None})
+        else:
+            clips = choose_training_clips(self.training_footage, self.recipe, defaults, length)
         limit = self._test_frame_limit(len(self.tested))
         if self.recipe.is_quick:
             limit = min(limit or QUICK.test_frames, QUICK.test_frames)
@@ -143,17 +147,19 @@ def make_draft(
         preflight.require_in_project(["captions"])
     choices = replace(choices, few_sequences=quick and not choices.keeps_all, keep_unlabelled=bool(weights_from))
     source, left_out = footage_source.find(name, path, files, task, all_params, choices)
+    if isinstance(source, params.Frames) and source.stills:
+        source = source.model_copy(update={"stills": recipe.limit_stills(source.stills)})
     pretrained = None
     if weights_from and weights_from != name:
         pretrained = task_maps.check_labeller(weights_from, task, source, all_params)
 
     sequences = duplicates.find(name, source, find_sequences(source, files), None).used
     root = raw_files.root(path)
-    footage, sizes = _open_sequences(sequences, root, left_out)
+    footage, sizes = _open_sequences(sequences, root, left_out, choices.clip_frames or STILL_FRAMES)
     usable = [sequence for sequence in sequences if sequence.name in footage]
     tested = {sequence.name for sequence in sequences if sequence.parameters["test_frames"] == "all"}
     if not footage.keys() - tested or (tested and not footage.keys() & tested):
-        raise InputError("\n".join(left_out.values()))
+        raise InputError("\n".join(left_out.values()) or f"{path}: nothing is left to train on: add more footage")
     if isinstance(source, params.Frames) and not any(opened.shots for opened in footage.values()):
         source = source.model_copy(update={"scene_threshold": None})  # later runs need not look for cuts again
     after_gaps = sum(
@@ -164,7 +170,8 @@ def make_draft(
     if pretrained:
         maps["segmentation_model"] = {"pretrained_weights": pretrained}
         del maps["segmentation"]["options"]  # only the classes of this model
-    if given_maps := maps_beside.settings(find_all_maps(source, usable, root, files), usable, root, task, choices):
+    map_files = {} if has_stills(source) and not choices.maps else find_all_maps(source, usable, root, files)
+    if given_maps := maps_beside.settings(map_files, usable, root, task, choices):
         maps["extra_maps"] = maps.get("extra_maps", {}) | given_maps
     width, height = _usual_size([*sizes.values()])
     chosen = footage_source.with_face(source, all_params) if task == "face" else source
@@ -214,7 +221,7 @@ def _choose_recipe(*, quick: bool, gpus: int | None) -> Recipe:
 
 
 def _open_sequences(
-    sequences: list[SourceSequence], root: Path, left_out: dict[str, str]
+    sequences: list[SourceSequence], root: Path, left_out: dict[str, str], still_frames: int
 ) -> tuple[dict[str, Footage], dict[str, tuple[int, int]]]:
     """Returns the footage of each sequence, and its width and height.
 
@@ -230,6 +237,11 @@ def _open_sequences(
                 header = video.estimate_properties(root / sequence.files[0], sequence.parameters["frames_per_second"])
                 footage[sequence.name] = Footage(iter(()), header.num_frames, header.frames_per_second)
                 sizes[sequence.name] = header.width, header.height
+                continue
+            if sequence.is_still:  # there may be thousands, so only the header is read
+                pictures = partial(image_files.read_images, root, sequence.files)
+                sizes[sequence.name] = read_size(root / sequence.files[0])
+                footage[sequence.name] = Footage(iter(()), still_frames, "", pictures=pictures)
                 continue
             opened = open_sequence(sequence, root)
             # Reading `frames` also reads the labels, which is tried only for the first sequence.

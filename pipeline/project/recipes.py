@@ -41,6 +41,11 @@ class Recipe:
     is_quick: bool = False
     is_for_gpu: bool = False
 
+    def limit_stills(self, stills: params.Stills) -> params.Stills:
+        """More scenes matter more than more frames, so a still counts as only two frames of the budget."""
+        max_test = None if self.is_for_gpu else self.test_frames // 4
+        return stills.model_copy(update={"max_train": self.train_frames // 2, "max_test": max_test})
+
 
 def _training_settings(
     single_steps: int, sharp_steps: int, sequence_steps: int, *, learning_rate: float, batch_size: int

@@ -87,6 +87,10 @@ def _footage_lines(entry: params.Entry, footage: Mapping[str, Footage]) -> Lines
     if isinstance(source, params.VideoFiles) and source.single_pass:
         yield "footage", f"about {frames} frames are used{rate}"
         yield "", "the run looks for cuts, bars, fades and damage, which may change the numbers below"
+    elif isinstance(source, params.Frames) and source.stills:
+        yield "footage", "labelled stills: each becomes a clip with a simulated camera move"
+        yield "", f"at most {source.stills.max_train} are trained on: see source.stills.max_train"
+        yield "", f"real videos: {format_names(source.stills.videos) or 'none, so the test motion is simulated, too'}"
     else:
         yield "footage", f"{frames} frames, {sum(len(sequence.shots) for sequence in footage.values())} cuts{rate}"
     if isinstance(source, params.Frames | params.VideoFiles) and source.sequences:
@@ -115,11 +119,11 @@ def _label_lines(name: str, entry: params.Entry) -> Lines:
     if isinstance(source, params.Frames) and source.labels:
         yield "folders", f"frames in {source.frames}, labels in {source.labels}"
         yield "labels", _describe_classes(str(source.palette))
-        if source.labels_cover == "some":
+        if source.labels_cover == "some" and not source.stills:
             yield "", "some frames have none: a model learns from the others, and labels these"
         if source.packing and not source.packing.is_plain:
             yield "packing", _describe_packing(source.packing)
-        if params.has_objects(source) and entry.instances.backend != "given":
+        if params.has_objects(source) and entry.instances.backend != "given" and not source.stills:
             yield "objects", "found as regions of their class, because only some frames have their numbers"
     elif pretrained := entry.segmentation_model.pretrained_weights:
         yield "labels", f"the classes of {pretrained.partition('@')[0]} that occur"

@@ -8,6 +8,7 @@ from pipeline.errors import InputError
 from pipeline.io import palettes
 from pipeline.params.file import Params
 from pipeline.params.preprocessing import HUB_EFFICIENTNET
+from pipeline.params.sources import has_stills
 from pipeline.progress import notice
 from pipeline.project import new_dataset
 from pipeline.project.clip_length import FEWEST
@@ -67,6 +68,10 @@ def _street_settings(
         "edges": {"backend": "canny"},
         "train": {"optimizer": "muon", "augmentation": augmentation},
     }
+    if has_stills(source):  # real videos beside them may lack labels
+        labels = {"weights_from": weights_from or name, "prefer_given": True, "keep_given": True, "votes": VOTES}
+        objects = {"instances": {"prefer_given": True}} if params.has_objects(source) else {}
+        return {"segmentation_model": {**FINE_MODEL}, "segmentation": labels, **objects, **street}
     if isinstance(source, params.Frames) and source.labels_cover == "all":
         instances = {"instances": {"backend": "given"}} if params.has_objects(source) else {}
         given = {"backend": "given", "weights_from": name, "votes": VOTES}  # the model labels only new videos
@@ -109,7 +114,7 @@ def adapt_to_refiner(
     changes: dict[str, dict[str, Any]] = {
         name: {"max_side": side} for name in ("segmentation", "segmentation_model") if name in maps
     }
-    if "instances" not in maps:
+    if maps.get("instances", {}).get("backend") != "given":
         min_pixels = all_params.default_section(params.Instances).min_pixels
         changes["instances"] = {"min_pixels": round(min_pixels * (min(resolution.size) / side) ** 2)}
     return {name: maps.get(name, {}) | changes.get(name, {}) for name in maps | changes}

@@ -51,4 +51,6 @@ def real_video_caption(frames: arrays.ArrayFile) -> str:
 
     The included sample data set is rendered, so its video is not called real.
     """
+    if frames.attributes.get("simulated_motion"):
+        return "still with simulated motion"
     return "rendered video" if frames.attributes.get("source_kind") == "sample_street" else METHOD_LABELS[REAL]

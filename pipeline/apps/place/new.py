@@ -6,6 +6,7 @@ from typing import Any
 
 from pipeline.io.images.pixels import fitting_size
 from pipeline.params.preprocessing import LARGEST_RESULT, MOST_REFERENCES, has_similar_shape
+from pipeline.params.sources import has_stills
 from pipeline.project.clip_length import count_training_frames
 from pipeline.project.new_from_footage import add, make_draft
 
@@ -21,7 +22,7 @@ def run(name: str, path: Path, **options: Any) -> None:
     large = tuple(clips.crop or draft.size)
     small = draft.sections["clips"]["width"], draft.sections["clips"]["height"]
     has_labels = draft.sections["segmentation"].get("backend", "trained")
-    can_be_place = has_labels and not draft.resolution.coarse_side
+    can_be_place = has_labels and not (draft.resolution.coarse_side or has_stills(draft.source))
     if can_be_place and _is_much_larger(large, small) and has_similar_shape(large, small):
         width, height = fitting_size(large, LARGEST_RESULT)
         every = ceil(count_training_frames(draft.training_footage, test_frames, clips) / MOST_REFERENCES)

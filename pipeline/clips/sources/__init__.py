@@ -13,6 +13,7 @@ source_footage.py        what `open_sequence` returns
 image_files.py           reads images and their ground truth
 pairing.py               finds the frame of a label image
 masks.py, shapes.py      labels as a mask for each class, and as outlines
+stills.py                folders of images that are not a video
 """
 
 from pipeline.clips.sources.dispatch import find_sequences, module_name, open_sequence

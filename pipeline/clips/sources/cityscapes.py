@@ -3,10 +3,11 @@
 The paper's data is leftImg8bit_sequence and gtFine. A snippet has 30 frames; only the 20th has labels and instances.
 `train` is used for training, `val` and the three demo videos for testing. `test` has no labels and is not used.
 
-The usual download has only the labelled frames, in leftImg8bit: see `source.single_images`.
+The usual download has only the labelled frames, in leftImg8bit: see `source.stills` and `source.single_images`.
 """
 
 import re
+from dataclasses import replace
 from functools import partial
 from itertools import groupby
 from pathlib import Path, PurePosixPath
@@ -58,13 +59,19 @@ def find_sequences(source: params.Cityscapes, files: list[str]) -> list[SourceSe
     palette = palettes.load("cityscapes").as_attributes()
     shared: SequenceParameters = {"frames_per_second": "17/1", "palette": palette}
     images = sorted(Image(m[1], m[3], int(m[4]), file) for file in files if (m := IMAGE.fullmatch(file)))
-    if not source.single_images:
+    if not (source.single_images or source.stills):
         snippets = _split_at_gaps([image for image in images if image.subset not in IMAGE_SPLITS])
         return [_video(frames, truth_files, shared, is_test=frames[0].subset != TRAIN) for frames in snippets]
     demos = _split_at_gaps([image for image in images if image.subset == DEMO])
-    videos = [_video(frames, {}, shared, is_test=frames[0].sequence == demos[0][0].sequence) for frames in demos]
     singles = [_single_image(image, truth_files, shared) for image in images if image.subset in IMAGE_SPLITS]
-    return [*videos, *(single for single in singles if "label" in single.truth)]
+    singles = [single for single in singles if "label" in single.truth]
+    if not source.stills:
+        videos = [_video(frames, {}, shared, is_test=frames[0].sequence == demos[0][0].sequence) for frames in demos]
+        return [*videos, *singles]
+    train = [_as_still(single) for single in singles if single.parameters["image_split"] == manifest.TRAIN_IMAGE]
+    val = [single for single in singles if single.parameters["image_split"] == manifest.TEST_IMAGE]
+    test = [_video(frames, {}, shared, is_test=True) for frames in demos] or [_as_still(single) for single in val]
+    return [*train, *test, *val]
 
 
 def open_sequence(sequence: SourceSequence, root: Path) -> Footage:
@@ -81,6 +88,8 @@ def missing_archives(source: params.Cityscapes, files: list[str]) -> str:
     """Returns a sentence that says which archives are there, and which to add."""
     present = unpacked_archives(files)
     needed = [IMAGES_ZIP, LABELS_ZIP, DEMO_ZIP] if source.single_images else [SEQUENCES_ZIP, LABELS_ZIP]
+    if source.stills:
+        needed = [IMAGES_ZIP, LABELS_ZIP]
     missing = [archive for archive in needed if archive not in present]
     found = f"{source.path} has the files of {' and '.join(present) or 'no archive of Cityscapes'}"
     if not missing:
@@ -119,6 +128,13 @@ def _single_image(image: Image, truth_files: dict[str, str], shared: SequencePar
     name, split = f"{image.sequence}_{image.number:06d}", IMAGE_SPLITS[image.subset]
     parameters = shared | {"test_frames": "all" if split == manifest.TEST_IMAGE else 0, "image_split": split}
     return SourceSequence(sequence_name(name), "cityscapes", (image.file,), parameters, _truth(name, 0, truth_files))
+
+
+def _as_still(image: SourceSequence) -> SourceSequence:
+    """The still gets another name, because an image of `val` is also scored as it is."""
+    parameters = image.parameters | {"still": image.name}
+    del parameters["image_split"]
+    return replace(image, name=f"{image.name}-still", parameters=parameters)
 
 
 def _truth(name: str, t: int, truth_files: dict[str, str]) -> dict[str, dict[int, str]]:

@@ -60,7 +60,8 @@ def _make_names_unique(sequences: list[SourceSequence]) -> list[SourceSequence]:
     counts = Counter(sequence.name for sequence in sequences)
 
     def with_hash(sequence: SourceSequence) -> SourceSequence:
-        path = sequence.files[0].rpartition("/")[0] if sequence.kind == "frames" else sequence.files[0]
+        is_folder = sequence.kind == "frames" and not sequence.is_still
+        path = sequence.files[0].rpartition("/")[0] if is_folder else sequence.files[0]
         name = short_name(f"{sequence.name}-{hashlib.sha256(path.encode()).hexdigest()[:6]}")
         notice(f"{path} is called {name}, because several sequences would be called {sequence.name}")
         return replace(sequence, name=name)

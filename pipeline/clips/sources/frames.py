@@ -21,6 +21,7 @@ from pipeline.clips.sources import (
     pairing,
     sequence_name,
     shapes,
+    stills,
 )
 from pipeline.clips.sources.pairing import stem
 from pipeline.clips.sources.sequence_parameters import SequenceParameters, TestFrames
@@ -36,7 +37,7 @@ Groups = dict[str, list[str]]
 
 
 def find_sequences(source: params.Frames, files: list[str]) -> list[SourceSequence]:
-    """Returns a sequence for each folder of images.
+    """Returns a sequence for each folder of images, or for each still.
 
     A frame and its label image have the same subfolder, and the same name or number.
     """
@@ -48,31 +49,47 @@ def find_sequences(source: params.Frames, files: list[str]) -> list[SourceSequen
         raise InputError(
             f"source.test_sequences: there is no folder {missing[0]} in {source.frames}; there are {there}"
         )
+    common = _common_parameters(source)
+    own_files = {folder: [*images.get(folder, []), *labels.get(folder, [])] for folder in sorted({*images, *labels})}
+    videos = {file: [file] for file in stills.video_files(source, {*own_files}, files)}
+    default: dict[str, TestFrames] = {
+        name: "all" if name in source.test_sequences else source.test_frames for name in own_files | videos
+    }
+    by_name, unpaired = {}, []
+    test_frames = splits.test_frames(source, default, files, own_files | videos)
+    for folder in (name for name in test_frames if name not in videos):
+        parameters = common | {"test_frames": test_frames[folder]}
+        by_name[folder], alone = _make_sequence(
+            source, folder, images.get(folder, []), labels.get(folder, []), parameters
+        )
+        unpaired += alone
+    pairing.say_unpaired(unpaired)
+    recordings = [sequence.files for folder, sequence in by_name.items() if not source.has_stills_in(folder)]
+    pairing.say_gaps(recordings, use_numbers=source.use_numbers)
+    sequences = [stills.video_sequence(source, name, test_frames[name]) for name in test_frames if name in videos]
+    for folder, sequence in zip(by_name, _with_shapes_or_masks([*by_name.values()], source, files), strict=True):
+        sequences += stills.split_folder(sequence) if source.has_stills_in(folder) else [sequence]
+    return stills.select(sequences, source.stills) if source.stills else sequences
+
+
+def _common_parameters(source: params.Frames) -> SequenceParameters:
     palette = palettes.load(source.palette).as_attributes() if source.palette else None
-    common: SequenceParameters = {
+    shared: SequenceParameters = {
         "frames_per_second": format_rate(source.frames_per_second),
         "scene_threshold": source.scene_threshold,
         "palette": palette,
     }
-    common |= trimming.parameters(source)
+    shared |= trimming.parameters(source)
     if source.background is not None:
-        common["background"] = source.background
+        shared["background"] = source.background
     if source.packing:
-        common |= {"packing": source.packing.key_fields(), "tracked": source.objects_tracked}
-    default: dict[str, TestFrames] = {
-        folder: "all" if folder in source.test_sequences else source.test_frames
-        for folder in sorted({**images, **labels})
-    }
-    own_files = {folder: [*images.get(folder, []), *labels.get(folder, [])] for folder in default}
-    with_unpaired = [
-        _make_sequence(
-            source, folder, images.get(folder, []), labels.get(folder, []), {**common, "test_frames": test_frames}
-        )
-        for folder, test_frames in splits.test_frames(source, default, files, own_files).items()
-    ]
-    sequences = [sequence for sequence, _ in with_unpaired]
-    pairing.say_unpaired([file for _, unpaired in with_unpaired for file in unpaired])
-    pairing.say_gaps([sequence.files for sequence in sequences], use_numbers=source.use_numbers)
+        shared |= {"packing": source.packing.key_fields(), "tracked": source.objects_tracked}
+    return shared
+
+
+def _with_shapes_or_masks(
+    sequences: list[SourceSequence], source: params.Frames, files: list[str]
+) -> list[SourceSequence]:
     if source.shapes:
         records = shapes.find_locations(source, files)
         return [shapes.with_locations(sequence, records, source) for sequence in sequences]
@@ -149,6 +166,8 @@ def open_sequence(sequence: SourceSequence, root: Path) -> Footage:
         footage = shapes.draw_labels(image_files.open_images(replace(sequence, truth={}), root), sequence, root)
     else:
         footage = _open_with_label_images(sequence, root)
+    if sequence.is_still:
+        return footage
     if frame_range := sequence.parameters.get("frame_range"):  # from `source.last_frames`, so it starts at 0
         footage = first_frames(footage, frame_range[1] + 1)
     if shots.is_asked_for(sequence):
@@ -258,7 +277,7 @@ def _pairing_problem(
     if len({*map(stem, images)}) < len(images) or len({*map(stem, labels)}) < len(labels):
         return f"{folder}: two images differ only in the extension; remove one"
     counts = f"({len(images)} frames, {len(labels)} label images in {folder})"
-    if pair := find_interleaved_pair(images):
+    if not source.has_stills_in(folder) and (pair := find_interleaved_pair(images)):
         return (
             f"{pair[0]} and {pair[1]}: most frames have several images; "
             "put each camera or kind of image into its own folder"

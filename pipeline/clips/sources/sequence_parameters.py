@@ -74,6 +74,10 @@ class SequenceParameters(TypedDict, total=False):
     mask: str
     """The path of a mask of the person."""
 
+    # Stills: frames and cityscapes.
+    still: str
+    """The name of the image, which seeds its simulated camera move."""
+
     # Only cityscapes.
     image_split: str
     """The split of a single labelled image: see `manifest.TRAIN_IMAGE`."""

@@ -32,5 +32,10 @@ class SourceSequence:
         return "image_split" not in self.parameters
 
     @property
+    def is_still(self) -> bool:
+        """Whether it is one image that becomes a clip by a simulated camera move."""
+        return "still" in self.parameters
+
+    @property
     def all_files(self) -> list[str]:
         return [*self.files, *(file for by_frame in self.truth.values() for file in by_frame.values())]

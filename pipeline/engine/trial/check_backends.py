@@ -7,6 +7,7 @@ from pathlib import Path
 
 from pipeline import applications, params, paths
 from pipeline.clips import clip_files, raw_files
+from pipeline.clips.camera_moves import animate_if_still
 from pipeline.clips.clip_count import PlannedSequence
 from pipeline.clips.clips import fit_to_clip
 from pipeline.clips.sources import Footage, SourceSequence, open_sequence
@@ -49,6 +50,8 @@ def _results(trial: Trial) -> Iterator[StageResult]:
     flow = trial.entry.optical_flow
     trial.change("optical_flow", strides=[1], coarse_strides=[])  # others need more frames, and take as long
     trial.change("segmentation_model", label_every=1)
+    for stage in ("segmentation", "instances"):
+        trial.change(stage, prefer_given=False)
     for stage in IN_ORDER:
         for result in trial.run(stage):
             yield _scale_to_all_strides(result, flow) if stage == "optical_flow" else result
@@ -79,6 +82,8 @@ def _write_clip(trial: Trial, sequence: SourceSequence) -> None:
     choose = applications.load_hook(entry.application, "trial") or _trial_frames
     root = raw_files.root(params.raw_path(entry.source) or Path())
     frames, footage = choose(sequence, root, FRAMES, trial.all_params.machine.device)
+    if sequence.is_still:
+        frames, footage = range(min(FRAMES, entry.clips.frames)), animate_if_still(footage, sequence, entry.clips)
     boxes = footage.crop(frames) if footage.crop else [None] * len(frames)
     read = islice(footage.frames, frames.start, frames.stop)
     fitted = (fit_to_clip(frame, entry.clips, sequence.name, box) for frame, box in zip(read, boxes, strict=True))

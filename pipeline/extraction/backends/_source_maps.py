@@ -1,9 +1,13 @@
 """Reads the maps that come with the raw data. The stage `clips` stores them beside the frames."""
 
 from pathlib import Path
+from typing import TypeVar
 
+from pipeline import params
 from pipeline.errors import InputError
-from pipeline.io import arrays
+from pipeline.io import arrays, manifest
+
+Settings = TypeVar("Settings", params.Segmentation, params.Instances)
 
 
 def read(clip: Path, modality: str) -> arrays.ArrayFile:
@@ -12,12 +16,26 @@ def read(clip: Path, modality: str) -> arrays.ArrayFile:
     if not path.is_file():
         raise InputError(f"{clip.name}: the source has no {name} for this clip: choose another {modality}.backend")
     maps = arrays.reading(path)
-    num_frames = len(maps[maps.names()[0]])
-    # without this attribute, all frames have a map
-    labelled = maps.attributes.get("labelled_frames", range(num_frames))
-    if missing := sorted({*range(num_frames)} - {*labelled, *maps.attributes.get("blank_frames", ())}):
+    if missing := _frames_without_map(maps):
         raise InputError(
             f"{clip.name}: the source has no {name} for frame {missing[0]} ({len(missing)} frames have none): "
             f"choose another {modality}.backend"
         )
     return maps
+
+
+def settings_for_clip(p: Settings, clip: Path) -> Settings:
+    """Chooses the backend `given` if `prefer_given` applies to the clip. Images that score the backend never get it."""
+    path = clip / f"{params.section_name(type(p))}.zip"
+    if not (p.prefer_given and path.is_file()):
+        return p
+    maps = arrays.reading(path)
+    if _frames_without_map(maps) or maps.attributes.get("split") == manifest.TEST_IMAGE:
+        return p
+    return p.model_copy(update={"backend": "given", "options": {}})
+
+
+def _frames_without_map(maps: arrays.ArrayFile) -> list[int]:
+    frames = range(len(maps[maps.names()[0]]))
+    labelled = maps.attributes.get("labelled_frames", frames)  # without this attribute, all frames have a map
+    return sorted({*frames} - {*labelled, *maps.attributes.get("blank_frames", ())})

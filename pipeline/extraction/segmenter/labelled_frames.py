@@ -45,7 +45,10 @@ def labelled_frames(clips: Path, split: str) -> list[LabelledFrame]:
     for row in [*manifest.clips(clips, split), *manifest.clips(clips, images)]:
         folder = clips / row["clip"]
         if (folder / "segmentation.zip").is_file():
-            times = arrays.reading(folder / "segmentation.zip").attributes["labelled_frames"]
+            attributes = arrays.reading(folder / "segmentation.zip").attributes
+            times = attributes["labelled_frames"]
+            if attributes.get("simulated_motion"):  # all frames show the same still
+                times = times[:1]
             frames += [LabelledFrame(folder, t, row["first_frame"] + t) for t in times]
     return frames
 

@@ -59,8 +59,8 @@ def find(
     """
     source = _choose_source(name, path, files, task, all_params, choices or Choices())
     overlooked_depth.check(source, files, task, choices or Choices())
-    if not source.scene_threshold and isinstance(source, params.Frames):  # a published data set is used as it is
-        return source, {}
+    if isinstance(source, params.Frames) and (source.stills or not source.scene_threshold):
+        return source, {}  # stills and published datasets are used as they are
     if choices and choices.for_diffusion and isinstance(source, params.Videos):  # the stage looks at the frames
         return source.model_copy(update=dict.fromkeys(("single_pass", "cut_bars", "skip_fades"), True)), {}
     sequences = find_sequences(source.model_copy(update={"scene_threshold": None}), files)
@@ -111,6 +111,8 @@ def _choose_source(
     if task == "street" or not (videos or choices.footage):
         known, layout = _find_layout(path, pictures, choices, needs_labels=task == "street", has_videos=bool(videos))
     has_labels = bool(task == "street" and layout.frames and layout.labels)
+    if choices.stills and not has_labels:
+        raise InputError(f"--stills: {path} has no images with labels: put them into images/ and labels/")
     if (choices.palette or choices.packing) and not has_labels:
         option = f"--palette {choices.palette}" if choices.palette else "--packing"
         raise InputError(f"{option}: {path} has no frames with label images, or --task is not street")

@@ -7,12 +7,16 @@ from pipeline.clips import published_splits
 from pipeline.clips.sources.frames import group_by_sequence
 from pipeline.errors import InputError
 from pipeline.io.images.files import group_by_folder
+from pipeline.io.video.files import filter_videos
 from pipeline.progress import notice
 from pipeline.project.choices import Choices
-from pipeline.project.raw_data import label_source, sequence_table, shape_source
+from pipeline.project.raw_data import label_source, sequence_table, shape_source, still_images
 from pipeline.project.raw_data.known_datasets import KnownDataset
 from pipeline.project.raw_data.label_source import LabelledSequence
 from pipeline.project.raw_data.sequence_table import SequenceRow
+
+Sequences = dict[str, LabelledSequence]
+"""By folder."""
 
 
 def add_splits_and_labels(
@@ -32,7 +36,7 @@ def add_splits_and_labels(
     has_masks = (
         uses_labels and not (known or source.shapes) and label_source.palette_of_masks(source, files) is not None
     )
-    divides = sequence_table.lists_divide(root, files, group_by_folder(files, source.frames))
+    divides = sequence_table.lists_divide(root, files, group_by_folder(files, source.frames), stills=choices.stills)
     source = source.model_copy(update={"masks": has_masks, "divide_by_lists": divides})
     sequences = label_source.labelled_sequences(source, files, needs_labels=uses_labels)
     published = published_splits.splits_of_sequences(
@@ -41,14 +45,11 @@ def add_splits_and_labels(
     rows = [
         SequenceRow(folder, published[folder], len(own.frames), bool(own.labels)) for folder, own in sequences.items()
     ]
-    if known and known.split and not any(row.published in published_splits.HELD_OUT for row in rows):
-        notice(f"warning: {known.name} has its split in {known.split}, but no sequence here is of val or test")
-    is_from_roboflow = any(".rf." in own.frames[0] for own in sequences.values() if own.frames)
-    if is_from_roboflow and len({*published.values()}) > 1:
-        notice(
-            "warning: Roboflow may split single frames at random. Clips then jump in time: "
-            "export each video within one split"
-        )
+    are_stills = uses_labels and _are_stills(root, sequences, choices, known)
+    _warn_of_split(rows, sequences, known, are_stills=are_stills)
+    if are_stills:
+        source = _with_stills(name, source, files, rows=rows, sequences=sequences, choices=choices)
+        return _with_labels(name, source, files, rows=rows, sequences=sequences, known=known)
     _leave_out_incomplete(name, rows, sequences, needs_labels=uses_labels and not choices.keep_unlabelled)
     if not uses_labels:
         source = source.model_copy(update={"labels": None})
@@ -61,22 +62,80 @@ def add_splits_and_labels(
     source = source.model_copy(update={"sequences": table})
     if not uses_labels:
         return source
+    return _with_labels(name, source, files, rows=rows, sequences=sequences, known=known)
+
+
+def _warn_of_split(
+    rows: list[SequenceRow], sequences: Sequences, known: KnownDataset | None, *, are_stills: bool
+) -> None:
+    if known and known.split and not any(row.published in published_splits.HELD_OUT for row in rows):
+        notice(f"warning: {known.name} has its split in {known.split}, but no sequence here is of val or test")
+    is_from_roboflow = any(".rf." in own.frames[0] for own in sequences.values() if own.frames)
+    if is_from_roboflow and len({row.published for row in rows}) > 1 and not are_stills:
+        notice(
+            "warning: Roboflow may split single frames at random. Clips then jump in time: "
+            "export each video within one split"
+        )
+
+
+def _are_stills(root: Path, sequences: Sequences, choices: Choices, known: KnownDataset | None) -> bool:
+    if choices.stills or choices.keeps_all or not (unrelated := still_images.unrelated_folders(root, sequences)):
+        return choices.stills
+    if known and known.stills:
+        return True
+    still_images.suggest_option(unrelated)
+    return False
+
+
+def _with_stills(
+    name: str,
+    source: params.Frames,
+    files: list[str],
+    *,
+    rows: list[SequenceRow],
+    sequences: Sequences,
+    choices: Choices,
+) -> params.Frames:
+    """Sets the splits of `rows`, and returns the source with `stills` and the table of sequences."""
+    root = Path(source.path)
+    video_files = filter_videos(root, files)
+    videos = [*still_images.video_folders(root, sequences), *video_files]
+    if video_files:
+        images = [sequence.frames[0] for sequence in sequences.values() if sequence.frames]
+        published = published_splits.splits_of_files(root, files, [*video_files, *images])
+        rows = [*rows, *(SequenceRow(file, published[file]) for file in video_files)]
+    still_images.choose_splits(rows, videos)
+    table = sequence_table.choose(name, rows, root, is_chosen=bool(choices.frames), few=False)
+    test_share = 0.0 if any(row.split == "test" for row in rows) else still_images.TEST_SHARE
+    stills = params.Stills(videos=videos, test_share=test_share)
+    rate = choices.frames_per_second or still_images.FRAMES_PER_SECOND
+    return source.model_copy(update={"sequences": table, "stills": stills, "frames_per_second": rate})
+
+
+def _with_labels(
+    name: str,
+    source: params.Frames,
+    files: list[str],
+    *,
+    rows: list[SequenceRow],
+    sequences: Sequences,
+    known: KnownDataset | None,
+) -> params.Frames:
     used = [sequences[row.sequence] for row in rows if row.split != "none"]
     if not any(own.labels for own in used):
         raise InputError(
-            f"{root}: only sequences that are left out have labels: name their folders with --frames and --labels"
+            f"{source.path}: only sequences that are left out have labels: "
+            "name their folders with --frames and --labels"
         )
     if source.shapes:
-        return shape_source.with_shapes(name, source, files, [own.frames for own in used], choices.palette)
+        return shape_source.with_shapes(name, source, files, [own.frames for own in used], source.palette or "")
     if source.masks:
         return label_source.with_masks(name, source, files, used)
     unused = [sequences[row.sequence] for row in rows if row.split == "none"]
     return label_source.with_label_images(name, source, files, used=used, unused=unused, known=known)
 
 
-def _leave_out_incomplete(
-    name: str, rows: list[SequenceRow], sequences: dict[str, LabelledSequence], *, needs_labels: bool
-) -> None:
+def _leave_out_incomplete(name: str, rows: list[SequenceRow], sequences: Sequences, *, needs_labels: bool) -> None:
     """Leaves out the sequences that lack frames or labels.
 
     Those without labels stay unless most others are complete. A test split with fewer labels than val is left out, too.

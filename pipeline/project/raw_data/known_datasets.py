@@ -36,6 +36,8 @@ class KnownDataset(BaseModel):
     split: str = ""
     """Where it is published, for the warning that it is missing. Empty: there is none."""
     frames_per_second: float | None = None
+    stills: bool = False
+    """Whether --stills is the default for its unrelated images."""
     note: str = ""
     """What its users should know."""
 

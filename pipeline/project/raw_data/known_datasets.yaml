@@ -27,7 +27,8 @@
   palette: camvid
   split: the folders train, val and test
   frames_per_second: 1.0
-  note: Its training and test frames are a second apart, so a model learns little about motion.
+  stills: true
+  note: Its training and test frames are a second apart, and only val is a video.
 
 - name: VSPW
   document: github.com/VSPW-dataset/VSPW-dataset-download, README.md

@@ -106,10 +106,12 @@ def _pick_evenly(rows: Sequence[SequenceRow], count: int, *, prefer_labels: bool
     return [long[(2 * n + 1) * len(long) // (2 * count)] for n in range(count)]
 
 
-def lists_divide(root: Path, files: list[str], frames: dict[str, list[str]]) -> bool:
-    """Returns whether lists put long parts of one folder into different splits. Single frames make no clips."""
+def lists_divide(root: Path, files: list[str], frames: dict[str, list[str]], *, stills: bool = False) -> bool:
+    """Returns whether lists put long parts of one folder into different splits. Stills need no long parts."""
     split_of = published_splits.splits_of_files(root, files, [file for own in frames.values() for file in own])
     mixed = [own for own in frames.values() if len({split_of[file] for file in own} - {""}) > 1]
+    if stills:
+        return bool(mixed)
     changes = sum(split_of[before] != split_of[now] for own in mixed for before, now in pairwise(sort_by_number(own)))
     return 0 < changes * SHORT <= sum(map(len, mixed))
 

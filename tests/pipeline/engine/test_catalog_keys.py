@@ -32,6 +32,9 @@ def raw_files(source) -> list[str]:
         return [f"{folder}/a/{t:06d}.png" for folder in (source.frames, source.labels) if folder for t in range(3)]
     if source.kind == "faceforensics":
         return [f"{folder}/{number:03d}.mp4" for folder in source.folders for number in range(2)]
+    if source.kind == "cityscapes" and source.stills:
+        name = "train/ulm/ulm_000000_000019"
+        return [f"leftImg8bit/{name}_leftImg8bit.png", f"gtFine/{name}_gtFine_labelIds.png"]
     return {
         "sample_street": [],
         "videos": ["a.mp4", "test/b.mp4"],

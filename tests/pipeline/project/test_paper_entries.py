@@ -112,6 +112,25 @@ def test_without_videos_new_names_the_archive_to_add(capsys):
     assert paths.PARAMS.read_text() == PARAMS_TEXT
 
 
+@pytest.mark.parametrize("demo_videos", [0, 3])
+def test_for_the_standard_download_new_names_the_fast_entry(demo_videos, capsys):
+    write_usual_download(RAW, demo_videos)
+    try:
+        printed = new(capsys)
+    except SystemExit as error:
+        printed = str(error)
+    assert "--like cityscapes-fast" in printed
+
+
+def test_the_fast_entry_sees_as_many_windows_on_more_gpus(capsys):
+    write_usual_download(RAW, demo_videos=0)
+    main(["new", str(RAW), "--like", "cityscapes-fast", "--name", "city", "--gpus", "4"])
+    ours, example = load(paths.PARAMS).entry("city"), load(paths.PARAMS).example("cityscapes-fast")
+    expected = [(phase.steps // 2, 4) for phase in example.train.phases()]
+    assert [(phase.steps, phase.batch_size) for phase in ours.train.phases()] == expected
+    assert "whose motion is simulated" in capsys.readouterr().err
+
+
 def test_without_labels_new_names_the_archive_to_add(capsys):
     write_usual_download(RAW)
     shutil.rmtree(RAW / "gtFine")

@@ -15,11 +15,8 @@ def build(clips: Path, palette: Palette) -> Find:
     instances = iter(maps["instance"])
 
     def objects(instance: UInt16[np.ndarray, "h w"], label: UInt8[np.ndarray, "h w"]) -> Objects:
-        things = {
-            id_: DetectedObject(main_label(label[instance == id_], palette), 1.0)
-            for id_ in np.unique(instance).tolist()
-            if id_
-        }
+        ids, labels = instance[instance > 0], label[instance > 0]
+        things = {id_: DetectedObject(main_label(labels[ids == id_], palette), 1.0) for id_ in np.unique(ids).tolist()}
         return Objects(instance, things, maps.attributes["linked"])
 
     def find(rgb: UInt8[np.ndarray, "b h w 3"], labels: UInt8[np.ndarray, "b h w"]) -> list[Objects]:
