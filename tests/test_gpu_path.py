@@ -30,7 +30,13 @@ LARGE = {
     "large dance 0 -1 pose synthesize": 22,
 }
 """The most gigabytes that each needs, as in the guide. All parts would take a quarter of an hour."""
-ON_SHAPES = ("limits", "small", "recipe", "recipe street", *LARGE)
+REFINED = (
+    "recipe street",
+    "recipe face",
+    "recipe person",
+    "large cityscapes-fast segmentation_model segmentation 1 3 synthesize",
+)
+ON_SHAPES = ("limits", "small", "recipe", *REFINED, *LARGE)
 
 
 @cache
@@ -129,9 +135,10 @@ def test_on_shapes_the_recipe_for_1080p_fits_into_12_gigabytes():
 
 
 @pytest.mark.slow
-def test_on_shapes_streets_of_2048x1024_fit_into_12_gigabytes():
-    found = results("recipe street")
-    assert {"1024p: train 1", "1024p: train 3", "1024p: synthesize"} <= {one["what"] for one in found}
+@pytest.mark.parametrize("check", REFINED)
+def test_on_shapes_the_papers_tasks_with_a_refiner_fit_into_12_gigabytes(check):
+    found = results(check)
+    assert {"train 1", "train 3", "synthesize"} <= {one["what"].partition(": ")[2] for one in found}
     assert [one for one in found if one["waits"] or one["problems"] or 1.2 * one["gigabytes"] > 12] == []
 
 

@@ -623,7 +623,7 @@ catalog:
       scale_range: [0.5, 1.5]
       balance: 0.0
       steps: 20000
-      batch_size: 8
+      batch_size: 6
       optimizer: adamw
       learning_rate: 0.0003
       save_every: 200
