@@ -14,6 +14,7 @@ from torch import Tensor, nn
 
 from models.generator import GeneratedFrame, Image, without_colour
 from models.map_flow import map_flow
+from models.maps import dilate
 from models.plain_unet import UNet
 from models.video_generator import Generated, State
 from models.warp import warp
@@ -26,6 +27,8 @@ EMBEDDING = 8
 """The number of channels in which the U-Net sees a class."""
 NEAR = 8 / 255
 """The U-Net sees a distance d as exp(-d / NEAR). Otherwise, all pixels of an eye would have almost the same value."""
+BODY_RADIUS = 8
+"""Pixels up to this distance from a pose move with it."""
 
 
 class Refiner(nn.Module):
@@ -47,6 +50,7 @@ class Refiner(nn.Module):
         classes: int = 0,
         distances: Sequence[int] = (),
         tracked_channels: int | None = None,
+        static_background: bool = False,
         grey: bool = False,
         each_alone: bool = False,
     ) -> None:
@@ -55,13 +59,15 @@ class Refiner(nn.Module):
         `classes`: the maps begin with this many one-hot channels, which are embedded.
         `distances`: the adjacent channels that hold distances, counted from the first one after the classes.
         `tracked_channels`: motion is estimated from only this many first channels of `encode`; None = from all.
+        `static_background`: pixels do not move where the maps are empty, as they are around a pose.
         """
         super().__init__()
         self.classes, self.distances, self.grey, self.each_alone = classes, list(distances), grey, each_alone
         self.arguments: dict[str, Any] = {"map_channels": map_channels, "width": width, "downsamplings": downsamplings}
         """They are saved with the weights."""
         self.arguments |= {"classes": classes, "distances": self.distances, "tracked_channels": tracked_channels}
-        self.arguments |= {"grey": grey, "each_alone": each_alone}
+        self.arguments |= {"static_background": static_background, "grey": grey, "each_alone": each_alone}
+        self.static_background = static_background
         self.multiple: int = PATCH * 2**downsamplings
         if classes:
             self.embedding = nn.Parameter(torch.rand(classes, EMBEDDING))
@@ -120,6 +126,8 @@ class Refiner(nn.Module):
             raw, _ = self._predict(base, now, torch.zeros_like(base), torch.zeros_like(tracked))
             return GeneratedFrame.without_warping(raw)
         optical_flow = _flow_at_half_size(tracked, earlier)
+        if self.static_background:  # otherwise, the scenery would follow the nearest limb
+            optical_flow = optical_flow * dilate((tracked.amax(dim=1, keepdim=True) > 0).float(), BODY_RADIUS)
         warped = warp(previous, optical_flow, "bicubic").clamp(-1, 1)
         raw, mask = self._predict(base, now, warped - base, 2 * (warp(earlier, optical_flow) - tracked))
         return GeneratedFrame(raw * mask + warped * (1 - mask), raw, optical_flow, mask)

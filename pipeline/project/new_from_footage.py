@@ -189,7 +189,7 @@ def make_draft(
     size = width, height
     draft = Draft(name, chosen, footage, size, recipe, sections, left_out, sizes, tested, choices, captioned, sizing)
     if sizing.coarse_side:
-        draft.add_refiner(**recipes.GENERATING | recipes.REFINER_OF_TASK.get(task, {}))
+        draft.add_refiner(**recipe.refiner_for(task))
     return draft
 
 

@@ -41,6 +41,14 @@ class Recipe:
     is_quick: bool = False
     is_for_gpu: bool = False
 
+    def refiner_for(self, task: str) -> dict[str, Any]:
+        """Returns changes to `refiner`. Eyes and glasses need many different crops, so faces get more single frames."""
+        settings = GENERATING | REFINER_OF_TASK.get(task, {})
+        if task == "face":
+            steps = 2 * self.refiner["steps"] // 3
+            settings |= {"single_frame_steps": 2 * steps, "steps": steps}
+        return settings
+
     def limit_stills(self, stills: params.Stills) -> params.Stills:
         """More scenes matter more than more frames, so a still counts as only two frames of the budget."""
         max_test = None if self.is_for_gpu else self.test_frames // 4
@@ -89,8 +97,13 @@ GENERATING = {"discriminators": True, "weights": {"image_gan": 0.2, "temporal_wa
 """For a refiner that must invent detail. A higher `image_gan` leaves a regular pattern in flat areas."""
 REFINER_OF_TASK: dict[str, dict[str, Any]] = {
     "street": {"focus": 0.6},
-    "face": {"focus": 0.5},
-    "person": {"focus": 0.5},
+    "face": {
+        "focus": 0.5,
+        "downsamplings": 3,
+        "sequence_frames": 4,
+        "weights": {"image_gan": 0.05, "temporal_warp": 2.0},
+    },
+    "person": {"focus": 0.5, "downsamplings": 3, "sequence_frames": 4},
 }
 """Changes to GENERATING."""
 

@@ -41,7 +41,7 @@ REFINER = "refiner/"
 """In a saved state, the names of the refiner's networks and optimizers begin with this."""
 
 TRACKED_CHANNELS = 4
-"""For labels, faces and poses, the refiner estimates motion from this many first channels, which have the outlines."""
+"""For labels and faces, the refiner estimates motion from this many first channels, which have the outlines."""
 
 VIDEO_CHANNELS = 3 * 3 + 2 * 2
 """A video discriminator sees three frames and the optical flow between them."""
@@ -123,7 +123,8 @@ def _new_refiner(p: params.Train, maps: MapKind) -> Refiner:
         downsamplings=p.refiner.downsamplings,
         classes=maps.num_labels,
         distances=maps.without_labels().distance_channels,
-        tracked_channels=None if maps.is_averaged else TRACKED_CHANNELS,
+        tracked_channels=None if maps.is_averaged else maps.body_channels or TRACKED_CHANNELS,
+        static_background=bool(maps.body_channels),
         grey=p.generator.grey,
         each_alone=p.phases()[-1].sequence_frames == 1,
     )

@@ -7,7 +7,10 @@ from models.refiner import RefinedGenerator, Refiner, downscale, upscale
 from models.video_generator import State, VideoGenerator
 from pipeline.conditions.edges import EdgeCondition
 from pipeline.conditions.maps import MapKind
+from pipeline.conditions.pose import PoseCondition
 from pipeline.trained.step import step
+from pipeline.training.setup import initial_refiner
+from tests.support.settings import changed
 
 SMALL = {"width": 4, "downsamplings": 1, "blocks": 1, "fine_blocks": 1, "scales": 1, "past_frames": 2}
 
@@ -34,6 +37,17 @@ def test_the_previous_output_is_warped_by_the_flow_of_the_maps():
     frame = refiner.refine(torch.stack([earlier, now], dim=1), torch.zeros_like(now), previous=-earlier)
     assert frame.optical_flow[0, 0, 16:-16, 16:-16].median() == pytest.approx(5, abs=0.1)
     assert (frame.image + now)[..., 16:-16, 16:-16].abs().mean() < 0.01
+
+
+def test_a_pose_moves_the_body_but_not_the_scenery():
+    pose = PoseCondition(layers=1)
+    p = changed({}).example("cityscapes-fast").train
+    drawn = torch.from_numpy(np.stack([pose.blank(96, 128)] * 2))
+    drawn[0, 30:60, 40:46, :3] = drawn[1, 30:60, 43:49, :3] = 255
+    maps, scene = drawn.movedim(-1, 1)[None] / 255, texture(96, 128)[None]
+    flow = initial_refiner(p, MapKind(pose)).refine(maps, scene, scene).optical_flow[0]
+    assert flow[0, 45, 46] == pytest.approx(-3, abs=0.5)
+    assert not flow[..., 60:].any()
 
 
 def test_a_crop_gives_the_pixels_of_the_whole_frame():
