@@ -1,6 +1,5 @@
 """`vid2vid new PATH --task TASK`: looks at the footage, and adds a data set with settings that suit it."""
 
-from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from functools import partial
@@ -15,22 +14,20 @@ from pipeline import applications, params, paths
 from pipeline.clips import raw_files, repeats, scene_cuts
 from pipeline.clips.clips import plan_clips
 from pipeline.clips.given_maps.files import find_all_maps
-from pipeline.clips.sources import Footage, SourceSequence, find_sequences, image_files, open_sequence
+from pipeline.clips.sources import Footage, find_sequences
 from pipeline.engine.checks import duplicates, preflight
 from pipeline.errors import BadFootage, InputError
-from pipeline.io import captions, video
+from pipeline.io import captions
 from pipeline.io.file_order import frames_after_gaps
-from pipeline.io.images import read_size
 from pipeline.params.captions import SMOLVLM2
 from pipeline.params.file import load
-from pipeline.params.preprocessing import has_similar_shape
 from pipeline.params.sources import cuts_out, has_stills
 from pipeline.params.training import RefinerTraining
 from pipeline.progress import track
 from pipeline.project import machine, new_dataset, recipes, resolution, summary, task_maps
 from pipeline.project.choices import Choices
 from pipeline.project.clip_length import FEWEST, STILL_FRAMES, choose_clips_and_test_frames, choose_training_clips
-from pipeline.project.raw_data import footage_source, maps_beside, sequence_table
+from pipeline.project.raw_data import footage_sizes, footage_source, maps_beside, sequence_table
 from pipeline.project.raw_data.footage_source import FootageTask
 from pipeline.project.recipes import GOOD, ON_GPU, QUICK, Recipe
 from pipeline.project.resolution import Resolution
@@ -155,7 +152,7 @@ def make_draft(
 
     sequences = duplicates.find(name, source, find_sequences(source, files), None).used
     root = raw_files.root(path)
-    footage, sizes = _open_sequences(sequences, root, left_out, choices.clip_frames or STILL_FRAMES)
+    footage, sizes = footage_sizes.open_sequences(sequences, root, left_out, choices.clip_frames or STILL_FRAMES)
     usable = [sequence for sequence in sequences if sequence.name in footage]
     tested = {sequence.name for sequence in sequences if sequence.parameters["test_frames"] == "all"}
     if not footage.keys() - tested or (tested and not footage.keys() & tested):
@@ -173,7 +170,7 @@ def make_draft(
     map_files = {} if has_stills(source) and not choices.maps else find_all_maps(source, usable, root, files)
     if given_maps := maps_beside.settings(map_files, usable, root, task, choices):
         maps["extra_maps"] = maps.get("extra_maps", {}) | given_maps
-    width, height = _usual_size([*sizes.values()])
+    width, height = footage_sizes.usual_size([*sizes.values()])
     chosen = footage_source.with_face(source, all_params) if task == "face" else source
     sizing = _choose_resolution(task, chosen, footage, size=(width, height), recipe=recipe, choices=choices)
     if choices.keeps_all:
@@ -218,48 +215,6 @@ def _choose_recipe(*, quick: bool, gpus: int | None) -> Recipe:
     if quick:
         return QUICK
     return ON_GPU if gpus or machine.count_gpus() > 0 else GOOD
-
-
-def _open_sequences(
-    sequences: list[SourceSequence], root: Path, left_out: dict[str, str], still_frames: int
-) -> tuple[dict[str, Footage], dict[str, tuple[int, int]]]:
-    """Returns the footage of each sequence, and its width and height.
-
-    Adds the sequences that cannot be opened to `left_out`.
-    """
-    footage: dict[str, Footage] = {}
-    sizes = {}
-    sequences = [sequence for sequence in sequences if sequence.name not in left_out]
-    title = "opening the sequences" if len(sequences) > footage_source.FEW_SEQUENCES else ""
-    for sequence in track(sequences, title, len(sequences)):
-        try:
-            if sequence.parameters.get("single_pass"):
-                header = video.estimate_properties(root / sequence.files[0], sequence.parameters["frames_per_second"])
-                footage[sequence.name] = Footage(iter(()), header.num_frames, header.frames_per_second)
-                sizes[sequence.name] = header.width, header.height
-                continue
-            if sequence.is_still:  # there may be thousands, so only the header is read
-                pictures = partial(image_files.read_images, root, sequence.files)
-                sizes[sequence.name] = read_size(root / sequence.files[0])
-                footage[sequence.name] = Footage(iter(()), still_frames, "", pictures=pictures)
-                continue
-            opened = open_sequence(sequence, root)
-            # Reading `frames` also reads the labels, which is tried only for the first sequence.
-            first_frame = next(opened.pictures()) if footage else next(opened.frames).rgb
-            height, width = first_frame.shape[:2]
-            footage[sequence.name], sizes[sequence.name] = opened, (width, height)
-        except BadFootage as error:
-            left_out[sequence.name] = str(error)
-    return footage, sizes
-
-
-def _usual_size(sizes: list[tuple[int, int]]) -> tuple[int, int]:
-    """Returns the most frequent size of the most frequent shape."""
-    counts = Counter(sizes)
-    return max(
-        counts,
-        key=lambda size: (sum(counts[other] for other in counts if has_similar_shape(size, other)), counts[size]),
-    )
 
 
 def add(draft: Draft) -> None:

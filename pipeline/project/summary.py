@@ -89,7 +89,7 @@ def _footage_lines(entry: params.Entry, footage: Mapping[str, Footage]) -> Lines
         yield "", "the run looks for cuts, bars, fades and damage, which may change the numbers below"
     elif isinstance(source, params.Frames) and source.stills:
         yield "footage", "labelled stills: each becomes a clip with a simulated camera move"
-        yield "", f"at most {source.stills.max_train} are trained on: see source.stills.max_train"
+        yield "", f"at most {source.stills.max_train:,} are trained on: see source.stills.max_train"
         yield "", f"real videos: {format_names(source.stills.videos) or 'none, so the test motion is simulated, too'}"
     else:
         yield "footage", f"{frames} frames, {sum(len(sequence.shots) for sequence in footage.values())} cuts{rate}"

@@ -189,7 +189,7 @@ def _with_background(source: params.Frames, files: list[str], *, expected: int) 
     background = class_lists.background_id(palettes.load(str(source.palette)))
     if background is None and "segmentationclass" not in str(source.labels).lower():
         return source
-    if source.stills:  # reading thousands would take minutes, and with `prefer_given` the count does not matter
+    if source.stills:  # counting thousands would take minutes, and `prefer_given` decides for each clip
         return source.model_copy(update={"background": background or 0, "labels_cover": "some"})
     source = source.model_copy(update={"background": background or 0, "labels_cover": "some"})
     return source.model_copy(update={"labels_cover": "all" if _count_labelled(source, files) == expected else "some"})

@@ -1,0 +1,55 @@
+"""Opens the sequences of a new dataset, to find their lengths and sizes."""
+
+from collections import Counter
+from functools import partial
+from pathlib import Path
+
+from pipeline.clips.sources import Footage, SourceSequence, image_files, open_sequence
+from pipeline.errors import BadFootage
+from pipeline.io import video
+from pipeline.io.images import read_size
+from pipeline.params.preprocessing import has_similar_shape
+from pipeline.progress import track
+from pipeline.project.raw_data import footage_source
+
+
+def open_sequences(
+    sequences: list[SourceSequence], root: Path, left_out: dict[str, str], still_frames: int
+) -> tuple[dict[str, Footage], dict[str, tuple[int, int]]]:
+    """Returns the footage of each sequence, and its width and height.
+
+    Adds the sequences that cannot be opened to `left_out`.
+    """
+    footage: dict[str, Footage] = {}
+    sizes = {}
+    sequences = [sequence for sequence in sequences if sequence.name not in left_out]
+    title = "opening the sequences" if len(sequences) > footage_source.FEW_SEQUENCES else ""
+    for sequence in track(sequences, title, len(sequences)):
+        try:
+            if sequence.parameters.get("single_pass"):
+                header = video.estimate_properties(root / sequence.files[0], sequence.parameters["frames_per_second"])
+                footage[sequence.name] = Footage(iter(()), header.num_frames, header.frames_per_second)
+                sizes[sequence.name] = header.width, header.height
+                continue
+            if sequence.is_still:  # there may be thousands, so only the header is read
+                pictures = partial(image_files.read_images, root, sequence.files)
+                sizes[sequence.name] = read_size(root / sequence.files[0])
+                footage[sequence.name] = Footage(iter(()), still_frames, "", pictures=pictures)
+                continue
+            opened = open_sequence(sequence, root)
+            # Reading `frames` also reads the labels, which is tried only for the first sequence.
+            first_frame = next(opened.pictures()) if footage else next(opened.frames).rgb
+            height, width = first_frame.shape[:2]
+            footage[sequence.name], sizes[sequence.name] = opened, (width, height)
+        except BadFootage as error:
+            left_out[sequence.name] = str(error)
+    return footage, sizes
+
+
+def usual_size(sizes: list[tuple[int, int]]) -> tuple[int, int]:
+    """Returns the most frequent size of the most frequent shape."""
+    counts = Counter(sizes)
+    return max(
+        counts,
+        key=lambda size: (sum(counts[other] for other in counts if has_similar_shape(size, other)), counts[size]),
+    )
