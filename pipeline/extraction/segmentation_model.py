@@ -177,7 +177,5 @@ def update_norms(segmenter: Segmenter, seen: list[LabelledFrame], p: params.Segm
     # EfficientNet's features are frozen, and the norms of its head are accurate
     if segmenter.architecture != "efficientnet_lite0":
         torch.manual_seed(p.seed)  # for dropout
-        update_bn(
-            (segmenter.images(batch(seen, p, p.steps + n)[0]) for n in range(1, STATISTICS_BATCHES + 1)),
-            segmenter.network,
-        )
+        numbers = progress.track(range(1, STATISTICS_BATCHES + 1), "batch norm statistics", STATISTICS_BATCHES)
+        update_bn((segmenter.images(batch(seen, p, p.steps + n)[0]) for n in numbers), segmenter.network)

@@ -187,6 +187,8 @@ def make_draft(
     draft = Draft(name, chosen, footage, size, recipe, sections, left_out, sizes, tested, choices, captioned, sizing)
     if sizing.coarse_side:
         draft.add_refiner(**recipe.refiner_for(task))
+    elif has_stills(source):
+        sections["train"]["weights"] = recipe.train["weights"] | recipes.WEIGHTS_FOR_STILLS
     return draft
 
 

@@ -106,6 +106,8 @@ REFINER_OF_TASK: dict[str, dict[str, Any]] = {
     "person": {"focus": 0.5, "downsamplings": 3, "sequence_frames": 4},
 }
 """Changes to GENERATING."""
+WEIGHTS_FOR_STILLS = {"temporal_warp": 20.0}
+"""Without a refiner. Simulated motion is smoother than real motion, so the usual weight leaves more flicker."""
 
 QUICK = Recipe(
     pixels=25_000,
