@@ -15,7 +15,7 @@ from pipeline.evaluation.real_clips import Comparison, ReadFrame, Samples, Score
 from pipeline.extraction.backends.edges import canny
 from pipeline.extraction.segmenter.iou import confusion, mean_iou
 from pipeline.extraction.segmenter.network import Segmenter
-from pipeline.extraction.segmenter.scores import are_predicted
+from pipeline.extraction.segmenter.scores import kept_given
 from pipeline.io import arrays
 from pipeline.io.images.pixels import resized
 from pipeline.io.keypoints import COCO_BODY, POINTS
@@ -100,13 +100,20 @@ def correct_share(samples: np.ndarray, real: np.ndarray) -> float | None:
 def true_labels(segmentation: Path | None, segmentation_model: Path, clip: str) -> TrueLabels | None:
     """Returns None if there is no segmentation model, or if one has made the labels."""
     network = segmentation_model / "network.safetensors"
-    if segmentation and network.is_file() and not are_predicted(segmentation, clip):
+    if segmentation and network.is_file() and not _are_predicted(segmentation, clip):
         return TrueLabels(segmentation, network)
     return None
 
 
 def open_labels(segmentation: Path, clip: str) -> arrays.ArrayView:
     return arrays.reading(segmentation / clip / "segmentation.zip")["label"]
+
+
+def _are_predicted(segmentation: Path, clip: str) -> bool:
+    """Returns whether a network has found the labels. Otherwise, they came with the data."""
+    made_by = arrays.reading(segmentation / clip / "segmentation.zip").attributes
+    backend = made_by.get("parameters", {}).get("p", {}).get("backend", "given")
+    return backend != "given" and not kept_given(segmentation, clip)
 
 
 def confusions(c: Comparison) -> Samples:

@@ -70,7 +70,7 @@ def run(
         "has_refiner": training.trains_refiner,
         "takes_video": not kind.palette,
         "classes": _classes_by_frequency(dataset, kind.palette) if kind.palette else [],
-        "label_miou": label_scores(clips, maps.folders["segmentation"]).get("miou") if kind.palette else None,
+        "label_miou": _label_miou(clips, maps, clip),
         "simulated_motion": arrays.reading(clips / clip / "frames.zip").attributes.get("simulated_motion", False),
         **score_values(evaluate, real_video_caption(arrays.reading(clips / clip / "frames.zip"))),
         **training_values(train, training, context.out / "media"),
@@ -83,6 +83,13 @@ def _live_input(kind: MapKind) -> str:
     if kind.palette:
         return "what you draw"
     return "a test clip" if kind.only and kind.only.name == INPUT else "what a camera sees"
+
+
+def _label_miou(clips: Path, maps: Maps, clip: str) -> float | None:
+    """Returns the mIoU of labels that the pipeline has found, if test frames have true ones."""
+    file = maps.for_clip(clip).files().get("segmentation")
+    backend = file.attributes.get("parameters", {}).get("p", {}).get("backend", "given") if file else "given"
+    return None if backend == "given" else label_scores(clips, maps.folders["segmentation"]).get("miou")
 
 
 def score_values(evaluate: Path, real: str) -> dict[str, Any]:

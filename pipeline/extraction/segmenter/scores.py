@@ -11,16 +11,14 @@ from pipeline.io.palettes import Palette
 from pipeline.progress import notice
 
 
-def are_predicted(segmentation: Path, clip: str) -> bool:
-    """Returns whether a network has labelled this clip. Otherwise, its labels came with the data."""
-    attributes = arrays.reading(segmentation / clip / "segmentation.zip").attributes
-    of_dataset = attributes.get("parameters", {}).get("p", {}).get("backend", "given")
-    return bool(attributes.get("backend", of_dataset) != "given")
+def kept_given(segmentation: Path, clip: str) -> bool:
+    """Returns whether the backend has skipped this clip, because of `segmentation.prefer_given`."""
+    return arrays.reading(segmentation / clip / "segmentation.zip").attributes.get("backend") == "given"
 
 
 def label_scores(clips: Path, segmentation: Path) -> dict[str, Any]:
     """Returns the mean IoU, and the IoU of each class. Empty if no test frame has a true label of the same palette."""
-    labelled = [frame for frame in labelled_frames(clips, "test") if are_predicted(segmentation, frame.folder.name)]
+    labelled = [frame for frame in labelled_frames(clips, "test") if not kept_given(segmentation, frame.folder.name)]
     if not labelled:
         return {}
     palette = labelled[0].palette()
