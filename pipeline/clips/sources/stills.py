@@ -52,7 +52,7 @@ def video_files(source: params.Frames, folders: set[str], files: list[str]) -> l
     """Returns those of `source.stills.videos` that are files, and not folders of images."""
     videos = [name for name in source.stills.videos if name not in folders] if source.stills else []
     if missing := sorted({*videos} - {*files}):
-        raise InputError(f"source.stills.videos: {missing[0]} is no folder of frames or video in {source.path}")
+        raise InputError(f"source.stills.videos: {missing[0]} was not found in {source.path}: correct or remove it")
     return videos
 
 

@@ -47,7 +47,7 @@ class DiskForecast:
         )
         # The size of a video says little about that of its frames.
         sequences = [job.arguments["sequence"] for job in self._waiting.values() if "sequence" in job.arguments]
-        has_videos = any(len(sequence.files) == 1 and not sequence.is_still for sequence in sequences)
+        has_videos = any(len(sequence.files) == 1 for sequence in sequences)
         if least > free and not has_videos:
             raise InputError(f"{problem}: free some, or see Disk space in docs/guide/paper.md; finished work is kept")
         if likely > free:

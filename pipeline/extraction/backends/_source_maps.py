@@ -25,7 +25,7 @@ def read(clip: Path, modality: str) -> arrays.ArrayFile:
 
 
 def settings_for_clip(p: Settings, clip: Path) -> Settings:
-    """Chooses the backend `given` if `prefer_given` applies to the clip. Images that score the backend never get it."""
+    """Chooses the backend `given` if `prefer_given` applies to the clip. Test images are always predicted."""
     path = clip / f"{params.section_name(type(p))}.zip"
     if not (p.prefer_given and path.is_file()):
         return p

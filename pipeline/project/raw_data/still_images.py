@@ -26,7 +26,7 @@ SAMPLED_FOLDERS = 3
 """Without --stills, only this many folders are looked at."""
 THUMBNAIL = (160, 120)
 MIN_CORRELATION = 0.6
-"""Of the details of successive frames, after warping. Videos give 0.7 to 0.9, and a drive at 1 Hz about 0.3."""
+"""Between successive frames, warped and high-pass filtered. Videos give 0.7 to 0.9, a drive at 1 Hz about 0.3."""
 
 
 def is_video(root: Path, images: list[str]) -> bool:
