@@ -31,6 +31,8 @@ class StageContext:
     """The provenance: all that the result depends on, to be saved with it."""
     bar: str = ""
     """The title of a progress bar. The engine shows its own, so only commands set it."""
+    carried: dict[str, Any] | None = None
+    """If the clip is a segment of a video: the state that the stage passes on to the next segment."""
     for_clips: ForClips = one_by_one
     in_parts: InParts | None = None
     """The engine's versions of these two use all workers, and cache each result: see engine/workers/subjobs.py."""

@@ -101,7 +101,8 @@ def is_out_of_memory(error: BaseException) -> bool:
 
 def mentions_memory(message: str) -> bool:
     """Returns whether the message of an error says that there is too little memory."""
-    return any(words in message for words in ("allocate memory", "out of memory", "ALLOC_FAILED", "MemoryError"))
+    signs = "allocate memory", "out of memory", "ALLOC_FAILED", "MemoryError", "Insufficient memory", "bad_alloc"
+    return any(words in message for words in signs)
 
 
 def exceeds_cuda_index(error: BaseException) -> bool:

@@ -10,6 +10,7 @@ import sys
 import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, nullcontext, suppress
+from contextvars import ContextVar
 from ctypes import c_uint64
 from dataclasses import dataclass
 from functools import cache
@@ -119,6 +120,19 @@ def waiting(line: str) -> Iterator[None]:
         timer.cancel()
 
 
+_is_transient = ContextVar("is_transient", default=False)
+
+
+@contextmanager
+def transient_bars() -> Iterator[None]:
+    """Erases the bars of the block when they finish. It is for work that is repeated under another bar."""
+    token = _is_transient.set(True)
+    try:
+        yield
+    finally:
+        _is_transient.reset(token)
+
+
 class Bar(tqdm):  # type: ignore[misc]  # tqdm has no types
     seconds_left: float | None = None
     """Set it if later items take longer than earlier ones. Otherwise, it is computed from the speed."""
@@ -135,6 +149,7 @@ class Bar(tqdm):  # type: ignore[misc]  # tqdm has no types
         self._printed_at = 0.0
         self._first_line_timer: Timer | None = None
         on_terminal = {"mininterval": 0.1, "bar_format": COUNT if total is None else BAR}
+        on_terminal["leave"] = not _is_transient.get()
         as_lines = {"mininterval": _line_interval(), "delay": _line_interval(), "miniters": 0, "leave": False}
         super().__init__(
             desc=name,

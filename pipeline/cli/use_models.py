@@ -25,16 +25,20 @@ def _add_synthesize(commands: Commands) -> None:
         help="NAME of a dataset, NAME@latest, NAME@STEP, folder of a model, or hf:OWNER/MODEL on the Hugging Face hub",
     )
     what = video.add_mutually_exclusive_group(required=True)
-    what.add_argument(
-        "--video", dest="seen", type=Path, help="a video, or a folder of its frames, to edit or to take the maps from"
-    )
+    what.add_argument("--video", type=Path, help="a video, a folder of its frames, or a folder of videos")
     what.add_argument("--clip", help="name of a clip of the dataset, to use its maps")
     what.add_argument(
         "--maps", type=Path, help="a map that `play` has saved, or a folder of maps: see docs/reference/command-line.md"
     )
     video.add_argument("--palette", default="", help=f"for --maps: {PALETTE_HELP}")
     video.add_argument("--scale-maps", action="store_true", help="scale --maps to the model's training resolution")
-    video.add_argument("--out", type=Path, required=True, help=".mp4 file to write, or .mov for ProRes")
+    video.add_argument(
+        "--out",
+        type=Path,
+        required=True,
+        help=".mp4 file to write, .mov for ProRes, or a folder for a result per video",
+    )
+    video.add_argument("--format", choices=["mp4", "mov"], help="of the results, if --out is a folder; default: mp4")
     video.add_argument(
         "--lossless", type=Path, metavar="FOLDER", help="also save the frames as PNG images in this new folder"
     )

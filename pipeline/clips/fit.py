@@ -8,7 +8,11 @@ from jaxtyping import Bool, Float, Float32, UInt8
 
 from pipeline.clips.sources import Bars, SourceFrame
 from pipeline.errors import InputError
+from pipeline.progress import notice
 from pipeline.vision.boxes import Box
+
+SAME_ASPECT = 0.01
+"""Aspect ratios that differ by at most this share differ only by rounding."""
 
 
 def fit(frame: SourceFrame, box: Box, width: int, height: int, full_size: Sequence[int] | None = None) -> SourceFrame:
@@ -57,6 +61,26 @@ def fit_map(
     box, size = _crop_and_size(box, width, height, full_size)
     interpolation = cv2.INTER_AREA if smooth else cv2.INTER_NEAREST_EXACT
     return np.atleast_3d(_scale_and_crop(values[box.slices], size, width, height, interpolation))
+
+
+def fit_smoothly(values: np.ndarray, width: int, height: int, *, bicubic: bool) -> np.ndarray:
+    """Scales a whole map `h w c` in one step, and crops it as `fit` does. Downscaling averages the pixels."""
+    if values.shape[0] < height:
+        size = covering_size(Box(0, 0, *values.shape[1::-1]), width, height)
+        values = cv2.resize(values, size, interpolation=cv2.INTER_CUBIC if bicubic else cv2.INTER_LINEAR)
+    return fit_map(values, Box(0, 0, *values.shape[1::-1]), width, height, None, smooth=True)
+
+
+def cropped_share(size: Sequence[int], other: Sequence[int]) -> float:
+    """Returns the share of a frame that is cropped to give it another aspect ratio. Sizes are width and height."""
+    ratio = (size[0] * other[1]) / (size[1] * other[0])
+    return 1 - min(ratio, 1 / ratio)
+
+
+def notice_crop(what: str, size: Sequence[int], other: Sequence[int]) -> None:
+    if (share := cropped_share(size, other)) > SAME_ASPECT:
+        side = "width" if size[0] * other[1] > size[1] * other[0] else "height"
+        notice(f"{share:.0%} of the {side} of {what} is cropped, to match the aspect ratio of the training clips")
 
 
 def _crop_and_size(box: Box, width: int, height: int, full_size: Sequence[int] | None) -> tuple[Box, tuple[int, int]]:

@@ -7,8 +7,8 @@ Fast motion loses detail, too, so each span of frames is compared with the spans
 """
 
 from collections import deque
-from collections.abc import Iterable, Sequence
-from itertools import pairwise
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import chain, pairwise
 from math import ceil
 
 import cv2
@@ -75,10 +75,15 @@ def find(greys: Sequence[Grey], threshold: float) -> list[range]:
     return sorted(found, key=lambda mixed: mixed.start)
 
 
-def find_hard_cuts(frames: Iterable[np.ndarray], threshold: float) -> tuple[int, ...]:
-    """Returns the first of the RGB frames after each cut. Unlike `find`, it keeps no pictures."""
-    survived = survival(shrink(cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY)) for rgb in frames)
-    return tuple(np.flatnonzero(_relative_loss(survived[0], rank=1) >= threshold).tolist())
+def mark_hard_cuts(frames: Iterable[np.ndarray], threshold: float) -> Iterator[bool]:
+    """Yields for each RGB frame whether it is the first after a cut. It reads LONGEST frames ahead."""
+    columns = _survival_by_frame((shrink(cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY)) for rgb in frames), SPANS[:1])
+    unknown = [np.nan] * LONGEST
+    recent = deque(unknown, maxlen=2 * LONGEST + 1)
+    for survived in chain((column[0] for column in columns), unknown):
+        recent.append(survived)
+        if len(recent) == recent.maxlen:
+            yield bool(_relative_loss(np.array(recent), rank=1)[LONGEST] >= threshold)
 
 
 def survival(greys: Iterable[Grey]) -> Float[np.ndarray, "span t"]:
@@ -86,26 +91,29 @@ def survival(greys: Iterable[Grey]) -> Float[np.ndarray, "span t"]:
 
     It is 1 for the same picture, and near 0 for unrelated ones. NaN = unknown.
     """
+    return np.reshape([*_survival_by_frame(greys, SPANS)], (-1, len(SPANS))).T
+
+
+def _survival_by_frame(greys: Iterable[Grey], spans: Sequence[int]) -> Iterator[list[float]]:
     flow = cv2.DISOpticalFlow.create(cv2.DISOPTICAL_FLOW_PRESET_FAST)
     flow.setFinestScale(0)
     flow.setVariationalRefinementIterations(0)
     flow.setGradientDescentIterations(8)
-    details = deque[np.ndarray](maxlen=SPANS[-1])
-    earlier_sources = deque[dict[int, Flow]](maxlen=SPANS[-1])
-    columns, before = [], None
+    details = deque[np.ndarray](maxlen=spans[-1])
+    earlier_sources = deque[dict[int, Flow]](maxlen=spans[-1])
+    before = None
     for t, grey in enumerate(greys):
         sources: dict[int, Flow] = {}  # by span: where each pixel was that many frames before
         if before is not None:
             sources[1] = pixel_grid(HEIGHT, WIDTH) + flow.calc(grey, before, None)  # type: ignore[call-overload]
-        for span in (span for span in SPANS[1:] if span <= t):
+        for span in (span for span in spans[1:] if span <= t):
             half = span // 2
             sources[span] = _sample(earlier_sources[-half][half], sources[half], OUTSIDE)
         detail = _detail(grey)
-        columns.append([_correlation(details[-span], sources[span], detail) if span <= t else np.nan for span in SPANS])
+        yield [_correlation(details[-span], sources[span], detail) if span <= t else np.nan for span in spans]
         details.append(detail)
         earlier_sources.append(sources)
         before = grey
-    return np.reshape(columns, (-1, len(SPANS))).T
 
 
 def strengths(survived: Float[np.ndarray, "span t"], *, lenient: bool = False) -> Float[np.ndarray, "span t"]:

@@ -22,7 +22,6 @@ from pipeline.progress import notice
 
 FILE = "map.json"
 """Beside the clips of a map: the fields of `ExtraMapCondition`."""
-CHECKED_FRAMES = 16
 MANY_CLIPPED = 0.05
 """A share of the pixels. A small object that is hotter than any in the training data does not spoil a frame."""
 
@@ -146,20 +145,19 @@ class ExtraMapCondition(Condition):
         is_brighter = values < dark if self.reverse else values > dark
         return ((where(is_brighter, values, dark) - dark) / (bright - dark)).clip(0, 1)
 
-    def warn_if_clipped(self, file: Path) -> None:
-        """Warns if a sampled frame has many pixels outside the range of the training data."""
-        stored = arrays.reading(file)[self.name]
+    def warn_if_clipped(self, values: np.ndarray, t: int) -> bool:
+        """Warns, and returns True, if frame `t` of an input has many pixels outside the range of the training data."""
+        if self.name != INPUT or self.dtype == "uint8":
+            return False
         margin = (self.high - self.low) / 100  # interpolation and sensor noise exceed the range slightly
-        for t in np.unique(np.linspace(0, len(stored) - 1, CHECKED_FRAMES, dtype=int)).tolist():
-            values = stored.take([t])
-            share = ((values < self.low - margin) | (values > self.high + margin)).mean()
-            if share > MANY_CLIPPED:
-                notice(
-                    f"warning: frame {t} of the input has values from {np.nanmin(values):g} to {np.nanmax(values):g}, "
-                    f"but the model was trained on {self.low:g} to {self.high:g}, so {share:.0%} of its pixels are "
-                    "clipped: shift the input into that range, or add such recordings to the training data"
-                )
-                return
+        share = float(((values < self.low - margin) | (values > self.high + margin)).mean())
+        if share > MANY_CLIPPED:
+            notice(
+                f"warning: frame {t} of the input has values from {np.nanmin(values):g} to {np.nanmax(values):g}, "
+                f"but the model was trained on {self.low:g} to {self.high:g}, so {share:.0%} of its pixels are "
+                "clipped: shift the input into that range, or add such recordings to the training data"
+            )
+        return share > MANY_CLIPPED
 
     def values(self, levels: np.ndarray) -> np.ndarray:
         """Turns levels from 0 to 1 back into values: the reverse of `levels`."""

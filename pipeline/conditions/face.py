@@ -6,7 +6,7 @@ others.
 """
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -21,6 +21,7 @@ from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.conditions.transform import Transform
 from pipeline.errors import InputError
 from pipeline.extraction import face_sketch
+from pipeline.extraction.pose_map import DroppedBodyParts
 from pipeline.io import arrays, manifest
 from pipeline.io.annotations import keypoint_files
 from pipeline.io.images.pixels import Picture
@@ -34,6 +35,9 @@ HEAD = slice(0, 31)
 """Landmarks of the jaw, the brows and the bridge of the nose, which show how the head is held."""
 EYES_AND_TEETH = [7, 8, 9, 10, 13, 14]
 """The channels with the distances to the eyelids and to the inside of the lips."""
+
+VIEWS = "training_edges"
+"""A fitted video stores this array instead of sketches. Its attribute `views` has an index into it for each frame."""
 
 MAX_FRAMES = 1000
 """From longer trainings, this many frames are used, evenly spread."""
@@ -68,7 +72,14 @@ class FaceCondition(Condition):
 
     @classmethod
     def from_file(cls, file: arrays.ArrayFile) -> Condition | None:
-        return cls() if "landmarks" in file and "edge" in file else None
+        return cls() if "landmarks" in file and ("edge" in file or VIEWS in file) else None
+
+    def read(self, file: arrays.ArrayFile, frames: Sequence[int], dropped: DroppedBodyParts) -> np.ndarray:
+        if VIEWS not in file:
+            return super().read(file, frames, dropped)
+        packed = file[VIEWS].take([file.attributes["views"][t] for t in frames])
+        edges = 255 * np.unpackbits(packed, axis=-1, count=file.attributes["width"])
+        return np.stack([*map(face_sketch.draw_over, edges, file["landmarks"].take(frames))])
 
     def augment(self, maps: np.ndarray, transform: Transform) -> np.ndarray:
         """Crops, scales and flips the sketches.
@@ -112,13 +123,10 @@ class FaceCondition(Condition):
         trained = statistics["face_landmarks"]
         cuts = arrays.reading(out.with_name("frames.zip")).attributes["cuts"]  # what is usual differs from shot to shot
         moved = np.concatenate([transfer_movements(shot, trained) for shot in np.split(new_maps["landmarks"][:], cuts)])
-        chosen = zip(moved, match_training_frames(moved[:, HEAD], trained[:, HEAD]), strict=True)
-        with arrays.writing(out, new_maps.attributes) as writer:
-            for points, number in track(chosen, "drawing sketches", len(moved)):
-                under_the_hair = points + (trained[number, HEAD] - points[HEAD]).mean(axis=0)
-                edges = 255 * np.unpackbits(statistics["face_edges"][number], axis=-1, count=preprocessing.width)
-                writer.append("edge", face_sketch.draw_over(edges, under_the_hair))
-                writer.append("landmarks", under_the_hair)
+        views = match_training_frames(moved[:, HEAD], trained[:, HEAD])
+        under_the_hair = moved + (trained[views, HEAD] - moved[:, HEAD]).mean(axis=1, keepdims=True)
+        attributes = new_maps.attributes | {"views": views, "width": preprocessing.width}
+        arrays.write(out, attributes, landmarks=under_the_hair, **{VIEWS: statistics["face_edges"]})
         return "the movements of the face are given to the person in the training"
 
     def picture_finder(

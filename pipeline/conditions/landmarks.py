@@ -40,7 +40,7 @@ class Landmarks(Condition):
 
     @classmethod
     def from_file(cls, file: arrays.ArrayFile) -> Condition | None:
-        return None if "edge" in file else cls()
+        return cls() if file.names() == [cls.name] else None
 
     def read(self, file: arrays.ArrayFile, frames: Sequence[int], dropped: DroppedBodyParts) -> np.ndarray:
         side = file.attributes["width"]

@@ -186,20 +186,25 @@ class Maps:
         files = self.files()
         return {condition.name: condition.read(files[condition.stage], frames, dropped) for condition in self.kind}
 
-    def read_each_frame(self, frames: range) -> Iterator[dict[str, np.ndarray]]:
+    def read_each_frame(
+        self, frames: range, held: dict[str, np.ndarray] | None = None
+    ) -> Iterator[dict[str, np.ndarray]]:
         """Yields the maps of each frame.
 
         A missing face or person is taken from the last frame that has it, or else from the first.
+        `held` keeps the last maps for the next segment of a video.
         """
         files, kind = self.files(), self.kind
+        length = len(self)
         missing = {stage: set(file.attributes.get("missing", [])) for stage, file in files.items()}
-        shown = {stage: next(t for t in frames if t not in missing[stage]) for stage in files}
+        held = {} if held is None else held
         for t in frames:
-            shown |= {stage: t for stage in files if t not in missing[stage]}
-            yield {
-                condition.name: condition.read(files[condition.stage], [shown[condition.stage]], NOTHING)[0]
-                for condition in kind
-            }
+            for condition in kind:
+                gaps = missing[condition.stage]
+                if t not in gaps or condition.name not in held:
+                    shown = next((later for later in range(t, length) if later not in gaps), t)
+                    held[condition.name] = condition.read(files[condition.stage], [shown], NOTHING)[0]
+            yield dict(held)
 
     def picture(self, t: int) -> Picture:
         return self.kind.draw({name: values[0] for name, values in self.read([t]).items()})

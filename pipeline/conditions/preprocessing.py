@@ -5,7 +5,8 @@ from typing import Any, TypeVar
 from pydantic import PositiveFloat, model_validator
 
 from pipeline import params
-from pipeline.params.section import Count, Pixels, Section
+from pipeline.clips.fit import SAME_ASPECT, cropped_share
+from pipeline.params.section import Count, Pixels, Section, Size
 
 B = TypeVar("B", bound=params.Backend)
 CHANGED = "changed"
@@ -36,6 +37,13 @@ class Preprocessing(Section):
     """Poses are found in frames of this height; null = that of the clips."""
     cut_bars: bool = False
     """See params.VideoFiles."""
+    footage_size: Size | None = None
+    """See params.Synthesize."""
+    decoder_scales: bool = False
+    """Whether the decoder downscales the frames, as with `source.single_pass`."""
+
+    def has_footage_aspect(self, width: int, height: int) -> bool:
+        return self.footage_size is not None and cropped_share((width, height), self.footage_size) <= SAME_ASPECT
 
     def section(self, stage: str) -> Any:
         if stage in params.SECTIONS:
@@ -48,8 +56,8 @@ class Preprocessing(Section):
         return [name for name in self.stages if name not in params.SECTIONS]
 
     @property
-    def exr_layers(self) -> dict[str, str | None]:
-        return {name: self.section(name).options.get("layer") for name in self.extra_maps}
+    def extra_map_options(self) -> dict[str, dict[str, Any]]:
+        return {name: self.section(name).options for name in self.extra_maps}
 
     @property
     def video_is_map(self) -> bool:

@@ -25,7 +25,7 @@ NEAREST_SHARE = 0.01
 
 def run_clip(clips: Path, p: params.ExtraMap, name: str, context: StageContext, given: GivenMap | None = None) -> None:
     """Writes NAME.zip with the array NAME."""
-    maps = backends.load(p, clips=clips, device=context.device, given=given, bar=context.bar)
+    maps = backends.load(p, clips=clips, device=context.device, given=given, bar=context.bar, carried=context.carried)
     if callable(maps):
         frames = arrays.reading(clips / "frames.zip")
         batches = map(maps, read_ahead(frames.batches("rgb", p.batch_size)))

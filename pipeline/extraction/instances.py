@@ -7,6 +7,7 @@ at its last speed for some frames.
 """
 
 from dataclasses import dataclass, field, replace
+from itertools import count
 from pathlib import Path
 
 import numpy as np
@@ -45,6 +46,9 @@ def run_clip(clips: Path, segmentation: Path, optical_flow: Path, p: params.Inst
     p = _source_maps.settings_for_clip(p, clips)
     find: Find = backends.load(p, clips=clips, palette=palette, min_pixels=p.min_pixels, device=context.device)
     tracker = InstanceTracker()
+    if context.carried is not None:
+        tracker = context.carried.setdefault("tracker", tracker)
+        tracker.start_segment()
     batches = (
         frames.batches("rgb", p.batch_size),
         labels.batches("label", p.batch_size),
@@ -86,7 +90,7 @@ class LostObject:
 
 @dataclass
 class InstanceTracker:
-    """Assigns ids to objects, frame by frame. Ids start at 1 and are never reused."""
+    """Assigns ids to objects, frame by frame. Ids start at 1, and are not reused within a clip."""
 
     things: dict[int, DetectedObject] = field(default_factory=dict)
     """Id -> object, with its highest score so far."""
@@ -98,6 +102,16 @@ class InstanceTracker:
     """Flow from the previous frame to the one before it."""
     _lost: dict[int, LostObject] = field(default_factory=dict)
     """By id."""
+    _last_id: int = 0
+    _is_continued: bool = False
+    """Whether the frames continue an earlier segment. The ids of a backend begin anew in each, so they are ignored."""
+
+    def start_segment(self) -> None:
+        """Forgets the objects that are gone, so that neither memory nor ids run out in a long video."""
+        self._is_continued = self._previous is not None
+        self.things = {id_: thing for id_, thing in self.things.items() if id_ in self._visible or id_ in self._lost}
+        if self._last_id > MAX_ID // 2:
+            self._last_id = 0
 
     def update(self, objects: Objects, flow_to_previous: Float[np.ndarray, "h w 2"]) -> UInt16[np.ndarray, "h w"]:
         """Returns the id at each pixel of the next frame, from its objects and its flow to the previous frame.
@@ -105,14 +119,16 @@ class InstanceTracker:
         The back-end numbers the objects of each frame.
         Linked objects have the same number in all frames, so it becomes their id.
         """
-        if objects.linked:
+        is_linked = objects.linked and not self._is_continued
+        if is_linked:
             ids = {number: number for number in objects.things}
+            self._last_id = max([self._last_id, *ids])
         else:
             ids = self._match(objects, flow_to_previous)
         for number, id_ in ids.items():
             thing = objects.things[number]
             self.things[id_] = DetectedObject(thing.label, max(thing.score, self.things.get(id_, thing).score))
-        if not objects.linked:
+        if not is_linked:
             self._update_lost(set(ids.values()))
         table = np.zeros(int(objects.instance.max()) + 1, np.uint16)  # number -> id
         table[list(ids)] = list(ids.values())
@@ -126,8 +142,10 @@ class InstanceTracker:
         for _, id_, number in sorted(self._overlaps(objects, flow_to_previous)):
             if number not in ids and id_ not in ids.values():
                 ids[number] = id_
-        new = [number for number in objects.things if number not in ids]
-        ids |= {number: id_ for id_, number in enumerate(new, start=max(self.things, default=0) + 1)}
+        for number in objects.things:
+            if number not in ids:
+                self._last_id = next(id_ for id_ in count(self._last_id + 1) if id_ not in self.things)
+                ids[number] = self._last_id
         if max(ids.values(), default=0) > MAX_ID:
             raise InputError(
                 f"instances: a clip has more than {MAX_ID} objects: raise instances.min_pixels to leave out small ones"

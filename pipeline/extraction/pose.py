@@ -52,8 +52,24 @@ Slot = list[DetectedPerson | None]
 """The detections of one person, by frame. None where the person is missing."""
 
 
+@dataclass(frozen=True)
+class Detections:
+    """The people in each frame, before tracking."""
+
+    by_frame: list[list[DetectedPerson]]
+    width: int
+    height: int
+    have_keypoints: bool
+    have_surfaces: bool
+
+
 def run_clip(clips: Path, p: params.Pose, context: StageContext) -> None:
     """Writes `pose.zip` with `keypoints`, or `iuv` and `person`, or all three, as the back-end finds them."""
+    shots = scene_cuts.shots_of_clip(arrays.reading(clips / "frames.zip"))
+    write_tracks(detect(clips, p, context), shots, name=clips.name, p=p, context=context)
+
+
+def detect(clips: Path, p: params.Pose, context: StageContext) -> Detections:
     poses: Poses = backends.load(p, clips=clips, device=context.device)
     frames = arrays.reading(clips / "frames.zip")
     height, width = frames["rgb"].shape[1:3]
@@ -63,10 +79,17 @@ def run_clip(clips: Path, p: params.Pose, context: StageContext) -> None:
     ):
         for people in poses.find(rgb):
             detections.append([detected for person in people if (detected := detection(person, width, height))])
-    tracks = _track_people(detections, scene_cuts.shots_of_clip(frames), p)
+    return Detections(detections, width, height, poses.keypoints, poses.surface)
+
+
+def write_tracks(found: Detections, shots: list[range], *, name: str, p: params.Pose, context: StageContext) -> None:
+    """Tracks the people of the clip `name`, and writes `pose.zip`."""
+    detections = found.by_frame
+    width, height = found.width, found.height
+    tracks = _track_people(detections, shots, p)
     slots = [fill_gaps([person.get(t) for t in range(len(detections))], p.carry) for person in tracks]
     missing = [t for t, person in enumerate(slots[0]) if person is None]
-    refuse_gaps(missing, clips.name, p)
+    refuse_gaps(missing, name, p)
     carried = [t for t, person in enumerate(slots[0]) if person and t not in tracks[0]]
     attributes = {**context.made_by, "width": width, "height": height, "missing": missing, "carried": carried}
     if p.missing == "keep":
@@ -74,9 +97,9 @@ def run_clip(clips: Path, p: params.Pose, context: StageContext) -> None:
         attributes |= {"missing": [], "empty": empty}
     with arrays.writing(context.out / "pose.zip", attributes) as writer, background_writer(writer.append) as append:
         for kept in zip(*slots, strict=True):  # the people in one frame, by slot
-            if poses.keypoints:
+            if found.have_keypoints:
                 append("keypoints", np.stack([person.keypoints if person else NOBODY for person in kept]))
-            if poses.surface:
+            if found.have_surfaces:
                 iuv, slot = draw_surfaces(kept, width, height)
                 append("iuv", iuv)
                 append("person", slot)

@@ -16,10 +16,13 @@ from types import FrameType
 from typing import Any
 
 from pipeline.errors import InputError
+from pipeline.hashing import key_of
 
 UNFINISHED = ".unfinished-"
 """The names of temporary folders beside an output begin with it.
-Only a process that is killed with SIGKILL leaves them behind."""
+They stay after SIGKILL, and if an interrupted command can resume from them."""
+LONGEST_NAME = 255 - len(UNFINISHED)
+"""In bytes. File systems would refuse a longer name with that prefix."""
 
 EarlierFiles = Callable[[Path], Iterable[str | Path] | None]
 """Returns the relative paths that the command has written to a folder, or None if that lacks its valid marker."""
@@ -124,22 +127,34 @@ def _move_back(moved: Path, origin: Path) -> None:
 
 
 @contextmanager
-def replacing(out: Path) -> Iterator[Path]:
+def replacing(out: Path, *, within: Path | None = None) -> Iterator[Path]:
     """Yields a path to write a file or folder to. It replaces `out` at the end of the block, with the same permissions.
 
     After an error, or if the machine stops, `out` is as before. For a folder of the user, use `writing_folder`.
+    `within`: the folder for the unfinished file, on the same file system. By default, it is beside `out`.
     """
-    # DVC and git-annex link to read-only files
-    is_cached = out.is_symlink() and out.is_file() and not out.stat().st_mode & 0o222
-    out = out.absolute() if is_cached else out.resolve()  # keep other links, and replace what they point to
+    out = _replaced_path(out)
     out.parent.mkdir(parents=True, exist_ok=True)
-    with TemporaryDirectory(dir=out.parent, prefix=UNFINISHED) as folder:
+    with TemporaryDirectory(dir=within or out.parent, prefix=UNFINISHED) as folder:
         unfinished = Path(folder) / out.name
         yield unfinished
-        if out.is_file() and not is_cached:
+        if out.is_file() and not out.is_symlink():
             shutil.copymode(out, unfinished)
         aside = Path(folder) / f"{UNFINISHED}old" if out.is_dir() else None
         move_finished(unfinished, out, aside)
+
+
+def _replaced_path(out: Path) -> Path:
+    """Returns what a link points to, unless that is read-only, as the caches of DVC and git-annex are."""
+    is_cached = out.is_symlink() and out.is_file() and not out.stat().st_mode & 0o222
+    return out.absolute() if is_cached else out.resolve()
+
+
+def work_folder(out: Path) -> Path:
+    """Returns the folder beside `out` in which an interrupted command keeps its work."""
+    target = _replaced_path(out)
+    name = target.name if len(os.fsencode(target.name)) <= LONGEST_NAME else key_of({"name": target.name})
+    return target.with_name(f"{UNFINISHED}{name}")
 
 
 def move_finished(unfinished: Path, out: Path, aside: Path | None = None) -> None:

@@ -12,7 +12,7 @@ from pipeline.io.images.files import group_by_folder
 from pipeline.io.images.pixels import Picture
 from pipeline.io.images.stored import StoredImage
 from pipeline.io.video import Video
-from pipeline.io.video.files import VIDEOS
+from pipeline.io.video.files import VIDEOS, filter_videos, notice_left_out
 from pipeline.io.video.planes import Format
 
 DEFAULT_RATE = 25
@@ -73,7 +73,13 @@ def read_video(path: str | Path) -> Recording:
     Iterate over the result to get RGB frames: uint8, height x width x 3.
     """
     path = Path(path).expanduser()
-    return open_recording(path, recording_files(folders.list_files(path))) if path.is_dir() else Video(path)
+    if not path.is_dir():
+        return Video(path)
+    names = folders.list_files(path)
+    recording = open_recording(path, recording_files(names))
+    if isinstance(recording, FrameFolder):
+        notice_left_out(path, filter_videos(path, names), "the images in this folder are read as one video")
+    return recording
 
 
 def open_recording(root: Path, files: Sequence[str], *, accurate: bool = True) -> Recording:

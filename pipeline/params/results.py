@@ -6,7 +6,7 @@ from pydantic import AfterValidator, Field, model_validator
 
 from pipeline.errors import InputError
 from pipeline.params.metrics import BY_KEY, OPTIONAL, Metric
-from pipeline.params.section import Count, CountOrZero, Section
+from pipeline.params.section import Count, CountOrZero, Section, Size
 
 Crf = Annotated[int, Field(ge=0, le=51)]
 """H.264 quality of videos. 0 is lossless; higher values give smaller files."""
@@ -19,6 +19,11 @@ class Synthesize(Section):
     """For the mp4. The frames are also saved without loss."""
     save_input: bool = False
     """Also save the maps as images. `evaluate` then scores them, as the baseline `unchanged_input`."""
+    footage_size: Size | None = None
+    """Width and height of the training footage. Inference scales and crops videos of this aspect ratio exactly as the
+    stage `clips` does. null = every video keeps its aspect ratio."""
+
+    not_in_key = frozenset({"footage_size"})
 
 
 class VideoNetwork(Section):

@@ -13,6 +13,7 @@ import numpy as np
 from pipeline import applications, params, paths
 from pipeline.clips import raw_files, repeats, scene_cuts
 from pipeline.clips.clips import plan_clips
+from pipeline.clips.fit import cropped_share
 from pipeline.clips.given_maps.files import find_all_maps
 from pipeline.clips.sources import Footage, find_sequences
 from pipeline.engine.checks import duplicates, preflight
@@ -247,12 +248,22 @@ def add(draft: Draft) -> None:
     }
     if draft.recipe.is_for_gpu and not draft.results:  # applications keep their recipes
         settings["train"] = _fit_to_gpus(settings["train"], draft.choices.gpus)
+    if _needs_footage_size(draft):
+        settings["synthesize"] = settings.get("synthesize", {}) | {"footage_size": [*draft.size]}
     new_dataset.add(draft.name, settings)
     if draft.recipe.is_for_gpu:
         machine.use_gpus(wanted=draft.choices.gpus)
     sizes = {name: draft.sizes[name] for name in used}
     about: dict[str, Any] = {"planned": planned, "sizes": sizes, "captioned": draft.captioned, "left_out": left_out}
     summary.show(draft.name, used, results=draft.results, **about)
+
+
+def _needs_footage_size(draft: Draft) -> bool:
+    """Returns whether the clips are cropped, or scaled by the decoder, which inference then has to repeat."""
+    if draft.results or isinstance(draft.source, params.FaceForensics) or min(draft.size) < resolution.SMALLEST_SIDE:
+        return False
+    decoder_scales = isinstance(draft.source, params.Videos) and draft.source.single_pass
+    return decoder_scales or cropped_share(draft.size, draft.resolution.size) > 0
 
 
 def _fit_to_gpus(train: dict[str, Any], wanted: int | None) -> dict[str, Any]:

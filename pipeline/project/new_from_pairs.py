@@ -11,7 +11,7 @@ from pipeline import params, paths
 from pipeline.clips import raw_files
 from pipeline.clips.given_maps import GivenMap
 from pipeline.clips.given_maps.files import find_map_files
-from pipeline.clips.given_maps.reading import clip_stuck_pixels
+from pipeline.clips.given_maps.reading import MapFiles, clip_stuck_pixels
 from pipeline.clips.sources import find_sequences
 from pipeline.clips.trimming import keep_frame_range
 from pipeline.engine.checks import preflight
@@ -56,15 +56,27 @@ def run(
     for given in track(given_inputs, "checking the inputs", len(given_inputs)):
         given.paired()  # raises InputError for another shape
     notice_all(pair_checks.alignment_warnings(given_inputs))
-    options: dict[str, bool | str] = {"smooth": True, "bicubic": True}
+    options: dict[str, bool | str] = {"smooth": True, "bicubic": True, "direct": True}
+    if as_shown := any(_is_ordinary_footage(given.paired().maps) for given in given_inputs[:COMPARED_SEQUENCES]):
+        options["as_shown"] = True
+        given_inputs = [replace(given, as_shown=True) for given in given_inputs]
     if layer := choices.exr_layers.get(INPUT):
         options["layer"] = layer
     section = {"backend": "given", "options": options, "meaning": "picture"}
     draft.sections.setdefault("extra_maps", {})[INPUT] = section
     _choose_networks(draft, *_read_first_frames(draft, given_inputs))
-    if "range" not in section and next(given_inputs[0].paired().read([0], grey=False, name=INPUT)).dtype == np.uint16:
+    first = next(given_inputs[0].paired().read([0], grey=False, name=INPUT, as_shown=as_shown))
+    if "range" not in section and first.dtype == np.uint16:
         options["clip_stuck"] = True
     add(draft)
+
+
+def _is_ordinary_footage(inputs: MapFiles) -> bool:
+    """Returns True for 8 bits and for colour video. Raw thermal or depth values may be in a YUV video, but are grey."""
+    if inputs.video and inputs.video.bits > 8 and inputs.is_colour_video:
+        middle = next(inputs.read([len(inputs) // 2], grey=False, as_shown=True))
+        return bool(inputs.video.display.curve or np.ptp(middle, axis=2).max() > GREY_LEVELS)
+    return next(inputs.read([0], grey=False, name=INPUT)).dtype == np.uint8
 
 
 def _choose_networks(draft: Draft, first: "_FirstFrames | None", ratio: float) -> None:
@@ -148,7 +160,7 @@ def _read_first_frames(draft: Draft, given_inputs: list[GivenMap]) -> tuple[_Fir
     for given in training[:COMPARED_SEQUENCES]:
         opened, pairs = draft.footage[given.sequence.name], given.paired()
         first = opened.numbers[0] if opened.numbers else 0
-        values = clip_stuck_pixels(next(pairs.read([first], grey=False, name=INPUT)))
+        values = clip_stuck_pixels(next(pairs.read([first], grey=False, name=INPUT, as_shown=given.as_shown)))
         ratios.append(pairs.size[1] / len(values))
         if values.shape[2] in (1, 3):
             values = resized(values, pairs.size)[opened.picture.slices] if opened.picture else values
@@ -169,8 +181,11 @@ def _read_first_frames(draft: Draft, given_inputs: list[GivenMap]) -> tuple[_Fir
     return _FirstFrames((seen - seen.min()) / np.ptp(seen), wanted), ratio
 
 
-def _input_scale(draft: Draft, ratio: float) -> float:
-    """Returns the ratio of the training pairs. If the clips are smaller than the targets, they upscale less."""
-    shrinking = min(draft.resolution.size) / min(draft.size)
-    is_downscaled = draft.choices.resolution.endswith("p") and ratio > 1
-    return round(max(1.0, ratio * shrinking) if is_downscaled else ratio, 6)
+def _input_scale(draft: Draft, ratio: float) -> float | None:
+    """Returns the size of the clips relative to the inputs, so that inference runs at the scale that the report scores.
+
+    If --resolution makes the clips smaller than the inputs, returns None: all results then have that resolution.
+    """
+    shrinking = min(1.0, min(draft.resolution.size) / min(draft.size))
+    scale = round(ratio * shrinking, 6)
+    return None if shrinking < 1 and scale < 1 else scale

@@ -12,15 +12,17 @@ NAME/        an extra map, such as depth: see extra_map_files.py
 The n-th file of each folder belongs to the n-th frame. Maps that `vid2vid play` has saved need no folder of their own.
 """
 
+from collections.abc import Iterator
 from dataclasses import replace
-from itertools import pairwise
+from itertools import islice, pairwise
 from pathlib import Path
+from typing import Any
 
 import numpy as np
 
 from pipeline import params
 from pipeline.clips import clip_files
-from pipeline.clips.fit import fit, fit_picture
+from pipeline.clips.fit import fit, fit_picture, notice_crop
 from pipeline.clips.sources import Footage, SourceSequence, image_files, pairing
 from pipeline.clips.sources.sequence_parameters import SequenceParameters
 from pipeline.conditions.edges import EdgeCondition
@@ -29,7 +31,7 @@ from pipeline.conditions.instances import InstanceCondition
 from pipeline.conditions.maps import MapKind, Maps
 from pipeline.context import StageContext
 from pipeline.errors import InputError
-from pipeline.extraction import edges, instance_masks
+from pipeline.extraction import edges, extra_maps, instance_masks
 from pipeline.extraction.instances import InstanceTracker
 from pipeline.io import arrays, palettes
 from pipeline.io.annotations.instance_files import NO_OBJECT, InstanceImages, find_background_id
@@ -68,81 +70,111 @@ LEAST_EDGE = 32
 """Thin lines become grey when they are scaled down. Brighter pixels than this are a line."""
 
 
-def store(
-    folder: Path,
-    out: Path,
-    trained_on: MapKind,
-    size: tuple[int, int] | None,
-    min_pixels: int,
-    palette: str = "",
-    full_size: tuple[int, int] | None = None,
-    exr_layers: dict[str, str | None] | None = None,
-) -> Maps:
-    """Converts the files in `folder` to the format of the stages, in the folder `out`.
+class MapFolder:
+    """Converts the files of a folder to the format of the stages, some frames at a time."""
 
-    `trained_on`: the maps that the generator needs.
-    Without instance files, each connected region of at least `min_pixels` in a countable class becomes an instance.
-    `size`: width and height to scale the maps to; None = their own size.
-    `palette`: that of the label images; by default the model's, unless they only look like a street in another.
-    `full_size`: see `clips.full_size`.
-    `exr_layers`: the option `layer` of each extra map.
-    """
-    extra = [condition for condition in trained_on if isinstance(condition, ExtraMapCondition)]
-    if extra:
-        if not folder.exists():
-            raise InputError(f"{folder}: no such folder or file")
-        if folder.is_file() and not trained_on.only:
+    def __init__(
+        self,
+        folder: Path,
+        scratch: Path,
+        trained_on: MapKind,
+        *,
+        size: tuple[int, int] | None,
+        min_pixels: int,
+        palette: str = "",
+        full_size: tuple[int, int] | None = None,
+        options: dict[str, dict[str, Any]] | None = None,
+    ) -> None:
+        """`scratch`: a folder for temporary files. `trained_on`: the maps that the generator needs.
+
+        Without instance files, each connected region of at least `min_pixels` in a countable class becomes an instance.
+        `size`: width and height to scale the maps to; None = their own size.
+        `palette`: that of the label images; by default the model's, unless they only look like a street in another.
+        `full_size`: see `clips.full_size`. `options`: those of the backend of each extra map.
+        """
+        extra = [condition for condition in trained_on if isinstance(condition, ExtraMapCondition)]
+        if extra and folder.is_file() and not trained_on.only:
             raise InputError(f"{folder}: the model needs {' and '.join(trained_on.names())}: give a folder with all")
-        others = MapKind(*(condition for condition in trained_on if condition not in extra))
-        stored = store(folder, out, others, size, min_pixels, palette, full_size) if others.conditions else Maps()
-        return extra_map_files.add(stored, extra, folder, out, size=size, full_size=full_size, layers=exr_layers or {})
-    files = _files(folder, trained_on, out)
-    images = next(files[name] for name in IMAGE_FOLDERS if name in files)  # without images/, a folder of maps stands in
-    own_size = read_size(Path(images[0]))
-    width, height = size or own_size
-    if (width, height) != own_size:
-        print(f"{folder}: the maps are scaled from {own_size[0]}x{own_size[1]} to {width}x{height}, as in the training")
-    shown_as = full_size if (width, height) != own_size else None  # maps of the size of the clips are squeezed already
-    footage = _open_as_footage(images, files, _choose_palette(files.get("labels", []), trained_on.palette, palette))
-    clip = out / "clip"
-    if footage.palette and trained_on.palette and footage.palette != trained_on.palette:
-        footage = _convert_labels(footage, footage.palette, trained_on.palette)
-    frames = (
-        fit(frame, Box(0, 0, frame.rgb.shape[1], frame.rgb.shape[0]), width, height, shown_as)
-        for frame in footage.frames
-    )
-    clip_files.write(frames, clip, footage, made_by={"width": width, "height": height})
-    if trained_on.palette and trained_on.has(InstanceCondition) and "labels" in files and "instances" not in files:
-        _write_instances(clip, trained_on.palette, (width, height), min_pixels)
-    if "landmarks" in files:
-        edges.run_clip(clip, FACE_SKETCH, StageContext(out))
-    elif "edges" in files:
-        _write_drawn_edges(files["edges"], out, (width, height), shown_as)
-    elif "labels" in files and trained_on.has(EdgeCondition):
-        notice(f"{folder} has no edges, so the borders of the classes are used: the video will have less detail")
-        labels = arrays.reading(clip / "segmentation.zip")["label"]
-        arrays.write(out / "edges.zip", {}, edge=(borders(label)[..., None] * np.uint8(255) for label in labels))
-    if (out / "edges.zip").is_file():
-        (out / "edges.zip").replace(clip / "edges.zip")
-    return Maps.in_folder(clip)
+        self._kind = MapKind(*(condition for condition in trained_on if condition not in extra))
+        self._min_pixels = min_pixels
+        self._tracker = InstanceTracker()
+        self._files = _files(folder, self._kind, scratch) if self._kind.conditions else {}
+        self.num_frames = max(map(len, self._files.values()), default=0)
+        if self._files:
+            size = self._open_images(folder, size, full_size, palette)
+        self._extra: dict[str, Iterator[np.ndarray]] = {}
+        for kind in extra:
+            own = (options or {}).get(kind.name, {})
+            files = extra_map_files.open_maps(kind, folder, is_alone=bool(trained_on.only), options=own)
+            if self.num_frames not in (0, len(files)):
+                raise InputError(f"{folder}: has {len(files)} {kind.title}, but {self.num_frames} of the other maps")
+            self.num_frames = len(files)
+            size = size or next(files.read([0], grey=False, name=kind.name)).shape[1::-1]
+            self._extra[kind.name] = extra_map_files.read(files, kind, size=size, full_size=full_size, options=own)
+
+    def store_next(self, out: Path, num_frames: int | None = None) -> Maps:
+        """Writes the next frames, by default all, below the empty folder `out`."""
+        clip = out / "clip"
+        if self._files:
+            frames = islice(self._footage.frames, num_frames)
+            clip_files.write(frames, clip, self._footage, made_by={"width": self._size[0], "height": self._size[1]})
+            self._write_instances(clip)
+            self._write_edges(clip, out, num_frames)
+        clip.mkdir(exist_ok=True)
+        for name, maps in self._extra.items():
+            extra_maps.write(clip, name, islice(maps, num_frames), {})
+        return Maps.in_folder(clip, self._extra)
+
+    def _open_images(
+        self, folder: Path, size: tuple[int, int] | None, full_size: tuple[int, int] | None, palette: str
+    ) -> tuple[int, int]:
+        """Opens all but the extra maps. Returns their size after scaling."""
+        files, wanted = self._files, self._kind.palette
+        images = next(files[name] for name in IMAGE_FOLDERS if name in files)  # without images/, maps stand in
+        own = read_size(Path(images[0]))
+        self._size = width, height = size or own
+        shown_as = full_size if self._size != own else None  # maps of the size of the clips are squeezed already
+        if self._size != own:
+            notice(f"{folder}: the maps are scaled from {own[0]}x{own[1]} to {width}x{height}, as in the training")
+            notice_crop("the maps", own, shown_as or self._size)
+        if "labels" in files and self._kind.has(EdgeCondition) and files.keys().isdisjoint({"edges", "landmarks"}):
+            notice(f"{folder} has no edges, so the borders of the classes are used: the video will have less detail")
+        footage = _open_as_footage(images, files, _choose_palette(files.get("labels", []), wanted, palette))
+        if footage.palette and wanted and footage.palette != wanted:
+            footage = _convert_labels(footage, footage.palette, wanted)
+        frames = (fit(frame, Box(0, 0, *frame.rgb.shape[1::-1]), width, height, shown_as) for frame in footage.frames)
+        self._footage = replace(footage, frames=frames)
+        self._drawings = _read_drawings(files.get("edges", []), self._size, shown_as)
+        return self._size
+
+    def _write_instances(self, clip: Path) -> None:
+        """Makes missing instances of the labels' regions. They are tracked, so that each keeps its appearance."""
+        palette, files = self._kind.palette, self._files
+        if not (palette and self._kind.has(InstanceCondition) and "labels" in files) or "instances" in files:
+            return
+        no_motion = np.zeros((*self._size[::-1], 2), np.float32)
+        self._tracker.start_segment()
+        with arrays.writing(clip / "instances.zip", {}) as writer:
+            for label in arrays.reading(clip / "segmentation.zip")["label"]:
+                objects = instance_masks.components(label, palette.things, self._min_pixels)
+                writer.append("instance", self._tracker.update(objects, no_motion))
+
+    def _write_edges(self, clip: Path, scratch: Path, num_frames: int | None) -> None:
+        if "landmarks" in self._files:
+            edges.run_clip(clip, FACE_SKETCH, StageContext(scratch))
+            (scratch / "edges.zip").replace(clip / "edges.zip")
+        elif "edges" in self._files:
+            arrays.write(clip / "edges.zip", {}, edge=islice(self._drawings, num_frames))
+        elif "labels" in self._files and self._kind.has(EdgeCondition):
+            labels = arrays.reading(clip / "segmentation.zip")["label"]
+            arrays.write(clip / "edges.zip", {}, edge=(borders(label)[..., None] * np.uint8(255) for label in labels))
 
 
-def _write_instances(clip: Path, palette: Palette, size: tuple[int, int], min_pixels: int) -> None:
-    """Makes instances of the connected regions of the labels. They are tracked, so that each keeps its appearance."""
-    width, height = size
-    tracker, no_motion = InstanceTracker(), np.zeros((height, width, 2), np.float32)
-    with arrays.writing(clip / "instances.zip", {}) as writer:
-        for label in arrays.reading(clip / "segmentation.zip")["label"]:
-            objects = instance_masks.components(label, palette.things, min_pixels)
-            writer.append("instance", tracker.update(objects, no_motion))
-
-
-def _write_drawn_edges(files: list[str], out: Path, size: tuple[int, int], shown_as: tuple[int, int] | None) -> None:
-    """Scales drawings to `size`, and writes their lines to edges.zip in the folder `out`."""
-    with arrays.writing(out / "edges.zip", {}) as writer:
-        for file, rgb in zip(files, image_files.read_images(Path(), files), strict=True):
-            lines = fit_picture(_light_on_black(Path(file), rgb), *size, shown_as)[..., :1] > LEAST_EDGE
-            writer.append("edge", np.where(lines, 255, 0).astype(np.uint8))
+def _read_drawings(files: list[str], size: tuple[int, int], shown_as: tuple[int, int] | None) -> Iterator[np.ndarray]:
+    """Yields the lines of each drawing, scaled to `size`."""
+    for file, rgb in zip(files, image_files.read_images(Path(), files), strict=True):
+        lines = fit_picture(_light_on_black(Path(file), rgb), *size, shown_as)[..., :1] > LEAST_EDGE
+        yield np.where(lines, 255, 0).astype(np.uint8)
 
 
 def _files(given: Path, trained_on: MapKind, out: Path) -> dict[str, list[str]]:
@@ -184,8 +216,6 @@ def _light_on_black(file: Path, rgb: np.ndarray) -> np.ndarray:
     """Turns a drawing with dark lines, on white or on nothing, into one with light lines on black.
 
     `rgb` is the drawing as a frame, in which transparent pixels are black.
-
-    Turns dark lines, on white or on nothing, into light ones.
     """
     alpha = read_layer(file)[1]
     if alpha is not None and np.median(alpha) == 0:

@@ -32,17 +32,23 @@ class Appearances:
         mixtures: dict[str, Any],
         frames: Iterable[tuple[UInt8[np.ndarray, "h w"], UInt16[np.ndarray, "h w"]]],
         seed: int,
+        classes: dict[int, int] | None = None,
     ) -> "Appearances":
         """Draws features for each instance from the mixture of its class.
 
-        `frames`: the labels and instances of the whole video.
+        `frames`: the labels and instances of a video, or of a segment.
+        `classes`: the class of each id in the previous segment, which it keeps. It is updated for the next one.
 
         The samples depend only on the seed, the class and the id.
         """
         labels = appearance_classes(frames)["label"]
         ids = labels.index.tolist()
         features = np.zeros((max(ids) + 1, FEATURES), np.float32)  # 0 for classes that the training did not have
-        for id_, label in zip(ids, labels.tolist(), strict=True):
+        classes = {} if classes is None else classes
+        for gone in classes.keys() - set(ids):
+            del classes[gone]
+        for id_, most_frequent in zip(ids, labels.tolist(), strict=True):
+            label = classes.setdefault(id_, most_frequent)
             if str(label) in mixtures:
                 features[id_] = _sample(**mixtures[str(label)], seed=[seed, id_])
         return cls(features)

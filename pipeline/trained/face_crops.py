@@ -4,6 +4,7 @@ Each shot has its own crop, because a cut may lead to a closer view.
 """
 
 from collections.abc import Iterable, Iterator, Sized
+from dataclasses import dataclass
 
 import numpy as np
 
@@ -22,13 +23,27 @@ TOGETHER = 0.3
 """Another face counts if it is seen in this share of the frames of the largest one."""
 
 
-def crop_to_face(
-    frames: Iterable[Picture], crop: FaceCrop, face: int | None
-) -> tuple[Iterator[Picture], tuple[int, ...]]:
-    """Returns squares around the face, and the first frame after each cut.
+@dataclass(frozen=True)
+class FaceCrops:
+    boxes: list[Box | None]
+    """The square around the face in each frame; None if its shot has no face."""
+    others: dict[int, list[np.ndarray]]
+    """By frame: two corners of each other face. These are covered, because they could be taken for the chosen one."""
+    cuts: tuple[int, ...]
 
-    `frames` are read twice. `face` counts from 1 on the left.
-    """
+    def crop(self, t: int, rgb: Picture) -> Picture:
+        """Returns the face in frame `t`, or a black image."""
+        if (box := self.boxes[t]) is None:
+            return np.zeros((16, 16, 3), np.uint8)
+        rgb = rgb.copy() if t in self.others else rgb
+        for corners in self.others.get(t, []):
+            (left, top), (right, bottom) = np.maximum(corners, 0).astype(int)
+            rgb[top:bottom, left:right] = 128
+        return rgb[box.slices]
+
+
+def find_face_crops(frames: Iterable[Picture], crop: FaceCrop, face: int | None) -> FaceCrops:
+    """Tracks a face through the video. `face` counts from 1 on the left."""
     faces, shapes = face_tracking.Faces(), list[tuple[int, ...]]()
 
     def detect_while_reading() -> Iterator[Picture]:
@@ -49,13 +64,13 @@ def crop_to_face(
             f"--face is {face}, but the video shows {most} {'face' if most == 1 else 'faces'} at a time, counted from 1"
         )
     boxes: list[Box | None] = []
-    others: dict[int, list[face_tracking.FaceBox]] = {}
+    others: dict[int, list[np.ndarray]] = {}
     for shot, tracks in people.items():
         chosen = _choose_track(tracks, face)
         boxes += crop_boxes(chosen, shot, crop.follow, crop.enlarge, *shapes[0]) if chosen else [None] * len(shot)
         followed = [face_tracking.smooth_track(other, shot, len(shot), 0.0) for other in tracks if other is not chosen]
-        others |= {t: [other[t] for other in followed] for t in shot if followed}
-    return (_crop(rgb, boxes[t], others.get(t, [])) for t, rgb in enumerate(checked_frames(frames))), cuts
+        others |= {t: [other[t].points for other in followed] for t in shot if followed}
+    return FaceCrops(boxes, others, cuts)
 
 
 def _face_tracks(faces: face_tracking.Faces) -> list[Track]:
@@ -74,16 +89,3 @@ def _choose_track(tracks: list[Track], face: int | None) -> Track:
     number = min(face or 1 + from_left.index(tracks[0]), len(tracks))
     notice(f"the video shows {len(tracks)} faces; number {number} from the left is tracked, and --face chooses another")
     return from_left[number - 1]
-
-
-def _crop(rgb: Picture, box: Box | None, others: list[face_tracking.FaceBox]) -> Picture:
-    """Crops a frame to the box, or returns a black picture if its shot has no face.
-
-    The other faces are covered, because they could be taken for the chosen one.
-    """
-    if box is None:
-        return np.zeros((16, 16, 3), np.uint8)
-    rgb = rgb.copy() if others else rgb
-    for (left, top), (right, bottom) in (np.maximum(other.points, 0).astype(int) for other in others):
-        rgb[top:bottom, left:right] = 128
-    return rgb[box.top : box.top + box.height, box.left : box.left + box.width]

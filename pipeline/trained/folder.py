@@ -152,12 +152,15 @@ class ModelFolder:
             stage: section.model_dump() for condition in kind for stage, section in condition.stages(self.entry).items()
         }
         threshold = source.scene_threshold if isinstance(source, params.Edit) else None
-        settings = {
+        settings: dict[str, Any] = {
             "width": self.entry.clips.width,
             "height": self.entry.clips.height,
             "search_height": 720 if cuts_out(source) else None,
         }
         settings |= {"ignore_flashes": isinstance(source, params.Edit) and source.ignore_flashes}
+        if footage_size := self.entry.synthesize.footage_size:
+            settings["footage_size"] = footage_size
+            settings["decoder_scales"] = isinstance(source, params.Videos) and source.single_pass
         bars = isinstance(source, params.VideoFiles | params.Frames) and source.cut_bars
         return Preprocessing.model_validate(
             {**settings, "face_crop": crop, "stages": stages, "scene_threshold": threshold, "cut_bars": bars}

@@ -1,6 +1,7 @@
 """Generates videos from maps, frame by frame so that memory does not grow, or as a continuation of real frames."""
 
 from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass, field
 from itertools import repeat
 
 import numpy as np
@@ -22,10 +23,30 @@ from pipeline.params.extra_maps import INPUT
 from pipeline.prefetch import read_ahead
 from pipeline.trained.appearances import Appearances
 from pipeline.trained.generator import TrainedGenerator, TrainedImageGenerator
-from pipeline.trained.step import forward_input, next_window, step
+from pipeline.trained.step import Window, forward_input, next_window, step
 
 FrameMaps = dict[str, np.ndarray]
 """The maps of one frame by name, as the stages store them."""
+
+CHECKED_FRAMES = 16
+"""The range of a stored input is checked in this many frames."""
+
+
+@dataclass
+class ShotState:
+    """What the generator needs to continue a shot."""
+
+    num_frames: int = 0
+    first_frames: list[np.ndarray] = field(default_factory=list)
+    """Those that were given, until the generator has taken over."""
+    window: Window | None = None
+    past: tuple[Tensor, ...] | None = None
+
+    def move_to(self, device: str) -> None:
+        if self.window:
+            self.window = {name: maps.to(device) for name, maps in self.window.items()}
+        if self.past:
+            self.past = tuple(frames.to(device) for frames in self.past)
 
 
 def require_suitable(maps: Maps, generator: TrainedGenerator | TrainedImageGenerator, name: str) -> None:
@@ -35,7 +56,10 @@ def require_suitable(maps: Maps, generator: TrainedGenerator | TrainedImageGener
     require_large_enough(maps.picture(0).shape, generator, name)
     for kind in generator.kind:
         if isinstance(kind, ExtraMapCondition) and kind.name == INPUT and kind.dtype != "uint8":
-            kind.warn_if_clipped(maps.folders[INPUT] / f"{INPUT}.zip")
+            stored = maps.files()[INPUT][INPUT]
+            for t in np.unique(np.linspace(0, len(stored) - 1, CHECKED_FRAMES, dtype=int)).tolist():
+                if kind.warn_if_clipped(stored[t], t):
+                    break
 
 
 def require_large_enough(
@@ -55,16 +79,19 @@ def read_frame_maps(maps: Maps, frames: range, generator: TrainedGenerator, seed
 
 
 def with_appearances(
-    read: Callable[[], Iterable[FrameMaps]], generator: TrainedGenerator, seed: int
+    read: Callable[[], Iterable[FrameMaps]],
+    generator: TrainedGenerator,
+    seed: int,
+    classes: dict[int, int] | None = None,
 ) -> Iterator[FrameMaps]:
     """Yields the maps of `read`, with the features of the instances if the generator has `train.appearance`.
 
-    It then calls `read` twice. `seed` changes how objects look.
+    It then calls `read` twice. `seed` changes how objects look. `classes`: see `Appearances.sample`.
     """
     appearances = None
     if generator.mixtures:
         appearances = Appearances.sample(
-            generator.mixtures, ((maps["label"], maps["instance"]) for maps in read()), seed
+            generator.mixtures, ((maps["label"], maps["instance"]) for maps in read()), seed, classes
         )
     for maps in read():
         yield maps | ({"appearance": appearances.at_pixels(maps["label"], maps["instance"])} if appearances else {})
@@ -96,28 +123,35 @@ def generate(
     device: str,
     first_frames: UInt8[np.ndarray, "t h w 3"] | None = None,
     optical_flow: Iterable[Float16[np.ndarray, "h w 2"]] | None = None,
+    shot: ShotState | None = None,
 ) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
     """Yields the frames of a video. `maps` has one item for each frame: see `read_frame_maps`.
 
     `first_frames`: start with these `past_frames` frames instead of generated ones; there may be fewer if the whole
     video is shorter.
     `optical_flow`: from each frame to the one before, in pixels, if the generator `sees_real_flow`.
+    `shot`: the state after the earlier frames of the shot. It is updated.
     """
     network = generator.network
-    given = [] if first_frames is None else list(first_frames)
-    state = network.start(frames_to_tensor(np.stack(given))[None].to(device)) if given else State(None)
+    shot = shot or ShotState()
+    shot.move_to(device)
+    if first_frames is not None:
+        shot.first_frames += list(first_frames)
+        shot.past = network.start(frames_to_tensor(np.stack(shot.first_frames))[None].to(device)).past
     faster = device == "cuda" and torch.cuda.is_bf16_supported(including_emulation=False)
-    window = None
     motions = repeat(None) if optical_flow is None else optical_flow
-    for t, (stored, motion) in enumerate(zip(read_ahead(maps), motions, strict=False)):
+    for stored, motion in zip(read_ahead(maps), motions, strict=False):
         tensors = {name: values.to(device) for name, values in maps_as_tensors(stored).items()}
-        window = next_window(network, tensors, window)
-        if t < len(given):
-            yield given[t]
+        shot.window = next_window(network, tensors, shot.window)
+        shot.num_frames += 1
+        if shot.num_frames <= len(shot.first_frames):
+            yield shot.first_frames[shot.num_frames - 1]
             continue
         flow = None if motion is None else torch.from_numpy(motion).to(device)
         with torch.autocast(device, torch.bfloat16, enabled=faster):
-            rgb, state = step(network, generator.kind, window, state, flow)
+            rgb, state = step(network, generator.kind, shot.window, State(shot.past), flow)
+        shot.past = state.past
+        shot.first_frames.clear()
         yield rgb.cpu().contiguous().numpy()
 
 

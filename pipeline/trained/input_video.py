@@ -1,58 +1,80 @@
 """Reads a video as the map of a model that has learned from pairs of videos."""
 
-from collections.abc import Iterable, Iterator
-from pathlib import Path
+from collections.abc import Iterable, Iterator, Sized
+from itertools import islice
+from typing import Any
 
 import cv2
 import numpy as np
 
-from pipeline.clips.fit import covering_size, fit_map
+from pipeline.clips import transitions
+from pipeline.clips.fit import fit_smoothly, notice_crop
 from pipeline.clips.given_maps.reading import MapFiles, Values, as_map, clip_stuck_pixels
 from pipeline.conditions.extra import ExtraMapCondition
-from pipeline.conditions.maps import Maps
 from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.errors import InputError
-from pipeline.io import arrays
+from pipeline.io.images.pixels import Picture
 from pipeline.io.recording import FrameFolder, Recording
-from pipeline.progress import notice, track
-from pipeline.trained.video_maps import write_frames
-from pipeline.vision.boxes import Box
+from pipeline.progress import notice
+from pipeline.trained.segments import InferenceState, MappedFrame, MapStream
+from pipeline.trained.video_maps import mark_cuts
 
 
-def store(
-    frames: Iterable[np.ndarray], kind: ExtraMapCondition, preprocessing: Preprocessing, out: Path, scale: float | None
-) -> Maps:
-    """Writes the map to the folder `out`, and frames.zip with its cuts. Files are read with all their bits.
+def open_input(
+    frames: Iterable[np.ndarray], kind: ExtraMapCondition, preprocessing: Preprocessing, scale: float | None
+) -> MapStream:
+    """Returns the frames as maps, read and scaled as in training. Nothing is stored.
 
     `scale`: the factor by which the frames are scaled; None = to the resolution of the training.
     """
     options = preprocessing.section(kind.name).options
     if isinstance(frames, Recording):
         files = [frames.path / file for file in frames.files] if isinstance(frames, FrameFolder) else [frames.path]
-        exact = MapFiles(files, is_video=not isinstance(frames, FrameFolder)).read(
-            range(len(frames)), grey=False, name=kind.name
-        )
-        frames = track(exact, "reading the video", len(frames))
+        frames = MapFiles(files, is_video=not isinstance(frames, FrameFolder))
 
-    def fitted() -> Iterator[Values]:
-        size: tuple[int, int] | None = None
-        for t, frame in enumerate(frames):
-            values = as_map(np.asarray(frame), f"frame {t}")
-            if options.get("clip_stuck"):
-                values = clip_stuck_pixels(values)
-            height, width = values.shape[:2]
-            if not size and scale:
-                size = round(width * scale), round(height * scale)
-            size = size or kind.frame_size(width / height, preprocessing)
-            yield fit_input(values, kind, *size, bicubic=options.get("bicubic", False))
+    def read_scaled(start: int) -> Iterator[Values]:
+        size, has_warned = None, False
+        for t, values in enumerate(read_values(frames, kind, options, start), start):
+            size = size or _output_size(values.shape[1], values.shape[0], kind, preprocessing, scale)
+            fitted = fit_input(values, kind, *size, bicubic=options.get("bicubic", False))
+            has_warned = has_warned or kind.warn_if_clipped(fitted, t)
+            yield fitted
         if not size:
             raise InputError("the video has no frames")
 
-    file = out / f"{kind.name}.zip"
-    arrays.write(file, {"range": [kind.low, kind.high]}, **{kind.name: fitted()})
-    stored = arrays.reading(file)[kind.name]
-    write_frames((kind.draw(values)[0] for values in stored), out)
-    return Maps(**{kind.name: out})
+    def thumbnail(values: Values) -> Picture:
+        return kind.draw(np.atleast_3d(transitions.shrink(values[..., :3])))[0]
+
+    def read(state: InferenceState) -> Iterator[MappedFrame]:
+        for values, is_cut in mark_cuts(read_scaled, state.num_frames, thumbnail):
+            yield {kind.name: values.astype(np.float32, copy=False)}, is_cut
+
+    return MapStream(len(frames) if isinstance(frames, Sized) else None, read)
+
+
+def read_values(
+    frames: Iterable[np.ndarray], kind: ExtraMapCondition, options: dict[str, Any], start: int = 0
+) -> Iterator[Values]:
+    """Reads the frames from `start` on. `options` are those of the backend `given` in training."""
+    if isinstance(frames, MapFiles):
+        # A model of 16-bit inputs has learned the raw values. Without the option, images lacked their colour profile.
+        needs_conversion = kind.dtype != "uint16" and (frames.video is not None or frames.has_alpha)
+        as_shown = options.get("as_shown", False) or needs_conversion
+        maps = frames.read(range(start, len(frames)), grey=False, name=kind.name, as_shown=as_shown)
+    else:
+        maps = (as_map(np.asarray(frame), f"frame {t}") for t, frame in islice(enumerate(frames), start, None))
+    return map(clip_stuck_pixels, maps) if options.get("clip_stuck") else maps
+
+
+def _output_size(
+    width: int, height: int, kind: ExtraMapCondition, preprocessing: Preprocessing, scale: float | None
+) -> tuple[int, int]:
+    trained = preprocessing.width, preprocessing.height
+    size = (round(width * scale), round(height * scale)) if scale else kind.frame_size(width / height, preprocessing)
+    if preprocessing.has_footage_aspect(width, height) and min(size) == min(trained):
+        notice_crop("the input", (width, height), trained)
+        return trained
+    return size
 
 
 def fit_input(values: Values, kind: ExtraMapCondition, width: int, height: int, *, bicubic: bool = False) -> np.ndarray:
@@ -68,7 +90,4 @@ def fit_input(values: Values, kind: ExtraMapCondition, width: int, height: int, 
             f"so 0 to {white} is taken as {kind.low:g} to {kind.high:g}: if that is wrong, give the original file"
         )
         values = kind.values(values / white)
-    if values.shape[0] < height:
-        size = covering_size(Box(0, 0, *values.shape[1::-1]), width, height)
-        values = cv2.resize(values, size, interpolation=cv2.INTER_CUBIC if bicubic else cv2.INTER_LINEAR)
-    return fit_map(values, Box(0, 0, *values.shape[1::-1]), width, height, None, smooth=True)
+    return fit_smoothly(values, width, height, bicubic=bicubic)

@@ -1,6 +1,7 @@
 """A model that generates frames from maps, such as labels, edges or poses."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from fractions import Fraction
 from functools import cached_property
 from itertools import chain, islice
@@ -11,31 +12,49 @@ import numpy as np
 
 from models.refiner import RefinedGenerator
 from pipeline import params
+from pipeline.clips.given_maps.array_files import FLOAT_IMAGES
+from pipeline.clips.given_maps.reading import MapFiles
 from pipeline.clips.scene_cuts import shot_ranges
 from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.conditions.maps import Maps
 from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.errors import InputError
-from pipeline.frame_lists import format_frames
-from pipeline.io import arrays
+from pipeline.io import arrays, folders
+from pipeline.io.file_order import sort_by_number
+from pipeline.io.images.files import filter_images
 from pipeline.io.images.pixels import Picture
 from pipeline.io.video.encoding import encoding
 from pipeline.prefetch import background_writer
 from pipeline.progress import notice, track
-from pipeline.trained import examples, input_video, video_maps
+from pipeline.trained import examples, input_video, segments, video_maps
 from pipeline.trained.folder import PREPROCESSING_FILE
 from pipeline.trained.generate import (
     FrameMaps,
+    ShotState,
     generate,
     generate_first_frames,
     generate_single_frames,
     read_frame_maps,
+    require_large_enough,
     require_suitable,
     with_appearances,
 )
 from pipeline.trained.generator import TrainedImageGenerator
 from pipeline.trained.model import GivenMaps, Model, Options, StoredClip
+from pipeline.trained.segment_extraction import SegmentExtractor
+from pipeline.trained.segments import (
+    InferenceState,
+    MappedFrame,
+    MapStream,
+    WorkFolder,
+    report_missing,
+    split_at_cuts,
+    stream_stored,
+)
 from pipeline.weights import load_once
+
+FirstFrames = Callable[[list[FrameMaps]], np.ndarray | None]
+"""Takes the first maps of a video. Returns the frames with which it begins, or None if the model generates them."""
 
 
 class MapModel(Model):
@@ -51,8 +70,28 @@ class MapModel(Model):
         has_example = (self.folder.networks / examples.FILE).is_file()
         return examples.ExampleMaps.load(self.folder.networks).size if has_example else None
 
+    @property
+    def works_in_segments(self) -> bool:
+        """False for the applications, which need the maps of the whole video."""
+        return self.folder.application(self.task) is None
+
+    def read(self, path: Path) -> Iterable[np.ndarray]:
+        preprocessing = self.folder.preprocessing(self.kind)
+        if path.is_dir() and preprocessing and preprocessing.video_is_map:
+            names = folders.list_files(path)
+            floats = sort_by_number([name for name in names if name.lower().endswith(FLOAT_IMAGES)])
+            if floats and not filter_images(names):
+                (options,) = preprocessing.extra_map_options.values()
+                return MapFiles([path / name for name in floats], options.get("layer"))
+        return super().read(path)
+
     def _translate(self, frames: Iterable[np.ndarray], options: Options) -> Iterator[Picture]:
         with arrays.temporary_folder() as temporary:
+            if self.works_in_segments:
+                stream = self.open_maps(frames, WorkFolder(temporary), "the video", options.face)
+                generated = chain.from_iterable(self.generate_segments(stream, InferenceState(options.seed)))
+                yield from track(generated, "generating", stream.num_frames)
+                return
             maps = self.find_maps(frames, temporary, options.face)
             yield from self.generate_from_stored(
                 maps, "the video", seed=options.seed, cuts=video_maps.read_cuts(temporary)
@@ -68,12 +107,15 @@ class MapModel(Model):
             checked = list(checked)
         return self._generate(with_appearances(lambda: checked, self.generator, seed), None)
 
-    def _generate(self, maps: Iterator[FrameMaps], first_frames: np.ndarray | None) -> Iterator[Picture]:
+    def _generate(
+        self, maps: Iterator[FrameMaps], first_frames: np.ndarray | None, shot: ShotState | None = None
+    ) -> Iterator[Picture]:
+        shot = shot or ShotState()
         if first_frames is None and self.image_generator:
-            first = list(islice(maps, self.generator.network.past_frames))
+            first = list(islice(maps, max(0, self.generator.network.past_frames - shot.num_frames)))
             first_frames = generate_single_frames(self.image_generator, first, self.device) if first else None
             maps = chain(first, maps)
-        yield from generate(self.generator, maps, self.device, first_frames)
+        yield from generate(self.generator, maps, self.device, first_frames, shot=shot)
 
     @cached_property
     def image_generator(self) -> TrainedImageGenerator | None:
@@ -81,13 +123,10 @@ class MapModel(Model):
         folder = self.folder.first_frames
         return TrainedImageGenerator(folder, self.device) if folder else None
 
-    # Stored maps
+    # Videos of any length
 
-    def find_maps(self, frames: Iterable[np.ndarray], out: Path, face: int | None = None) -> Maps:
-        """Writes the maps of a video to the empty folder `out`.
-
-        A face or person is fitted to the one in the training.
-        """
+    def require_preprocessing(self) -> Preprocessing:
+        """Returns how the maps of a video are extracted. Raises InputError if something is missing for that."""
         preprocessing = self.folder.preprocessing(self.kind)
         if not preprocessing:
             raise InputError(
@@ -95,14 +134,68 @@ class MapModel(Model):
                 f"({PREPROCESSING_FILE} is missing): "
                 "export it again in its project with `vid2vid export`, or give it maps with --maps or `generate`"
             )
+        if not preprocessing.video_is_map:
+            self.folder.require_same_classes(self.kind)
+            video_maps.require_finders(preprocessing, self.folder.labeller, self.name)
+        return preprocessing
+
+    def open_maps(
+        self, frames: Iterable[np.ndarray], work: WorkFolder, name: str, face: int | None = None
+    ) -> MapStream:
+        """Returns the maps of the video `name`. Apart from keypoints, they are extracted when they are read."""
+        preprocessing = self.require_preprocessing()
         if preprocessing.video_is_map and isinstance(self.kind.only, ExtraMapCondition):
             network = self.generator.network
             scale = network.input_scale if isinstance(network, RefinedGenerator) else None
-            return input_video.store(frames, self.kind.only, preprocessing, out, scale)
-        self.folder.require_same_classes(self.kind)
-        video_maps.require_finders(preprocessing, self.folder.labeller, self.name)
+            return input_video.open_input(frames, self.kind.only, preprocessing, scale)
+        statistics = self.folder.training_statistics(self.kind)
+        video = video_maps.ScaledVideo(frames, self.kind, preprocessing, work.path, face=face, remember=work.remember)
+        extractor = SegmentExtractor(video, preprocessing, self.folder.labeller, self.device, work)
+        if not (self.kind.only and self.kind.shows_person and (statistics or "pose" in preprocessing.stages)):
+            return extractor.stream(self.generator, name)
+
+        def extract_and_fit() -> None:
+            maps = extractor.extract_keypoints()
+            report_missing(maps, name)
+            self._fit(maps, preprocessing, extractor.keypoints)
+
+        work.remember("fitted", extract_and_fit)
+        return stream_stored(Maps.in_folder(extractor.keypoints), video.cuts or (), self.generator, name)
+
+    def generate_segments(
+        self, stream: MapStream, state: InferenceState, first_frames: FirstFrames = lambda maps: None
+    ) -> Iterator[Iterator[Picture]]:
+        """Yields the frames of each remaining segment. When those of a segment have been read, `state` can be saved."""
+        if state.num_frames and state.num_frames == stream.num_frames:
+            return
+        frames = stream.read(state)
+        while begun := deque(islice(frames, 1 if state.num_frames else max(1, self.generator.network.past_frames))):
+            require_large_enough(next(iter(begun[0][0].values())).shape, self.generator, "the maps")
+            given = None if state.num_frames else first_frames([maps for maps, _ in begun])
+            segment = chain((begun.popleft() for _ in range(len(begun))), frames)
+            yield self._generate_segment(islice(segment, segments.SEGMENT_FRAMES), state, given)
+
+    def _generate_segment(
+        self, frames: Iterator[MappedFrame], state: InferenceState, first_frames: np.ndarray | None
+    ) -> Iterator[Picture]:
+        for follows_cut, maps in split_at_cuts(frames):
+            if follows_cut:
+                state.shot = ShotState()
+            for rgb in self._generate(maps, None if follows_cut else first_frames, state.shot):
+                state.num_frames += 1
+                yield rgb
+
+    # Stored maps
+
+    def find_maps(self, frames: Iterable[np.ndarray], out: Path, face: int | None = None) -> Maps:
+        """Writes the maps of a whole video to the empty folder `out`.
+
+        A face or person is fitted to the one in the training.
+        """
+        preprocessing = self.require_preprocessing()
         self.folder.training_statistics(self.kind)  # report a damaged file before the work
-        video_maps.write_clip(frames, self.kind, preprocessing, out, face, self.full_size)
+        video = video_maps.ScaledVideo(frames, self.kind, preprocessing, out, face=face, full_size=self.full_size)
+        video_maps.write_frames(track(video.read(0), "reading the video", video.num_frames), out)
         maps = video_maps.find_maps(out, preprocessing, self.folder.labeller, self.device)
         is_found = len(maps.missing()) < len(maps)
         return self._fit(maps, preprocessing, out) if is_found else maps
@@ -128,7 +221,7 @@ class MapModel(Model):
         The video begins anew at each of the `cuts`.
         """
         require_suitable(maps, self.generator, name)
-        self.report_missing(maps, name)
+        report_missing(maps, name)
         shots = shot_ranges(cuts, len(maps))
         return track(self._generate_video(maps, shots, seed, first_frames), "generating", len(maps))
 
@@ -138,16 +231,6 @@ class MapModel(Model):
         stored = read_frame_maps(maps, range(len(maps)), self.generator, seed)
         for shot in shots:
             yield from self._generate(islice(stored, len(shot)), None if shot.start else first_frames)
-
-    @staticmethod
-    def report_missing(maps: Maps, name: str) -> None:
-        if len(missing := maps.missing()) == len(maps):
-            raise InputError(f"{name}: a face or person is missing in every frame")
-        if missing:
-            notice(
-                f"{name}: no face or person was found in frames {format_frames(missing, most=10)}, "
-                "so the last one is held"
-            )
 
     # The stage `synthesize`
 

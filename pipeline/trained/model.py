@@ -92,14 +92,17 @@ class Model(ABC):
         whole_frame: bool = False,
     ) -> Iterator[Picture]:
         """Yields a generated frame for each RGB frame of a video.
-        First finds the maps of all frames, in a temporary folder.
 
         `seed` changes how objects look, if the model was trained with `train.appearance`.
         `face`: which of several faces to follow, counted from 1 on the left; None = the largest.
         `whole_frame`: put the face of a portrait into the whole picture of its footage.
         """
-        video = read_video(frames) if isinstance(frames, str | Path) else frames
+        video = self.read(Path(frames).expanduser()) if isinstance(frames, str | Path) else frames
         return self._translate(video, self.options(seed, face, whole_frame))
+
+    def read(self, path: Path) -> Iterable[np.ndarray]:
+        """Opens a video, or a folder with its frames, as the input of `translate`."""
+        return read_video(path)
 
     def translate_for_writing(self, recording: Recording, options: Options) -> Iterator[np.ndarray]:
         """Yields frames as `translate` does, but they may be floats from 0 to 255 if the footage has over 8 bits."""

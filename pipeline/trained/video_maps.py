@@ -1,13 +1,19 @@
 """Finds the maps of any video, with the stages and back-ends that made those of the training."""
 
 import importlib
-from collections.abc import Iterable, Iterator, Sequence, Sized
-from itertools import chain
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator, Sequence, Sized
+from functools import partial
+from itertools import count, islice
 from pathlib import Path
+from typing import Any, TypeVar
+
+import numpy as np
 
 from pipeline import params
 from pipeline.clips import scene_cuts, transitions, trimming
-from pipeline.clips.fit import fit_picture
+from pipeline.clips.changes import LONGEST
+from pipeline.clips.fit import covering_size, fit_picture, notice_crop
 from pipeline.conditions.maps import MapKind, Maps
 from pipeline.conditions.preprocessing import CHANGED, Preprocessing
 from pipeline.context import StageContext
@@ -15,71 +21,125 @@ from pipeline.errors import InputError
 from pipeline.extraction import backends
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
+from pipeline.io.recording import Recording
+from pipeline.io.video import Video
 from pipeline.io.video.writing import checked_frames
 from pipeline.progress import notice, track
+from pipeline.vision.boxes import Box
+
+T = TypeVar("T")
+Remember = Callable[[str, Callable[[], Any]], Any]
+"""Takes a name and a function. Returns the function's result, which an interrupted run may have saved."""
+
+CUT_CONTEXT = LONGEST + 1
+"""Whether a frame follows a cut depends on this many frames before it."""
 
 
-def write_clip(
-    frames: Iterable[Picture],
-    kind: MapKind,
-    preprocessing: Preprocessing,
-    out: Path,
-    face: int | None = None,
-    full_size: Sequence[int] | None = None,
-) -> None:
-    """Crops and scales all frames for the model, and writes them to frames.zip in the folder `out`.
+def mark_cuts(read: Callable[[int], Iterable[T]], start: int, draw: Callable[[T], Picture]) -> Iterator[tuple[T, bool]]:
+    """Yields each frame from `start` on, and whether it follows a cut. `read` yields the frames from a number on."""
+    first = max(0, start - CUT_CONTEXT)
+    waiting = deque[T]()  # itertools.tee would hold dozens of frames
 
-    `face`: see `Model.translate`. `full_size`: see `clips.full_size`.
-    """
-    cuts: tuple[int, ...] | None = None
-    if preprocessing.face_crop:
-        from pipeline.trained.face_crops import crop_to_face  # slow to import
+    def keep_and_draw(frame: T) -> Picture:
+        waiting.append(frame)
+        return draw(frame)
 
-        frames = rereadable(frames, out)
-        cropped, cuts = crop_to_face(frames, preprocessing.face_crop, face)
-    else:
-        frames = rereadable(frames, out) if kind.shows_person or preprocessing.cut_bars else frames
+    marks = transitions.mark_hard_cuts(map(keep_and_draw, read(first)), scene_cuts.USUAL_THRESHOLD)
+    return islice(((waiting.popleft(), is_cut) for is_cut in marks), start - first, None)
+
+
+class ScaledVideo:
+    """The frames of a video, cropped and scaled for a model."""
+
+    def __init__(
+        self,
+        frames: Iterable[Picture],
+        kind: MapKind,
+        preprocessing: Preprocessing,
+        folder: Path,
+        *,
+        face: int | None = None,
+        full_size: Sequence[int] | None = None,
+        remember: Remember = lambda name, find: find(),
+    ) -> None:
+        """Finds the face or the black bars in a first pass. For that, the frames of an iterator are stored in `folder`.
+
+        `face`: see `Model.translate`. `full_size`: see `clips.full_size`.
+        """
+        if preprocessing.face_crop or preprocessing.cut_bars or kind.shows_person:
+            frames = rereadable(frames, folder)
+        self._frames, self._kind, self._preprocessing, self._full_size = frames, kind, preprocessing, full_size
+        self.num_frames = len(frames) if isinstance(frames, Sized) else None
+        self.cuts: tuple[int, ...] | None = None
+        """None if they are detected while the frames are read."""
+        self._crop: Callable[[int, Picture], Picture] | None = None
+        if preprocessing.face_crop:
+            from pipeline.trained.face_crops import FaceCrops, find_face_crops  # slow to import
+
+            find = partial(find_face_crops, frames, preprocessing.face_crop, face)
+            crops = FaceCrops(**remember("face", lambda: vars(find())))
+            self._crop, self.cuts = crops.crop, crops.cuts
+            return
         if kind.shows_person:
-            cuts = scene_cuts.find_cuts(checked_frames(track(frames, "finding cuts", None)), scene_cuts.USUAL_THRESHOLD)
-        cropped = _cut_bars(frames) if preprocessing.cut_bars else checked_frames(frames)
-    remaining = track(cropped, "reading the video", len(frames) if isinstance(frames, Sized) else None)
-    first = next(remaining)
-    aspect_ratio = (
-        preprocessing.width / preprocessing.height if preprocessing.face_crop else first.shape[1] / first.shape[0]
-    )
-    sizes = {condition.frame_size(aspect_ratio, preprocessing) for condition in kind}
-    size = sizes.pop() if len(sizes) == 1 and not full_size else (preprocessing.width, preprocessing.height)
-    write_frames((fit_picture(rgb, *size, full_size) for rgb in chain([first], remaining)), out, cuts)
+            self.cuts = remember("cuts", lambda: scene_cuts.find_cuts(self._scan("cuts"), scene_cuts.USUAL_THRESHOLD))
+        if preprocessing.cut_bars and (box := remember("bars", self._find_bars)):
+            notice(f"black bars are cut off, as in the training, which leaves {box.width}x{box.height} pixels")
+            self._crop = lambda t, rgb: rgb[box.slices]
+
+    def read(self, start: int) -> Iterator[tuple[Picture, bool]]:
+        """Yields each frame from `start` on, and whether it follows a cut."""
+        if self.cuts is None:
+            return mark_cuts(self._scaled, start, np.asarray)
+        cuts = set(self.cuts)
+        return ((rgb, t in cuts) for t, rgb in enumerate(self._scaled(start), start))
+
+    def _scan(self, what: str) -> Iterator[Picture]:
+        return checked_frames(track(self._frames, f"finding {what}", self.num_frames))
+
+    def _find_bars(self) -> Box | None:
+        trim = trimming.find(self._scan("bars"))
+        return None if trim.picture == trim.whole else trim.picture
+
+    def _scaled(self, start: int) -> Iterator[Picture]:
+        video, size = self._frames, None
+        frames: Iterator[Picture]
+        if isinstance(video, Video) and self._preprocessing.decoder_scales and not self._crop:
+            size = self._size_for(*video.size)
+            covering = covering_size(Box(0, 0, *video.size), *size)
+            convert = partial(video.display.rgb, size=covering if covering[0] < video.width else None)
+            frames = map(convert, video.decode(range(start, len(video))))
+        elif isinstance(video, Recording):
+            frames = video.read(range(start, len(video)))
+        else:
+            frames = islice(checked_frames(video), start, None)
+        for rgb in map(self._crop, count(start), frames) if self._crop else frames:
+            size = size or self._size_for(*rgb.shape[1::-1])
+            yield fit_picture(rgb, *size, self._full_size)
+
+    def _size_for(self, width: int, height: int) -> tuple[int, int]:
+        p = self._preprocessing
+        if p.face_crop:
+            width, height = p.width, p.height
+        sizes = {condition.frame_size(width / height, p) for condition in self._kind}
+        if len(sizes) == 1 and not self._full_size and not p.has_footage_aspect(width, height):
+            return sizes.pop()
+        notice_crop("the video", (width, height), self._full_size or (p.width, p.height))
+        return p.width, p.height
 
 
-def write_frames(frames: Iterable[Picture], out: Path, cuts: tuple[int, ...] | None = None) -> None:
-    """Writes frames.zip with the attribute `cuts`. They are found in the frames, unless they are given."""
-    if cuts is not None:
-        return arrays.write(out / "frames.zip", {"cuts": cuts}, rgb=frames)
-    attributes: dict[str, tuple[int, ...]] = {}
-    with arrays.writing(out / "frames.zip", attributes) as writer:
-
-        def save(rgb: Picture) -> Picture:
+def write_frames(frames: Iterable[tuple[Picture, bool]], out: Path) -> None:
+    """Writes frames.zip with the attribute `cuts`. `frames` are those of `ScaledVideo.read`."""
+    cuts: list[int] = []
+    with arrays.writing(out / "frames.zip", {"cuts": cuts}, fast=True) as writer:
+        for t, (rgb, is_cut) in enumerate(frames):
             writer.append("rgb", rgb)
-            return rgb
-
-        attributes["cuts"] = transitions.find_hard_cuts(map(save, frames), scene_cuts.USUAL_THRESHOLD)
+            if is_cut and t:
+                cuts.append(t)
 
 
 def read_cuts(folder: Path) -> list[int]:
     """Returns the cuts that `write_frames` has saved."""
     return list(arrays.reading(folder / "frames.zip").attributes["cuts"])
-
-
-def _cut_bars(frames: Iterable[Picture]) -> Iterator[Picture]:
-    """Reads the frames twice."""
-    trim = trimming.find(checked_frames(track(frames, "finding bars", None)))
-    if trim.picture != trim.whole:
-        notice(
-            "black bars are cut off, as in the training, "
-            f"which leaves {trim.picture.width}x{trim.picture.height} pixels"
-        )
-    return trimming.crop_frames(checked_frames(frames), trim.picture)
 
 
 def rereadable(frames: Iterable[Picture], folder: Path) -> Iterable[Picture]:
@@ -90,12 +150,21 @@ def rereadable(frames: Iterable[Picture], folder: Path) -> Iterable[Picture]:
     return arrays.reading(folder / "given.zip")["rgb"]
 
 
-def find_maps(clip: Path, preprocessing: Preprocessing, labeller: Path, device: str) -> Maps:
+def find_maps(
+    clip: Path,
+    preprocessing: Preprocessing,
+    labeller: Path,
+    device: str,
+    *,
+    stages: Iterable[str] | None = None,
+    carried: dict[str, Any] | None = None,
+) -> Maps:
     """Runs the stages on the frames in the folder `clip`, and writes all maps there.
 
-    `labeller`: the file of the segmentation model.
+    `labeller`: the file of the segmentation model. `stages`: by default all.
+    `carried`: the state of each stage after the previous segment of a video. It is updated.
     """
-    for stage in preprocessing.stages:
+    for stage in preprocessing.stages if stages is None else stages:
         section = preprocessing.section(stage)
         run = importlib.import_module(f"pipeline.extraction.{params.section_name(type(section))}").run_clip
         other_inputs: dict[type, dict[str, object]] = {
@@ -104,7 +173,8 @@ def find_maps(clip: Path, preprocessing: Preprocessing, labeller: Path, device: 
             params.ExtraMap: {"name": stage},
         }
         what = "face landmarks" if str(section.backend).startswith("face_") else stage.replace("_", " ")
-        context = StageContext(clip, device=device, bar=f"finding {what}")
+        state = None if carried is None else carried.setdefault(stage, {})
+        context = StageContext(clip, device=device, bar=f"finding {what}", carried=state)
         run(clips=clip, **other_inputs.get(type(section), {}), p=section, context=context)
     return Maps.in_folder(clip, preprocessing.extra_maps)
 

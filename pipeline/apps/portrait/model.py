@@ -17,6 +17,7 @@ from pipeline.io.images.pixels import Picture
 from pipeline.progress import notice, track
 from pipeline.trained.map_model import MapModel
 from pipeline.trained.model import GivenMaps, Options, StoredClip
+from pipeline.trained.segments import report_missing
 
 
 class PortraitModel(MapModel):
@@ -32,7 +33,7 @@ class PortraitModel(MapModel):
         references = self.animation.references
         with arrays.temporary_folder() as temporary:
             maps = self.find_maps(frames, temporary, options.face)
-            self.report_missing(maps, "the video")
+            report_missing(maps, "the video")
             driver = measure_face(maps.files()["edges"]["landmarks"][:].astype(np.float64))
             cuts = arrays.reading(temporary / "frames.zip").attributes["cuts"]
         driving, has_face = Driving(references.filmed), np.isfinite(driver).all(axis=1)

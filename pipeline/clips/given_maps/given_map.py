@@ -11,7 +11,7 @@ import cv2
 import numpy as np
 
 from pipeline import params, sample_world
-from pipeline.clips.fit import centre_crop, fit_map
+from pipeline.clips.fit import SAME_ASPECT, centre_crop, cropped_share, fit_map, fit_smoothly
 from pipeline.clips.given_maps.paired_maps import PairedMaps, pair_with_frames
 from pipeline.clips.given_maps.reading import Values, clip_stuck_pixels
 from pipeline.clips.sources import Footage, SourceSequence, open_sequence
@@ -29,14 +29,24 @@ class GivenMap:
     files: list[str]
     p: params.Clips
     layer: str | None = None
+    as_shown: bool = False
 
     def paired(self) -> PairedMaps:
         return pair_with_frames(self.sequence, self.root, self.files, self.name, self.layer)
 
     def read_for_clip(
-        self, clip: arrays.ArrayFile, *, smooth: bool, bicubic: bool = False, clip_stuck: bool = False
+        self,
+        clip: arrays.ArrayFile,
+        *,
+        smooth: bool,
+        bicubic: bool = False,
+        clip_stuck: bool = False,
+        direct: bool = False,
     ) -> Iterator[Values]:
-        """Yields the map of each frame of a clip, in the size of the clip. `clip` is its frames.zip."""
+        """Yields the map of each frame of a clip, in the size of the clip. `clip` is its frames.zip.
+
+        The backend `given` documents the options.
+        """
         first = clip.attributes["first_frame"]
         frames = range(first, first + len(clip["rgb"]))
         size, maps = self._read(frames)
@@ -47,7 +57,14 @@ class GivenMap:
 
         def fit_to_clip(t: int, values: np.ndarray) -> np.ndarray:
             box = (Box(*crop["boxes"][t]) if crop["boxes"] else centre).moved(picture.left, picture.top)
-            whole = cv2.resize(values, size, interpolation=smoothly if smooth else cv2.INTER_NEAREST_EXACT)
+            interpolation = smoothly if smooth else cv2.INTER_NEAREST_EXACT
+            if smooth and direct:
+                is_whole = box == Box(0, 0, *size) and not self.p.full_size
+                if is_whole and cropped_share(values.shape[1::-1], size) <= SAME_ASPECT:
+                    return fit_smoothly(values, self.p.width, self.p.height, bicubic=bicubic)
+                if len(values) > size[1]:
+                    interpolation = cv2.INTER_AREA
+            whole = cv2.resize(values, size, interpolation=interpolation)
             return fit_map(whole, box, self.p.width, self.p.height, self.p.full_size, smooth=smooth)
 
         return map(fit_to_clip, range(len(frames)), map(clip_stuck_pixels, maps) if clip_stuck else maps)
@@ -57,7 +74,8 @@ class GivenMap:
         if street := self.sequence.parameters.get("render"):
             return (street["width"], street["height"]), sample_world.render_depth(frames, **street)
         pairs = self.paired()
-        return pairs.size, pairs.read(frames, grey=self.name in params.DEPTH_MAPS, name=self.name)
+        is_depth = self.name in params.DEPTH_MAPS
+        return pairs.size, pairs.read(frames, grey=is_depth, name=self.name, as_shown=self.as_shown)
 
     def _find_crop(self, frames: range) -> dict[str, Any]:
         """Finds the crop of a clip again, from its footage.

@@ -53,12 +53,12 @@ class PairedMaps(NamedTuple):
                 f"add its sequence to source.last_frames, with the value {self.num_paired - 1}"
             )
 
-    def read(self, frames: Sequence[int], *, grey: bool, name: str | None) -> Iterator[Values]:
+    def read(self, frames: Sequence[int], *, grey: bool, name: str | None, as_shown: bool = False) -> Iterator[Values]:
         """Yields the maps of these frames. Those without one get NaN, or 0 if the map has whole numbers."""
         self.require_input(frames[-1])
         numbers = [self.numbers[t] for t in frames]
         known = [n for n in numbers if n is not None] or [next(n for n in self.numbers if n is not None)]
-        maps = self.maps.read(known, grey=grey, name=name)
+        maps = self.maps.read(known, grey=grey, name=name, as_shown=as_shown)
         first = next(maps)  # raises the errors of its file at once
         unknown = np.full_like(first, np.nan if first.dtype.kind == "f" else 0)
         maps = chain([first], maps)
@@ -115,6 +115,8 @@ def _pair_cached(
             numbers = match_in_order(maps, len(frames), path.parent.name)
     pairs = PairedMaps(size, maps, numbers)
     height, width, _ = next(pairs.read([0], grey=False, name=None)).shape
+    if is_input and maps.video and has_similar_shape(maps.video.size, size):  # its pixels may not be square
+        width, height = maps.video.size
     _check_shape(files[0], (width, height), size, is_input=is_input)
     return pairs
 

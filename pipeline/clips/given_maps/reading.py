@@ -1,6 +1,7 @@
 """Reads a map with all its bits: from a video, a .npy or .npz file with all frames, or a file for each."""
 
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from functools import cached_property
 from itertools import repeat
 from pathlib import Path
@@ -11,9 +12,11 @@ import numpy as np
 from jaxtyping import Num
 
 from pipeline.clips.given_maps import array_files
-from pipeline.errors import InputError
-from pipeline.io import video
+from pipeline.errors import BadFootage, InputError
+from pipeline.io import images, video
 from pipeline.io.images.deep import to_16_bits
+from pipeline.io.images.files import filter_images
+from pipeline.io.images.headers import open_image
 from pipeline.io.video.files import VIDEOS
 
 Values = Num[np.ndarray, "h w c"]
@@ -26,12 +29,11 @@ STUCK_SHARE = 0.001
 
 
 class _ExactVideo(video.Video):
-    """A video whose frames keep more than 8 bits, and stay one channel if they are grey."""
-
-    def _rgb(self, frame: Any) -> np.ndarray:
+    def exact_values(self, frame: Any) -> np.ndarray:
+        """Converts a decoded frame. It keeps more than 8 bits, and stays one channel if it is grey."""
         if frame.format.name in ("gray", "gray16le", "gray16be"):
             return self.display.upright(frame.to_ndarray())
-        return self.display.upright(to_16_bits(frame)[..., :3]) if self.bits > 8 else super()._rgb(frame)
+        return self.display.upright(to_16_bits(frame)[..., :3]) if self.bits > 8 else self._rgb(frame)
 
 
 class MapFiles:
@@ -49,16 +51,35 @@ class MapFiles:
     def is_colour_video(self) -> bool:
         return self.video is not None and len(next(self.video.decoded()).format.components) > 1
 
+    @cached_property
+    def _colour_images(self) -> images.ImageSequence | None:
+        if filter_images([self.files[0].name]):
+            with suppress(BadFootage), open_image(self.files[0]) as first:  # Pillow cannot open float colours
+                if len(first.getbands()) > 1 or first.mode == "P":
+                    return images.ImageSequence(self.files, accurate=True)
+        return None
+
+    @property
+    def has_alpha(self) -> bool:
+        if self.video:
+            return self.video.display.has_alpha
+        return self._colour_images is not None and images.read_layer(self.files[0])[1] is not None
+
+    def __iter__(self) -> Iterator[Values]:
+        return self.read(range(len(self)), grey=False)
+
     def __len__(self) -> int:
         return len(self.video or self.files) if self._array is None else len(self._array)
 
-    def read(self, frames: Sequence[int], *, grey: bool, name: str | None = "") -> Iterator[Values]:
+    def read(
+        self, frames: Sequence[int], *, grey: bool, name: str | None = "", as_shown: bool = False
+    ) -> Iterator[Values]:
         """Yields the maps with these ascending numbers. With `grey`, three equal channels become one.
 
-        `name`: see `array_files.read`.
+        `name`: see `array_files.read`. `as_shown`: read colour videos and images as `read_video` does, with 8 bits.
         """
         first = None
-        for t, raw in zip(frames, self._read(frames, name=name), strict=True):
+        for t, raw in zip(frames, self._read(frames, name=name, as_shown=as_shown), strict=True):
             file = self.files[min(t, len(self.files) - 1)]
             values = as_map(raw, file)
             if first is None:
@@ -72,11 +93,15 @@ class MapFiles:
                 )
             yield values[..., 1:2] if grey else values
 
-    def _read(self, frames: Sequence[int], *, name: str | None) -> Iterator[np.ndarray]:
+    def _read(self, frames: Sequence[int], *, name: str | None, as_shown: bool) -> Iterator[np.ndarray]:
         if self.video:
             counts = np.bincount(np.subtract(frames, frames[0]))
-            for values, count in zip(self.video.read(range(frames[0], frames[-1] + 1)), counts, strict=True):
-                yield from repeat(values, count)
+            convert = self.video.display.rgb if as_shown and self.is_colour_video else self.video.exact_values
+            for frame, count in zip(self.video.decode(range(frames[0], frames[-1] + 1)), counts, strict=True):
+                yield from repeat(convert(frame), count)
+        elif as_shown and self._colour_images:
+            for t in frames:
+                yield from self._colour_images.read(range(t, t + 1))
         elif self._array is None:
             yield from (array_files.read(self.files[t], name=name, layer=self.layer) for t in frames)
         else:

@@ -63,21 +63,27 @@ def encoding(
     seconds: Sequence[float] = (),
     sound: Sound | None = None,
     x264: dict[str, str] | None = None,
+    copied: Any = None,
 ) -> Iterator[Callable[[Any], None]]:
     """Yields a function that appends a frame: an RGB array, or a frame of PyAV that has the format already.
 
     `generated`, or else `edited`: say so in the metadata.
     `seconds`: when the frames are shown; further ones follow at `rate`.
     `x264`: further options of the encoder, such as a faster preset.
+    `copied`: a stream that this function has encoded. The frames are then packets like its own, and are only copied.
     """
     options = {"movflags": "+faststart", "fflags": "+bitexact"}
     with av.open(str(path.absolute()), "w", format="mov" if format.is_prores else "mp4", options=options) as container:
         if generated or edited:
             container.metadata["comment"] = GENERATED if generated else EDITED
-        stream = _add_stream(container, rate, crf, format)
-        stream.options |= x264 or {}
         tick = Fraction(1, rate.numerator * ceil(TICKS / rate.numerator)) if seconds else 1 / rate
-        stream.codec_context.time_base = tick
+        if copied:
+            stream = container.add_stream_from_template(copied, opaque=True)
+            stream.time_base = tick
+        else:
+            stream = _add_stream(container, rate, crf, format)
+            stream.options |= x264 or {}
+            stream.codec_context.time_base = tick
         times = _frame_times(seconds, rate, tick)
         if sound:
             sound.add_to(container, prores=format.is_prores)
@@ -87,21 +93,31 @@ def encoding(
                 packet.duration = round(1 / rate / packet.time_base)  # it only counts for the last frame
                 container.mux(packet)
 
-        def append(given: Any) -> None:
+        def copy(packet: Any, time: int) -> list[Any]:
+            packet.stream = stream
+            packet.time_base = tick
+            packet.pts = packet.dts = time  # there are no B-frames
+            return [packet]
+
+        def encode(given: Any, time: int) -> list[Any]:
             frame = _from_rgb(given, format) if isinstance(given, np.ndarray) else given
             if not stream.codec_context.is_open:
                 stream.height, stream.width = frame.height, frame.width
-            time = next(times)
             frame.pts, frame.time_base = time, tick
             if format.is_prores:  # it stores these in each frame
                 frame.colorspace = format.matrix
                 frame.color_primaries, frame.color_trc = format.primaries, format.transfer
-            mux(stream.encode(frame))
+            return stream.encode(frame)
+
+        def append(given: Any) -> None:
+            time = next(times)
+            mux(copy(given, time) if copied else encode(given, time))
             if sound:
                 sound.write_until(time * tick + 1 / rate)
 
         yield append
-        mux(stream.encode(None))
+        if not copied:
+            mux(stream.encode(None))
         if sound:
             sound.finish()
 

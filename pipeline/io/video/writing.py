@@ -12,7 +12,7 @@ import av
 import numpy as np
 from jaxtyping import UInt8
 
-from pipeline.errors import InputError
+from pipeline.errors import InputError, as_input_error
 from pipeline.io import outputs
 from pipeline.io.images.pixels import HidingFrame, Levels, hidden_mask, round_to_uint8, with_hidden
 from pipeline.io.images.stored import StoredImage
@@ -22,7 +22,7 @@ from pipeline.io.video.display import BT709
 from pipeline.io.video.encoding import encoding
 from pipeline.io.video.planes import H264, PRORES, UNSPECIFIED, Format
 from pipeline.io.video.sound import Sound
-from pipeline.progress import notice, notice_all
+from pipeline.progress import notice, notice_all, track
 
 FORMATS = (".mp4", ".mov")
 
@@ -103,6 +103,43 @@ def writing_video(
             tracks.write_until(inf)
 
 
+class SegmentWriter:
+    """Encodes the segments of a generated video to files of their own, and joins these without encoding them again."""
+
+    def __init__(self, path: Path, original: Recording | None, frames_per_second: float | None, crf: int) -> None:
+        """`path`: the final video. See `write_video` for the other arguments."""
+        self._path, self.original, self._crf = path, original, crf
+        self._rate = _output_rate(path, frames_per_second, original)
+        self._has_new_rate = frames_per_second is not None
+        self._format = _plain_format(path, original)
+
+    def write(self, segment: Path, frames: Iterable[np.ndarray]) -> None:
+        with (
+            outputs.replacing(segment) as unfinished,
+            encoding(unfinished, self._rate, self._crf, generated=True, format=self._format) as encode,
+        ):
+            for rgb in frames:
+                notice_odd_size(self._path, rgb.shape)
+                encode(rgb)
+
+    def join(self, segments: list[Path]) -> None:
+        """Writes the final video, with the timestamps and the audio of the original."""
+        with outputs.replacing(self._path, within=segments[0].parent) as unfinished, ExitStack() as stack:
+            seconds, tracks = list[float](), None
+            if isinstance(self.original, Video):
+                seconds, tracks = _times_and_sound(self.original, self._rate if self._has_new_rate else None, stack)
+            first = stack.enter_context(av.open(str(segments[0]))).streams.video[0]
+            options: dict[str, Any] = {"format": self._format, "seconds": seconds, "sound": tracks, "copied": first}
+            append = stack.enter_context(encoding(unfinished, self._rate, self._crf, generated=True, **options))
+            for segment in track(segments, "joining segments", len(segments)):
+                with as_input_error(f"{segment} is damaged: remove its folder"), av.open(str(segment)) as container:
+                    for packet in container.demux():
+                        if packet.size:
+                            append(packet)
+            if tracks:
+                tracks.write_until(inf)
+
+
 def _output_rate(path: Path, given: SupportsFloat | str | None, original: Recording | None) -> Fraction:
     """Returns the frame rate of the result: the `given` one, or else that of the original.
 
@@ -131,7 +168,7 @@ def _conversion(
     size = shape[:2]
     if shape[2] == 4:
         return _conversion_with_alpha(path, original, size)
-    plain = PRORES if is_prores else H264
+    plain = _plain_format(path, original)
     notice_odd_size(path, size)
     if original is None:
         return plain, round_to_uint8
@@ -144,8 +181,17 @@ def _conversion(
     if is_edit and (has_planes_to_keep or has_more_than_rgb):
         result = source.as_prores() if is_prores else source.as_h264()
         return result, _change_adder(original, result)
+    return plain, round_to_uint8
+
+
+def _plain_format(path: Path, original: Recording | None) -> Format:
+    """Returns the format for frames that keep only the primaries and the transfer function of the original."""
+    plain = PRORES if path.suffix.lower() == ".mov" else H264
+    if original is None:
+        return plain
+    source = original.format
     primaries, transfer = (BT709 if tag == UNSPECIFIED else tag for tag in (source.primaries, source.transfer))
-    return replace(plain, primaries=primaries, transfer=transfer), round_to_uint8
+    return replace(plain, primaries=primaries, transfer=transfer)
 
 
 def notice_odd_size(path: Path, size: tuple[int, ...]) -> None:
@@ -207,16 +253,20 @@ def describe_losses(original: Recording, *, is_prores: bool) -> list[str]:
     return [*describe_picture_losses(original, is_prores=is_prores), *of_sound]
 
 
-def describe_picture_losses(original: Recording, *, is_prores: bool) -> Iterator[str]:
+def describe_picture_losses(original: Recording, *, is_prores: bool, is_edit: bool = True) -> Iterator[str]:
     name, source = original.path.name, original.format
     if isinstance(original, Video) and original.display.curve:
         yield f"{name} is HDR ({original.display.curve}), but results are SDR, with 8 bits a colour"
+    elif source.bits > 8 and not is_edit:
+        yield f"{name} has {source.bits} bits per channel, but generated frames have 8"
     elif source.bits > 8 and not is_prores:
         yield (
             f"{name} has more than 8 bits a colour, but an .mp4 file gets 8: "
             "`vid2vid synthesize` keeps more in .mov or PNG files"
         )
-    if source.has_alpha and not is_prores:
+    if source.has_alpha and not is_edit:
+        yield f"{name} has an alpha channel: transparent pixels are read as black, and the result is opaque"
+    elif source.has_alpha and not is_prores:
         yield (
             f"{name} has an alpha channel, but an .mp4 file shows it on black: "
             "`vid2vid synthesize` keeps it in .mov or PNG files"
@@ -224,15 +274,15 @@ def describe_picture_losses(original: Recording, *, is_prores: bool) -> Iterator
 
 
 def saving_images(
-    folder: Path, frames: Iterable[np.ndarray], original: Recording | None, *, is_edit: bool
+    folder: Path, frames: Iterable[np.ndarray], original: Recording | None, *, is_edit: bool, start: int = 0
 ) -> Iterator[np.ndarray]:
     """Yields the frames, and saves each as a PNG file. Those of a folder of frames keep their names.
 
     `is_edit`: save the frames of `original` plus their change, which keeps their depth, alpha channel and colour
-    profile.
+    profile. `start`: the number of the first frame, unless it is an edit.
     """
     originals = original.stored() if original is not None and is_edit else None
-    for t, rgb in enumerate(frames):
+    for t, rgb in enumerate(frames, start):
         before, image = next(originals) if originals else (rgb, StoredImage.from_array(rgb))
         name = PurePosixPath(f"{t:06d}.png")
         if isinstance(original, FrameFolder):

@@ -178,5 +178,7 @@ def test_the_keys_of_an_edit_have_the_bars_and_are_in_no_fade(edited, project):
 
 def test_a_model_that_was_trained_without_bars_does_not_see_those_of_another_video(tmp_path):
     preprocessing = Preprocessing(width=96, height=72, face_crop=None, stages={}, cut_bars=True)
-    video_maps.write_clip(iter(with_bars(scene(5), 20, 20)), MapKind(EdgeCondition()), preprocessing, tmp_path)
-    assert np.array_equal(arrays.reading(tmp_path / "frames.zip")["rgb"][:], scene(5))
+    scaled = video_maps.ScaledVideo(
+        iter(with_bars(scene(5), 20, 20)), MapKind(EdgeCondition()), preprocessing, tmp_path
+    )
+    assert np.array_equal([rgb for rgb, _ in scaled.read(0)], scene(5))

@@ -4,6 +4,7 @@ import pytest
 
 from pipeline import paths
 from pipeline.conditions.face import FaceCondition
+from pipeline.conditions.maps import Maps
 from pipeline.conditions.preprocessing import FaceCrop, Preprocessing
 from pipeline.errors import InputError
 from pipeline.extraction import face_sketch
@@ -49,7 +50,9 @@ def test_a_face_makes_the_movements_of_another_one(project):
     assert fitted.attributes["missing"] == [4]
     for t in {*range(9)} - {4}:
         np.testing.assert_allclose(fitted["landmarks"][t], (TRAINED + MOVEMENTS)[8 - t], atol=1e-3)
-        np.testing.assert_array_equal(fitted["edge"][t], face_sketch.draw(rgb[8 - t], fitted["landmarks"][t]))
+        np.testing.assert_array_equal(
+            Maps(edges=project / "fitted").read([t])["edge"][0], face_sketch.draw(rgb[8 - t], fitted["landmarks"][t])
+        )
 
 
 def test_a_camera_gets_the_sketch_of_the_stage(shared_data):

@@ -29,6 +29,10 @@ LINES = np.where(CARS, 255, 0).astype(np.uint8)
 TWO_PEOPLE = np.random.default_rng(0).uniform(1, 30, (2, 137, 3)).astype(np.float32)
 
 
+def convert(folder, out, kind, **options):
+    return map_files.MapFolder(folder, out, kind, size=None, min_pixels=2, **options).store_next(out)
+
+
 def write(root: Path, files: dict[str, np.ndarray]) -> Path:
     for name, values in files.items():
         path = root / name
@@ -44,7 +48,7 @@ def write(root: Path, files: dict[str, np.ndarray]) -> Path:
 
 def read(root: Path) -> Maps:
     (root / "stored").mkdir()
-    return map_files.store(root, root / "stored", TRAINED_ON, size=None, min_pixels=2)
+    return convert(root, root / "stored", TRAINED_ON)
 
 
 @pytest.mark.parametrize(("dtype", "background"), [(np.uint8, (0, 255)), (np.uint16, (0,))])
@@ -143,7 +147,7 @@ def test_a_map_of_play_has_its_things_and_edges(tmp_path, name, given, frames):
     with (write(tmp_path, {name: PALETTE.paint(CARS) ^ 1}) / name).open("ab") as file:
         file.write(zlib.compress(instance.tobytes() + edge.tobytes()))
     (tmp_path / "stored").mkdir()
-    maps = map_files.store(tmp_path / given, tmp_path / "stored", STREET, size=None, min_pixels=2)
+    maps = convert(tmp_path / given, tmp_path / "stored", STREET)
     found = maps.read([frames - 1])
     assert (len(maps), maps.kind) == (frames, STREET)
     assert (found["label"] == CARS).all() and (found["edge"][..., 0] == edge).all()
@@ -153,7 +157,7 @@ def test_a_map_of_play_has_its_things_and_edges(tmp_path, name, given, frames):
 def test_without_edges_the_borders_of_the_classes_are_used(tmp_path):
     label = np.where(np.indices(SIZE)[1] > 9, CAR, 0).astype(np.uint8)
     (write(tmp_path, {"labels/0.png": label}) / "stored").mkdir()
-    edge = map_files.store(tmp_path, tmp_path / "stored", STREET, size=None, min_pixels=2).read([0])["edge"]
+    edge = convert(tmp_path, tmp_path / "stored", STREET).read([0])["edge"]
     assert (edge[0, ..., 0] == np.where(np.arange(48) == 9, 255, 0)).all()
 
 
@@ -163,17 +167,13 @@ def test_without_edges_the_borders_of_the_classes_are_used(tmp_path):
 )
 def test_labels_get_the_ids_of_the_model(tmp_path, given, of_model):
     write(tmp_path, {"labels/0.png": streets.label(0, given)})
-    maps = map_files.store(
-        tmp_path, tmp_path, MapKind(LabelCondition(palettes.load(of_model))), size=None, min_pixels=2
-    )
+    maps = convert(tmp_path, tmp_path, MapKind(LabelCondition(palettes.load(of_model))))
     np.testing.assert_array_equal(maps.read([0])["label"][0], streets.label(0, of_model))
 
 
 def test_the_palette_of_the_model_keeps_the_ids(tmp_path):
     write(tmp_path, {"labels/0.png": (ids := streets.label(0, "cityscapes_train"))})
-    maps = map_files.store(
-        tmp_path, tmp_path, MapKind(LabelCondition(palettes.load("cityscapes"))), None, 2, palette="cityscapes"
-    )
+    maps = convert(tmp_path, tmp_path, MapKind(LabelCondition(palettes.load("cityscapes"))), palette="cityscapes")
     np.testing.assert_array_equal(maps.read([0])["label"][0], ids)
 
 

@@ -58,7 +58,7 @@ def test_a_narrow_strip_of_a_frame_has_votes():
 )
 def test_the_stage_votes_neither_across_cuts_nor_on_true_labels(tmp_path, monkeypatch, cuts, settings, expected):
     rgb, label = pan(5, speed=0)
-    write_frames(rgb, tmp_path, cuts)
+    write_frames(((frame, t in cuts) for t, frame in enumerate(rgb)), tmp_path)
     about = {"palette": PALETTE.as_attributes(), "labelled_frames": [1]}
     arrays.write(tmp_path / "segmentation.zip", about, label=np.full_like(label, 5))
     found = (np.full_like(label[0], id_) for id_ in (1, 1, 1, 1, 2))

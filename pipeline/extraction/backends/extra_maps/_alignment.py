@@ -1,6 +1,7 @@
 """Gives the frames of a clip one scale and shift. A model of relative depth chooses them anew for each frame."""
 
 from collections.abc import Iterable, Iterator
+from typing import Any
 
 import numpy as np
 from jaxtyping import Float, Float32
@@ -15,20 +16,23 @@ PULL = 0.01
 """Each frame moves by this share towards a mean of 0 and a deviation of 1. So errors do not add up in a long clip."""
 
 
-def align_frames(frames: Iterable[Float32[np.ndarray, "h w"]]) -> Iterator[Float32[np.ndarray, "h w"]]:
+def align_frames(
+    frames: Iterable[Float32[np.ndarray, "h w"]], carried: dict[str, Any] | None = None
+) -> Iterator[Float32[np.ndarray, "h w"]]:
     """Fits each frame to the one before, at the same pixels.
 
     Optical flow would be wrong here: when the camera moves forward, all points come nearer, but the ground keeps its
-    depth at each pixel.
+    depth at each pixel. `carried` keeps the last frame for the next segment of a video.
     """
-    before = None
+    carried = {} if carried is None else carried
     for frame in frames:
+        before = carried.get("aligned")
         step = max(1, min(frame.shape) // SAMPLES)
         standard = (frame - frame.mean()) / (frame.std() or 1)
         scale, shift = (1.0, 0.0) if before is None else _fit(standard[::step, ::step].ravel(), before)
         result = (1 - PULL) * (scale * standard + shift) + PULL * standard
         if np.ptp(result[::step, ::step]):  # an empty frame has no scale
-            before = result[::step, ::step].ravel()
+            carried["aligned"] = result[::step, ::step].ravel()
         yield result
 
 

@@ -18,6 +18,8 @@ def build(
     bicubic: bool = False,
     clip_stuck: bool = False,
     layer: str | None = None,
+    direct: bool = False,
+    as_shown: bool = False,
 ) -> WholeClip:
     """Returns the given maps of the clip, in the size of its frames.
 
@@ -30,10 +32,14 @@ def build(
     `clip_stuck`: clip a few stuck pixels of 16-bit frames, so that they do not widen the range.
 
     `layer`: the layer, part or channel of EXR files. By default, the name of the map chooses it.
+
+    `direct`: with `smooth`, scale in one step, as inference does. Otherwise, maps first get the size of the footage.
+
+    `as_shown`: read colour videos and images as `read_video` does: with 8 bits, HDR as SDR, and transparency as black.
     """
     try:
-        return replace(given, layer=layer).read_for_clip(
-            arrays.reading(clips / "frames.zip"), smooth=smooth, bicubic=bicubic, clip_stuck=clip_stuck
+        return replace(given, layer=layer, as_shown=as_shown).read_for_clip(
+            arrays.reading(clips / "frames.zip"), smooth=smooth, bicubic=bicubic, clip_stuck=clip_stuck, direct=direct
         )
     except InputError as error:
         if given.name == INPUT:

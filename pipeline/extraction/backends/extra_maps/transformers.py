@@ -22,9 +22,13 @@ from pipeline.weights import load_once, path_of
 ARCHITECTURES = ("depth_anything", "dpt")
 """Others pad their input, or need to know the camera."""
 NEAREST_METRES = 0.01
+RAMP_FRAMES = 60
+"""A change of the range is spread over this many frames, so that it is slower than the changes of the scene."""
 
 
-def build(clips: Path, device: str, weights: str, smooth: bool = False, bar: str = "") -> WholeClip:
+def build(
+    clips: Path, device: str, weights: str, smooth: bool = False, bar: str = "", carried: dict[str, Any] | None = None
+) -> WholeClip:
     """Estimates the depth of each frame of the clip, and returns the maps one after the other.
 
     `weights`: OWNER/MODEL@COMMIT on the Hugging Face hub, or a folder that `save_pretrained` has written.
@@ -36,7 +40,9 @@ def build(clips: Path, device: str, weights: str, smooth: bool = False, bar: str
     depths = (_inverse_depth(network, processor, rgb, device) for rgb in track(frames, bar, len(frames)))
     size = frames.shape[2], frames.shape[1]
     interpolation = cv2.INTER_LINEAR if smooth else cv2.INTER_NEAREST_EXACT
-    return _scale_to_unit_range(align_frames(cv2.resize(depth, size, interpolation=interpolation) for depth in depths))
+    carried = {} if carried is None else carried
+    aligned = align_frames((cv2.resize(depth, size, interpolation=interpolation) for depth in depths), carried)
+    return _scale_to_unit_range(aligned, carried)
 
 
 def _load(folder: Path, device: str) -> tuple[Any, Any]:
@@ -59,14 +65,20 @@ def _inverse_depth(network: Any, processor: Any, rgb: Picture, device: str) -> F
     return depth
 
 
-def _scale_to_unit_range(frames: Iterator[np.ndarray]) -> WholeClip:
-    """Scales the frames of a clip together to 0..1. They wait in a file until the range is known."""
+def _scale_to_unit_range(frames: Iterator[np.ndarray], carried: dict[str, Any]) -> WholeClip:
+    """Scales the frames of a clip together to 0..1. They wait in a file until the range is known.
+
+    In a later segment of a video, the range moves gradually from that of the previous segment to this one's.
+    """
     with TemporaryFile() as file:
         ends = []
         for frame in frames:
             np.save(file, frame)
             ends.append((frame.min(), frame.max()))
-        low, span = np.min(ends), np.ptp(ends) or 1
+        own = np.array([np.min(ends), np.ptp(ends) or 1], np.float32)
+        previous = carried.get("range", own)
         file.seek(0)
-        for _ in ends:
-            yield ((np.load(file) - low) / span).astype(np.float16)[..., None]
+        for t in range(len(ends)):
+            carried["range"] = previous + (own - previous) * min(1, (t + 1) / RAMP_FRAMES)
+            low, span = carried["range"]
+            yield ((np.load(file) - low) / span).clip(0, 1).astype(np.float16)[..., None]

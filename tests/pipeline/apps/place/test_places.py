@@ -126,12 +126,17 @@ def test_an_export_needs_no_project_and_says_that_it_holds_photographs(clip, tmp
 
 
 def test_a_video_is_squeezed_as_the_clips_were(clip, tmp_path):
-    from pipeline.trained.video_maps import write_clip
+    from pipeline.trained.video_maps import ScaledVideo, write_frames
 
     model = vid2vid.load("place")
-    write_clip(
-        [raw(FRAMES - TEST_FRAMES)], model.kind, model.folder.preprocessing(model.kind), tmp_path, None, model.full_size
+    scaled = ScaledVideo(
+        [raw(FRAMES - TEST_FRAMES)],
+        model.kind,
+        model.folder.preprocessing(model.kind),
+        tmp_path,
+        full_size=model.full_size,
     )
+    write_frames(scaled.read(0), tmp_path)
     stored = arrays.reading(paths.stage("place", "clips") / clip / "frames.zip")["rgb"][0]
     assert np.array_equal(arrays.reading(tmp_path / "frames.zip")["rgb"][0], stored)
 

@@ -21,7 +21,7 @@ from pipeline.conditions.preprocessing import FaceCrop
 from pipeline.engine import runner
 from pipeline.errors import InputError
 from pipeline.io import arrays, manifest, video
-from pipeline.trained.face_crops import crop_to_face
+from pipeline.trained.face_crops import find_face_crops
 from pipeline.web import local_page
 from tests.conftest import IN_PROCESS, change_params
 from tests.gpu_cases import in_order, run
@@ -55,10 +55,11 @@ def test_a_cut_to_a_closer_view_keeps_the_size_of_the_face():
         for rgb in faces(range(280, 286))
     ]
     near = [cv2.resize(rgb[90:450, 160:800], (960, 540)) for rgb in far]
-    cropped, cuts = crop_to_face([*[0 * far[0]] * 6, *far, *near], CROP, None)
-    cropped = list(cropped)
+    frames = [*[0 * far[0]] * 6, *far, *near]
+    crops = find_face_crops(frames, CROP, None)
+    cropped = [crops.crop(t, rgb) for t, rgb in enumerate(frames)]
     assert (
-        cuts == (6, 12)
+        crops.cuts == (6, 12)
         and not cropped[0].any()
         and width_of_face(cropped[12]) == pytest.approx(width_of_face(cropped[6]), rel=0.2)
     )
@@ -70,11 +71,11 @@ def test_one_of_two_faces_is_chosen_and_named(capsys, face, number):
     both = np.hstack(
         [cv2.resize(np.pad(rgb, ((40, 40), (70, 70), (0, 0))), rgb.shape[1::-1]) * np.uint8([1, 1, 0]), rgb]
     )
-    crop = next(crop_to_face([both] * 3, CROP, face)[0])
+    crop = find_face_crops([both] * 3, CROP, face).crop(0, both)
     assert f"shows 2 faces; number {number} from the left is tracked" in capsys.readouterr().err
     assert crop[len(crop) // 2, len(crop) // 2, 2].any() == (number == 2)  # the left one has no blue
     with pytest.raises(InputError, match="--face is 3, but the video shows 2 faces"):
-        crop_to_face([both], CROP, 3)
+        find_face_crops([both], CROP, 3)
 
 
 @pytest.fixture(scope="module")

@@ -1,0 +1,220 @@
+"""The maps and first frames that the options of `vid2vid synthesize` name."""
+
+from collections.abc import Iterable, Iterator, Sequence
+from fractions import Fraction
+from functools import partial
+from itertools import islice
+from math import ceil
+from pathlib import Path
+
+import numpy as np
+from jaxtyping import UInt8
+
+from pipeline import params, paths
+from pipeline.clips import clip_table, scene_cuts, transitions
+from pipeline.clips.sources import image_files
+from pipeline.conditions.extra import ExtraMapCondition
+from pipeline.conditions.maps import Maps
+from pipeline.errors import InputError, format_names
+from pipeline.io import arrays, manifest
+from pipeline.io.annotations.label_files import SAMPLE_SIZE
+from pipeline.io.annotations.street_palettes import STREETS, looks_like_street
+from pipeline.io.images.files import IMAGES
+from pipeline.io.recording import DEFAULT_RATE
+from pipeline.io.video import Video
+from pipeline.params.extra_maps import INPUT
+from pipeline.params.file import load_or_released
+from pipeline.progress import notice, track
+from pipeline.synthesis import extra_map_files, map_files
+from pipeline.synthesis.request import Request
+from pipeline.trained import examples, segments, video_maps
+from pipeline.trained.examples import ExampleMaps
+from pipeline.trained.folder import find_networks
+from pipeline.trained.generate import FrameMaps, generate_single_frames, require_large_enough, require_suitable
+from pipeline.trained.generator import TrainedImageGenerator
+from pipeline.trained.map_model import MapModel
+from pipeline.trained.model import Model
+from pipeline.trained.segments import InferenceState, MappedFrame, MapStream, WorkFolder
+
+FAR_SIZE = 1.5
+"""Maps that are this many times as large or as small as those of the training get a warning."""
+
+
+def open_stream(model: MapModel, request: Request, video: Iterable[np.ndarray] | None, work: WorkFolder) -> MapStream:
+    """Returns the maps of --video, --maps or --clip, to be read in segments."""
+    if video is not None:
+        return model.open_maps(video, work, request.name, request.face)
+    if not request.maps:
+        return segments.stream_stored(_maps_of_clip(model, request.name), (), model.generator, request.name)
+    only, preprocessing = model.kind.only, model.folder.preprocessing(model.kind)
+    if preprocessing and preprocessing.video_is_map and INPUT in preprocessing.stages and not request.scale_maps:
+        assert isinstance(only, ExtraMapCondition)
+        options = preprocessing.extra_map_options[INPUT]
+        files = extra_map_files.open_maps(only, request.maps, is_alone=True, options=options)
+        return model.open_maps(files, work, request.name)
+    return _stream_map_files(model, request, work)
+
+
+def store_whole(
+    model: MapModel, request: Request, video: Iterable[np.ndarray] | None, folder: Path
+) -> tuple[Maps, Sequence[int]]:
+    """Returns the maps of all frames, as the applications need them, and their scene cuts."""
+    if video is not None:
+        return model.find_maps(video, folder, request.face), video_maps.read_cuts(folder)
+    if not request.maps:
+        return _maps_of_clip(model, request.name), ()
+    maps = _open_map_files(model, request, folder).store_next(folder)
+    _warn_of_unusual_maps(model, maps)
+    pictures = track(map(maps.picture, range(len(maps))), "finding cuts", len(maps))
+    return maps, np.flatnonzero([*transitions.mark_hard_cuts(pictures, scene_cuts.USUAL_THRESHOLD)]).tolist()
+
+
+def _stream_map_files(model: MapModel, request: Request, work: WorkFolder) -> MapStream:
+    """A resumed run converts the earlier files again, because their readers cannot be saved. That needs no network."""
+
+    def convert(seed: int) -> Iterator[FrameMaps]:
+        files = _open_map_files(model, request, work.empty_folder("files"))
+        state = InferenceState(seed)
+        for frames in segments.segment_ranges(0, files.num_frames):
+            maps = files.store_next(work.empty_folder("segment"), len(frames))
+            require_suitable(maps, model.generator, request.name)
+            _warn_of_unusual_maps(model, maps)
+            segments.report_missing(maps, request.name, start=frames.start, is_whole=len(frames) == files.num_frames)
+            yield from segments.read_segment(maps, range(len(maps)), model.generator, state)
+
+    def read_from(seed: int, start: int) -> Iterator[FrameMaps]:
+        maps = convert(seed)
+        for _ in track(range(start), "reading the finished maps", start):
+            next(maps)
+        return maps
+
+    def read(state: InferenceState) -> Iterator[MappedFrame]:
+        return video_maps.mark_cuts(partial(read_from, state.seed), state.num_frames, model.kind.draw)
+
+    return MapStream(_open_map_files(model, request, work.empty_folder("files")).num_frames, read)
+
+
+def _open_map_files(model: MapModel, request: Request, scratch: Path) -> map_files.MapFolder:
+    assert request.maps
+    entry, trained_size = model.folder.entry, model.training_size()
+    is_named = entry and (request.model == model.name or model.folder.step)
+    if request.scale_maps and not trained_size:
+        raise InputError(f"--scale-maps: {model.name} does not record its training resolution: export it again")
+    instances = entry.instances if entry else load_or_released().default_section(params.Instances)
+    preprocessing = model.folder.preprocessing(model.kind)
+    return map_files.MapFolder(
+        request.maps,
+        scratch,
+        model.kind,
+        size=model.map_size or (trained_size if request.scale_maps or is_named else None),
+        min_pixels=instances.min_pixels,
+        palette=request.palette or _mislabelled_palette(model),
+        full_size=model.full_size,
+        options=preprocessing.extra_map_options if preprocessing else None,
+    )
+
+
+def _warn_of_unusual_maps(model: MapModel, maps: Maps) -> None:
+    _warn_of_unseen_classes(model, maps)
+    height, width = maps.picture(0).shape[:2]
+    trained_size = model.training_size()
+    if trained_size and not 1 / FAR_SIZE < min(width, height) / min(trained_size) < FAR_SIZE:
+        notice(
+            f"warning: the maps are {width}x{height}, but {model.name} was trained at "
+            f"{trained_size[0]}x{trained_size[1]}, so the result will be worse: add --scale-maps"
+        )
+
+
+def _warn_of_unseen_classes(model: MapModel, maps: Maps) -> None:
+    """Names the classes in some frames of the maps that no training frame has."""
+    table = paths.stage(model.name, "dataset") / "train_classes.csv"
+    if not (model.folder.entry and model.kind.palette and table.is_file()):
+        return
+    shares, names = clip_table.class_shares(table), model.kind.palette.names()
+    ids = np.unique(maps.read(range(0, len(maps), ceil(len(maps) / SAMPLE_SIZE)))["label"]).tolist()
+    if unseen := [names[id_] for id_ in ids if id_ in names and not shares.get(names[id_], 0)]:
+        notice(f"warning: no training frame of {model.name} has these classes of the maps: {format_names(unseen)}")
+
+
+def _mislabelled_palette(model: MapModel) -> str:
+    """Returns the name of the model's palette if it has learned from other ids under this name, or else empty text.
+
+    Older data sets may have such ids. Maps with them must not be converted.
+    """
+    palette, networks = model.kind.palette, model.folder.networks
+    if not palette or palette.name not in STREETS:
+        return ""
+    if model.folder.entry and paths.manifest(clips := paths.stage(model.name, "clips")).is_file():
+        labels = [model.maps_of_clip(row["clip"]).read([0])["label"][0] for row in manifest.clips(clips)[:SAMPLE_SIZE]]
+    else:
+        labels = [*ExampleMaps.load(networks).maps["label"]] if (networks / examples.FILE).is_file() else []
+    return palette.name if labels and not looks_like_street(labels, palette) else ""
+
+
+def _maps_of_clip(model: MapModel, clip: str) -> Maps:
+    _frames_of_clip(model, clip)  # checks the name
+    model.folder.require_same_classes(model.kind)
+    return model.maps_of_clip(clip)
+
+
+def _frames_of_clip(model: Model, clip: str) -> arrays.ArrayFile:
+    if not model.folder.entry:
+        raise InputError(f"--model {model.name}: --clip needs the name of a dataset in {paths.PARAMS}")
+    clips = paths.stage(model.name, "clips")
+    if clip not in manifest.keys(clips):
+        test_clips = ", ".join(row["clip"] for row in manifest.clips(clips, "test"))
+        raise InputError(f"--clip must name a clip of {model.name}, such as its test clips: {test_clips}")
+    return arrays.reading(clips / clip / "frames.zip")
+
+
+def frame_rate(model: Model, request: Request, video: Iterable[np.ndarray] | None) -> float | None:
+    """Returns the frame rate of the result, or None if it gets the timestamps of the video."""
+    if request.frames_per_second or isinstance(video, Video):
+        return request.frames_per_second
+    if request.video:
+        entry = model.folder.entry
+        rate = (getattr(entry.source, "frames_per_second", None) if entry else None) or DEFAULT_RATE
+        notice(
+            f"{request.video} is a folder, so the result gets {rate:g} frames/s: --frames-per-second sets another rate"
+        )
+        return rate
+    if not request.maps:
+        return float(Fraction(_frames_of_clip(model, request.name).attributes["frames_per_second"]))
+    if file := extra_map_files.find_video(request.maps, model.kind):
+        return float(Video(file).frames_per_second)
+    if not request.maps.is_file():
+        raise InputError("--frames-per-second is needed for a folder of maps")
+    return map_files.STILL_RATE
+
+
+def first_frames(model: MapModel, request: Request, maps: list[FrameMaps]) -> np.ndarray | None:
+    """Returns the frames for these first maps of the video, or None if the model generates them."""
+    if request.first_frames:
+        return _read_first_frames(request.first_frames, len(maps), model.kind.draw(maps[0]).shape)
+    if request.image_generator:
+        single = TrainedImageGenerator(find_networks(request.image_generator), model.device)
+        if single.kind != model.kind:
+            raise InputError(f"--image-generator was trained on {single.kind}, but {model.name} on {model.kind}")
+        require_large_enough(model.kind.draw(maps[0]).shape, single, "image generator")
+        return generate_single_frames(single, maps, model.device)
+    if request.clip and _lacks_first_frames(model):
+        notice(f"pix2pixHD is not trained yet, so the video begins with {len(maps)} real frames of the clip")
+        return _frames_of_clip(model, request.clip)["rgb"][: len(maps)]
+    return None
+
+
+def _lacks_first_frames(model: MapModel) -> bool:
+    """Returns whether it is a saved step that cannot begin a video, and has no image generator to do that."""
+    entry = model.folder.entry
+    if not (entry and model.folder.step) or entry.train.start_from_nothing:
+        return False
+    return not paths.networks(paths.stage(model.name, "train_image_generator")).is_dir()
+
+
+def _read_first_frames(folder: Path, number: int, shape: tuple[int, ...]) -> UInt8[np.ndarray, "t h w 3"]:
+    """Reads the images that the video starts with. `shape`: height, width, 3."""
+    files = [str(path) for path in map_files.sorted_files(folder, IMAGES)]
+    frames = np.stack(list(islice(image_files.read_images(Path(), files), number)))
+    if frames.shape != (number, *shape):
+        raise InputError(f"--first-frames: {folder} must have at least {number} images of {shape[1]}x{shape[0]}")
+    return frames

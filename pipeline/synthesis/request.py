@@ -1,0 +1,130 @@
+"""The options of `vid2vid synthesize`, the files that they name, and the key that tells two runs apart."""
+
+from dataclasses import dataclass
+from pathlib import Path
+from typing import NamedTuple
+
+from pipeline import params, paths
+from pipeline.conditions.maps import Maps
+from pipeline.errors import InputError
+from pipeline.hashing import file_sha256, key_of
+from pipeline.io import folders, outputs
+from pipeline.io.video.writing import FORMATS
+from pipeline.trained.folder import FIRST_FRAMES, PREPROCESSING_FILE
+from pipeline.trained.model import Model
+
+MODEL_FILES = ("*.safetensors", "*.npz", "*generator.json", PREPROCESSING_FILE)
+
+
+class Result(NamedTuple):
+    video: Path
+    images: Path | None
+    seed: int
+
+
+@dataclass(frozen=True)
+class Request:
+    """See `vid2vid synthesize --help`."""
+
+    model: str
+    video: Path | None
+    clip: str | None
+    maps: Path | None
+    palette: str
+    scale_maps: bool
+    out: Path
+    format: str | None
+    lossless: Path | None
+    image_generator: Path | None
+    first_frames: Path | None
+    frames_per_second: float | None
+    face: int | None
+    whole_frame: bool
+    looks: int | None
+    seed: int
+    device: str | None
+    crf: int = 0
+    model_key: str = ""
+    """These two are set once the model is loaded."""
+
+    def __post_init__(self) -> None:
+        has_bad_looks = self.looks is not None and self.looks < 1
+        has_bad_rate = self.frames_per_second is not None and not 0 < self.frames_per_second <= 1000
+        if has_bad_looks or has_bad_rate or self.seed < 0:
+            raise InputError(
+                "--looks and --frames-per-second must be more than 0, the latter at most 1000, and --seed 0 or more"
+            )
+        if (self.palette or self.scale_maps) and not self.maps:
+            raise InputError(f"{'--palette' if self.palette else '--scale-maps'} only works with --maps")
+        if self.format and not self.has_folder_output and self.out.suffix.lower() != f".{self.format}":
+            raise InputError(f"--format is {self.format}, but --out is {self.out}: leave out --format")
+
+    @property
+    def name(self) -> str:
+        """What messages call the input."""
+        return str(self.video or self.maps or self.clip)
+
+    @property
+    def has_folder_output(self) -> bool:
+        is_video = self.out.suffix.lower() in FORMATS
+        return self.video is not None and not is_video and (self.out.is_dir() or not self.out.suffix)
+
+    def results(self) -> list[Result]:
+        """Returns one result, or one for each look: street.mp4 becomes street-1.mp4, street-2.mp4, ..."""
+        if not self.looks:
+            return [Result(self.out, self.lossless, self.seed)]
+        return [
+            Result(
+                _numbered(self.out, n + 1), _numbered(self.lossless, n + 1) if self.lossless else None, self.seed + n
+            )
+            for n in range(self.looks)
+        ]
+
+    def require_outputs(self, protected: list[Path]) -> None:
+        """Raises InputError if a result cannot be written, or would replace the input or a `protected` file."""
+        for video, images, _ in self.results():
+            outputs.require_file("--out", video, FORMATS, [*filter(None, (self.video, self.maps)), *protected])
+            if images and images.resolve() == video.resolve():
+                raise InputError(f"--out and --lossless are both {video}: choose another folder")
+
+    def require_new_image_folders(self) -> None:
+        for result in self.results():
+            if result.images:
+                outputs.require_new_folder("--lossless", result.images)
+
+    def key(self) -> str:
+        """Returns a hash of all that the results depend on. Input files count by their size and modification time."""
+        written = [path.resolve() for video, images, _ in self.results() for path in (video, images) if path]
+        values = {name: value for name, value in vars(self).items() if name not in ("model", "out", "format", "device")}
+        values["lossless"] = str(self.lossless.resolve()) if self.lossless else None
+        inputs = {name: _file_states(path, written) for name, path in values.items() if isinstance(path, Path)}
+        # The name of a dataset scales --maps, whereas the path of the same model does not.
+        return key_of(values | inputs | {"model": self.model if self.maps else None})
+
+
+def model_key(model: Model, clip: str | None) -> str:
+    """Returns a hash of the model, its device, and the maps of the dataset's `clip`."""
+    folder = model.folder
+    first_frames = folder.networks / FIRST_FRAMES
+    if folder.entry:
+        first_frames = paths.networks(paths.stage(model.name, "train_image_generator"))
+    places = [folder.networks, folder.labeller.parent, first_frames]
+    files = [file for place in places for pattern in MODEL_FILES for file in sorted(place.glob(pattern))]
+    if clip and folder.entry:
+        files += [place / f"{stage}.zip" for stage, place in sorted(Maps.of_clip(model.name, clip).folders.items())]
+    settings = None
+    if folder.entry:
+        used = {name for name, section in folder.entry if isinstance(section, params.Backend)}
+        settings = folder.entry.model_dump_json(include={*used, "source", "clips", "extra_maps", "synthesize"})
+    return key_of({"files": [*map(file_sha256, files)], "settings": settings, "device": model.device})
+
+
+def _numbered(path: Path, number: int) -> Path:
+    return path.with_stem(f"{path.stem}-{number}")
+
+
+def _file_states(path: Path, written: list[Path]) -> list[tuple[str, int, int]]:
+    path = path.expanduser().resolve()
+    files = [path / name for name in folders.list_files(path)] if path.is_dir() else [path]
+    inputs = (file for file in files if file.is_file() and not any(map(file.is_relative_to, written)))
+    return [(file.name, file.stat().st_size, file.stat().st_mtime_ns) for file in inputs]

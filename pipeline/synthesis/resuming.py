@@ -1,0 +1,146 @@
+"""Writes a video segment by segment, so that an interrupted `vid2vid synthesize` resumes.
+
+The work folder beside the result holds the key of the run, the encoded segments, and the state after the last one.
+A state is saved after its segment, and each file appears whole, so a kill at any moment loses one segment at most.
+"""
+
+import fcntl
+import shutil
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from importlib.metadata import version
+from pathlib import Path
+
+from pipeline.errors import BadFootage, InputError
+from pipeline.io import arrays, outputs
+from pipeline.io.images.pixels import Picture
+from pipeline.io.video.writing import SegmentWriter, saving_images
+from pipeline.progress import Bar, notice, transient_bars
+from pipeline.synthesis.request import Request, Result
+from pipeline.trained import segments
+from pipeline.trained.segments import InferenceState, WorkFolder
+
+LOCK = "lock"
+
+
+@contextmanager
+def open_work(request: Request) -> Iterator[WorkFolder]:
+    """Yields the work folder of a run, after discarding the work of any other. It is removed if the block succeeds."""
+    key = request.key(), version("vid2vid-pipeline"), segments.SEGMENT_FRAMES
+    work = WorkFolder(outputs.work_folder(request.out))
+    with _locked(work.path, request.out):
+        try:
+            if not work.has("run") or work.load("run")["key"] != key:
+                request.require_new_image_folders()
+                if _has_progress(work):
+                    notice(
+                        f"{request.out}: the interrupted run had another model, input or option, so this starts anew"
+                    )
+                _clear(work)
+                images = [str(result.images.resolve()) for result in request.results() if result.images]
+                work.save("run", {"key": key, "images": images})
+            for leftover in work.path.glob(f"{outputs.UNFINISHED}*"):
+                shutil.rmtree(leftover)
+            yield work
+        except BaseException as error:
+            if _has_progress(work) and not isinstance(error, BadFootage):
+                notice(f"{request.out} is unfinished: the same command resumes from {work.path.name}, beside it")
+            else:
+                _clear(work)
+            raise
+        _clear(work)
+
+
+def write(
+    result: Result,
+    generate: Callable[[InferenceState], Iterator[Iterator[Picture]]],
+    *,
+    writer: SegmentWriter,
+    work: WorkFolder,
+    num_frames: int | None,
+) -> None:
+    """Generates the missing segments of a result, and joins all."""
+    name = f"seed-{result.seed}"
+    state: InferenceState = work.load(name) if work.has(name) else InferenceState(result.seed)
+    images = outputs.work_folder(result.images) if result.images else None
+
+    def segment_file(start: int) -> Path:
+        return work.path / f"{name}-frame-{start}{result.video.suffix}"
+
+    def segment_files() -> list[Path]:
+        return [segment_file(frames.start) for frames in segments.segment_ranges(0, state.num_frames)]
+
+    is_published = state.num_frames == num_frames and result.images is not None and result.images.is_dir()
+    has_images = not images or images.is_dir() or is_published
+    if not (has_images and all(map(Path.is_file, segment_files()))):
+        state = InferenceState(result.seed)
+    if state.num_frames:
+        notice(f"{result.video}: resuming after frame {state.num_frames} of {num_frames}")
+    elif images:
+        shutil.rmtree(images, ignore_errors=True)
+    with Bar("generating", num_frames, state.num_frames) as bar, transient_bars():
+        for frames in generate(state):
+            if images:
+                frames = saving_images(images, frames, writer.original, is_edit=False, start=state.num_frames)
+            writer.write(segment_file(state.num_frames), _counted(frames, bar))
+            work.save(name, state)
+        writer.join(segment_files())
+    if result.images and images and images.is_dir():
+        outputs.require_new_folder("--lossless", result.images)
+        outputs.move_finished(images, result.images.resolve())
+    print(f"{result.video} is ready.")
+
+
+def _counted(frames: Iterator[Picture], bar: Bar) -> Iterator[Picture]:
+    for rgb in frames:
+        yield rgb
+        bar.update()
+
+
+def discard(out: Path) -> None:
+    """Removes what a run has left that was killed after its result was in place."""
+    work = WorkFolder(outputs.work_folder(out))
+    if work.path.is_dir():
+        with _locked(work.path, out):
+            _clear(work)
+
+
+@contextmanager
+def _locked(folder: Path, out: Path) -> Iterator[None]:
+    """Creates and locks the folder. It is removed at the end, unless it holds work."""
+    if folder.is_symlink():
+        raise InputError(f"{folder} is a link, but is needed for temporary files: remove it")
+    folder.mkdir(exist_ok=True)
+    with (folder / LOCK).open("a") as lock:
+        try:
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            raise InputError(
+                f"{out} is being written by another process: wait for it, or choose another --out"
+            ) from None
+        except OSError:
+            pass  # some network drives have no locks
+        try:
+            yield
+        finally:
+            if [*folder.iterdir()] == [folder / LOCK]:
+                lock.close()  # NFS keeps open files
+                shutil.rmtree(folder, ignore_errors=True)
+
+
+def _has_progress(work: WorkFolder) -> bool:
+    return len([*work.path.glob("*.pt")]) > 1
+
+
+def _clear(work: WorkFolder) -> None:
+    """Removes all but the lock. The key goes first, so that half of the files are never resumed from."""
+    arrays.close_files()
+    if work.has("run"):
+        for images in work.load("run")["images"]:
+            shutil.rmtree(outputs.work_folder(Path(images)), ignore_errors=True)
+        (work.path / "run.pt").unlink()
+    for path in work.path.iterdir():
+        if path.is_dir():
+            shutil.rmtree(path)
+        elif path.name != LOCK:
+            path.unlink()

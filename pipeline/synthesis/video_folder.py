@@ -1,0 +1,144 @@
+"""`vid2vid synthesize --video FOLDER --out FOLDER`: a result for each video and each sequence of images."""
+
+import json
+from collections import Counter
+from collections.abc import Callable
+from dataclasses import replace
+from functools import partial
+from pathlib import Path, PurePosixPath
+
+from pipeline.clips.given_maps.array_files import FLOAT_IMAGES
+from pipeline.errors import InputError, format_names, prefix_name, with_unit
+from pipeline.io import folders, outputs
+from pipeline.io.images.files import filter_images
+from pipeline.io.video.files import filter_videos, notice_left_out
+from pipeline.progress import notice
+from pipeline.synthesis import resuming
+from pipeline.synthesis.request import Request
+
+MARKER = "synthesized.json"
+
+
+class ResultFolder:
+    """Records which files in a folder the command has written, and from what."""
+
+    def __init__(self, path: Path) -> None:
+        self.path = path
+        marker = outputs.read_marker(path / MARKER, ["results"])
+        if marker is None:
+            outputs.require_free(path, [Path(MARKER)])
+        self._results = marker["results"] if marker else {}
+        """By name: the key and the size in bytes, or None while the file is being generated."""
+
+    def require_free(self, job: Request) -> None:
+        """Raises InputError if the job would replace a file that the command has not written, or that was edited."""
+        for name, size in self._sizes(job).items():
+            is_own = name in self._results and (self._results[name] is None or self._results[name]["bytes"] == size)
+            outputs.require_free(self.path, [Path(name)], may_replace=is_own)
+
+    def has(self, job: Request, key: str) -> bool:
+        has_images = all(result.images.is_dir() for result in job.results() if result.images)
+        sizes = self._sizes(job).items()
+        return has_images and all(self._results.get(name) == {"key": key, "bytes": size} for name, size in sizes)
+
+    def record(self, job: Request, key: str | None) -> None:
+        """`key`: None when the job begins, and empty if it has failed."""
+        for name, size in self._sizes(job).items():
+            self._results[name] = None if key is None else {"key": key, "bytes": size}
+        unfinished = outputs.work_folder(self.path / MARKER)
+        unfinished.write_text(json.dumps({"results": self._results}, indent=1))
+        outputs.move_finished(unfinished, self.path / MARKER)
+
+    def _sizes(self, job: Request) -> dict[str, int | None]:
+        videos = {result.video.relative_to(self.path).as_posix(): result.video for result in job.results()}
+        return {name: video.stat().st_size if video.is_file() else None for name, video in videos.items()}
+
+
+def run(request: Request, protected: list[Path], synthesize: Callable[[Request, Callable[[], None]], None]) -> None:
+    """Generates the missing results. Raises InputError at the end if some inputs have failed."""
+    if request.out.exists() and not request.out.is_dir():
+        raise InputError(f"--out: {request.out} is a file: choose a folder, or a name that ends in .mp4 or .mov")
+    jobs = _plan_jobs(request)
+    results = ResultFolder(request.out)
+    for job in jobs:
+        results.require_free(job)
+    problems, num_skipped = [], 0
+    for number, job in enumerate(jobs, start=1):
+        key = job.key()
+        if results.has(job, key):
+            resuming.discard(job.out)
+            num_skipped += 1
+            continue
+        notice(f"video {number} of {len(jobs)}: {job.name}")
+        job.out.parent.mkdir(parents=True, exist_ok=True)
+        results.record(job, None)
+        try:
+            job.require_outputs(protected)
+            synthesize(job, partial(results.record, job, key))
+        except InputError as error:
+            problems.append(prefix_name(job.name, str(error)))
+            notice(f"warning: {problems[-1]}")
+            results.record(job, "")
+    num_generated = len(jobs) - num_skipped - len(problems)
+    print(f"{request.out}: {num_generated} generated, {num_skipped} up to date, {len(problems)} failed", flush=True)
+    if problems:
+        raise InputError("\n  ".join([f"no result for {with_unit(len(problems), 'video')}:", *problems]))
+
+
+def require_one_recording(request: Request) -> None:
+    """Raises InputError if --video is a folder with several videos, or with videos and images."""
+    if not (request.video and request.video.is_dir()):
+        return
+    videos, images = _list_inputs(request.video, [result.video for result in request.results()])
+    if len(videos) + bool(images) > 1:
+        beside = f" beside {with_unit(len(images), 'image')}" if images else ""
+        raise InputError(
+            f"{request.video} has {with_unit(len(videos), 'video')} ({format_names(videos, 3)}){beside}: "
+            "give --video a single recording, or give --out a folder to get a result for each"
+        )
+
+
+def _plan_jobs(request: Request) -> list[Request]:
+    """Returns a request for each recording. Videos whose names differ only in their ending keep it: a.mov.mp4."""
+    assert request.video
+    root, ending = request.video.expanduser(), f".{request.format or 'mp4'}"
+    if not root.exists():
+        raise InputError(f"--video: {root}: no such file or folder")
+    if request.out.resolve() == root.resolve():
+        raise InputError(f"--video and --out are both {root}: choose another folder for the results")
+    stems = {root: root.stem} if root.is_file() else _find_recordings(root, [request.out, request.lossless])
+    uses = Counter(stem.casefold() for stem in stems.values())
+    jobs: dict[str, Request] = {}
+    for path, stem in stems.items():
+        if uses[stem.casefold()] > 1 and (path.is_dir() or path.suffix != ending):
+            stem += ".frames" if path.is_dir() else path.suffix
+        if stem.casefold() in jobs:
+            raise InputError(f"{path} and {jobs[stem.casefold()].name} would have the same result: rename one")
+        images = request.lossless / stem if request.lossless else None
+        jobs[stem.casefold()] = replace(request, video=path, out=request.out / f"{stem}{ending}", lossless=images)
+    return [*jobs.values()]
+
+
+def _find_recordings(root: Path, written: list[Path | None]) -> dict[Path, str]:
+    """Returns each video and each folder of frames, with its relative name without an ending."""
+    videos, images = _list_inputs(root, [*filter(None, written)])
+    with_videos = {parent for video in videos for parent in PurePosixPath(video).parents}
+    counts = Counter(PurePosixPath(image).parent for image in images)
+    sequences = {folder for folder, count in counts.items() if count > 1} - with_videos
+    photos = [image for image in images if PurePosixPath(image).parent not in sequences]
+    notice_left_out(root, photos, "single images and images beside videos are not a sequence")
+    stems = {root / video: str(PurePosixPath(video).with_suffix("")) for video in videos}
+    stems |= {root / folder: str(folder) if folder.parts else root.resolve().name for folder in sequences}
+    if not stems:
+        raise InputError(f"{root}: has no videos, and no folders of frames")
+    return dict(sorted(stems.items()))
+
+
+def _list_inputs(root: Path, written: list[Path]) -> tuple[list[str], list[str]]:
+    """Returns the videos and the images in a folder, without the results of this command."""
+    names, real = folders.list_files(root), root.resolve()
+    own = [f"{path.relative_to(real)}/" for path in map(Path.resolve, written) if path.is_relative_to(real)]
+    own += [name.removesuffix(MARKER) for name in names if name.endswith(f"/{MARKER}")]
+    names = [name for name in names if not f"{name}/".startswith(tuple(own))]
+    floats = [name for name in names if name.lower().endswith(FLOAT_IMAGES)]
+    return filter_videos(root, names), filter_images(names) + floats

@@ -1,0 +1,166 @@
+"""Extracts the maps of a video segment by segment, so that only one segment is stored at a time.
+
+Each segment becomes a clip folder, with some frames of its neighbours for label votes, optical flow and tracking.
+Instances and depth continue from the state of the previous segment instead.
+Keypoints take a first pass, because the choice of the main person and their fit depend on whole shots.
+"""
+
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, replace
+from itertools import chain, count, islice
+from math import ceil
+from pathlib import Path
+from typing import TypeVar
+
+import numpy as np
+
+from pipeline.clips.scene_cuts import shot_ranges
+from pipeline.conditions.maps import Maps
+from pipeline.conditions.preprocessing import Preprocessing
+from pipeline.context import StageContext
+from pipeline.extraction import pose
+from pipeline.io import arrays
+from pipeline.io.images.pixels import Picture
+from pipeline.progress import Bar, transient_bars
+from pipeline.trained import segments
+from pipeline.trained.generate import require_suitable
+from pipeline.trained.generator import TrainedGenerator
+from pipeline.trained.segments import InferenceState, MappedFrame, MapStream, WorkFolder
+from pipeline.trained.video_maps import ScaledVideo, find_maps, read_cuts, write_frames
+from pipeline.vision.frame_gaps import has_all_points
+
+T = TypeVar("T")
+
+OVERLAP = 4
+PERSON_OVERLAP = 16
+"""In frames, on each side of a segment. The boxes and keypoints of faces and people are smoothed over more frames."""
+
+
+@dataclass(frozen=True)
+class SegmentClip:
+    """The frames of a segment and of its overlap, stored as a clip."""
+
+    folder: Path
+    own: range
+    """The frames of the segment, counted in the clip."""
+    in_video: range
+    """The same frames, counted in the video."""
+
+
+@dataclass(frozen=True)
+class SegmentExtractor:
+    video: ScaledVideo
+    preprocessing: Preprocessing
+    labeller: Path
+    device: str
+    work: WorkFolder
+
+    @property
+    def keypoints(self) -> Path:
+        """The folder with the keypoints of the whole video."""
+        return self.work.path / "keypoints"
+
+    def stream(self, generator: TrainedGenerator, name: str) -> MapStream:
+        if "pose" in self.preprocessing.stages:
+            self.work.remember("tracked", lambda: segments.report_missing(self.extract_keypoints(), name))
+
+        def read(state: InferenceState) -> Iterator[MappedFrame]:
+            for clip in self._write_clips(state.num_frames):
+                with transient_bars():
+                    maps = self._extract(clip, state)
+                require_suitable(maps, generator, name)
+                is_whole = len(maps) == self.video.num_frames
+                segments.report_missing(maps, name, start=clip.in_video.start, is_whole=is_whole)
+                cuts = read_cuts(clip.folder)
+                frames = segments.read_segment(maps, range(len(maps)), generator, state)
+                yield from zip(frames, (t in cuts for t in clip.own), strict=True)
+
+        return MapStream(self.video.num_frames, read)
+
+    def extract_keypoints(self) -> Maps:
+        """Writes the poses of the whole video, or else its face landmarks, to the folder `keypoints`."""
+        folder = self.work.empty_folder(self.keypoints.name)
+        arrays.write(folder / "frames.zip", {"cuts": self.video.cuts})
+        if "pose" in self.preprocessing.stages:
+            parts = self._first_pass("finding poses", self._detect_people)
+            found = replace(parts[0], by_frame=[people for part in parts for people in part.by_frame])
+            shots = shot_ranges(read_cuts(folder), len(found.by_frame))
+            p = self.preprocessing.section("pose")
+            pose.write_tracks(found, shots, name="the video", p=p, context=StageContext(folder))
+        else:
+            landmarks = np.concatenate(self._first_pass("finding face landmarks", self._detect_landmarks))
+            missing = np.flatnonzero(~has_all_points(landmarks)).tolist()
+            arrays.write(folder / "edges.zip", {"missing": missing}, landmarks=landmarks)
+        return Maps.in_folder(folder)
+
+    def _extract(self, clip: SegmentClip, state: InferenceState) -> Maps:
+        p = self.preprocessing
+        built_in_extra = [name for name in p.extra_maps if not p.section(name).own_file]
+        continued = [stage for stage in p.stages if stage in ("instances", *built_in_extra)]
+        overlapped = [stage for stage in p.stages if stage not in ("pose", *continued)]
+        find_maps(clip.folder, p, self.labeller, self.device, stages=overlapped)
+        out = self.work.empty_folder("segment")
+        for name in [*overlapped, "frames"] if continued else overlapped:
+            _copy_frames(clip.folder / f"{name}.zip", clip.own, out)
+        if "pose" in p.stages:
+            _copy_frames(self.keypoints / "pose.zip", clip.in_video, out)
+        return find_maps(out, p, self.labeller, self.device, stages=continued, carried=state.carried)
+
+    def _detect_people(self, clip: SegmentClip) -> pose.Detections:
+        context = StageContext(clip.folder, device=self.device, bar="this segment")
+        found = pose.detect(clip.folder, self.preprocessing.section("pose"), context)
+        return replace(found, by_frame=[found.by_frame[t] for t in clip.own])
+
+    def _detect_landmarks(self, clip: SegmentClip) -> np.ndarray:
+        maps = find_maps(clip.folder, self.preprocessing, self.labeller, self.device)
+        return maps.files()["edges"]["landmarks"].take(clip.own)
+
+    def _first_pass(self, title: str, detect: Callable[[SegmentClip], T]) -> list[T]:
+        """Returns the result for each segment. Each is saved, so that the pass resumes."""
+        results: list[T] = []
+        while self.work.has(f"keypoints-{len(results)}"):
+            results.append(self.work.load(f"keypoints-{len(results)}"))
+        start, total = len(results) * segments.SEGMENT_FRAMES, self.video.num_frames
+        if total and start >= total:
+            return results
+        with Bar(title, total, start) as bar, transient_bars():
+            for clip in self._write_clips(start):
+                results.append(detect(clip))
+                self.work.save(f"keypoints-{len(results) - 1}", results[-1])
+                bar.update(len(clip.own))
+        return results
+
+    def _write_clips(self, start: int) -> Iterator[SegmentClip]:
+        """Yields the segments from the frame `start` on. Each replaces the one before, and no frame is read twice."""
+        overlap, length = self._overlap(), segments.SEGMENT_FRAMES
+        frames = self.video.read(max(0, start - overlap))
+        shared: list[tuple[Picture, bool]] = []
+        for first in count(start, length):
+            before = min(first, overlap)
+            folder = self.work.empty_folder("clip")
+            write_frames(islice(chain(shared, frames), before + length + overlap), folder)
+            rgb, cuts = arrays.reading(folder / "frames.zip")["rgb"], read_cuts(folder)
+            own = range(before, min(before + length, len(rgb)))
+            yield SegmentClip(folder, own, range(first, first + len(own)))
+            if own.stop == len(rgb):
+                return
+            shared = [(rgb[t], t in cuts) for t in range(max(0, own.stop - overlap), len(rgb))]
+
+    def _overlap(self) -> int:
+        least = OVERLAP if self.video.cuts is None else PERSON_OVERLAP
+        if "segmentation" not in self.preprocessing.stages:
+            return least
+        p = self.preprocessing.section("segmentation")
+        return ceil(max(least, p.votes) / p.batch_size) * p.batch_size  # a label may depend on its whole batch
+
+
+def _copy_frames(file: Path, frames: range, out: Path) -> None:
+    """Copies some frames of all arrays to a file of the same name in the folder `out`."""
+    source = arrays.reading(file)
+    attributes = dict(source.attributes)
+    for name, kept in (("missing", frames), ("cuts", frames[1:])):
+        attributes[name] = [t - frames.start for t in attributes.get(name, ()) if t in kept]
+    with arrays.writing(out / file.name, attributes, fast=True) as writer:
+        for name in source.names():
+            for t in frames:
+                writer.append(name, source[name][t])

@@ -1,0 +1,138 @@
+"""Inference in segments of a fixed length: the stream of maps, and the state that passes from one segment to the next.
+
+A run that continues from a saved state generates the same frames as an uninterrupted one.
+"""
+
+import shutil
+from collections.abc import Callable, Collection, Iterable, Iterator
+from dataclasses import dataclass, field
+from functools import partial
+from itertools import groupby
+from pathlib import Path
+from typing import Any, TypeVar
+
+import numpy as np
+import torch
+
+from pipeline.conditions.maps import Maps
+from pipeline.errors import InputError
+from pipeline.extraction.backends.instances import DetectedObject
+from pipeline.extraction.instances import InstanceTracker, LostObject
+from pipeline.extraction.pose import DetectedPerson, Detections
+from pipeline.frame_lists import format_frames
+from pipeline.io import arrays, torch_files
+from pipeline.progress import notice
+from pipeline.trained.generate import FrameMaps, ShotState, require_suitable, with_appearances
+from pipeline.trained.generator import TrainedGenerator
+from pipeline.vision.boxes import Box
+
+T = TypeVar("T")
+
+SEGMENT_FRAMES = 120
+"""A multiple of the keyframe interval, and of the usual batch sizes."""
+
+MappedFrame = tuple[FrameMaps, bool]
+"""The maps of a frame, and whether it follows a cut."""
+
+
+@dataclass
+class InferenceState:
+    seed: int
+    num_frames: int = 0
+    """The number of generated frames."""
+    shot: ShotState = field(default_factory=ShotState)
+    carried: dict[str, Any] = field(default_factory=dict)
+    """By stage: see `StageContext.carried`."""
+    held: FrameMaps = field(default_factory=dict)
+    """See `Maps.read_each_frame`."""
+    classes: dict[int, int] = field(default_factory=dict)
+    """See `Appearances.sample`."""
+
+
+@dataclass(frozen=True)
+class MapStream:
+    num_frames: int | None
+    """None if the frames come from an iterator."""
+    read: Callable[[InferenceState], Iterator[MappedFrame]]
+    """Yields the frames that are not generated yet. A segment changes the state only once its first frame is read."""
+
+
+SAVED_TYPES: list[Any] = [
+    *(InferenceState, ShotState, InstanceTracker, LostObject, DetectedObject, Detections, DetectedPerson, Box, bytes),
+    *(np.ndarray, np.dtype, *(getattr(np.dtypes, name) for name in np.dtypes.__all__)),
+    *(value.__reduce__()[0] for value in (np.zeros(1), np.float32(0))),  # these functions rebuild arrays and scalars
+]
+"""Nothing else is loaded from a work folder, so its files cannot run code."""
+
+
+@dataclass(frozen=True)
+class WorkFolder:
+    """The checkpoints and temporary files of one video."""
+
+    path: Path
+
+    def has(self, name: str) -> bool:
+        return (self.path / f"{name}.pt").is_file()
+
+    def save(self, name: str, value: object) -> None:
+        torch_files.save_state(self.path / f"{name}.pt", {name: value})
+
+    def load(self, name: str) -> Any:
+        with torch.serialization.safe_globals(SAVED_TYPES):
+            return torch_files.read_state(self.path / f"{name}.pt")[name]
+
+    def remember(self, name: str, compute: Callable[[], T]) -> T:
+        """Returns the saved value. If there is none, computes and saves it first."""
+        if not self.has(name):
+            self.save(name, compute())
+        return self.load(name)
+
+    def empty_folder(self, name: str) -> Path:
+        arrays.close_files()  # deleted files keep their space while they are open
+        shutil.rmtree(self.path / name, ignore_errors=True)
+        (self.path / name).mkdir()
+        return self.path / name
+
+
+def segment_ranges(start: int, num_frames: int) -> Iterator[range]:
+    return (range(t, min(t + SEGMENT_FRAMES, num_frames)) for t in range(start, num_frames, SEGMENT_FRAMES))
+
+
+def read_segment(maps: Maps, frames: range, generator: TrainedGenerator, state: InferenceState) -> Iterator[FrameMaps]:
+    return with_appearances(partial(maps.read_each_frame, frames, state.held), generator, state.seed, state.classes)
+
+
+def stream_stored(maps: Maps, cuts: Collection[int], generator: TrainedGenerator, name: str) -> MapStream:
+    """Returns the stored maps of the whole video `name` as a stream."""
+    require_suitable(maps, generator, name)
+    report_missing(maps, name)
+    cuts = set(cuts)
+
+    def read(state: InferenceState) -> Iterator[MappedFrame]:
+        for frames in segment_ranges(state.num_frames, len(maps)):
+            yield from zip(read_segment(maps, frames, generator, state), (t in cuts for t in frames), strict=True)
+
+    return MapStream(len(maps), read)
+
+
+def split_at_cuts(frames: Iterable[MappedFrame]) -> Iterator[tuple[bool, Iterator[FrameMaps]]]:
+    """Yields for each shot whether it begins with a cut, and its maps."""
+    num_cuts = 0
+
+    def count_cuts(frame: MappedFrame) -> int:
+        nonlocal num_cuts
+        num_cuts += frame[1]
+        return num_cuts
+
+    for number, shot in groupby(frames, count_cuts):
+        yield number > 0, (maps for maps, _ in shot)
+
+
+def report_missing(maps: Maps, name: str, *, start: int = 0, is_whole: bool = True) -> None:
+    """Names the frames without a face or person. The maps are those of a whole video, or from its frame `start` on."""
+    missing = [start + t for t in maps.missing()]
+    if is_whole and len(missing) == len(maps):
+        raise InputError(f"{name}: a face or person is missing in every frame")
+    if missing:
+        frames = format_frames(missing, most=10)
+        notice(f"{name}: no face or person was found in frames {frames}, so the last one is held")
