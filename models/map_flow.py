@@ -31,7 +31,7 @@ def _lucas_kanade(maps: Float[Tensor, "b c h w"], before: Float[Tensor, "b c h w
     pyramid = [(_mix_channels(maps), _mix_channels(before))]
     while min(pyramid[-1][0].shape[-2:]) >= 2 * SMALLEST:
         now, earlier = pyramid[-1]
-        pyramid.append((_halve(now), _halve(earlier)))
+        pyramid.append((halve(now), halve(earlier)))
     flow = maps.new_zeros(len(maps), 2, 1, 1, dtype=torch.float32)
     for now, earlier in reversed(pyramid):
         height, width = now.shape[-2:]
@@ -49,9 +49,9 @@ def _flow_error(
     This is the least-squares solution of gradient * error = difference.
     """
     warped = warp(earlier, _resize(flow, *now.shape[-2:]))
-    dx = F.pad(warped[..., 2:] - warped[..., :-2], (1, 1)) / 2
-    dy = F.pad(warped[..., 2:, :] - warped[..., :-2, :], (0, 0, 1, 1)) / 2
-    difference = warped - now
+    dx = F.pad(warped[..., 2:] - warped[..., :-2], (1, 1)).mul_(0.5)
+    dy = F.pad(warped[..., 2:, :] - warped[..., :-2, :], (0, 0, 1, 1)).mul_(0.5)
+    difference = warped.sub_(now)
     products = torch.stack(
         [(a * b).sum(dim=1) for a, b in ((dx, dx), (dx, dy), (dy, dy), (dx, difference), (dy, difference))], dim=1
     )
@@ -70,8 +70,11 @@ def _mix_channels(maps: Float[Tensor, "b c h w"]) -> Float[Tensor, "b mixtures h
     return torch.einsum("kc,bchw->bkhw", colours, maps.float())
 
 
-def _halve(x: Float[Tensor, "b c h w"]) -> Float[Tensor, "b c _ _"]:
-    return F.avg_pool2d(x, 2, ceil_mode=True, count_include_pad=False)
+def halve(x: Float[Tensor, "b c h w"]) -> Float[Tensor, "b c _ _"]:
+    """Averages squares of 2x2 pixels. On a CPU, adding slices is several times faster than pooling."""
+    if x.shape[-2] % 2 or x.shape[-1] % 2 or x.dtype != torch.float32 or torch.compiler.is_exporting():
+        return F.avg_pool2d(x, 2, ceil_mode=True, count_include_pad=False)
+    return (x[..., ::2, ::2] + x[..., ::2, 1::2]).add_(x[..., 1::2, ::2]).add_(x[..., 1::2, 1::2]).div_(4)
 
 
 def _smooth(x: Float[Tensor, "b c h w"]) -> Float[Tensor, "b c h w"]:

@@ -34,13 +34,16 @@ class UNet(nn.Module):
                 nn.init.kaiming_normal_(parameter, SLOPE)
 
     def forward(self, x: Float[Tensor, "b inputs h w"]) -> Float[Tensor, "b outputs h w"]:
-        levels = [self.stem(x.contiguous(memory_format=torch.channels_last))]
+        return self.after_stem(self.stem(x.contiguous(memory_format=torch.channels_last)))
+
+    def after_stem(self, x: Float[Tensor, "b width h w"]) -> Float[Tensor, "b outputs h w"]:
+        levels = [x]
         for layer in self.encoder:
             levels.append(layer(levels[-1]))
         x = levels[-1] + self.middle(levels[-1])
         for level in reversed(range(len(self.decoder))):
             enlarged = F.interpolate(self.narrow[level](x), scale_factor=2.0, mode="bilinear")
-            x = self.decoder[level](levels[level] + enlarged)
+            x = self.decoder[level](enlarged.add_(levels[level]))
         output: Tensor = self.head(x)
         return output
 

@@ -5,7 +5,9 @@ The refiner has no normalization, so it can be trained on crops and run on frame
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from typing import Any
+from itertools import product
+from math import ceil
+from typing import Any, NamedTuple
 
 import torch
 import torch.nn.functional as F
@@ -13,7 +15,7 @@ from jaxtyping import Float, Shaped, UInt8
 from torch import Tensor, nn
 
 from models.generator import GeneratedFrame, Image, without_colour
-from models.map_flow import map_flow
+from models.map_flow import halve, map_flow
 from models.maps import dilate
 from models.plain_unet import UNet
 from models.video_generator import Generated, State
@@ -29,6 +31,10 @@ NEAR = 8 / 255
 """The U-Net sees a distance d as exp(-d / NEAR). Otherwise, all pixels of an eye would have almost the same value."""
 BODY_RADIUS = 8
 """Pixels up to this distance from a pose move with it."""
+TILE = 1024
+"""Inference runs the U-Net on tiles of at most this side, plus their overlap, so its memory is bounded."""
+HALO = 5
+"""The receptive field of the U-Net reaches less than this many positions of its coarsest level to each side."""
 
 
 class Refiner(nn.Module):
@@ -121,27 +127,77 @@ class Refiner(nn.Module):
         now = maps[:, 1]
         earlier, tracked = maps[:, :, : self.tracked_channels].detach().unbind(dim=1)
         if base is None:
-            base = (2 * now - 1).expand(-1, 3, -1, -1)
+            base = (2 * now).sub_(1).expand(-1, 3, -1, -1)
         if previous is None or self.each_alone:
-            raw, _ = self._predict(base, now, torch.zeros_like(base), torch.zeros_like(tracked))
+            raw, _ = self._predict(base, now, base, torch.zeros_like(tracked))
             return GeneratedFrame.without_warping(raw)
         optical_flow = _flow_at_half_size(tracked, earlier)
         if self.static_background:  # otherwise, the scenery would follow the nearest limb
             optical_flow = optical_flow * dilate((tracked.amax(dim=1, keepdim=True) > 0).float(), BODY_RADIUS)
-        warped = warp(previous, optical_flow, "bicubic").clamp(-1, 1)
-        raw, mask = self._predict(base, now, warped - base, 2 * (warp(earlier, optical_flow) - tracked))
-        return GeneratedFrame(raw * mask + warped * (1 - mask), raw, optical_flow, mask)
+        warped = warp(previous, optical_flow, "bicubic").clamp_(-1, 1)
+        raw, mask = self._predict(base, now, warped, warp(earlier, optical_flow).sub_(tracked).mul_(2))
+        return GeneratedFrame((raw * mask).add_(warped * (1 - mask)), raw, optical_flow, mask)
 
     def _predict(
-        self, base: Image, maps: Float[Tensor, "b c h w"], frame_change: Image, map_change: Float[Tensor, "b _ h w"]
+        self, base: Image, maps: Float[Tensor, "b c h w"], warped: Image, map_change: Float[Tensor, "b _ h w"]
     ) -> tuple[Image, Float[Tensor, "b 1 h w"]]:
         """Returns the base frame with the residual, and the mask."""
         height, width = base.shape[-2:]
-        inputs = _pad_to_multiple(torch.cat([base, 2 * maps - 1, frame_change, map_change], dim=1), self.multiple)
-        outputs = F.pixel_shuffle(self.network(F.pixel_unshuffle(inputs, PATCH)), PATCH)
+        if torch.is_inference_mode_enabled() and not torch.compiler.is_exporting():
+            outputs = self._run_on_tiles(base, maps, warped, map_change)
+        else:
+            inputs = self._join_inputs(base, maps, warped, map_change)
+            outputs = F.pixel_shuffle(self.network(F.pixel_unshuffle(inputs, PATCH)), PATCH)
         residual, mask = outputs[..., :height, :width].float().tensor_split([3], dim=1)
-        raw = base + RESIDUAL_GAIN * residual
+        raw = (RESIDUAL_GAIN * residual).add_(base)
         return without_colour(raw) if self.grey else raw, mask.sigmoid()
+
+    def _join_inputs(self, base: Tensor, maps: Tensor, warped: Tensor, map_change: Tensor) -> Float[Tensor, "b c _ _"]:
+        return _pad_to_multiple(torch.cat([base, (2 * maps).sub_(1), warped - base, map_change], dim=1), self.multiple)
+
+    def _run_on_tiles(self, *inputs: Float[Tensor, "b _ h w"]) -> Float[Tensor, "b 4 _ _"]:
+        """Runs the U-Net on tiles that overlap by its receptive field, which gives the result of the whole frame."""
+        height, width = inputs[0].shape[-2:]
+        if max(height, width) <= TILE:
+            return self._run_fused(self._join_inputs(*inputs))
+        outputs = inputs[0].new_empty(len(inputs[0]), 4, height, width)
+        for rows, columns in product(_tiles(height, self.multiple), _tiles(width, self.multiple)):
+            tile = self._run_fused(self._join_inputs(*(x[..., rows.seen, columns.seen] for x in inputs)))
+            outputs[..., rows.own, columns.own] = tile[..., rows.own_in_seen, columns.own_in_seen]
+        return outputs
+
+    def _run_fused(self, inputs: Float[Tensor, "b c h w"]) -> Float[Tensor, "b 4 h w"]:
+        """Runs the U-Net with a strided convolution and strided copies, in place of the slower pixel shuffles."""
+        first, activation = self.network.stem.children()
+        assert isinstance(first, nn.Conv2d)
+        weight = F.pixel_shuffle(first.weight, PATCH)
+        inputs = inputs.contiguous(memory_format=torch.channels_last)
+        patches = self.network.after_stem(activation(F.conv2d(inputs, weight, first.bias, PATCH, padding=PATCH)))
+        outputs = patches.new_empty(len(inputs), 4, *inputs.shape[-2:])
+        for n, (y, x) in enumerate(product(range(PATCH), repeat=2)):
+            outputs[..., y::PATCH, x::PATCH] = patches[:, n :: PATCH**2]
+        return outputs
+
+
+class _Tile(NamedTuple):
+    """Along one axis: the pixels that a tile generates, and those that it sees."""
+
+    own: slice
+    seen: slice
+
+    @property
+    def own_in_seen(self) -> slice:
+        return slice(self.own.start - self.seen.start, self.own.stop - self.seen.start)
+
+
+def _tiles(length: int, multiple: int) -> list[_Tile]:
+    """Divides an axis evenly. Tiles begin at a `multiple`, so that the U-Net's strides meet the same pixels."""
+    step = multiple * ceil(length / ceil(length / TILE) / multiple)
+    halo = HALO * multiple
+    return [
+        _Tile(slice(start, min(start + step, length)), slice(max(0, start - halo), start + step + halo))
+        for start in range(0, length, step)
+    ]
 
 
 @dataclass(frozen=True)
@@ -211,7 +267,7 @@ class RefinedGenerator(nn.Module):
             small_flow = [downscale(flow, factor) / factor for flow in real_flow]
             seen = maps.coarse[:, -1:].expand_as(maps.coarse) if self.coarse.each_alone else maps.coarse
             small, state = self.coarse.step(seen, foreground, state, *small_flow)
-            base = upscale(small.image, factor, maps.size)
+            base = upscale(small.image.contiguous(), factor, maps.size)
             if self.refiner is None:
                 return GeneratedFrame.without_warping(base), state
         assert self.refiner is not None and maps.fine is not None
@@ -251,7 +307,7 @@ def upscale(x: Float[Tensor, "*b c _ _"], factor: int, size: tuple[int, ...]) ->
 
 def _flow_at_half_size(now: Float[Tensor, "b c h w"], earlier: Float[Tensor, "b c h w"]) -> Float[Tensor, "b 2 h w"]:
     """Returns the optical flow between two maps. Halving them saves most of the time, and averages their noise."""
-    small = map_flow(downscale(now, 2), downscale(earlier, 2))
+    small = map_flow(halve(_pad_to_multiple(now, 2)), halve(_pad_to_multiple(earlier, 2)))
     height, width = now.shape[-2:]
     return F.interpolate(2 * small, scale_factor=2.0, mode="bilinear")[..., :height, :width]
 

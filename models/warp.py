@@ -24,7 +24,7 @@ def warp(
         dx, dy = optical_flow.float().unbind(1)
         x = torch.linspace(-1, 1, width, device=dx.device) + dx / (max(width - 1, 1) / 2)
         y = torch.linspace(-1, 1, height, device=dy.device)[:, None] + dy / (max(height - 1, 1) / 2)
-        grid = torch.stack([x, y], dim=-1)
+        grid = torch.stack([x, y], dim=1).movedim(1, -1)  # interleaving x and y would take longer
         if grid.requires_grad or image.requires_grad:
             grid = grid.nan_to_num()  # on a CPU, the backward pass of grid_sample crashes the process at NaN
         return F.grid_sample(image.float(), grid, mode=sampling, padding_mode="border", align_corners=True)

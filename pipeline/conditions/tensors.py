@@ -48,7 +48,8 @@ def network_input(maps: Mapping[str, Tensor], kind: MapKind) -> Float[Tensor, "*
     groups += _extra_map_channels(maps, kind)
     if "appearance" in maps:
         groups.append(maps["appearance"])
-    return torch.cat(groups, dim=-3)
+    is_ready = len(groups) == 1 and groups[0].is_contiguous()
+    return groups[0] if is_ready else torch.cat(groups, dim=-3)
 
 
 def coarse_input(maps: Mapping[str, Tensor], kind: MapKind, factor: int) -> Float[Tensor, "t c h w"]:
@@ -97,10 +98,17 @@ def _byte_channels(
 def _extra_map_channels(maps: Mapping[str, Tensor], kind: MapKind) -> list[Float[Tensor, "*t _ h w"]]:
     """Returns the channels of the extra maps, each scaled to 0..1 by its range."""
     return [
-        condition.levels(maps[condition.name], torch.where).movedim(-1, -3)
+        _levels(maps[condition.name], condition).movedim(-1, -3)
         for condition in kind
         if isinstance(condition, ExtraMapCondition)
     ]
+
+
+def _levels(values: Tensor, condition: ExtraMapCondition) -> Tensor:
+    if values.is_floating_point() or condition.inverse or condition.reverse:
+        return condition.levels(values, torch.where)
+    # Integers are never unknown, so they are scaled in place, which is several times faster.
+    return values.float().sub_(condition.low).div_(condition.high - condition.low).clamp_(0, 1)
 
 
 def foreground_from_maps(maps: Float[Tensor, "*t c h w"], kind: MapKind) -> Float[Tensor, "*t 1 h w"] | None:

@@ -8,14 +8,14 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 
 
-def keep_memory() -> None:
-    """Keeps freed memory for the next arrays.
+def keep_memory(largest: int = 2**30) -> None:
+    """Keeps freed memory for the next arrays, except that of arrays with more than `largest` bytes.
 
     Otherwise, Linux hands out the same pages again in each step, and fills them with zeros.
     """
     with suppress(AttributeError):  # only glibc has `mallopt`
         for option in (-1, -3):  # M_TRIM_THRESHOLD and M_MMAP_THRESHOLD
-            ctypes.CDLL(None).mallopt(option, 2**30)
+            ctypes.CDLL(None).mallopt(option, largest)
 
 
 def release_memory() -> None:

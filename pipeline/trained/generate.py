@@ -152,7 +152,7 @@ def generate(
             rgb, state = step(network, generator.kind, shot.window, State(shot.past), flow)
         shot.past = state.past
         shot.first_frames.clear()
-        yield rgb.cpu().contiguous().numpy()
+        yield np.stack([channel.numpy() for channel in rgb.cpu().unbind(dim=-1)], axis=-1)  # faster than contiguous()
 
 
 def read_for_prediction(generator: TrainedGenerator, maps: Maps, frames: range) -> Float[Tensor, "t c h w"]:

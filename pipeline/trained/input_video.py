@@ -43,11 +43,12 @@ def open_input(
             raise InputError("the video has no frames")
 
     def thumbnail(values: Values) -> Picture:
-        return kind.draw(np.atleast_3d(transitions.shrink(values[..., :3])))[0]
+        small = cv2.resize(values[..., :3], (transitions.WIDTH, transitions.HEIGHT), interpolation=cv2.INTER_AREA)
+        return kind.draw(np.atleast_3d(small))[0]
 
     def read(state: InferenceState) -> Iterator[MappedFrame]:
         for values, is_cut in mark_cuts(read_scaled, state.num_frames, thumbnail):
-            yield {kind.name: values.astype(np.float32, copy=False)}, is_cut
+            yield {kind.name: values}, is_cut
 
     return MapStream(len(frames) if isinstance(frames, Sized) else None, read)
 

@@ -26,6 +26,7 @@ from pipeline.io.images.pixels import Picture
 from pipeline.io.video.encoding import encoding
 from pipeline.prefetch import background_writer
 from pipeline.progress import notice, track
+from pipeline.runtime import allocator
 from pipeline.trained import examples, input_video, segments, video_maps
 from pipeline.trained.folder import PREPROCESSING_FILE
 from pipeline.trained.generate import (
@@ -52,6 +53,9 @@ from pipeline.trained.segments import (
     stream_stored,
 )
 from pipeline.weights import load_once
+
+LARGE_FRAME = 4_000_000
+"""In pixels. The arrays of larger frames are freed at once, because a fragmented heap would waste gigabytes."""
 
 FirstFrames = Callable[[list[FrameMaps]], np.ndarray | None]
 """Takes the first maps of a video. Returns the frames with which it begins, or None if the model generates them."""
@@ -170,10 +174,16 @@ class MapModel(Model):
             return
         frames = stream.read(state)
         while begun := deque(islice(frames, 1 if state.num_frames else max(1, self.generator.network.past_frames))):
-            require_large_enough(next(iter(begun[0][0].values())).shape, self.generator, "the maps")
+            self._prepare_for_size(begun[0][0])
             given = None if state.num_frames else first_frames([maps for maps, _ in begun])
             segment = chain((begun.popleft() for _ in range(len(begun))), frames)
             yield self._generate_segment(islice(segment, segments.SEGMENT_FRAMES), state, given)
+
+    def _prepare_for_size(self, maps: FrameMaps) -> None:
+        height, width = next(iter(maps.values())).shape[:2]
+        require_large_enough((height, width), self.generator, "the maps")
+        if height * width > LARGE_FRAME:
+            allocator.keep_memory(largest=height * width // 2)
 
     def _generate_segment(
         self, frames: Iterator[MappedFrame], state: InferenceState, first_frames: np.ndarray | None

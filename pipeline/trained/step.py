@@ -48,7 +48,7 @@ def step(
     foreground = foreground_from_maps(channels[:, -1], kind) if network.foreground and channels is not None else None
     motion = [] if optical_flow is None else [optical_flow.movedim(-1, 0)[None].float()]
     frame, state = network.step(maps, foreground, state, *motion)
-    return ((frame.image[0].float() + 1) * 127.5).round().clamp(0, 255).to(torch.uint8).movedim(0, -1), state
+    return (frame.image[0].float() + 1).mul_(127.5).round_().clamp_(0, 255).to(torch.uint8).movedim(0, -1), state
 
 
 def forward_input(network: Any, kind: MapKind, window: Window) -> Float[Tensor, "t c h w"]:
@@ -65,6 +65,9 @@ def forward_input(network: Any, kind: MapKind, window: Window) -> Float[Tensor, 
 
 def _refiner_input(refiner: Refiner, kind: MapKind, window: Window) -> Float[Tensor, "1 2 c h w"]:
     last_two = {name: maps[None, -2:] for name, maps in window.items()}
+    for condition in kind:
+        if condition.encoding == "values":  # all later operations are faster if each channel is contiguous
+            last_two[condition.name] = last_two[condition.name].movedim(-1, 2).contiguous().movedim(2, -1)
     label = last_two["label"] if kind.palette else None
     if label is not None and kind.only:
         return refiner.encode(torch.empty(1, 2, 0, *_size(window), device=label.device), label)

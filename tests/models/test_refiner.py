@@ -39,6 +39,20 @@ def test_the_previous_output_is_warped_by_the_flow_of_the_maps():
     assert (frame.image + now)[..., 16:-16, 16:-16].abs().mean() < 0.01
 
 
+@pytest.mark.parametrize("downsamplings", [1, 2, 3])
+def test_tiles_give_the_result_of_the_whole_frame(monkeypatch, downsamplings):
+    torch.manual_seed(0)
+    refiner = Refiner(map_channels=3, width=4, downsamplings=downsamplings)
+    torch.nn.init.normal_(refiner.network.head.weight, std=0.1)
+    maps, previous = torch.rand(1, 2, 3, 187, 203), torch.rand(1, 3, 187, 203)
+    whole = refiner.refine(maps, None, previous).image  # as in training
+    monkeypatch.setattr("models.refiner.TILE", 70)
+    with torch.inference_mode():
+        assert (refiner.refine(maps, None, previous).image - whole).abs().max() < 1e-5
+        monkeypatch.setattr("models.refiner.HALO", 2)
+        assert (refiner.refine(maps, None, previous).image - whole).abs().max() > 1e-3
+
+
 def test_a_pose_moves_the_body_but_not_the_scenery():
     pose = PoseCondition(layers=1)
     p = changed({}).example("cityscapes-fast").train
