@@ -12,6 +12,7 @@ from jaxtyping import UInt8
 
 from pipeline import params, paths
 from pipeline.clips import clip_table, scene_cuts, transitions
+from pipeline.clips.changes import LONGEST
 from pipeline.clips.sources import image_files
 from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.conditions.maps import Maps
@@ -75,7 +76,9 @@ def _stream_map_files(model: MapModel, request: Request, work: WorkFolder) -> Ma
     def convert(seed: int) -> Iterator[FrameMaps]:
         files = _open_map_files(model, request, work.empty_folder("files"))
         state = InferenceState(seed)
-        for frames in segments.segment_ranges(0, files.num_frames):
+        # Cut detection reads ahead. With this offset, a conversion begins with a segment, and so in the main thread.
+        borders = range(segments.SEGMENT_FRAMES + LONGEST, files.num_frames, segments.SEGMENT_FRAMES)
+        for frames in scene_cuts.shot_ranges(borders, files.num_frames):
             maps = files.store_next(work.empty_folder("segment"), len(frames))
             require_suitable(maps, model.generator, request.name)
             _warn_of_unusual_maps(model, maps)

@@ -21,7 +21,7 @@ from pipeline.io.video.writing import SegmentWriter, describe_picture_losses, sa
 from pipeline.params.file import load_or_released
 from pipeline.params.tasks import has_ability, require_ability
 from pipeline.progress import notice_all
-from pipeline.runtime import determinism, gpu_checks
+from pipeline.runtime import allocator, determinism, gpu_checks
 from pipeline.synthesis import input_maps, resuming, video_folder
 from pipeline.synthesis.request import Request, Result, model_key
 from pipeline.trained.map_model import MapModel
@@ -69,6 +69,7 @@ def _explaining_memory_errors(name: str) -> Iterator[None]:
 
 def _synthesize(model: Model, request: Request, on_finish: Callable[[], None] = lambda: None) -> None:
     """Writes the results of one input. `on_finish` is called when they are in place, before their work is removed."""
+    allocator.keep_memory()  # the large frames of an earlier video may have limited it
     with _explaining_memory_errors(request.name):
         video = model.read(request.video.expanduser()) if request.video else None
         original = video if isinstance(video, Recording) else None

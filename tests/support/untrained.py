@@ -11,14 +11,29 @@ from models.video_generator import VideoGenerator
 from pipeline import params, paths
 from pipeline.conditions.maps import MapKind
 from pipeline.context import StageContext
-from pipeline.io import arrays
+from pipeline.io import arrays, manifest
+from pipeline.params.file import load
+from pipeline.project import new_dataset
 from pipeline.synthesis import synthesize
 from pipeline.trained.generator import TrainedGenerator, save_generator, update_description
+from tests.conftest import PARAMS_TEXT
 from tests.support.mapped_clips import CAR, MappedClips
 
 N = TypeVar("N", bound=torch.nn.Module)
 
 SMALL = {"width": 4, "downsamplings": 1, "blocks": 1, "fine_blocks": 1, "scales": 2, "past_frames": 2, "warping": True}
+NO_LABELS = {"segmentation": {"backend": None, "weights_from": "mine"}, "instances": {"backend": None}}
+
+
+def add_untrained(kind: MapKind, source: str = "videos", **sections: dict) -> None:
+    """Adds the data set `mine`, with an untrained model and the name of one training clip."""
+    Path("params.yaml").write_text(PARAMS_TEXT)
+    chosen = load(paths.PARAMS).entry(source).source.model_dump() | (
+        {"test_share": 0.0} if source == "faceforensics" else {}
+    )
+    new_dataset.add("mine", {"source": chosen, "clips": {"width": 48, "height": 32}, **NO_LABELS, **sections})
+    save_untrained(paths.stage("mine", "train"), kind)
+    manifest.write(paths.stage("mine", "clips"), [{"clip": "a", "split": "train", "key": "a"}])
 
 
 class Street:

@@ -22,28 +22,16 @@ from pipeline.errors import InputError
 from pipeline.extraction import backends
 from pipeline.extraction.backends.pose import Person, Poses
 from pipeline.extraction.segmenter.network import Segmenter
-from pipeline.io import arrays, manifest, video
+from pipeline.io import arrays, video
 from pipeline.params.file import load
-from pipeline.project import new_dataset
 from pipeline.synthesis.pretrained import export
 from tests.conftest import PARAMS_TEXT, REPOSITORY, SHARED
 from tests.support.mapped_clips import PALETTE, MappedClips
 from tests.support.poses import standing, write_pose
+from tests.support.untrained import add_untrained as add
 from tests.support.untrained import save_untrained
 
 FRAMES = np.random.default_rng(0).integers(0, 255, (4, 32, 48, 3)).astype(np.uint8)
-NO_LABELS = {"segmentation": {"backend": None, "weights_from": "mine"}, "instances": {"backend": None}}
-
-
-def add(kind: MapKind, source: str = "videos", **sections: dict) -> None:
-    """Adds the data set `mine`, with an untrained model and the name of one training clip."""
-    Path("params.yaml").write_text(PARAMS_TEXT)
-    chosen = load(paths.PARAMS).entry(source).source.model_dump() | (
-        {"test_share": 0.0} if source == "faceforensics" else {}
-    )
-    new_dataset.add("mine", {"source": chosen, "clips": {"width": 48, "height": 32}, **NO_LABELS, **sections})
-    save_untrained(paths.stage("mine", "train"), kind)
-    manifest.write(paths.stage("mine", "clips"), [{"clip": "a", "split": "train", "key": "a"}])
 
 
 def elsewhere(frames) -> np.ndarray:

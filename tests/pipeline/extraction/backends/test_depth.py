@@ -1,5 +1,7 @@
 """Depth by a model of transformers, and the alignment of its frames."""
 
+from itertools import chain
+
 import numpy as np
 import pytest
 from PIL import Image
@@ -32,6 +34,20 @@ def test_alignment_removes_a_random_scale_and_shift(seed):
     truth, disturbed = exact_and_disturbed(seed)
     assert flicker(disturbed, truth) > 10
     assert flicker(np.stack(list(align_frames(disturbed))), truth) < 0.2
+
+
+def test_no_seam_shows_between_segments_with_different_ranges():
+    truth, _ = exact_and_disturbed(1, frames=1)
+    frames = truth.repeat(8, axis=0).astype(np.float32)
+    frames[6:, 40:, :8] = 2 * truth.max()
+
+    def largest_change(first, second):
+        parts = [(frames[:4], first), (frames[4:], second)]
+        depth = [*chain.from_iterable(backend._scale_to_unit_range(align_frames(*part), part[1]) for part in parts)]
+        return np.abs(np.diff(depth, axis=0))[:, :, 8:].max()
+
+    carried = {}
+    assert largest_change(carried, carried) < 0.03 and largest_change({}, {}) > 0.4
 
 
 def test_a_near_object_and_an_empty_frame_leave_the_background_as_it_is():

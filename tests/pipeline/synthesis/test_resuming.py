@@ -1,0 +1,244 @@
+"""Segments show no seams, and an interrupted `synthesize` gives the result of an uninterrupted one."""
+
+import shutil
+import subprocess
+from contextlib import contextmanager
+from itertools import count
+from pathlib import Path
+
+import av
+import numpy as np
+import pytest
+from PIL import Image
+
+import vid2vid
+from pipeline import paths
+from pipeline.__main__ import main
+from pipeline.conditions.edges import EdgeCondition
+from pipeline.conditions.extra import ExtraMapCondition
+from pipeline.conditions.instances import InstanceCondition
+from pipeline.conditions.labels import LabelCondition
+from pipeline.conditions.maps import MapKind
+from pipeline.conditions.pose import PoseCondition
+from pipeline.extraction import backends, instances
+from pipeline.extraction.backends.pose import Person, Poses
+from pipeline.extraction.instance_masks import components
+from pipeline.io import video
+from pipeline.progress import notice
+from pipeline.trained import generate, segments
+from tests.support.mapped_clips import CAR, PALETTE, ROAD
+from tests.support.poses import standing, write_pose
+from tests.support.untrained import add_untrained, save_untrained_image_generator, save_untrained_with_looks
+from tests.support.video_frames import pan
+
+pytestmark = pytest.mark.slow
+
+FRAMES = np.concatenate([pan(7), pan(9, seed=1), pan(5, seed=2)])
+"""With segments of 4 frames, one cut is a frame before a border, and one is on a border."""
+
+NOISY_LABELS = f"""
+import numpy as np
+from pipeline.extraction.backends.segmentation import Labels
+from pipeline.io import palettes
+
+def build():
+    def find(rgb):
+        limit = 110 + rgb.sum(axis=(1, 2, 3))[:, None, None] % 30
+        return np.where(rgb[..., 0] > limit, {CAR}, {ROAD}).astype(np.uint8)
+
+    return Labels(palettes.load("camvid"), find)
+"""
+
+
+@pytest.fixture(autouse=True)
+def short_segments(project, monkeypatch):
+    monkeypatch.setattr(segments, "SEGMENT_FRAMES", 4)
+    video.write_mp4(Path("in.mp4"), FRAMES, "25/1", 5)
+
+
+def synthesize(options):
+    notice.cache_clear()
+    main(f"synthesize --model mine {options}".split())
+
+
+@contextmanager
+def steps(fail_at=None, error=KeyboardInterrupt):
+    """Yields a counter of the generated frames."""
+    counter, step = count(), generate.step
+
+    def counted(*arguments):
+        if next(counter) == fail_at:
+            raise error
+        return step(*arguments)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(generate, "step", counted)
+        yield counter
+
+
+def interrupt(options, at):
+    with steps(at), pytest.raises(SystemExit, match="130"):
+        synthesize(options)
+
+
+def leftovers():
+    return [*Path().rglob(".unfinished*")]
+
+
+def pairs(monkeypatch=None):
+    section = {"backend": "given", "meaning": "picture"}
+    add_untrained(MapKind(ExtraMapCondition("input_video", 3, "uint8", 0, 255)), extra_maps={"input_video": section})
+
+
+def edges_with_first_frames(monkeypatch):
+    kind = MapKind(EdgeCondition())
+    edges = {"backend": "canny", "options": {"low": 30.0, "high": 60.0}}
+    add_untrained(kind, edges=edges)
+    save_untrained_image_generator(Path("single"), kind)
+    monkeypatch.setattr("pipeline.trained.folder.ModelFolder.first_frames", paths.networks(Path("single")))
+
+
+def labels_with_votes_and_looks(monkeypatch):
+    Path("noisy.py").write_text(NOISY_LABELS)
+    kind = MapKind(LabelCondition(PALETTE), InstanceCondition())
+    segmentation = {"backend": "noisy.py", "weights_from": "mine", "votes": 5}
+    add_untrained(kind, segmentation=segmentation, instances={"min_pixels": 4})
+    save_untrained_with_looks(paths.stage("mine", "train"), kind)
+
+
+def poses_with_a_gap(monkeypatch):
+    add_untrained(MapKind(PoseCondition(1)), pose={"backend": "mediapipe", "carry": 0})
+    write_pose(paths.stage("mine", "pose") / "a", standing(30, feet=28, height=20))
+
+    def people(rgb):
+        shot = np.abs(FRAMES[[3, 11, 18]].mean(axis=(1, 2)) - rgb.mean(axis=(0, 1))).sum(axis=1).argmin()
+        return [] if shot == 1 else [Person(standing(20 + int(rgb.sum()) % 3, 30, 16)[0, 0], None, 1.0)]
+
+    monkeypatch.setattr(backends, "load", lambda section, **_: Poses(lambda rgb: [*map(people, rgb)], True, False))
+
+
+@pytest.mark.parametrize(
+    ("prepare", "source"),
+    [
+        *((prepare, "--video in.mp4") for prepare in (pairs, edges_with_first_frames, poses_with_a_gap)),
+        (labels_with_votes_and_looks, "--video in.mp4"),
+        (labels_with_votes_and_looks, "--maps maps --frames-per-second 25"),
+    ],
+)
+def test_resumed_segments_give_the_frames_of_one_long_segment(monkeypatch, prepare, source):
+    prepare(monkeypatch)
+    Path("maps/labels").mkdir(parents=True)
+    for t, rgb in enumerate(FRAMES):
+        Image.fromarray(np.where(rgb[..., 0] > 125, CAR, ROAD).astype(np.uint8)).save(f"maps/labels/{t}.png")
+    options = f"{source} --out out.mp4 --lossless parts"
+    interrupt(options, at=9 if prepare != edges_with_first_frames else 6)
+    interrupt(options, at=5)
+    with steps() as counter:
+        synthesize(options)
+    assert next(counter) <= len(FRAMES) - 12 and not leftovers()
+    monkeypatch.setattr(segments, "SEGMENT_FRAMES", 100)
+    synthesize(f"{source} --out whole.mp4 --lossless whole")
+    parts, whole = (np.array([*vid2vid.read_video(name)], int) for name in ("parts", "whole"))
+    # pix2pixHD rounds differently in a batch of another size
+    assert len(parts) == len(FRAMES) and np.abs(parts - whole).max() <= (prepare == edges_with_first_frames)
+
+
+def packets(file):
+    with av.open(file) as container:
+        return [bytes(packet) for packet in container.demux(audio=0)]
+
+
+@pytest.mark.skipif(not shutil.which("ffmpeg"), reason="needs FFmpeg")
+@pytest.mark.parametrize("ending", ["mp4", "mov"])
+def test_the_joined_video_has_the_timestamps_and_the_audio_of_its_input(ending):
+    pairs()
+    command = r"ffmpeg -v error -i in.mp4 -f lavfi -i sine=d=0.8 -vf select=mod(n+1\,5) -fps_mode vfr varying.mp4"
+    subprocess.run(command.split(), check=True)
+    synthesize(f"--video varying.mp4 --out whole.{ending} --lossless frames")
+    interrupt(f"--video varying.mp4 --out out.{ending}", at=6)
+    synthesize(f"--video varying.mp4 --out out.{ending}")
+    assert Path(f"out.{ending}").read_bytes() == Path(f"whole.{ending}").read_bytes()
+    vid2vid.write_video(f"once.{ending}", vid2vid.read_video("frames"), like="varying.mp4")
+    joined, once = vid2vid.read_video(f"out.{ending}"), vid2vid.read_video(f"once.{ending}")
+    assert joined.seconds == pytest.approx(vid2vid.read_video("varying.mp4").seconds, abs=1e-4)
+    assert joined.format == once.format and packets(f"out.{ending}") == packets("varying.mp4")
+    assert np.abs(np.array([*joined], int) - [*once]).mean() < 8
+
+
+@pytest.mark.parametrize("change", ["option", "input", "model"])
+def test_another_run_starts_anew(monkeypatch, capsys, change):
+    labels_with_votes_and_looks(monkeypatch)
+    interrupt("--video in.mp4 --out out.mp4 --lossless frames", at=5)
+    if change == "input":
+        video.write_mp4(Path("in.mp4"), FRAMES[::-1], "25/1", 5)
+    if change == "model":
+        description = paths.networks(paths.stage("mine", "train")) / "generator.json"
+        description.write_text(description.read_text().replace("0.9", "0.8"))
+    with steps() as counter:
+        synthesize(f"--video in.mp4 --out out.mp4 {'' if change == 'option' else '--lossless frames'}")
+    assert next(counter) == len(FRAMES) and "starts anew" in capsys.readouterr().err and not leftovers()
+
+
+def test_a_finished_look_is_not_generated_again(monkeypatch):
+    labels_with_votes_and_looks(monkeypatch)
+    options = "--video in.mp4 --out out.mp4 --lossless frames --looks 2"
+    interrupt(options, at=len(FRAMES) + 17)
+    with steps() as counter:
+        synthesize(options)
+    assert next(counter) == 5 and len([*Path().glob("frames-?/*.png")]) == 2 * len(FRAMES)
+
+
+def test_the_first_frame_needs_only_one_segment_of_an_endless_video(monkeypatch):
+    edges_with_first_frames(monkeypatch)
+    read = count()
+    next(vid2vid.load("mine").translate(FRAMES[t % 7] for t in read))
+    assert next(read) < 20
+
+
+def test_ids_do_not_run_out_in_a_long_video(monkeypatch):
+    monkeypatch.setattr(instances, "MAX_ID", 8)
+    tracker = instances.InstanceTracker()
+    for t in range(40):
+        label = np.full((3, 80), ROAD, np.uint8)
+        label[0, 0] = label[2, 2 * t] = CAR
+        tracker.start_segment()
+        monkeypatch.setattr(instances, "MEMORY_FRAMES", 1)
+        ids = tracker.update(components(label, [CAR], 1), np.zeros((3, 80, 2), np.float32))
+        assert ids[0, 0] == 1 < ids[2, 2 * t]
+
+
+def test_running_out_of_memory_gives_one_sentence():
+    pairs()
+    error = RuntimeError("DefaultCPUAllocator: can't allocate memory")
+    with steps(1, error), pytest.raises(SystemExit, match="^error: in.mp4: out of memory: use a smaller resolution"):
+        synthesize("--video in.mp4 --out out.mp4")
+    assert not leftovers()
+
+
+def test_each_recording_of_a_folder_gets_its_result_once(capsys):
+    pairs()
+    Path("phone/day 2/frames").mkdir(parents=True)
+    for name in ("a.mp4", "a.MOV", "day 2/b.v2.mp4"):
+        video.write_mp4(Path("phone", name), FRAMES[:5], "25/1", 18)
+    for name in ("cover.jpg", "day 2/frames/1.png", "day 2/frames/2.png"):
+        Image.fromarray(FRAMES[0]).save(Path("phone", name))
+    Path("phone/broken.mp4").write_text("no video")
+    with pytest.raises(SystemExit, match="phone has 4 videos .* beside 3 images: .* give --out a folder"):
+        synthesize("--video phone --out out.mp4")
+    options = "--video phone --out phone/results"
+    interrupt(options, at=9)
+    with steps() as counter, pytest.raises(SystemExit, match="no result for 1 video:\n  phone/broken.mp4: is damaged"):
+        synthesize(options)
+    assert next(counter) == 1 + 5 + 2 and not leftovers()
+    results = Path("phone/results")
+    lengths = {str(file.relative_to(results)): len(video.Video(file)) for file in results.rglob("*.mp4")}
+    assert lengths == {"a.mp4": 5, "a.MOV.mp4": 5, "day 2/b.v2.mp4": 5, "day 2/frames.mp4": 2}
+
+    Path("phone/broken.mp4").unlink()
+    (results / "a.mp4").unlink()
+    synthesize(options)
+    assert "1 generated, 3 up to date" in capsys.readouterr().out
+    (results / "a.mp4").write_text("my own edit")
+    with pytest.raises(SystemExit, match="a.mp4 would be lost"):
+        synthesize(f"{options} --seed 1")
+    assert (results / "a.mp4").read_text() == "my own edit"
