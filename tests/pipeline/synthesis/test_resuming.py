@@ -122,7 +122,7 @@ def poses_with_a_gap(monkeypatch):
     [
         *((prepare, "--video in.mp4") for prepare in (pairs, edges_with_first_frames, poses_with_a_gap)),
         (labels_with_votes_and_looks, "--video in.mp4"),
-        (labels_with_votes_and_looks, "--maps maps --frames-per-second 25"),
+        (labels_with_votes_and_looks, "--maps maps --frames-per-second 25 --palette camvid"),
     ],
 )
 def test_resumed_segments_give_the_frames_of_one_long_segment(monkeypatch, prepare, source):
