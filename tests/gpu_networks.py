@@ -24,8 +24,8 @@ from pipeline.conditions.pose import PoseCondition
 from pipeline.evaluation import perceptual_distance, video_fid
 from pipeline.extraction.backends.optical_flow import ptlflow
 from pipeline.extraction.backends.pose import detr_mediapipe
-from pipeline.extraction.segmentation_model import OPTIMIZERS
 from pipeline.extraction.segmenter import outlines
+from pipeline.extraction.segmenter.gradient_training import OPTIMIZERS
 from pipeline.extraction.segmenter.network import FineSegmenter, Segmenter
 from pipeline.io import palettes
 from pipeline.params.preprocessing import HUB_EFFICIENTNET

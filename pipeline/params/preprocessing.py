@@ -13,6 +13,8 @@ MOST_REFERENCES = 48
 LARGEST_RESULT = 4096
 """Pixels a side. The references of a model then take 1.3 GB of memory."""
 
+DeepLabArchitecture = Literal["deeplabv3_mobilenet_v3_large", "deeplabv3_resnet50", "deeplabv3_resnet101"]
+DEEPLABV3 = get_args(DeepLabArchitecture)
 FineArchitecture = Literal["fine", "fine_dinov2"]
 FINE = get_args(FineArchitecture)
 WITH_EFFICIENTNET = (*FINE, "efficientnet_lite0")
@@ -112,17 +114,7 @@ class SegmentationModel(Section):
 
     not_in_key: ClassVar[frozenset[str]] = frozenset({"save_every"})
 
-    architecture: (
-        Literal[
-            FineArchitecture,
-            "dinov2",
-            "efficientnet_lite0",
-            "deeplabv3_mobilenet_v3_large",
-            "deeplabv3_resnet50",
-            "deeplabv3_resnet101",
-        ]
-        | None
-    )
+    architecture: Literal[FineArchitecture, "dinov2", "efficientnet_lite0", DeepLabArchitecture] | None
     """DeepLabV3 takes hours on a GPU. The others train a small head on frozen networks, in a minute.
     `fine` and `fine_dinov2` use only `backbone_weights`, `enlarge`, `max_side`, `label_every`, `scale_range`,
     `balance` and `seed`.
@@ -177,7 +169,7 @@ class SegmentationModel(Section):
 
     @model_validator(mode="after")
     def _backbone_fits(self) -> "SegmentationModel":
-        if self.backbone_weights == HUB_EFFICIENTNET and str(self.architecture).startswith("deeplab"):
+        if self.backbone_weights == HUB_EFFICIENTNET and self.architecture in DEEPLABV3:
             raise ValueError(
                 f"backbone_weights {HUB_EFFICIENTNET} does not fit {self.architecture}: "
                 "choose weights that `vid2vid weights list` shows for it, or null"

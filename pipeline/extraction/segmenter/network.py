@@ -17,12 +17,10 @@ from safetensors.torch import load_file, save_file
 from torch import Tensor, nn
 from torch.nn import functional as F
 
-from pipeline.errors import InputError, as_input_error
-from pipeline.extraction.segmenter import between_frames, hypercolumns, patches
+from pipeline.extraction.segmenter import between_frames, deeplabv3, hypercolumns, patches
 from pipeline.extraction.segmenter.metadata import METADATA_KEY, read_metadata
 from pipeline.extraction.segmenter.pretrained_network import PretrainedNetwork
 from pipeline.io.palettes import VOID, Palette
-from pipeline.io.torch_files import read_weights
 from pipeline.params.preprocessing import FINE, GOOGLE_EFFICIENTNET
 from pipeline.vision.label_scaling import limit_frame, upscale_labels
 from pipeline.weights import imagenet
@@ -100,10 +98,7 @@ class Segmenter:
             backbone = FrozenFeatures(efficientnet)
             network: nn.Module = nn.ModuleDict({"backbone": backbone, "classifier": Head(len(palette.learned))})
         else:
-            import torchvision  # takes seconds
-
-            make = getattr(torchvision.models.segmentation, architecture)
-            network = make(weights=None, weights_backbone=None, num_classes=len(palette.learned), aux_loss=False)
+            network = deeplabv3.build(architecture, len(palette.learned))
         return cls(network.to(device), palette, architecture, enlarge, efficientnet)
 
     @staticmethod
@@ -140,28 +135,6 @@ class Segmenter:
         segmenter.network.get_submodule(segmenter.saved_submodule).load_state_dict(weights)
         segmenter.network.eval().requires_grad_(False)
         return replace(segmenter, max_side=metadata.get("max_side"))
-
-    def load_backbone(self, path: Path) -> None:
-        """Loads torchvision's weights of a classifier or a DeepLabV3.
-
-        The last layer is left out, because it depends on the classes.
-        """
-        weights, network, last = read_weights(path), self.network, "classifier.4."
-        if any(name.startswith("backbone.") for name in weights):  # a DeepLabV3
-            weights = {
-                name: weight for name, weight in weights.items() if not name.startswith(("aux_classifier.", last))
-            }
-        else:  # a classifier
-            network = network.backbone  # type: ignore[assignment]
-            weights = {
-                name.removeprefix("features."): w
-                for name, w in weights.items()
-                if not name.startswith(("fc.", "classifier."))
-            }
-        with as_input_error(f"{path} does not fit {self.architecture}"):  # if shapes differ
-            missing, unexpected = network.load_state_dict(weights, strict=False)
-        if wrong := [*unexpected, *(name for name in missing if not name.startswith(last))]:
-            raise InputError(f"{path} does not fit {self.architecture}: only one of them has {wrong[0]}")
 
     def save(self, path: Path) -> None:
         metadata = {"architecture": self.architecture, "palette": self.palette.as_attributes(), "enlarge": self.enlarge}

@@ -7,7 +7,7 @@ from pipeline import params
 from pipeline.context import TrainingContext
 from pipeline.errors import InputError
 from pipeline.extraction import segmentation_model
-from pipeline.extraction.segmenter import fine_model, hypercolumns
+from pipeline.extraction.segmenter import fine_model, gradient_training, hypercolumns
 from pipeline.extraction.segmenter.iou import confusion, mean_iou
 from pipeline.extraction.segmenter.labelled_frames import labelled_frames
 from pipeline.extraction.segmenter.network import Segmenter
@@ -83,8 +83,8 @@ def test_the_backbone_of_another_architecture_is_refused():
 def test_a_resumed_training_gives_the_same_bytes(toy, monkeypatch, has_time_to_save, repeated_steps):
     """It stops in step 6. After a signal it saves that step, and otherwise it resumes from the state of step 4."""
     p = PARAMS.model_copy(update={"steps": 7, "crop": [48, 32]})
-    monkeypatch.setattr(segmentation_model, "STATISTICS_BATCHES", 3)
-    whole, cross_entropy, calls = trained(toy, "whole", p), segmentation_model.cross_entropy, []
+    monkeypatch.setattr(gradient_training, "STATISTICS_BATCHES", 3)
+    whole, cross_entropy, calls = trained(toy, "whole", p), gradient_training.cross_entropy, []
 
     def stopping(*arguments):
         calls.append(1)
@@ -94,7 +94,7 @@ def test_a_resumed_training_gives_the_same_bytes(toy, monkeypatch, has_time_to_s
             raise KeyboardInterrupt
         return cross_entropy(*arguments)
 
-    monkeypatch.setattr(segmentation_model, "cross_entropy", stopping)
+    monkeypatch.setattr(gradient_training, "cross_entropy", stopping)
     with pytest.raises(SystemExit if has_time_to_save else KeyboardInterrupt), outputs.clean_up_on_signals():
         trained(toy, "stopped", p)
     resumed = trained(toy, "stopped", p)
@@ -130,7 +130,7 @@ def test_the_first_step_of_adamw_is_as_long_as_its_learning_rate(toy):
     bias = segmenter.network.classifier[-1].bias
     before = bias.detach().clone()
     p = PARAMS.model_copy(update={"optimizer": "adamw", "steps": 1})
-    segmentation_model.train(segmenter, labelled_frames(toy, "train"), p, None)
+    gradient_training.train(segmenter, labelled_frames(toy, "train"), p, None)
     assert (bias - before).abs().tolist() == pytest.approx([p.learning_rate] * 3, rel=0.01)
 
 
@@ -140,8 +140,8 @@ def test_cross_entropy_equals_torch_and_is_0_without_labels():
     channel[0, 0] = 255
     for balance, weight in ((0.0, None), (1.0, 1 / torch.bincount(channel[channel != 255]))):
         expected = torch.nn.functional.cross_entropy(logits, channel, weight, ignore_index=255)
-        torch.testing.assert_close(segmentation_model.cross_entropy(logits, channel, balance), expected)
-        assert segmentation_model.cross_entropy(logits, torch.full_like(channel, 255), balance) == 0
+        torch.testing.assert_close(gradient_training.cross_entropy(logits, channel, balance), expected)
+        assert gradient_training.cross_entropy(logits, torch.full_like(channel, 255), balance) == 0
 
 
 def test_missing_labels_are_refused(tmp_path):

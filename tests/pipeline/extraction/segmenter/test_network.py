@@ -10,6 +10,7 @@ import torchvision
 from torchvision.models import segmentation
 
 from pipeline.errors import InputError
+from pipeline.extraction.segmenter.deeplabv3 import load_initial_weights
 from pipeline.extraction.segmenter.network import Segmenter, normalise_frames
 from tests.support.labelled_bands import PALETTE
 
@@ -54,7 +55,7 @@ def test_a_training_can_start_from_a_classifier(tmp_path, architecture, classifi
     source = getattr(torchvision.models, classifier)(weights=None).state_dict()
     torch.save({name: weight for name, weight in source.items() if "num_batches" not in name}, tmp_path / "a.pth")
     segmenter = untrained(architecture)
-    segmenter.load_backbone(tmp_path / "a.pth")
+    load_initial_weights(segmenter.network, segmenter.architecture, tmp_path / "a.pth")
     wanted = [weight for name, weight in source.items() if not name.startswith(("classifier.", "fc."))]
     assert all(torch.equal(a, b) for a, b in zip(segmenter.network.backbone.state_dict().values(), wanted, strict=True))
 
@@ -65,7 +66,7 @@ def test_a_training_can_start_from_a_deeplabv3_with_other_classes(tmp_path):
     ).state_dict()
     torch.save(coco, tmp_path / "a.pth")
     segmenter = untrained()
-    segmenter.load_backbone(tmp_path / "a.pth")
+    load_initial_weights(segmenter.network, segmenter.architecture, tmp_path / "a.pth")
     found = segmenter.network.state_dict()
     assert all(
         torch.equal(weight, coco[name]) for name, weight in found.items() if not name.startswith("classifier.4.")
@@ -77,7 +78,7 @@ def test_weights_of_another_architecture_are_refused(tmp_path):
     torch.save(torchvision.models.resnet101(weights=None).state_dict(), tmp_path / "a.pth")
     for architecture in (MOBILE, RESNET):
         with pytest.raises(InputError, match=rf"a.pth does not fit {architecture}"):
-            untrained(architecture).load_backbone(tmp_path / "a.pth")
+            load_initial_weights(untrained(architecture).network, architecture, tmp_path / "a.pth")
 
 
 def test_read_only_frames_give_no_warning():
