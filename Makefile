@@ -8,7 +8,7 @@ export DO_NOT_TRACK = 1
 unexport PYTHONDONTWRITEBYTECODE  # without compiled files, each stage would compile its imports again
 
 .DEFAULT_GOAL := help
-.PHONY: help install demo demo-2k demo-street demo-edit demo-remove demo-portrait demo-face demo-person tables train-demo pretrained smoke camvid test test-fast test-slow test-without-browser test-with-browser test-browser test-gpu-when-idle check-hashes test-all check format server test-detectron2 gpu-check release-hashes dvc-yaml docs docs-pages
+.PHONY: help install demo demo-2k demo-street demo-edit demo-remove demo-portrait demo-face demo-person tables train-demo pretrained smoke camvid test test-fast test-slow test-without-browser test-with-browser test-browser test-gpu-when-idle check-hashes test-all check format server test-detectron2 check-networks gpu-check release-hashes dvc-yaml docs docs-pages
 
 help:  ## list the targets
 	@grep -E '^[a-z0-9-]+:.*##' Makefile | sed -E 's/:.*## /\t/' | expand -t 18
@@ -142,6 +142,9 @@ test-all: test docs test-slow check-hashes  ## run all checks and all tests, and
 
 test-detectron2:  ## run the tests that need detectron2: make test-detectron2 PYTHON=/path/to/python
 	OMP_NUM_THREADS=1 "$(PYTHON)" -m pytest -q -m detectron2
+
+check-networks: $(if $(GIVEN_PYTHON),,install)  ## test the downloaded weights of FlowNet2, Mask R-CNN and others against known answers
+	@$(or $(GIVEN_PYTHON),python) -m benchmarks.networks $(OPTIONS)
 
 gpu-check: $(if $(GIVEN_PYTHON),,install)  ## measure speed on a GPU, then run tests and all stages on it; PYTHON=python3 uses your own Python
 	@$(or $(GIVEN_PYTHON),python) tests/missing_packages.py

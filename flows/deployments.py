@@ -258,7 +258,9 @@ def _rehearse(stages: list[str], dataset: str, display: RunDisplay) -> State[Any
     rows: list[Row] = [dict(zip_longest(columns, row[: len(columns)], fillvalue="")) for row in findings.rows()]
     display.show(Artifacts.show_table, "trial", dataset, rows=rows, description=findings.summary())
     display.show(Artifacts.show_link, ("trial-page", dataset), f"Trial: {dataset}", paths.trial_page(dataset))
-    return Failed(message="\n".join(findings.failures)) if findings.failures else Completed(message=findings.summary())
+    if findings.failures:
+        return Failed(message="\n".join(findings.failures))
+    return Completed(message="\n".join([*findings.warnings, findings.summary()]))
 
 
 def _show_artifacts(rows: dict[Target, Row], last: Target, display: RunDisplay) -> None:

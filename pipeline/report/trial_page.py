@@ -12,6 +12,7 @@ from pipeline import paths, visualize
 from pipeline.conditions.maps import Maps
 from pipeline.costs import CostEstimate
 from pipeline.extraction import face_sketch
+from pipeline.extraction.known_answers import Verdict
 from pipeline.io import arrays, manifest, outputs
 from pipeline.io.images.pixels import Picture
 from pipeline.progress import as_bytes, format_duration
@@ -38,6 +39,8 @@ class StageResult:
     """The folder with its maps of each clip."""
     caption: str = ""
     """That of the first clip, if the stage writes captions."""
+    verdicts: list[Verdict] = field(default_factory=list)
+    """Those of the backend's known-answer check."""
 
     @property
     def name(self) -> str:
@@ -59,6 +62,16 @@ class Findings:
     @property
     def failures(self) -> list[str]:
         return [f"{result.title} failed: {result.problem}" for result in self.results if result.problem]
+
+    @property
+    def verdicts(self) -> list[tuple[str, Verdict]]:
+        """Each with the title of its backend."""
+        return [(result.title, verdict) for result in self.results for verdict in result.verdicts]
+
+    @property
+    def warnings(self) -> list[str]:
+        failed = [(title, verdict) for title, verdict in self.verdicts if verdict.status == "failed"]
+        return [f"warning: {title} failed its known-answer check: {verdict.reason}" for title, verdict in failed]
 
     def rows(self) -> Iterator[list[str]]:
         """Yields the cells of each stage and of its phases, as in COLUMNS. A remark replaces missing figures."""
@@ -93,7 +106,12 @@ class Findings:
         widths = [max(len(row[n]) for row in (with_figures if n else rows)) for n in range(len(columns))]
         table = ["  ".join(map(str.ljust, row, widths)).rstrip() for row in rows]
         examples = [f"A caption: {result.caption}" for result in self.results if result.caption]
-        return [*table, "", *examples, self.summary(), *self.failures]
+        if self.verdicts:
+            table += ["", f"{'backend':{widths[0]}}  known-answer check"]
+            table += [
+                f"{title:{widths[0]}}  {verdict.status:11}  {verdict.details}" for title, verdict in self.verdicts
+            ]
+        return [*table, "", *examples, self.summary(), *self.warnings, *self.failures]
 
     def show(self) -> int:
         """Prints the lines and the address of the page. Returns the exit status: 1 if a stage has failed."""

@@ -43,7 +43,7 @@ def measure_frame_jobs(name: str, jobs: list[Job], counts: FrameCounts, machine:
         machine = machine.model_copy(update={"workers": workers, "devices": min(workers, machine.devices)})
 
     start = time.perf_counter()
-    outcomes = list(_compute(name, [*jobs, *copies], machine))
+    outcomes = list(compute_jobs(name, [*jobs, *copies], machine))
     elapsed = time.perf_counter() - start
     for copy in copies:
         copy.store.remove(copy.key)
@@ -62,7 +62,7 @@ def measure_training(
 ) -> tuple[CostEstimate, list[CostEstimate]]:
     """Computes a training, which logs its own parts. Returns their sum, and the parts. Raises JobFailed."""
     start = time.perf_counter()
-    (outcome,) = _compute("", [job], machine)
+    (outcome,) = compute_jobs("", [job], machine)
     assert isinstance(job.context, TrainingContext) and job.context.trial
     elapsed, parts = time.perf_counter() - start, read_parts(job.context.trial)
     result = job.store.path(job.key)
@@ -86,7 +86,7 @@ def _scale_videos(part: CostEstimate, result: Path, test: Workload) -> None:
     part.disk = sum(folder_bytes(file.parent) for file in result.glob("*/frames.zip")) * test.growth
 
 
-def _compute(title: str, jobs: list[Job], machine: params.Machine) -> Iterator[Outcome]:
+def compute_jobs(title: str, jobs: list[Job], machine: params.Machine) -> Iterator[Outcome]:
     """Yields the outcome of each job. Raises JobFailed at the first that fails, and ends the others."""
     with closing(dispatch.start(jobs, machine, dispatch.Observer())) as outcomes:
         for outcome in progress.track(outcomes, title, len(jobs)):

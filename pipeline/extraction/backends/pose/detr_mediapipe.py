@@ -43,13 +43,21 @@ def in_shot(frames: Iterable[UInt8[np.ndarray, "h w 3"]], device: str) -> Iterat
     return follow_people(frames, partial(person_boxes, device=device))
 
 
-@torch.inference_mode()
 def person_boxes(rgb: UInt8[np.ndarray, "h w 3"], device: str) -> Float32[np.ndarray, "n 5"]:
     """Returns all of DETR's boxes: left, top, right and bottom in pixels, and the probability of a person."""
+    corners, scores = detect(rgb, device)
+    return np.column_stack([corners, scores[:, outlines.class_names().index("person")]])
+
+
+@torch.inference_mode()
+def detect(
+    rgb: UInt8[np.ndarray, "h w 3"], device: str
+) -> tuple[Float32[np.ndarray, "n 4"], Float32[np.ndarray, "n k"]]:
+    """Returns the corners of all of DETR's boxes in pixels, and the probability of each class."""
     height, width = rgb.shape[:2]
     scale = sqrt(DETR_PIXELS / (height * width))
     size = round(height * scale), round(width * scale)
     detected = _detr(device)(F.interpolate(normalise_frames(rgb[None], device), size, mode="bicubic", antialias=True))
     corners = box_convert(detected.pred_boxes[0], "cxcywh", "xyxy").cpu().numpy()
-    scores = detected.logits[0].softmax(dim=-1)[:, outlines.class_names().index("person")].cpu().numpy()
-    return np.column_stack([corners * np.array([width, height] * 2, np.float32), scores])
+    scores = detected.logits[0].softmax(dim=-1)[:, :-1].cpu().numpy()
+    return corners * np.array([width, height] * 2, np.float32), scores

@@ -65,3 +65,32 @@ def test_the_trained_model_of_another_data_set_makes_the_labels(project, capsys)
     for stage in ("clips", "segmentation_model"):
         runner.run(stage, "smoke")
     assert check_data.run("x", backends=True) == 0
+
+
+SWAPPED_FLOW = """
+from pipeline.extraction.backends.optical_flow import opencv_dis
+
+def build():
+    measure = opencv_dis.build("medium")
+    return lambda source, target: measure(source, target)[..., ::-1].copy()
+"""
+
+
+@pytest.mark.slow
+def test_a_custom_backend_with_swapped_axes_gets_a_warning(project, capsys):
+    paths.PARAMS.write_text(PARAMS_TEXT)
+    (project / "swapped.py").write_text(SWAPPED_FLOW)
+    size = {"width": 128, "height": 64}
+    settings = {
+        "source": size,
+        "clips": size,
+        "segmentation_model": {"architecture": None},
+        "segmentation": {"backend": "given"},
+        "optical_flow": {"backend": "swapped.py", "options": {}},
+    }
+    change_params(paths.PARAMS, {"machine": IN_PROCESS, "datasets": {"smoke": settings}})
+    assert check_data.run("smoke", backends=True) == 0
+    printed, cause = capsys.readouterr().out, "dx and dy seem to be swapped"
+    assert f"warning: optical_flow (swapped.py) failed its known-answer check: {cause}" in printed
+    assert re.search(r"instances \(components\) +passed +100% of \d+ large objects", printed)
+    assert cause in (paths.trial_page("smoke") / "index.html").read_text()
