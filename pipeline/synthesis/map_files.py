@@ -32,7 +32,7 @@ from pipeline.conditions.maps import MapKind, Maps
 from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.extraction import edges, extra_maps, instance_masks
-from pipeline.extraction.instances import InstanceTracker
+from pipeline.extraction.instance_tracking import InstanceTracker
 from pipeline.io import arrays, palettes
 from pipeline.io.annotations.instance_files import NO_OBJECT, InstanceImages, find_background_id
 from pipeline.io.annotations.street_palettes import better_palette

@@ -18,7 +18,7 @@ from pipeline.clips.scene_cuts import shot_ranges
 from pipeline.conditions.maps import Maps
 from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.context import StageContext
-from pipeline.extraction import pose
+from pipeline.extraction import pose_tracking
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 from pipeline.progress import Bar, transient_bars
@@ -86,7 +86,7 @@ class SegmentExtractor:
             found = replace(parts[0], by_frame=[people for part in parts for people in part.by_frame])
             shots = shot_ranges(read_cuts(folder), len(found.by_frame))
             p = self.preprocessing.section("pose")
-            pose.write_tracks(found, shots, name="the video", p=p, context=StageContext(folder))
+            pose_tracking.write_tracks(found, shots, name="the video", p=p, context=StageContext(folder))
         else:
             landmarks = np.concatenate(self._first_pass("finding face landmarks", self._detect_landmarks))
             missing = np.flatnonzero(~has_all_points(landmarks)).tolist()
@@ -106,9 +106,9 @@ class SegmentExtractor:
             _copy_frames(self.keypoints / "pose.zip", clip.in_video, out)
         return find_maps(out, p, self.labeller, self.device, stages=continued, carried=state.carried)
 
-    def _detect_people(self, clip: SegmentClip) -> pose.Detections:
+    def _detect_people(self, clip: SegmentClip) -> pose_tracking.Detections:
         context = StageContext(clip.folder, device=self.device, bar="this segment")
-        found = pose.detect(clip.folder, self.preprocessing.section("pose"), context)
+        found = pose_tracking.detect(clip.folder, self.preprocessing.section("pose"), context)
         return replace(found, by_frame=[found.by_frame[t] for t in clip.own])
 
     def _detect_landmarks(self, clip: SegmentClip) -> np.ndarray:

@@ -17,8 +17,8 @@ import torch
 from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError
 from pipeline.extraction.backends.instances import DetectedObject
-from pipeline.extraction.instances import InstanceTracker, LostObject
-from pipeline.extraction.pose import DetectedPerson, Detections
+from pipeline.extraction.instance_tracking import InstanceTracker, LostObject
+from pipeline.extraction.pose_tracking import DetectedPerson, Detections
 from pipeline.frame_lists import format_frames
 from pipeline.io import arrays, torch_files
 from pipeline.progress import notice

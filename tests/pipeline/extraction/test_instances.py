@@ -5,7 +5,8 @@ from pipeline import params
 from pipeline.context import StageContext
 from pipeline.extraction.backends.instances import DetectedObject, Objects
 from pipeline.extraction.backends.instances.given import main_label
-from pipeline.extraction.instances import InstanceTracker, run_clip
+from pipeline.extraction.instance_tracking import InstanceTracker
+from pipeline.extraction.instances import run_clip
 from pipeline.io import arrays, palettes
 from pipeline.io.palettes import Class, Palette
 from pipeline.vision.warping import warped_ids

@@ -86,7 +86,7 @@ def test_raft_passes_with_its_weights_and_fails_with_shuffled_ones(shared_data, 
 
 @cache
 def street():
-    return [*sample_world.render(city=2, seed=1, num_frames=2, width=192, height=192)]
+    return [*sample_world.render(city=2, seed=3, num_frames=2, width=192, height=192)]
 
 
 def check_instances(folder, p):

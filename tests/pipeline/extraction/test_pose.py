@@ -7,7 +7,8 @@ from pipeline import params
 from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.extraction.backends.pose import Person
-from pipeline.extraction.pose import detection, draw_surfaces, run_clip
+from pipeline.extraction.pose import run_clip
+from pipeline.extraction.pose_tracking import detection, draw_surfaces
 from pipeline.io import arrays
 
 HEIGHT, WIDTH = 48, 64

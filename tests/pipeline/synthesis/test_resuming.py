@@ -20,7 +20,7 @@ from pipeline.conditions.instances import InstanceCondition
 from pipeline.conditions.labels import LabelCondition
 from pipeline.conditions.maps import MapKind
 from pipeline.conditions.pose import PoseCondition
-from pipeline.extraction import backends, instances
+from pipeline.extraction import backends, instance_tracking
 from pipeline.extraction.backends.pose import Person, Poses
 from pipeline.extraction.instance_masks import components
 from pipeline.io import video
@@ -196,13 +196,13 @@ def test_the_first_frame_needs_only_one_segment_of_an_endless_video(monkeypatch)
 
 
 def test_ids_do_not_run_out_in_a_long_video(monkeypatch):
-    monkeypatch.setattr(instances, "MAX_ID", 8)
-    tracker = instances.InstanceTracker()
+    monkeypatch.setattr(instance_tracking, "MAX_ID", 8)
+    tracker = instance_tracking.InstanceTracker()
     for t in range(40):
         label = np.full((3, 80), ROAD, np.uint8)
         label[0, 0] = label[2, 2 * t] = CAR
         tracker.start_segment()
-        monkeypatch.setattr(instances, "MEMORY_FRAMES", 1)
+        monkeypatch.setattr(instance_tracking, "MEMORY_FRAMES", 1)
         ids = tracker.update(components(label, [CAR], 1), np.zeros((3, 80, 2), np.float32))
         assert ids[0, 0] == 1 < ids[2, 2 * t]
 
