@@ -13,7 +13,7 @@ from pipeline.extraction.known_answers import BAD_WEIGHTS, Verdict
 from pipeline.extraction.optical_flow import scaled_measure
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
-from pipeline.vision.warping import pixel_grid
+from pipeline.vision.warping import pixel_grid, sample_at
 
 SHIFT = (5.0, -4.0)
 ZOOM = (2.0, -1.5)
@@ -48,13 +48,14 @@ def check(measure: Measure, rgb: Picture, scale: float = 1.0) -> Verdict:
     height, width = rgb.shape[:2]
     grid = pixel_grid(height, width)
     growth = max(1 / scale, min(height, width) / SIDE)
-    truth = (growth * (SHIFT + (2 * grid / (width, height) - 1) * ZOOM)).astype(np.float32)
-    x, y = cv2.split(grid + truth)
-    moved = cv2.remap(rgb, x, y, cv2.INTER_CUBIC, borderMode=cv2.BORDER_REFLECT)
-    scored = _textured(moved, growth, margin=int(np.abs(truth).max()) + 2)
+    motion = (growth * (SHIFT + (2 * grid / (width, height) - 1) * ZOOM)).astype(np.float32)
+    truth = np.stack([motion, -motion])  # the constant output of an untrained network could match one of them
+    moved = np.stack([sample_at(rgb, points, cv2.INTER_CUBIC) for points in grid + truth])
+    scored = np.stack([_textured(frame, growth, margin=int(np.abs(motion).max()) + 2) for frame in moved])
     if scored.mean() < LEAST_TEXTURED:
         return Verdict("not checked", "the frame has too little texture")
-    flow, truth = scaled_measure(measure, scale)(moved[None], rgb[None])[0][scored], truth[scored]
+    flow = scaled_measure(measure, scale)(moved, np.stack([rgb, rgb]))[scored]
+    truth = truth[scored]
     error, of_no_motion = _end_point_error(flow, truth), _end_point_error(0 * truth, truth)
     figure = f"end-point error {error:.2f} px (no motion: {of_no_motion:.2f})"
     if error <= MOST_ERROR * of_no_motion:
@@ -81,8 +82,7 @@ def _likely_cause(flow: Vectors, truth: Vectors, most_error: float) -> str:
         "the sign of dy seems to be wrong": flow * (1, -1),
     }
     x, y = (flow * truth).sum(axis=0) / np.square(truth).sum(axis=0)
-    # Any constant flow can be scaled to the shift, so it must also follow the zoom.
-    if x > 0 and y > 0 and _end_point_error(flow / (x, y), truth) < most_error / 2:
+    if x > 0 and y > 0 and _end_point_error(flow / (x, y), truth) <= most_error:
         return f"the scale seems to be wrong: dx and dy are {x:.2g} and {y:.2g} times the motion in pixels"
     errors = {cause: _end_point_error(vectors, truth) for cause, vectors in repaired.items()}
     best = min(errors, key=errors.__getitem__)

@@ -52,7 +52,7 @@ def assert_verdict(verdict, cause):
         (lambda flow: flow * np.float32([1, -1]), "sign of dy"),
         (lambda flow: flow / 2, "0.5 and 0.5 times"),
         (lambda flow: flow * np.float32([1, 0.5]), "1 and 0.5 times"),
-        (lambda flow: 0 * flow + np.float32([1, -1]), "untrained"),
+        (lambda flow: 0 * flow + np.float32(optical_flow.SHIFT), "untrained"),
     ],
 )
 def test_mistakes_in_optical_flow_are_named(change, cause):
