@@ -16,8 +16,9 @@ from pipeline import params, weights
 from pipeline.clips.fit import fit_picture
 from pipeline.context import StageContext
 from pipeline.errors import InputError
-from pipeline.extraction import backends, instances, known_answers
-from pipeline.extraction.known_answers import Verdict
+from pipeline.extraction import backends, instances
+from pipeline.extraction.known_answers import verdicts
+from pipeline.extraction.known_answers.verdicts import Verdict
 from pipeline.io import arrays, palettes
 from pipeline.io.recording import read_video
 from pipeline.params.file import load_or_released
@@ -76,12 +77,12 @@ def check(p: params.Backend, clip: Path, device: str) -> list[Verdict]:
         try:
             if isinstance(p, params.Instances):
                 instances.run_clip(clip, clip, clip, p, context)
-            known_answers.write(p, context, clips=clip, segmentation=clip, output=out)
+            verdicts.write(p, context, clips=clip, segmentation=clip, output=out)
         except InputError as error:
             return [Verdict("failed", str(error))]
         finally:
             weights.drop_networks()
-        return known_answers.read(out)
+        return verdicts.read(out)
 
 
 def why_skipped(name: str, p: params.Backend) -> str:

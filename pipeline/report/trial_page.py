@@ -12,7 +12,7 @@ from pipeline import paths, visualize
 from pipeline.conditions.maps import Maps
 from pipeline.costs import CostEstimate
 from pipeline.extraction import face_sketch
-from pipeline.extraction.known_answers import Verdict
+from pipeline.extraction.known_answers.verdicts import Verdict
 from pipeline.io import arrays, manifest, outputs
 from pipeline.io.images.pixels import Picture
 from pipeline.progress import as_bytes, format_duration

@@ -82,7 +82,7 @@ def _stream_map_files(model: MapModel, request: Request, work: WorkFolder) -> Ma
             maps = files.store_next(work.empty_folder("segment"), len(frames))
             require_suitable(maps, model.generator, request.name)
             _warn_of_unusual_maps(model, maps)
-            segments.report_missing(maps, request.name, start=frames.start, is_whole=len(frames) == files.num_frames)
+            state.report_missing(maps, request.name, start=frames.start, total=files.num_frames)
             yield from segments.read_segment(maps, range(len(maps)), model.generator, state)
 
     def read_from(seed: int, start: int) -> Iterator[FrameMaps]:
@@ -172,6 +172,7 @@ def _frames_of_clip(model: Model, clip: str) -> arrays.ArrayFile:
 
 def frame_rate(model: Model, request: Request, video: Iterable[np.ndarray] | None) -> float | None:
     """Returns the frame rate of the result, or None if it gets the timestamps of the video."""
+    clip = _frames_of_clip(model, request.clip) if request.clip is not None else None
     if request.frames_per_second or isinstance(video, Video):
         return request.frames_per_second
     if request.video:
@@ -181,8 +182,9 @@ def frame_rate(model: Model, request: Request, video: Iterable[np.ndarray] | Non
             f"{request.video} is a folder, so the result gets {rate:g} frames/s: --frames-per-second sets another rate"
         )
         return rate
-    if not request.maps:
-        return float(Fraction(_frames_of_clip(model, request.name).attributes["frames_per_second"]))
+    if clip:
+        return float(Fraction(clip.attributes["frames_per_second"]))
+    assert request.maps
     if file := extra_map_files.find_video(request.maps, model.kind):
         return float(Video(file).frames_per_second)
     if not request.maps.is_file():

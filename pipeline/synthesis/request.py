@@ -8,11 +8,15 @@ from pipeline import params, paths
 from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError
 from pipeline.hashing import file_sha256, key_of
-from pipeline.io import folders, outputs
+from pipeline.io import folders, outputs, palettes
 from pipeline.io.video.writing import FORMATS
 from pipeline.trained.folder import FIRST_FRAMES, PREPROCESSING_FILE
 from pipeline.trained.model import Model
 
+MARKER = "synthesized.json"
+"""In a folder of results: what each was generated from."""
+LOGS = (".log", ".out", ".err")
+"""The output of the command may be redirected to such a file beside the frames."""
 MODEL_FILES = ("*.safetensors", "*.npz", "*generator.json", PREPROCESSING_FILE)
 
 
@@ -56,6 +60,9 @@ class Request:
             )
         if (self.palette or self.scale_maps) and not self.maps:
             raise InputError(f"{'--palette' if self.palette else '--scale-maps'} only works with --maps")
+        for path in (self.maps, self.first_frames):
+            if path and not path.exists():
+                raise InputError(f"{path}: no such folder or file")
         if self.format and not self.has_folder_output and self.out.suffix.lower() != f".{self.format}":
             raise InputError(f"--format is {self.format}, but --out is {self.out}: leave out --format")
 
@@ -66,8 +73,10 @@ class Request:
 
     @property
     def has_folder_output(self) -> bool:
-        is_video = self.out.suffix.lower() in FORMATS
-        return self.video is not None and not is_video and (self.out.is_dir() or not self.out.suffix)
+        if self.video is None or self.out.suffix.lower() in FORMATS:
+            return False
+        has_ending = any(map(str.isalpha, self.out.suffix))  # v1.5 has none
+        return self.out.is_dir() or not has_ending
 
     def results(self) -> list[Result]:
         """Returns one result, or one for each look: street.mp4 becomes street-1.mp4, street-2.mp4, ..."""
@@ -97,6 +106,7 @@ class Request:
         written = [path.resolve() for video, images, _ in self.results() for path in (video, images) if path]
         values = {name: value for name, value in vars(self).items() if name not in ("model", "out", "format", "device")}
         values["lossless"] = str(self.lossless.resolve()) if self.lossless else None
+        values["palette"] = palettes.load(self.palette).as_attributes() if self.palette else None
         inputs = {name: _file_states(path, written) for name, path in values.items() if isinstance(path, Path)}
         # The name of a dataset scales --maps, whereas the path of the same model does not.
         return key_of(values | inputs | {"model": self.model if self.maps else None})
@@ -126,5 +136,6 @@ def _numbered(path: Path, number: int) -> Path:
 def _file_states(path: Path, written: list[Path]) -> list[tuple[str, int, int]]:
     path = path.expanduser().resolve()
     files = [path / name for name in folders.list_files(path)] if path.is_dir() else [path]
+    files = [file for file in files if file.name != MARKER and file.suffix not in LOGS]
     inputs = (file for file in files if file.is_file() and not any(map(file.is_relative_to, written)))
     return [(file.name, file.stat().st_size, file.stat().st_mtime_ns) for file in inputs]

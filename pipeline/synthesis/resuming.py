@@ -78,12 +78,13 @@ def write(
         notice(f"{result.video}: resuming after frame {state.num_frames} of {num_frames}")
     elif images:
         shutil.rmtree(images, ignore_errors=True)
-    with Bar("generating", num_frames, state.num_frames) as bar, transient_bars():
+    with Bar("generating", num_frames, state.num_frames, unit=" frames") as bar, transient_bars():
         for frames in generate(state):
             if images:
                 frames = saving_images(images, frames, writer.original, is_edit=False, start=state.num_frames)
             writer.write(segment_file(state.num_frames), _counted(frames, bar))
             work.save(name, state)
+        (work.path / result.video.name).touch()
         writer.join(segment_files())
     if result.images and images and images.is_dir():
         outputs.require_new_folder("--lossless", result.images)
@@ -95,6 +96,11 @@ def _counted(frames: Iterator[Picture], bar: Bar) -> Iterator[Picture]:
     for rgb in frames:
         yield rgb
         bar.update()
+
+
+def has_begun_joining(out: Path, video: Path) -> bool:
+    """Returns whether an interrupted run with this --out may have written `video`. An empty file of its name says so."""
+    return (outputs.work_folder(out) / video.name).exists()
 
 
 def discard(out: Path) -> None:

@@ -81,9 +81,9 @@ def _synthesize(model: Model, request: Request, on_finish: Callable[[], None] = 
         if not (isinstance(model, MapModel) and model.works_in_segments):
             _run_application(model, request, original)
             return on_finish()
+        rate = input_maps.frame_rate(model, request, video)  # a mistake must not discard an interrupted run
         with resuming.open_work(request) as work:
             stream = input_maps.open_stream(model, request, video, work)
-            rate = input_maps.frame_rate(model, request, video)
             first_frames = partial(input_maps.first_frames, model, request)
             generate = partial(model.generate_segments, stream, first_frames=first_frames)
             for result in request.results():

@@ -1,6 +1,7 @@
 """`vid2vid synthesize --video FOLDER --out FOLDER`: a result for each video and each sequence of images."""
 
 import json
+import os
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import replace
@@ -10,13 +11,14 @@ from pathlib import Path, PurePosixPath
 from pipeline.clips.given_maps.array_files import FLOAT_IMAGES
 from pipeline.errors import InputError, format_names, prefix_name, with_unit
 from pipeline.io import folders, outputs
-from pipeline.io.images.files import filter_images
+from pipeline.io.images.files import OTHER_PHOTOS, filter_images
 from pipeline.io.video.files import filter_videos, notice_left_out
 from pipeline.progress import notice
 from pipeline.synthesis import resuming
-from pipeline.synthesis.request import Request
+from pipeline.synthesis.request import MARKER, Request
 
-MARKER = "synthesized.json"
+LEAST_FRAMES = 5
+"""Fewer images in a folder are taken for photos."""
 
 
 class ResultFolder:
@@ -28,30 +30,37 @@ class ResultFolder:
         if marker is None:
             outputs.require_free(path, [Path(MARKER)])
         self._results = marker["results"] if marker else {}
-        """By name: the key and the size in bytes, or None while the file is being generated."""
+        """By name: the key of its request, the path of its input relative to this folder, and its size in bytes."""
 
-    def require_free(self, job: Request) -> None:
-        """Raises InputError if the job would replace a file that the command has not written, or that was edited."""
-        for name, size in self._sizes(job).items():
-            is_own = name in self._results and (self._results[name] is None or self._results[name]["bytes"] == size)
-            outputs.require_free(self.path, [Path(name)], may_replace=is_own)
+    def require_free(self, job: Request, key: str) -> None:
+        """Raises InputError if the job would replace a foreign or edited file, or the result of another video."""
+        for name, new in self._entries(job, key).items():
+            old = self._results.get(name, {})
+            is_own = old.get("bytes") == new["bytes"] and (old.get("input") == new["input"] or old.get("key") == key)
+            is_unrecorded = resuming.has_begun_joining(job.out, self.path / name)
+            try:
+                outputs.require_free(self.path, [Path(name)], may_replace=is_own or is_unrecorded)
+            except InputError as error:
+                raise InputError(f"{error}; it is not an unchanged result of {job.name}") from None
 
     def has(self, job: Request, key: str) -> bool:
         has_images = all(result.images.is_dir() for result in job.results() if result.images)
-        sizes = self._sizes(job).items()
-        return has_images and all(self._results.get(name) == {"key": key, "bytes": size} for name, size in sizes)
+        pairs = [(self._results.get(name, {}), new) for name, new in self._entries(job, key).items()]
+        return has_images and all((old.get("key"), old.get("bytes")) == (key, new["bytes"]) for old, new in pairs)
 
-    def record(self, job: Request, key: str | None) -> None:
-        """`key`: None when the job begins, and empty if it has failed."""
-        for name, size in self._sizes(job).items():
-            self._results[name] = None if key is None else {"key": key, "bytes": size}
+    def record(self, job: Request, key: str) -> None:
+        self._results |= self._entries(job, key)
         unfinished = outputs.work_folder(self.path / MARKER)
         unfinished.write_text(json.dumps({"results": self._results}, indent=1))
         outputs.move_finished(unfinished, self.path / MARKER)
 
-    def _sizes(self, job: Request) -> dict[str, int | None]:
-        videos = {result.video.relative_to(self.path).as_posix(): result.video for result in job.results()}
-        return {name: video.stat().st_size if video.is_file() else None for name, video in videos.items()}
+    def _entries(self, job: Request, key: str) -> dict[str, dict[str, object]]:
+        source = os.path.relpath(Path(job.name).resolve(), self.path.resolve())
+        sizes = {video: video.stat().st_size if video.is_file() else 0 for video, _, _ in job.results()}
+        return {
+            video.relative_to(self.path).as_posix(): {"key": key, "input": source, "bytes": size}
+            for video, size in sizes.items()
+        }
 
 
 def run(request: Request, protected: list[Path], synthesize: Callable[[Request, Callable[[], None]], None]) -> None:
@@ -61,7 +70,7 @@ def run(request: Request, protected: list[Path], synthesize: Callable[[Request, 
     jobs = _plan_jobs(request)
     results = ResultFolder(request.out)
     for job in jobs:
-        results.require_free(job)
+        results.require_free(job, job.key())
     problems, num_skipped = [], 0
     for number, job in enumerate(jobs, start=1):
         key = job.key()
@@ -69,16 +78,16 @@ def run(request: Request, protected: list[Path], synthesize: Callable[[Request, 
             resuming.discard(job.out)
             num_skipped += 1
             continue
-        notice(f"video {number} of {len(jobs)}: {job.name}")
+        why = " (again, because the model, the input or an option has changed)" if job.out.exists() else ""
+        notice(f"video {number} of {len(jobs)}: {job.name}{why}")
         job.out.parent.mkdir(parents=True, exist_ok=True)
-        results.record(job, None)
         try:
+            results.require_free(job, key)  # again, because hours may have passed
             job.require_outputs(protected)
             synthesize(job, partial(results.record, job, key))
         except InputError as error:
             problems.append(prefix_name(job.name, str(error)))
             notice(f"warning: {problems[-1]}")
-            results.record(job, "")
     num_generated = len(jobs) - num_skipped - len(problems)
     print(f"{request.out}: {num_generated} generated, {num_skipped} up to date, {len(problems)} failed", flush=True)
     if problems:
@@ -123,10 +132,11 @@ def _find_recordings(root: Path, written: list[Path | None]) -> dict[Path, str]:
     """Returns each video and each folder of frames, with its relative name without an ending."""
     videos, images = _list_inputs(root, [*filter(None, written)])
     with_videos = {parent for video in videos for parent in PurePosixPath(video).parents}
+    albums = {PurePosixPath(image).parent for image in images if image.lower().endswith(OTHER_PHOTOS)}
     counts = Counter(PurePosixPath(image).parent for image in images)
-    sequences = {folder for folder, count in counts.items() if count > 1} - with_videos
+    sequences = {folder for folder, count in counts.items() if count >= LEAST_FRAMES} - with_videos - albums
     photos = [image for image in images if PurePosixPath(image).parent not in sequences]
-    notice_left_out(root, photos, "single images and images beside videos are not a sequence")
+    notice_left_out(root, photos, "these seem to be photos, and not the frames of a video")
     stems = {root / video: str(PurePosixPath(video).with_suffix("")) for video in videos}
     stems |= {root / folder: str(folder) if folder.parts else root.resolve().name for folder in sequences}
     if not stems:
@@ -140,5 +150,5 @@ def _list_inputs(root: Path, written: list[Path]) -> tuple[list[str], list[str]]
     own = [f"{path.relative_to(real)}/" for path in map(Path.resolve, written) if path.is_relative_to(real)]
     own += [name.removesuffix(MARKER) for name in names if name.endswith(f"/{MARKER}")]
     names = [name for name in names if not f"{name}/".startswith(tuple(own))]
-    floats = [name for name in names if name.lower().endswith(FLOAT_IMAGES)]
-    return filter_videos(root, names), filter_images(names) + floats
+    others = [name for name in names if name.lower().endswith((*FLOAT_IMAGES, *OTHER_PHOTOS))]
+    return filter_videos(root, names), filter_images(names) + others

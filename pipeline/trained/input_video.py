@@ -58,13 +58,18 @@ def read_values(
 ) -> Iterator[Values]:
     """Reads the frames from `start` on. `options` are those of the backend `given` in training."""
     if isinstance(frames, MapFiles):
-        # A model of 16-bit inputs has learned the raw values. Without the option, images lacked their colour profile.
-        needs_conversion = kind.dtype != "uint16" and (frames.video is not None or frames.has_alpha)
-        as_shown = options.get("as_shown", False) or needs_conversion
+        as_shown = options.get("as_shown") or _needs_conversion(frames, kind)
         maps = frames.read(range(start, len(frames)), grey=False, name=kind.name, as_shown=as_shown)
     else:
         maps = (as_map(np.asarray(frame), f"frame {t}") for t, frame in islice(enumerate(frames), start, None))
     return map(clip_stuck_pixels, maps) if options.get("clip_stuck") else maps
+
+
+def _needs_conversion(files: MapFiles, kind: ExtraMapCondition) -> bool:
+    """Decides for a model that was trained on stored values. With 16 bits, these may be those of HDR video."""
+    if kind.dtype == "uint8":
+        return files.video is not None or files.has_alpha
+    return kind.dtype != "uint16" and bool(files.video and files.video.display.curve)
 
 
 def _output_size(

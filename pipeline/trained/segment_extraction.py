@@ -69,8 +69,7 @@ class SegmentExtractor:
                 with transient_bars():
                     maps = self._extract(clip, state)
                 require_suitable(maps, generator, name)
-                is_whole = len(maps) == self.video.num_frames
-                segments.report_missing(maps, name, start=clip.in_video.start, is_whole=is_whole)
+                state.report_missing(maps, name, start=clip.in_video.start, total=self.video.num_frames)
                 cuts = read_cuts(clip.folder)
                 frames = segments.read_segment(maps, range(len(maps)), generator, state)
                 yield from zip(frames, (t in cuts for t in clip.own), strict=True)

@@ -47,6 +47,18 @@ class InferenceState:
     """See `Maps.read_each_frame`."""
     classes: dict[int, int] = field(default_factory=dict)
     """See `Appearances.sample`."""
+    num_missing: int = 0
+    """The number of frames without a face or person."""
+
+    def report_missing(self, maps: Maps, name: str, *, start: int, total: int | None) -> None:
+        """Names the frames of a segment that lack a face or person. Raises InputError if all `total` frames do."""
+        missing = [start + t for t in maps.missing()]
+        self.num_missing += len(missing)
+        if self.num_missing == total:
+            raise InputError(f"{name}: a face or person is missing in every frame")
+        if missing:
+            result = "the maps are empty" if self.num_missing == start + len(maps) else "the last one is held"
+            notice(f"{name}: no face or person was found in frames {format_frames(missing, most=10)}, so {result}")
 
 
 @dataclass(frozen=True)
@@ -128,11 +140,6 @@ def split_at_cuts(frames: Iterable[MappedFrame]) -> Iterator[tuple[bool, Iterato
         yield number > 0, (maps for maps, _ in shot)
 
 
-def report_missing(maps: Maps, name: str, *, start: int = 0, is_whole: bool = True) -> None:
-    """Names the frames without a face or person. The maps are those of a whole video, or from its frame `start` on."""
-    missing = [start + t for t in maps.missing()]
-    if is_whole and len(missing) == len(maps):
-        raise InputError(f"{name}: a face or person is missing in every frame")
-    if missing:
-        frames = format_frames(missing, most=10)
-        notice(f"{name}: no face or person was found in frames {frames}, so the last one is held")
+def report_missing(maps: Maps, name: str) -> None:
+    """Does the same as `InferenceState.report_missing`, for the maps of a whole video."""
+    InferenceState(seed=0).report_missing(maps, name, start=0, total=len(maps))

@@ -25,8 +25,8 @@ from pipeline.engine.unused_stages import is_unused
 from pipeline.engine.workers import pool
 from pipeline.engine.workers.subjobs import FEW_PIXELS
 from pipeline.errors import InputError
-from pipeline.extraction import known_answers
 from pipeline.extraction.backends import uses_segmentation_model
+from pipeline.extraction.known_answers import verdicts
 from pipeline.io import arrays, captions, manifest, outputs
 from pipeline.io.store import Store
 from pipeline.params.file import Params
@@ -100,12 +100,12 @@ class Trial:
             return self._run_methods()
         result = self._try(stage, stage)
         if not result.problem:
-            if known_answers.has_check(stage):
+            if verdicts.has_check(stage):
                 jobs = [*map(self._as_trial_job, self._plan(stage).jobs)]
                 result = replace(result, verdicts=verification.verify(jobs, self.all_params.machine))
             return [self._publish_result(result, stage)]
-        if known_answers.has_check(stage):
-            result = replace(result, verdicts=[known_answers.Verdict("not checked", "the backend does not run")])
+        if verdicts.has_check(stage):
+            result = replace(result, verdicts=[verdicts.Verdict("not checked", "the backend does not run")])
         return [replace(result, note=self._use_stand_in(stage))]
 
     def _run_extra_maps(self) -> list[StageResult]:

@@ -5,8 +5,8 @@ from dataclasses import replace
 from pipeline import params
 from pipeline.engine.plan import Job
 from pipeline.engine.trial.extrapolation import JobFailed, compute_jobs
-from pipeline.extraction import known_answers
-from pipeline.extraction.known_answers import Verdict
+from pipeline.extraction.known_answers import verdicts
+from pipeline.extraction.known_answers.verdicts import Verdict
 from pipeline.hashing import key_of
 
 NOT_COMPARED = {
@@ -20,11 +20,11 @@ def verify(jobs: list[Job], machine: params.Machine) -> list[Verdict]:
     job = max(jobs, key=lambda job: len([*job.arguments["clips"].glob("*.zip")]))
     if reason := NOT_COMPARED.get(job.arguments["p"].backend):
         return [Verdict("not checked", reason)]
-    stage = replace(job.stage, function=f"{known_answers.__name__}:write", files=(known_answers.FILE,))
+    stage = replace(job.stage, function=f"{verdicts.__name__}:write", files=(verdicts.FILE,))
     arguments = job.arguments | {"output": job.store.path(job.key)}
     check = replace(job, stage=stage, called=stage, key=key_of({"check": job.key}), arguments=arguments)
     try:
         list(compute_jobs(f"checking {stage.name}", [check], machine))
     except JobFailed as error:
         return [Verdict("not checked", f"the check has stopped: {error}")]
-    return known_answers.read(check.store.path(check.key))
+    return verdicts.read(check.store.path(check.key))

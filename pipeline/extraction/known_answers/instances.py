@@ -11,7 +11,7 @@ from pipeline import params
 from pipeline.errors import InputError
 from pipeline.extraction.backends import _source_maps
 from pipeline.extraction.instance_masks import allowed_labels
-from pipeline.extraction.known_answers import BAD_WEIGHTS, LEAST_SHARE, Verdict, find_mistake
+from pipeline.extraction.known_answers.verdicts import BAD_WEIGHTS, LEAST_SHARE, Verdict, find_mistake
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 from pipeline.io.palettes import Palette
@@ -19,8 +19,6 @@ from pipeline.io.palettes import Palette
 LARGE = 0.002
 """A large object has this share of the frame's pixels: 65x65 in Cityscapes."""
 LEAST_IOU = 0.5
-LEAST_OBJECTS = 2
-"""A correct detector may miss a single object."""
 SURE = 0.9
 """The least score of a box of DETR."""
 LEAST_AGREEMENT = 0.7
@@ -39,10 +37,8 @@ def check_clip(clips: Path, segmentation: Path, output: Path, p: params.Instance
         reference, objects = _reference_objects(clips, arrays.reading(segmentation / "segmentation.zip"), p)
     except InputError as error:
         return [Verdict("not checked", f"the reference is not available: {error}")]
-    if len(objects) < LEAST_OBJECTS:
-        return [
-            Verdict("not checked", f"the frames have fewer than {LEAST_OBJECTS} large, labelled objects to compare")
-        ]
+    if not objects:
+        return [Verdict("not checked", "the frames have no large, labelled object to compare")]
     found = arrays.reading(output / "instances.zip")
     # `rest: components` adds objects with the score 0, which would hide a detector that finds nothing.
     ids = [int(id_) for id_, about in found.attributes["objects"].items() if about["score"] or "rest" not in p.options]
@@ -57,6 +53,8 @@ def check_clip(clips: Path, segmentation: Path, output: Path, p: params.Instance
     mistake = find_mistake(share_at, corners, found["instance"].shape[:0:-1])
     if share_at(corners) >= LEAST_SHARE and not mistake:
         return [Verdict("passed", f"agrees with {reference}", figure)]
+    if len(objects) == len(boxes) and not mistake:
+        return [Verdict("not checked", "each frame has a single object, which a correct detector may miss", figure)]
     return [Verdict("failed", f"differs from {reference}: {mistake or BAD_WEIGHTS}", figure)]
 
 

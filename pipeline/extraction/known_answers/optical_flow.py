@@ -9,7 +9,7 @@ from jaxtyping import Bool, Float
 from pipeline import params
 from pipeline.extraction import backends
 from pipeline.extraction.backends.optical_flow import KnownMotion, Measure
-from pipeline.extraction.known_answers import BAD_WEIGHTS, Verdict
+from pipeline.extraction.known_answers.verdicts import BAD_WEIGHTS, Verdict
 from pipeline.extraction.optical_flow import scaled_measure
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
@@ -25,6 +25,8 @@ SMALLEST_SIDE = 128
 """Frames are upscaled until the backend sees this shorter side. RAFT is unreliable on smaller ones."""
 MOST_ERROR = 0.25
 """Relative to the error of no motion. Flow with half the scale has 0.5."""
+MOST_SCALE_ERROR = 0.12
+"""In each axis. An adapter that resizes the frames, but not the vectors, may stay below MOST_ERROR."""
 LEAST_CORNER = 2e-5
 """A pixel has texture if the smaller eigenvalue of its structure tensor exceeds this: about a grey level per pixel."""
 LEAST_TEXTURED = 0.02
@@ -58,7 +60,7 @@ def check(measure: Measure, rgb: Picture, scale: float = 1.0) -> Verdict:
     truth = truth[scored]
     error, of_no_motion = _end_point_error(flow, truth), _end_point_error(0 * truth, truth)
     figure = f"end-point error {error:.2f} px (no motion: {of_no_motion:.2f})"
-    if error <= MOST_ERROR * of_no_motion:
+    if error <= MOST_ERROR * of_no_motion and np.abs(_gains(flow, truth) - 1).max() <= MOST_SCALE_ERROR:
         return Verdict("passed", "recovers a known shift and zoom", figure)
     return Verdict("failed", _likely_cause(flow, truth, MOST_ERROR * of_no_motion), figure)
 
@@ -74,6 +76,11 @@ def _end_point_error(flow: Vectors, truth: Vectors) -> float:
     return float(np.linalg.norm(flow - truth, axis=1).mean())
 
 
+def _gains(flow: Vectors, truth: Vectors) -> Float[np.ndarray, " 2"]:
+    """Returns the factors from the true dx and dy to the measured ones, by least squares."""
+    return (flow * truth).sum(axis=0, dtype=float) / np.square(truth).sum(axis=0, dtype=float)
+
+
 def _likely_cause(flow: Vectors, truth: Vectors, most_error: float) -> str:
     repaired = {
         "dx and dy seem to be swapped": flow[:, ::-1],
@@ -81,7 +88,7 @@ def _likely_cause(flow: Vectors, truth: Vectors, most_error: float) -> str:
         "the sign of dx seems to be wrong": flow * (-1, 1),
         "the sign of dy seems to be wrong": flow * (1, -1),
     }
-    x, y = (flow * truth).sum(axis=0) / np.square(truth).sum(axis=0)
+    x, y = _gains(flow, truth)
     if x > 0 and y > 0 and _end_point_error(flow / (x, y), truth) <= most_error:
         return f"the scale seems to be wrong: dx and dy are {x:.2g} and {y:.2g} times the motion in pixels"
     errors = {cause: _end_point_error(vectors, truth) for cause, vectors in repaired.items()}

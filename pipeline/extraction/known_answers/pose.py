@@ -10,7 +10,7 @@ from pipeline import params
 from pipeline.errors import InputError
 from pipeline.extraction import backends
 from pipeline.extraction.backends.pose import Person, Poses
-from pipeline.extraction.known_answers import BAD_WEIGHTS, LEAST_SHARE, Verdict, find_mistake
+from pipeline.extraction.known_answers.verdicts import BAD_WEIGHTS, LEAST_SHARE, Verdict, find_mistake
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 

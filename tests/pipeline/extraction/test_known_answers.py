@@ -26,11 +26,13 @@ from pipeline.extraction.known_answers import instances, optical_flow, pose
 from pipeline.io import arrays, palettes
 from pipeline.io.keypoints import COCO_BODY, expand_keypoints
 from pipeline.params.file import load_or_released
-from tests.pipeline.extraction.backends.test_detectron2 import DefaultPredictor, Instances, backend  # noqa: F401
+from tests.support import fake_detectron2
+from tests.support.fake_detectron2 import DefaultPredictor, Instances
 from tests.support.stand_ins import pyopenpose
 from tests.support.video_frames import pan
 
 (TEXTURE,) = pan(1, width=160, height=96)
+backend = fake_detectron2.backend
 DIS = opencv_dis.build("medium")
 PALETTE = palettes.load("sample_street")
 
@@ -51,7 +53,7 @@ def assert_verdict(verdict, cause):
         (lambda flow: -flow, "the sign seems"),
         (lambda flow: flow * np.float32([1, -1]), "sign of dy"),
         (lambda flow: flow / 2, "0.5 and 0.5 times"),
-        (lambda flow: flow * np.float32([1, 0.5]), "1 and 0.5 times"),
+        (lambda flow: flow * np.float32([1, 0.8]), "1 and 0.8 times"),
         (lambda flow: 0 * flow + np.float32(optical_flow.SHIFT), "untrained"),
     ],
 )
@@ -158,7 +160,7 @@ def test_recorded_openpose_passes_and_its_mistakes_are_named(shared_data, tmp_pa
 
 
 @pytest.mark.slow
-def test_recorded_densepose_passes_and_its_mistakes_are_named(shared_data, backend, monkeypatch):  # noqa: F811
+def test_recorded_densepose_passes_and_its_mistakes_are_named(shared_data, backend, monkeypatch):
     file = shared_data / "frames/densepose_ref/demo_im.jpg"
     iuv, index = (cv2.imread(str(file.with_name(f"demo_im_{name}.png"))) for name in ("IUV", "INDS"))
     results, boxes = [], []

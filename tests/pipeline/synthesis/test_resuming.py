@@ -183,6 +183,9 @@ def test_a_finished_look_is_not_generated_again(monkeypatch):
     labels_with_votes_and_looks(monkeypatch)
     options = "--video in.mp4 --out out.mp4 --lossless frames --looks 2"
     interrupt(options, at=len(FRAMES) + 17)
+    for mistake in ("--first-frames typo", "--video typo.mp4"):
+        with pytest.raises(SystemExit, match="typo"):
+            synthesize(f"{options} {mistake}")
     with steps() as counter:
         synthesize(options)
     assert next(counter) == 5 and len([*Path().glob("frames-?/*.png")]) == 2 * len(FRAMES)
@@ -220,24 +223,27 @@ def test_each_recording_of_a_folder_gets_its_result_once(capsys):
     Path("phone/day 2/frames").mkdir(parents=True)
     for name in ("a.mp4", "a.MOV", "day 2/b.v2.mp4"):
         video.write_mp4(Path("phone", name), FRAMES[:5], "25/1", 18)
-    for name in ("cover.jpg", "day 2/frames/1.png", "day 2/frames/2.png"):
+    for name in ("cover.jpg", *(f"day 2/frames/{t}.png" for t in range(6))):
         Image.fromarray(FRAMES[0]).save(Path("phone", name))
     Path("phone/broken.mp4").write_text("no video")
-    with pytest.raises(SystemExit, match="phone has 4 videos .* beside 3 images: .* give --out a folder"):
+    with pytest.raises(SystemExit, match="phone has 4 videos .* beside 7 images: .* give --out a folder"):
         synthesize("--video phone --out out.mp4")
     options = "--video phone --out phone/results"
     interrupt(options, at=9)
     with steps() as counter, pytest.raises(SystemExit, match="no result for 1 video:\n  phone/broken.mp4: is damaged"):
         synthesize(options)
-    assert next(counter) == 1 + 5 + 2 and not leftovers()
+    assert next(counter) == 1 + 5 + 6 and not leftovers()
     results = Path("phone/results")
     lengths = {str(file.relative_to(results)): len(video.Video(file)) for file in results.rglob("*.mp4")}
-    assert lengths == {"a.mp4": 5, "a.MOV.mp4": 5, "day 2/b.v2.mp4": 5, "day 2/frames.mp4": 2}
+    assert lengths == {"a.mp4": 5, "a.MOV.mp4": 5, "day 2/b.v2.mp4": 5, "day 2/frames.mp4": 6}
 
     Path("phone/broken.mp4").unlink()
     (results / "a.mp4").unlink()
     synthesize(options)
     assert "1 generated, 3 up to date" in capsys.readouterr().out
+    shutil.copy("in.mp4", "a.mp4")
+    with pytest.raises(SystemExit, match="a.mp4 would be lost"):
+        synthesize("--video a.mp4 --out phone/results")
     (results / "a.mp4").write_text("my own edit")
     with pytest.raises(SystemExit, match="a.mp4 would be lost"):
         synthesize(f"{options} --seed 1")

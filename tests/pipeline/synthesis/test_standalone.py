@@ -111,7 +111,7 @@ def test_things_look_different_in_each_video_and_the_same_in_all_of_its_frames(s
 @pytest.mark.parametrize(
     ("options", "problem"),
     [
-        (("--maps", "real"), "found no maps in folders named images, labels"),
+        ((*FILES, "--maps", "real"), "found no maps in folders named images, labels"),
         (("--maps", "plain"), "--frames-per-second is needed"),
         (("--model", "mine", "--clip", "none"), "--clip must name a clip of mine, such as its test clips: drive"),
         (("--model", "faces", "--clip", "drive"), "--clip needs the name of a dataset"),
@@ -125,7 +125,7 @@ def test_things_look_different_in_each_video_and_the_same_in_all_of_its_frames(s
         ((*CLIP, "--lossless", "./out.mp4"), "--out and --lossless are both out.mp4"),
         ((*CLIP, "--frames-per-second", "-1"), "--frames-per-second must be more than 0"),
         ((*CLIP, "--looks", "2"), "mine knows only one look"),
-        ((*CLIP, "--first-frames", "nowhere"), "nowhere: found no files that end in .png"),
+        ((*CLIP, "--first-frames", "nowhere"), "nowhere: no such folder or file"),
         ((*CLIP, "--first-frames", "small"), "small must have at least 2 images of 48x32"),
     ],
 )
