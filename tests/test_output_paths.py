@@ -42,7 +42,7 @@ WRITERS = {
 ONLY_READ = {
     "new": "path edited remove cut_out blur frames labels",
     "run": "path",
-    "synthesize": "seen maps image_generator first_frames",
+    "synthesize": "video maps image_generator first_frames",
     "predict": "seen",
     "import": "folder",
     "score": "real fake",

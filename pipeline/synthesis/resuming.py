@@ -99,7 +99,7 @@ def _counted(frames: Iterator[Picture], bar: Bar) -> Iterator[Picture]:
 
 
 def has_begun_joining(out: Path, video: Path) -> bool:
-    """Returns whether an interrupted run with this --out may have written `video`. An empty file of its name says so."""
+    """Returns whether an interrupted run with this --out may have written `video`. An empty file marks that."""
     return (outputs.work_folder(out) / video.name).exists()
 
 
