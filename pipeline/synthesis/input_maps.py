@@ -23,7 +23,6 @@ from pipeline.io.annotations.street_palettes import STREETS, looks_like_street
 from pipeline.io.images.files import IMAGES
 from pipeline.io.recording import DEFAULT_RATE
 from pipeline.io.video import Video
-from pipeline.params.extra_maps import INPUT
 from pipeline.params.file import load_or_released
 from pipeline.progress import notice, track
 from pipeline.synthesis import extra_map_files, map_files
@@ -48,9 +47,9 @@ def open_stream(model: MapModel, request: Request, video: Iterable[np.ndarray] |
     if not request.maps:
         return segments.stream_stored(_maps_of_clip(model, request.name), (), model.generator, request.name)
     only, preprocessing = model.kind.only, model.folder.preprocessing(model.kind)
-    if preprocessing and preprocessing.video_is_map and INPUT in preprocessing.stages and not request.scale_maps:
+    if preprocessing and preprocessing.video_is_map and model.input_scale and not request.scale_maps:
         assert isinstance(only, ExtraMapCondition)
-        options = preprocessing.extra_map_options[INPUT]
+        options = preprocessing.extra_map_options[only.name]
         files = extra_map_files.open_maps(only, request.maps, is_alone=True, options=options)
         return model.open_maps(files, work, request.name)
     return _stream_map_files(model, request, work)
@@ -194,6 +193,8 @@ def frame_rate(model: Model, request: Request, video: Iterable[np.ndarray] | Non
 
 def first_frames(model: MapModel, request: Request, maps: list[FrameMaps]) -> np.ndarray | None:
     """Returns the frames for these first maps of the video, or None if the model generates them."""
+    if not maps:  # the network sees no past frames
+        return None
     if request.first_frames:
         return _read_first_frames(request.first_frames, len(maps), model.kind.draw(maps[0]).shape)
     if request.image_generator:

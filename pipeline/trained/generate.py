@@ -135,7 +135,7 @@ def generate(
     network = generator.network
     shot = shot or ShotState()
     shot.move_to(device)
-    if first_frames is not None:
+    if first_frames is not None and len(first_frames):  # a network without past frames gets none
         shot.first_frames += list(first_frames)
         shot.past = network.start(frames_to_tensor(np.stack(shot.first_frames))[None].to(device)).past
     faster = device == "cuda" and torch.cuda.is_bf16_supported(including_emulation=False)

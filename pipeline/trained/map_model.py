@@ -79,6 +79,12 @@ class MapModel(Model):
         """False for the applications, which need the maps of the whole video."""
         return self.folder.application(self.task) is None
 
+    @property
+    def input_scale(self) -> float | None:
+        """See `train.refiner.input_scale`."""
+        network = self.generator.network
+        return network.input_scale if isinstance(network, RefinedGenerator) else None
+
     def read(self, path: Path) -> Iterable[np.ndarray]:
         preprocessing = self.folder.preprocessing(self.kind)
         if path.is_dir() and preprocessing and preprocessing.video_is_map:
@@ -149,9 +155,7 @@ class MapModel(Model):
         """Returns the maps of the video `name`. Apart from keypoints, they are extracted when they are read."""
         preprocessing = self.require_preprocessing()
         if preprocessing.video_is_map and isinstance(self.kind.only, ExtraMapCondition):
-            network = self.generator.network
-            scale = network.input_scale if isinstance(network, RefinedGenerator) else None
-            return input_video.open_input(frames, self.kind.only, preprocessing, scale)
+            return input_video.open_input(frames, self.kind.only, preprocessing, self.input_scale)
         statistics = self.folder.training_statistics(self.kind)
         video = video_maps.ScaledVideo(frames, self.kind, preprocessing, work.path, face=face, remember=work.remember)
         extractor = SegmentExtractor(video, preprocessing, self.folder.labeller, self.device, work)
@@ -173,9 +177,10 @@ class MapModel(Model):
         if state.num_frames and state.num_frames == stream.num_frames:
             return
         frames = stream.read(state)
-        while begun := deque(islice(frames, 1 if state.num_frames else max(1, self.generator.network.past_frames))):
+        past_frames = self.generator.network.past_frames
+        while begun := deque(islice(frames, 1 if state.num_frames else max(1, past_frames))):
             self._prepare_for_size(begun[0][0])
-            given = None if state.num_frames else first_frames([maps for maps, _ in begun])
+            given = None if state.num_frames else first_frames([maps for maps, _ in begun][:past_frames])
             segment = chain((begun.popleft() for _ in range(len(begun))), frames)
             yield self._generate_segment(islice(segment, segments.SEGMENT_FRAMES), state, given)
 
