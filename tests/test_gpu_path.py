@@ -21,6 +21,8 @@ from tests import missing_packages
 from tests.conftest import REPOSITORY
 from tests.gpu_cases import CASES, NOT_COVERED
 
+pytestmark = pytest.mark.timeout(1500)  # these tests get only the processor time that the browser tests leave
+
 LARGEST = 24
 """Gigabytes, as in docs/guide/training.md. CUDA and cuDNN need 10 to 20 % more."""
 WITH_VALUES = ("stages", "resumed", "mistakes")
