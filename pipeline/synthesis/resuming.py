@@ -44,7 +44,7 @@ def open_work(request: Request) -> Iterator[WorkFolder]:
             yield work
         except BaseException as error:
             if _has_progress(work) and not isinstance(error, BadFootage):
-                notice(f"{request.out} is unfinished: the same command resumes from {work.path.name}, beside it")
+                notice(f"{request.out} is unfinished: run the same command to resume from {work.path.name}/")
             else:
                 _clear(work)
             raise
@@ -84,7 +84,7 @@ def write(
                 frames = saving_images(images, frames, writer.original, is_edit=False, start=state.num_frames)
             writer.write(segment_file(state.num_frames), _counted(frames, bar))
             work.save(name, state)
-        (work.path / result.video.name).touch()
+        (work.path / result.video.name).touch()  # see `has_begun_joining`
         writer.join(segment_files())
     if result.images and images and images.is_dir():
         outputs.require_new_folder("--lossless", result.images)
@@ -104,7 +104,7 @@ def has_begun_joining(out: Path, video: Path) -> bool:
 
 
 def discard(out: Path) -> None:
-    """Removes what a run has left that was killed after its result was in place."""
+    """Removes the work folder of a finished result. It stays if a run is killed just before its cleanup."""
     work = WorkFolder(outputs.work_folder(out))
     if work.path.is_dir():
         with _locked(work.path, out):
@@ -139,7 +139,7 @@ def _has_progress(work: WorkFolder) -> bool:
 
 
 def _clear(work: WorkFolder) -> None:
-    """Removes all but the lock. The key goes first, so that half of the files are never resumed from."""
+    """Removes everything but the lock. The key is removed first, so that no run resumes from a partial folder."""
     arrays.close_files()
     if work.has("run"):
         for images in work.load("run")["images"]:

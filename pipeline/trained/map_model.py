@@ -1,6 +1,5 @@
 """A model that generates frames from maps, such as labels, edges or poses."""
 
-from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from fractions import Fraction
 from functools import cached_property
@@ -178,10 +177,12 @@ class MapModel(Model):
             return
         frames = stream.read(state)
         past_frames = self.generator.network.past_frames
-        while begun := deque(islice(frames, 1 if state.num_frames else max(1, past_frames))):
-            self._prepare_for_size(begun[0][0])
-            given = None if state.num_frames else first_frames([maps for maps, _ in begun][:past_frames])
-            segment = chain((begun.popleft() for _ in range(len(begun))), frames)
+        # Reading a segment's first frame extracts its maps. That must happen here, and not in the prefetching thread.
+        while first := list(islice(frames, max(1, past_frames))):
+            first_maps = [maps for maps, _ in first]
+            self._prepare_for_size(first_maps[0])
+            given = None if state.num_frames else first_frames(first_maps[:past_frames])
+            segment = chain(first, frames)
             yield self._generate_segment(islice(segment, segments.SEGMENT_FRAMES), state, given)
 
     def _prepare_for_size(self, maps: FrameMaps) -> None:
