@@ -79,6 +79,9 @@ class Stage:
     # How it runs
     uses_device: bool = False
     """Whether its context has `machine.device`, instead of the CPU."""
+    machine_in_key: bool = False
+    """Whether the device counts in its cache keys, and for `per="dataset"` also the number of threads.
+    Set it if the stage itself computes with torch. A backend declares `MACHINE_IN_KEY` instead."""
     has_clip_subjobs: bool = False
     """Whether it calls `context.for_clips`."""
     has_checkpoints: bool = False

@@ -3,11 +3,11 @@
 These are its inputs, settings and weights, and the version of the stage, which rises when a release changes results.
 A back-end adds its own version, or the content of its file if it is the user's. Edited code adds its hash.
 
-If a stage uses torch, the device and the number of threads count, too. But they are settings of the machine, not of a
-data set. So a result that was finished with others is kept, and an unfinished training goes on.
+If a stage or its backend declares so, the device and the number of threads count, too. But they are settings of the
+machine, not of a dataset. So a result that was finished with others is kept, and an unfinished training run resumes.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from functools import cached_property
 from itertools import chain, product
 from typing import Any, NamedTuple
@@ -67,9 +67,6 @@ class StageKeys:
 
         self._uses_threads = stage.per == "dataset" or bool(network)
         self.threads = machine.threads if self._uses_threads else 1
-        uses_torch = bool(network) or "torch" in self._version_fields(self.versions[-1]).get(
-            "libraries", self.libraries
-        )
         edited = fingerprint.edited_modules(modules)
         self.shared: dict[str, Any] = {
             "format": paths.VERSION,
@@ -80,7 +77,7 @@ class StageKeys:
         """The fields that the keys of all jobs have in common, except the version."""
         if Need.DATASET_NAME in stage.needs:
             self.shared["dataset_name"] = dataset
-        if uses_torch:
+        if network or own_file or machine_in_key(stage, chosen.values()):
             self.shared |= {"device": machine.device, "threads": self.threads}
         if edited:
             self.shared["edited"] = edited
@@ -170,6 +167,12 @@ def _versions(
 
     in_project = all_params.version(stage.name, stage.version)
     return since(1, 1), since(in_project, all_params.version(f"{stage.name}_{name}", backend_version, unlisted=1))
+
+
+def machine_in_key(stage: Stage, backend_modules: Iterable[str]) -> bool:
+    """Returns whether the stage or one of these backends declares that its results depend on the machine."""
+    declared = (source_code.read_constant(module, "MACHINE_IN_KEY", False) for module in backend_modules)
+    return stage.machine_in_key or any(declared)
 
 
 def root_modules(stage: Stage, application: str | None) -> list[str]:

@@ -4,18 +4,16 @@ A stage depends on its version. In a project, `vid2vid update` raises that in pa
 brings new versions, so the stage `scan` writes them down.
 """
 
-from functools import cache
 from io import StringIO
 from pathlib import Path
 from typing import Any
 
 from ruamel.yaml import YAML
 
-from pipeline import applications, fingerprint, params, paths, source_code
-from pipeline.clips import sources
+from pipeline import params, paths
 from pipeline.engine import file_hashes
 from pipeline.engine.declaration import ALL_MAPS, Need, Stage
-from pipeline.engine.keys import root_modules
+from pipeline.engine.keys import machine_in_key
 from pipeline.engine.stages import SCAN, STAGES
 from pipeline.extraction import backends
 from pipeline.older_releases.dvc_yaml import project_has_stage
@@ -92,20 +90,11 @@ def _inputs(stage: Stage) -> list[str]:
     return [file.as_posix() for file in (*raw, *sorted(map(paths.manifest, folders)))]
 
 
-@cache
-def _modules(stage: Stage) -> list[str]:
-    """Returns the modules that the stage imports, with all applications, sources and back-ends."""
-    roots = [module for application in applications.HOOKS for module in root_modules(stage, application)]
-    if stage.per == "sequence":
-        roots += map(sources.module_name, params.SOURCE_KINDS)
-    roots += [module for module in backends.built_in_modules().values() if module.split(".")[-2] == stage.name]
-    return fingerprint.reached_modules(*filter(source_code.module_file, roots))  # applications may have been removed
-
-
 def _settings(stage: Stage) -> list[str]:
     """Returns the sections of params.yaml that a stage depends on."""
     machine = []
-    if "torch" in fingerprint.library_versions(_modules(stage)):
+    backend_modules = [module for module in backends.built_in_modules().values() if module.split(".")[-2] == stage.name]
+    if machine_in_key(stage, backend_modules):
         machine = ["machine.device", "machine.threads"] if stage.per == "dataset" else ["machine.device"]
     if stage.name in params.OPTIONAL_SECTIONS:  # an entry need not have this section, but DVC refuses a missing one
         return [*machine, f"datasets.{DATASET}"]

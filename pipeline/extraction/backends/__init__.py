@@ -17,6 +17,7 @@ A built-in back-end may also have these constants. They are read without importi
 
 WEIGHTS             the names in weights.csv that it needs without an option; * stands for any text
 VERSION             raise it when its results change; the default is 1
+MACHINE_IN_KEY      True if it computes with torch, so that the device counts in its cache keys
 
 loading.py finds and builds them.
 """

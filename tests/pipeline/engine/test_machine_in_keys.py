@@ -1,5 +1,4 @@
-"""The device and the number of threads enter a key if the imports of a stage reach torch.
-So a moved import could lose stored results.
+"""Stages and backends declare whether the device and the number of threads count in their cache keys.
 
 machine_in_keys.csv says how it is in release 0.4.0, for every stage, source, back-end and application.
 Add rows, but change none.
@@ -10,7 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from pipeline import params
+from pipeline import applications, fingerprint, params
+from pipeline.clips import sources
+from pipeline.engine.keys import machine_in_key, root_modules
 from pipeline.engine.plan import job_maker
 from pipeline.engine.stages import STAGES
 from pipeline.extraction import backends
@@ -49,6 +50,17 @@ def keys(stage: str, entry: params.Entry, all_params, store: Store) -> list[str]
         all_params.machine = all_params.machine.model_copy(update={"device": device, "threads": threads})
         found.append(job_maker(STAGES[stage], "smoke", all_params, store)("*", {"map": "depth"}, {}).key)
     return found
+
+
+def test_the_declarations_match_the_imports_of_torch():
+    """A changed declaration changes cache keys. For released code, move the import instead."""
+    chosen = [(stage, application, []) for stage in STAGES for application in (None, *applications.HOOKS)]
+    chosen += [("clips", None, [sources.module_name(kind)]) for kind in params.SOURCE_KINDS]
+    chosen += [(module.split(".")[-2], None, [module]) for module in backends.built_in_modules().values()]
+    for stage, application, modules in chosen:
+        reached = fingerprint.reached_modules(*root_modules(STAGES[stage], application), *modules)
+        imports_torch = "torch" in fingerprint.library_versions(reached)
+        assert machine_in_key(STAGES[stage], modules) == imports_torch, (stage, application, modules)
 
 
 @pytest.mark.slow

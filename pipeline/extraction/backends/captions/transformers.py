@@ -13,6 +13,7 @@ from pipeline.extraction.backends.captions import Describe
 from pipeline.extraction.segmenter.pretrained_network import from_folder
 from pipeline.weights import load_once, path_of
 
+MACHINE_IN_KEY = True
 PROMPT = (
     "These are frames of one video. "
     "Describe the video in one or two sentences: the main subject, what it does, and the place."

@@ -8,6 +8,7 @@ from pipeline.extraction.backends.edges import Draw
 from pipeline.params import Fraction
 from pipeline.weights.hed import LARGEST, Hed
 
+MACHINE_IN_KEY = True
 WEIGHTS = ("hed-bsds500",)
 
 INTEGERS = 10_000

@@ -19,6 +19,7 @@ from pipeline.io.images.pixels import Picture
 from pipeline.progress import track
 from pipeline.weights import load_once, path_of
 
+MACHINE_IN_KEY = True
 ARCHITECTURES = ("depth_anything", "dpt")
 """Others pad their input, or need to know the camera."""
 NEAREST_METRES = 0.01

@@ -17,6 +17,8 @@ from pipeline.io.palettes import Palette
 from pipeline.params import CountOrZero, Fraction, Pixels
 from pipeline.weights import load_once, path_of
 
+MACHINE_IN_KEY = True
+
 
 def build(
     palette: Palette,

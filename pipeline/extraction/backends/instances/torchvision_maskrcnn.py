@@ -15,6 +15,7 @@ from pipeline.io.palettes import Palette
 from pipeline.params import CountOrZero, Fraction, Pixels
 from pipeline.weights import load_once, path_of
 
+MACHINE_IN_KEY = True
 NAMES: list[str] = MaskRCNN_ResNet50_FPN_Weights.COCO_V1.meta["categories"]
 """The names of the classes, by the number that the network returns."""
 

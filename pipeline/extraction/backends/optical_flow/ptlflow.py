@@ -18,6 +18,7 @@ from pipeline.extraction.backends.optical_flow._network import measure_with
 from pipeline.io.torch_files import load_weights
 from pipeline.weights import load_once, path_of
 
+MACHINE_IN_KEY = True
 CHUNK = 7
 """Number of displacements that a correlation compares at once. All 441 of FlowNet2 would take 46 GB at 2048x1024."""
 

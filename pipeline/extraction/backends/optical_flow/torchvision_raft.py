@@ -13,6 +13,7 @@ from pipeline.io.torch_files import load_weights
 from pipeline.params import Few
 from pipeline.weights import load_once, path_of
 
+MACHINE_IN_KEY = True
 AUTHORS_NAMES = {
     r"^fnet\.": "feature_encoder.",
     r"^cnet\.": "context_encoder.",

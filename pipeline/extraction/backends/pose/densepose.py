@@ -18,6 +18,8 @@ from pipeline.extraction.backends.pose import Person, Poses
 from pipeline.params import Fraction, Pixels
 from pipeline.weights import load_once, path_of
 
+MACHINE_IN_KEY = True
+
 
 def build(
     weights: str,

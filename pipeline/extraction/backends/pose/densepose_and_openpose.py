@@ -9,6 +9,8 @@ from pipeline.extraction.backends.pose import Person, Poses, densepose, openpose
 from pipeline.extraction.backends.pose._matching import match
 from pipeline.params import Fraction, Pixels
 
+MACHINE_IN_KEY = True
+
 
 def build(
     weights: str,

@@ -20,6 +20,7 @@ from pipeline.extraction.segmenter.network import normalise_frames
 from pipeline.io import arrays
 from pipeline.weights import cached_network
 
+MACHINE_IN_KEY = True
 WEIGHTS = ("mediapipe-*", "detr-resnet-50")
 
 DETR_PIXELS = 400 * 712

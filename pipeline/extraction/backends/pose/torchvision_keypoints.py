@@ -10,6 +10,8 @@ from pipeline.io.keypoints import COCO_BODY, expand_keypoints
 from pipeline.params import Fraction, Pixels
 from pipeline.weights import load_once, path_of
 
+MACHINE_IN_KEY = True
+
 
 def build(
     weights: str, device: str, min_score: Fraction = 0.7, min_point_score: float = 0.0, shortest_side: Pixels = 800

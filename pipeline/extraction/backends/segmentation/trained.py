@@ -11,6 +11,8 @@ from pipeline.extraction.segmenter import lines
 from pipeline.extraction.segmenter.network import Segmenter
 from pipeline.weights import load_once
 
+MACHINE_IN_KEY = True
+
 
 def build(
     segmentation_model: Path,
