@@ -8,9 +8,12 @@ from functools import cache, lru_cache
 from pathlib import Path
 from typing import TypeVar
 
+from pipeline import paths
+from pipeline.older_releases.module_names import current_name
+
 T = TypeVar("T")
 
-ROOT = Path(__file__).parents[1]
+ROOT = paths.CHECKOUT
 
 OWN_PACKAGES = ("pipeline", "models")
 
@@ -91,7 +94,7 @@ def imported_modules(module: str) -> frozenset[str]:
     names, settings = set[str](), set[str]()
     for node in ast.walk(syntax_tree(module)):
         if isinstance(node, ast.Import):
-            names.update(alias.name for alias in node.names)
+            names.update(current_name(alias.name) for alias in node.names)
         elif isinstance(node, ast.ImportFrom) and node.module == "pipeline.params":
             settings.update(alias.name for alias in node.names)
         elif isinstance(node, ast.ImportFrom) and node.module:
@@ -124,8 +127,8 @@ def _imported_from(module: str, names: list[str]) -> set[str]:
     """
     if module.split(".")[0] not in OWN_PACKAGES:
         return {module}
-    submodules = {f"{module}.{name}" for name in names if module_file(f"{module}.{name}") is not None}
-    return submodules if len(submodules) == len(names) else submodules | {module}
+    current = (current_name(f"{module}.{name}") for name in names)  # code that a user has added may use old names
+    return {name if module_file(name) else name.rpartition(".")[0] for name in current}
 
 
 def tree_as_lists(node: object) -> object:

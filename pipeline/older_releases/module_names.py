@@ -1,0 +1,52 @@
+"""Keeps the old names of moved modules working, for imports, pickles and `python -m`."""
+
+import sys
+from importlib import import_module
+from importlib.machinery import ModuleSpec, SourceFileLoader
+from importlib.util import find_spec
+from types import CodeType, ModuleType
+
+MOVED = {
+    "pipeline.io.weights": "pipeline.weights",
+}
+"""Old name -> current name. The row of a package also covers its modules, unless they have their own rows."""
+
+
+def current_name(name: str) -> str:
+    """Returns the current spelling of a dotted name, which is the name itself if nothing has moved."""
+    if name in MOVED:
+        return MOVED[name]
+    package, _, child = name.rpartition(".")
+    if not package or (moved := current_name(package)) == package:
+        return name
+    return current_name(f"{moved}.{child}")  # the child may have moved again
+
+
+class OldNameFinder:
+    """An entry of `sys.meta_path`. It must precede Python's finders, which would load a second copy of a module."""
+
+    @staticmethod
+    def find_spec(name: str, *_: object) -> ModuleSpec | None:
+        current = current_name(name)
+        spec = find_spec(current) if current != name else None
+        if spec is None or spec.origin is None:
+            return None
+        is_package = spec.submodule_search_locations is not None
+        return ModuleSpec(name, _AliasLoader(current, spec.origin), origin=spec.origin, is_package=is_package)
+
+
+class _AliasLoader(SourceFileLoader):
+    def exec_module(self, module: ModuleType) -> None:
+        """Replaces the empty `module` with the current one. If a package was split, `module` stays as a stand-in."""
+        old = module.__name__
+
+        def forward(attribute: str) -> object:
+            package, _, child = current_name(f"{old}.{attribute}").rpartition(".")
+            return getattr(import_module(package), child)
+
+        vars(module)["__getattr__"] = forward
+        if not any(name.startswith(f"{old}.") for name in MOVED):
+            sys.modules[old] = import_module(self.name)
+
+    def get_code(self, fullname: str) -> CodeType | None:
+        return super().get_code(self.name)
