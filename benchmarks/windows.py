@@ -22,7 +22,7 @@ from PIL import Image
 import vid2vid
 from benchmarks.measure import median_seconds, print_table
 from pipeline import sample_world
-from pipeline.dataset import export
+from pipeline.dataset.export import command as export_dataset
 from pipeline.dataset.export.clips import clips_to_export
 from pipeline.dataset.finished import FinishedDataset
 from pipeline.io import arrays
@@ -76,7 +76,7 @@ def of_dataset(name: str, count: int, rounds: int) -> list[str]:
     with tempfile.TemporaryDirectory() as temporary:
         folder = Path(temporary, "export")
         with redirect_stdout(sys.stderr):
-            export.run(name, folder)
+            export_dataset.run(name, folder)
         parts["rgb"] = "B" if (folder / "train_B").is_dir() else "img"
 
         def from_files(read: Callable[[str], Any], index: int) -> list[np.ndarray]:

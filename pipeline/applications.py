@@ -15,12 +15,15 @@ statistics    what its exported model remembers of the training clips
 export        the frames of a clip for other trainers
 card          writes the card of its exported model
 page          what `vid2vid play` shows
+edit, keys    the commands of these names
 """
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from importlib import import_module
 from typing import Any
+
+from pipeline.runtime import allocator
 
 HOOKS: dict[str | None, dict[str, str]] = {
     "edit": {
@@ -37,6 +40,8 @@ HOOKS: dict[str | None, dict[str, str]] = {
         "evaluate": "scores:run",
         "report": "report:run",
         "card": "card:write",
+        "edit": "page.command:run",
+        "keys": "keyframes_command:list_and_add_keyframes",
     },
     "portrait": {
         "new": "new:run",
@@ -123,6 +128,14 @@ def load_hook(application: str | None, hook: str) -> Callable[..., Any] | None:
     """Imports and returns the function of a hook, or None if the application has no such hook."""
     module, _, name = (hook_name(application, hook) or "").partition(":")
     return getattr(import_module(module), name) if module else None
+
+
+def run_command(application: str, hook: str, **arguments: Any) -> int | None:
+    """Runs a command of an application, and returns its exit status."""
+    with allocator.fast_imports():
+        command = load_hook(application, hook)
+    assert command, hook
+    return command(**arguments)
 
 
 def needs(application: str | None, source: object) -> Needs:

@@ -3,6 +3,7 @@
 from pipeline.cli.command import Commands, add_command, add_page_options
 
 TITLE = "Edit a video"
+RUN = "pipeline.applications:run_command"
 
 
 def add_commands(commands: Commands) -> None:
@@ -11,12 +12,8 @@ def add_commands(commands: Commands) -> None:
 
 
 def _add_edit(commands: Commands) -> None:
-    edit = add_command(
-        commands,
-        "edit",
-        "pipeline.apps.edit.page.command:run",
-        "open a web page to paint, and remove, cut out, blur or colour things",
-    )
+    edit = add_command(commands, "edit", RUN, "open a web page to paint, and remove, cut out, blur or colour things")
+    edit.set_defaults(application="edit", hook="edit")
     edit.add_argument(
         "footage", metavar="VIDEO", help="a video, a folder of its frames, or the name of an edit to resume"
     )
@@ -24,12 +21,8 @@ def _add_edit(commands: Commands) -> None:
 
 
 def _add_keys(commands: Commands) -> None:
-    keys = add_command(
-        commands,
-        "keys",
-        "pipeline.apps.edit.keyframes_command:list_and_add_keyframes",
-        "list the keyframes of an edit, or write more frames to edit",
-    )
+    keys = add_command(commands, "keys", RUN, "list the keyframes of an edit, or write more frames to edit")
+    keys.set_defaults(application="edit", hook="keys")
     keys.add_argument("dataset")
     keys.add_argument(
         "--add", type=int, default=0, metavar="N", help="write the N frames that the keyframes cover worst"

@@ -29,7 +29,10 @@ def _add_get_dataset(commands: Commands) -> None:
 
 def _add_export_dataset(commands: Commands) -> None:
     export = add_command(
-        commands, "export-dataset", "pipeline.dataset.export:run", "write frames and maps as files, for other trainers"
+        commands,
+        "export-dataset",
+        "pipeline.dataset.export.command:run",
+        "write frames and maps as files, for other trainers",
     )
     export.add_argument("dataset")
     export.add_argument("folder", type=Path, help="new folder")

@@ -10,6 +10,7 @@ import os
 import sys
 
 from pipeline import fingerprint, source_code
+from pipeline.engine.stages import STAGES
 from pipeline.errors import format_names
 from pipeline.extraction import backends
 
@@ -46,7 +47,7 @@ def unconfirmed_backends() -> dict[str, list[str]]:
     doubts = {}
     for name, module in backends.built_in_modules().items():
         if name not in CHECKED and source_code.read_constant(module, "VERSION", 1) <= released.get(module, 0):
-            stage_modules = fingerprint.reached_modules(f"pipeline.extraction.{module.split('.')[-2]}")
+            stage_modules = fingerprint.reached_modules(STAGES[module.split(".")[-2]].module)
             if changed := fingerprint.edited_modules(set(fingerprint.reached_modules(module)) - set(stage_modules)):
                 doubts[name] = sorted(changed)
     return doubts

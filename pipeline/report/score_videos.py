@@ -266,4 +266,4 @@ def _write_page(
         "scores": scores,
         "key": shlex.join(["vid2vid", "score", str(real), str(fake), *options]),
     }
-    page.write(out, "score_videos.html.j2", values)
+    page.write(out, "pipeline/report/score_videos.html.j2", values)

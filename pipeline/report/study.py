@@ -45,7 +45,7 @@ def make(folders: Sequence[Path], out: Path, seed: int, mturk: str | None) -> No
         pairs.map(tables.escape_formula).to_csv(new / "pairs.csv", index=False)
         page.write(
             new / "page",
-            "study.html.j2",
+            "pipeline/report/study.html.j2",
             {"name": "Study", "pairs": list(pairs["pair"]), "media": "media", "mturk": False},
         )
         if mturk:
@@ -80,7 +80,9 @@ def _write_task(folder: Path, pairs: pd.DataFrame, address: str) -> None:
     folder.mkdir()
     pairs[["pair"]].to_csv(folder / "tasks.csv", index=False)
     page.write(
-        folder, "study.html.j2", {"name": "Study", "pairs": ["${pair}"], "media": f"{address}/media", "mturk": True}
+        folder,
+        "pipeline/report/study.html.j2",
+        {"name": "Study", "pairs": ["${pair}"], "media": f"{address}/media", "mturk": True},
     )
 
 

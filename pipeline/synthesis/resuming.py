@@ -26,7 +26,8 @@ LOCK = "lock"
 @contextmanager
 def open_work(request: Request) -> Iterator[WorkFolder]:
     """Yields the work folder of a run, after discarding the work of any other. It is removed if the block succeeds."""
-    key = request.key(), version("vid2vid-pipeline"), segments.SEGMENT_FRAMES
+    modules = [saved.__module__ for saved in segments.SAVED_TYPES]  # checkpoints contain these names
+    key = request.key(), version("vid2vid-pipeline"), segments.SEGMENT_FRAMES, modules
     work = WorkFolder(outputs.work_folder(request.out))
     with _locked(work.path, request.out):
         try:

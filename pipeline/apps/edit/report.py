@@ -51,7 +51,9 @@ def run(
     values = score_values(others["evaluate"], "truth")
     values |= write_media(segments, synthesize, root, values["scores"], context.out, p.crf, dataset_name)
     values |= training_values(others["train"], others["training"], context.out / "media")
-    page.write(context.out, "apps/edit/report.html.j2", values | {"name": dataset_name, "key": context.made_by["key"]})
+    page.write(
+        context.out, "pipeline/apps/edit/report.html.j2", values | {"name": dataset_name, "key": context.made_by["key"]}
+    )
 
 
 def write_media(

@@ -11,7 +11,7 @@ from pipeline.report.players import PlayerVideo
 
 
 def run(synthesize: Path, **others: Any) -> None:
-    template = "apps/person/report.html.j2" if any(synthesize.glob(f"*/{PERSON_FILE}")) else "report.html.j2"
+    template = "pipeline/apps/person/report.html.j2" if any(synthesize.glob(f"*/{PERSON_FILE}")) else "report.html.j2"
     report.run(synthesize=synthesize, **others, template=template, shown_as=_as_whole_frames)
 
 

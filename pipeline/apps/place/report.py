@@ -10,7 +10,7 @@ from pipeline.report.players import PlayerVideo
 
 
 def run(**others: Any) -> None:
-    report.run(**others, template="apps/place/report.html.j2", shown_as=_at_full_size)
+    report.run(**others, template="pipeline/apps/place/report.html.j2", shown_as=_at_full_size)
 
 
 def _at_full_size(

@@ -6,4 +6,4 @@ from pipeline.report import report
 
 
 def run(**others: Any) -> None:
-    report.run(**others, template="apps/portrait/report.html.j2")
+    report.run(**others, template="pipeline/apps/portrait/report.html.j2")

@@ -1,9 +1,4 @@
-"""`vid2vid export-dataset`: writes the frames and maps of a finished data set as ordinary files.
+"""The layouts of `vid2vid export-dataset`: exact.py, diffusion.py and nvidia.py.
 
-Begin with command.py. Each layout is a module with a function `write`, which returns the lines to print:
-exact.py, diffusion.py and nvidia.py. docs/guide/export.md shows them.
+Each has a function `write`, which returns the lines to print.
 """
-
-from pipeline.dataset.export.command import run
-
-__all__ = ["run"]

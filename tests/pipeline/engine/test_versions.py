@@ -8,7 +8,7 @@ import pytest
 from ruamel.yaml import YAML
 
 from pipeline import paths
-from pipeline.dataset import export
+from pipeline.dataset.export import command as export_dataset
 from pipeline.dataset.finished import FinishedDataset
 from pipeline.engine import raw_scan, runner, stage_outputs, store_admin
 from pipeline.engine.dry_run import DryRun
@@ -109,7 +109,10 @@ def test_opening_or_exporting_another_version_than_that_of_the_lock_warns(capsys
     FinishedDataset.open("drive")
     other_edges()
     assert "dvc.lock" not in capsys.readouterr().err
-    for use in (lambda: FinishedDataset.open(Path("data/drive").absolute()), lambda: export.run("drive", Path("out"))):
+    for use in (
+        lambda: FinishedDataset.open(Path("data/drive").absolute()),
+        lambda: export_dataset.run("drive", Path("out")),
+    ):
         use()
         assert WARNING in capsys.readouterr().err
         notice.cache_clear()
