@@ -106,7 +106,7 @@ check: install  ## run ruff, mypy and import-linter
 
 test: install  ## run all checks and the fast tests
 	@$(MAKE) --no-print-directory -j 2 check test-fast  # mypy uses only one core
-	@python -m pipeline.fingerprint --remind
+	@python -m pipeline.runtime.fingerprint --remind
 
 PYTEST := OMP_NUM_THREADS=1 OMP_WAIT_POLICY=PASSIVE python -m pytest -q
 SLOW := --durations 10 -n 2 --no-loadscope-reorder --max-worker-restart 0
@@ -135,8 +135,8 @@ test-browser:  # not in parallel, because they measure how videos play
 test-gpu-when-idle:
 	nice -n 19 env $(PYTEST) $(SLOW) --part=gpu
 
-check-hashes: install  ## fail if pipeline/released.csv is out of date
-	@python -m pipeline.fingerprint --check
+check-hashes: install  ## fail if pipeline/runtime/released.csv is out of date
+	@python -m pipeline.runtime.fingerprint --check
 
 test-all: test docs test-slow check-hashes  ## run all checks and all tests, and build the manual
 
@@ -155,9 +155,9 @@ format: install  ## format the code and fix what ruff can fix
 	ruff check --fix .
 	ruff format .
 
-release-hashes: install  ## after an edit of the code that changes no results: say so in pipeline/released.csv
+release-hashes: install  ## after an edit of the code that changes no results: say so in pipeline/runtime/released.csv
 	$(PYTEST) -n 2 tests/test_releases.py
-	@python -m pipeline.fingerprint
+	@python -m pipeline.runtime.fingerprint
 
 dvc-yaml: install  ## write dvc.yaml and tables/dvc.yaml from the table of stages
 	@python -m pipeline.project.stage_files

@@ -17,10 +17,10 @@ import psutil  # type: ignore[import-untyped]
 from benchmarks.deployments import prefect_server, run_deployment, vid2vid
 from benchmarks.measure import print_table
 from pipeline import paths
-from pipeline.hashing import file_sha256
 from pipeline.io import manifest, video
 from pipeline.io.store import walk_files
 from pipeline.project import edit_params
+from pipeline.runtime.hashing import file_sha256
 
 NAME = "drill"
 STALL_SECONDS = 30

@@ -19,7 +19,7 @@ import cv2
 import numpy as np
 
 from benchmarks.measure import print_table
-from pipeline import paths, visualize
+from pipeline import paths
 from pipeline.__main__ import main as vid2vid
 from pipeline.apps.edit.keyframes.keyframe import Keyframe
 from pipeline.apps.edit.layers import render
@@ -32,6 +32,7 @@ from pipeline.io.images.pixels import resized
 from pipeline.io.video import Video
 from pipeline.params.metrics import REAL, UNEDITED
 from pipeline.trained.generator import TrainedGenerator
+from pipeline.vision import visualize
 
 SIZE, FRAMES, KEYFRAMES = (960, 540), 100, (0, 50, 99)
 

@@ -19,7 +19,7 @@ from pipeline.engine.stages import STAGES
 from pipeline.engine.training_keys import keys_for
 from pipeline.io.store import Store
 from pipeline.params.file import load
-from pipeline.progress import track
+from pipeline.runtime.progress import track
 
 SNIPPETS = {TRAIN: 2975, VAL: 500}
 RUN = ("-m", "pipeline", "run", "tiny", "--stage", "dataset")

@@ -21,7 +21,7 @@ from benchmarks.measure import PARAMS, print_table
 from models.i3d import i3d
 from pipeline import weights
 from pipeline.io import video
-from pipeline.progress import track
+from pipeline.runtime.progress import track
 
 FRAMES, SIDE = 16, 256
 READ = """

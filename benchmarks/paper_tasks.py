@@ -21,7 +21,7 @@ from pipeline.evaluation.frame_metrics import gradient_energy
 from pipeline.evaluation.perceptual_distance import FrameFeatures, differences, distance
 from pipeline.io import arrays, manifest
 from pipeline.io.images.pixels import Picture
-from pipeline.progress import track
+from pipeline.runtime.progress import track
 from pipeline.sample_world import shading, street
 from pipeline.sample_world.raster import RasterFrame
 from pipeline.synthesis.demo_2k import FRAMES_PER_SECOND, HEIGHT, MODEL, WIDTH

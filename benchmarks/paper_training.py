@@ -19,7 +19,7 @@ from ruamel.yaml import YAML
 from benchmarks.deployments import vid2vid
 from benchmarks.measure import print_table
 from models.video_generator import VideoGenerator
-from pipeline import params, paths, visualize
+from pipeline import params, paths
 from pipeline.conditions.maps import Maps
 from pipeline.conditions.tensors import (
     foreground_from_maps,
@@ -39,6 +39,7 @@ from pipeline.params.metrics import REAL
 from pipeline.training import setup
 from pipeline.training.devices import Devices
 from pipeline.training.phase_cache import PhaseCache
+from pipeline.vision import visualize
 
 NAME = "paper"
 WIDTH, HEIGHT = 256, 128

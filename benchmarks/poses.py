@@ -16,7 +16,7 @@ from pipeline.extraction.backends.pose import Person, detr_mediapipe, mediapipe
 from pipeline.io import video
 from pipeline.io.images import read_frames
 from pipeline.io.keypoints import BODY, COCO_BODY, NECK, POINTS
-from pipeline.progress import track
+from pipeline.runtime.progress import track
 
 BACKENDS: dict[str, Callable[..., Iterator[list[Person]]]] = {
     "mediapipe": mediapipe.in_shot,

@@ -40,9 +40,10 @@ import vid2vid
 from benchmarks.deployments import vid2vid as command
 from benchmarks.measure import print_table
 from benchmarks.paper_tasks import COLUMNS, Video, flicker, parse_row, psnr
-from pipeline import paths, visualize
+from pipeline import paths
 from pipeline.project import machine
 from pipeline.runtime import determinism
+from pipeline.vision import visualize
 
 TRAINING_SHOTS = ("blackswan", "camel", "dog", "drift-straight", "horsejump-high", "scooter-black")
 TRAINING_FRAMES = 30

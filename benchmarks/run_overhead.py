@@ -20,8 +20,9 @@ from tempfile import TemporaryDirectory
 from benchmarks.deployments import prefect_server
 from benchmarks.measure import print_table
 from flows import environment
-from pipeline import paths, progress
+from pipeline import paths
 from pipeline.project import edit_params
+from pipeline.runtime import progress
 
 RUN = ("-m", "pipeline", "run", "smoke")
 DEPLOYMENT = "from flows.deployments import evaluate; evaluate('smoke')"

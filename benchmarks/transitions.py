@@ -25,7 +25,7 @@ from pipeline.clips import scene_cuts
 from pipeline.clips.shots import ShotSearch
 from pipeline.io import video
 from pipeline.io.images.pixels import Picture
-from pipeline.progress import track
+from pipeline.runtime.progress import track
 
 SIZE = 256, 144
 RATE = 25

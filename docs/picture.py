@@ -20,7 +20,7 @@ from torchvision.utils import flow_to_image
 
 import vid2vid
 from benchmarks.resolution import add_noise
-from pipeline import paths, sample_world, visualize
+from pipeline import paths, sample_world
 from pipeline.conditions.maps import Maps
 from pipeline.engine.named_models import load
 from pipeline.extraction import pose_map
@@ -30,6 +30,7 @@ from pipeline.io.split_table import read_index
 from pipeline.io.video import Video
 from pipeline.synthesis.pretrained import synthesize
 from pipeline.trained import examples
+from pipeline.vision import visualize
 from pipeline.vision.boxes import Box
 
 FOLDER = Path(__file__).with_name("images")

@@ -30,7 +30,7 @@ from flows.artifacts import Artifacts
 from flows.logged_run import SUPERSEDED, logged
 from flows.run_display import RunDisplay
 from flows.stage_locks import FilesInUse
-from pipeline import log, paths
+from pipeline import paths
 from pipeline.engine.dry_run import StageForecast, table
 from pipeline.engine.plan import job_maker
 from pipeline.engine.runner import StageSummary
@@ -41,7 +41,7 @@ from pipeline.errors import InputError, one_line, with_unit
 from pipeline.io.manifest import WHOLE, Row
 from pipeline.io.store import Store
 from pipeline.params.file import load
-from pipeline.runtime import subprocesses
+from pipeline.runtime import log, subprocesses
 
 MAX_ERROR_LINES = 20
 """Only the last lines of a longer error message are shown."""

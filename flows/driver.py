@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from flows import stage as stage_command
 from flows.last_run import LastRun
-from pipeline import log, paths
+from pipeline import paths
 from pipeline.engine import file_hashes, raw_scan, stage_outputs
 from pipeline.engine.checks import preflight
 from pipeline.engine.declaration import Stage
@@ -29,6 +29,7 @@ from pipeline.older_releases.dvc_yaml import project_has_stage
 from pipeline.params.file import Params, load
 from pipeline.project import demos, new_dataset, stage_files
 from pipeline.project.create import create_if_missing
+from pipeline.runtime import log
 
 if TYPE_CHECKING:
     from flows.dvc_records import Recorder

@@ -25,7 +25,7 @@ from pipeline import paths
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target
 from pipeline.errors import InputError, one_line
-from pipeline.progress import waiting
+from pipeline.runtime.progress import waiting
 
 REPOSITORY_LOCK, RWLOCK_GUARD = DVC_TMP / "lock", DVC_TMP / "rwlock.lock"
 OWN_LINKS = DVC_TMP / "vid2vid-links"

@@ -11,7 +11,7 @@ from dotenv import dotenv_values
 
 from pipeline import paths
 from pipeline.errors import InputError, as_input_error
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 
 API_URL = "PREFECT_API_URL"
 """Address of the Prefect server. Empty: no server."""

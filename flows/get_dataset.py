@@ -22,7 +22,7 @@ from pipeline.io import captions, dvc_lock, manifest, outputs
 from pipeline.io.store import walk_files
 from pipeline.params.file import check_name
 from pipeline.paths import ORIGIN
-from pipeline.progress import track
+from pipeline.runtime.progress import track
 
 DOWNLOADS = 8
 """The number of parallel downloads."""

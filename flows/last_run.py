@@ -9,11 +9,12 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from pathlib import Path
 
-from pipeline import hashing, params, paths, source_code
+from pipeline import params, paths
 from pipeline.engine.file_hashes import named_files
 from pipeline.io import outputs
 from pipeline.params import yaml_file
 from pipeline.params.file import load
+from pipeline.runtime import hashing, source_code
 
 STAGE_FILES = [paths.DVC_YAML, paths.TABLES_DVC_YAML]
 LOCK_FILES = [file.with_suffix(".lock") for file in STAGE_FILES]

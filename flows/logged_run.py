@@ -18,10 +18,11 @@ from pathlib import Path
 
 import psutil  # type: ignore[import-untyped]
 
-from pipeline import fingerprint, log, machine_variables, paths, progress, source_code
+from pipeline import paths
 from pipeline.engine.run_log import RunLog
 from pipeline.errors import InputError, format_names, storage_problem
 from pipeline.params.file import load
+from pipeline.runtime import fingerprint, log, machine_variables, progress, source_code
 
 SUPERSEDED = "Superseded"
 """State of a synced run whose results have not reached its branch. It triggers no deployment."""

@@ -12,8 +12,8 @@ from pipeline.engine.targets import Target, with_upstream
 from pipeline.engine.unused_stages import is_unused
 from pipeline.errors import InputError
 from pipeline.params.file import Params, load
-from pipeline.progress import notice
 from pipeline.project import edit_params
+from pipeline.runtime.progress import notice
 
 
 def with_request(stage: str, targets: list[Target]) -> Params:

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from flows import driver, environment, recomputing, stage_locks
 from flows.logged_run import SUPERSEDED, RunEnding, logged
-from pipeline import log, paths, progress
+from pipeline import paths
 from pipeline.dataset.page_address import quality_page_hint
 from pipeline.engine.dry_run import table
 from pipeline.engine.runner import StageSummary
@@ -19,6 +19,7 @@ from pipeline.io import outputs
 from pipeline.older_releases.projects import warn_of_older_blur
 from pipeline.params import metrics
 from pipeline.params.file import Params, load
+from pipeline.runtime import log, progress
 
 SAME_COMMAND = "the same command again"
 

@@ -26,8 +26,8 @@ from prefect.states import Cancelled, Running
 from flows import connection, environment
 from flows.artifacts import Artifacts
 from flows.training_view import TrainingView
-from pipeline import log, progress
 from pipeline.engine.targets import Target
+from pipeline.runtime import log, progress
 
 POLL_SECONDS = 2.0
 """How often to look for news of a training, and whether somebody has cancelled the run."""

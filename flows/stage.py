@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 import psutil  # type: ignore[import-untyped]
 
 from flows import environment, stage_locks
-from pipeline import log, paths
+from pipeline import paths
 from pipeline.engine.stages import SCAN, STAGES, require_stage
 from pipeline.engine.targets import Target, with_upstream
 from pipeline.engine.unused_stages import skip_if_unused
@@ -24,7 +24,7 @@ from pipeline.errors import InputError, one_line, with_unit
 from pipeline.io import outputs
 from pipeline.io.store import WAIT_SECONDS
 from pipeline.params.file import load
-from pipeline.runtime import allocator, subprocesses, torchrun
+from pipeline.runtime import allocator, log, subprocesses, torchrun
 
 if TYPE_CHECKING:
     from flows.run_display import RunDisplay

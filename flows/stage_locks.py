@@ -16,9 +16,10 @@ from typing import NamedTuple
 
 import psutil  # type: ignore[import-untyped]
 
-from pipeline import log, paths
+from pipeline import paths
 from pipeline.engine.targets import Target
 from pipeline.io.store import InUse, Store
+from pipeline.runtime import log
 
 DVC_TMP = Path(".dvc/tmp")
 RWLOCK = DVC_TMP / "rwlock"

@@ -8,7 +8,7 @@ from dataclasses import KW_ONLY, dataclass, field
 from pathlib import Path
 from typing import Any
 
-from pipeline import progress
+from pipeline.runtime import progress
 
 ForClips = Callable[[str, Mapping[str, Callable[[], Any]], int], list[Any]]
 """Takes a title, a function for each clip, and the number of pixels that they read. Returns their results, which must

@@ -15,7 +15,7 @@ import torch
 from torchvision import models
 
 from models.i3d import i3d
-from pipeline import paths, sample_world, visualize, weights
+from pipeline import paths, sample_world, weights
 from pipeline.apps.edit import recipes
 from pipeline.apps.portrait.new import PORTRAIT_TRAINING
 from pipeline.engine import raw_scan, runner
@@ -25,6 +25,7 @@ from pipeline.io import video
 from pipeline.params import yaml_file
 from pipeline.params.metrics import BY_KEY
 from pipeline.project import task_maps
+from pipeline.vision import visualize
 from tests.support.stand_ins import maskrcnn_of_cars
 from tests.support.tiny_transformers import save_tiny_captioner, save_tiny_model
 from tests.support.video_frames import pan

@@ -42,12 +42,12 @@ from benchmarks.measure import PARAMS
 from models.maps import halve_size
 from pipeline import paths
 from pipeline.__main__ import main
-from pipeline.hashing import file_sha256
 from pipeline.io import video
 from pipeline.params import yaml_file
 from pipeline.params.file import load
 from pipeline.project import new_from_footage
 from pipeline.project.choices import Choices
+from pipeline.runtime.hashing import file_sha256
 from pipeline.training.training_state import TrainingState
 from tests import gpu_cases, gpu_networks
 

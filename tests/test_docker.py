@@ -14,8 +14,8 @@ import pytest
 from packaging.utils import canonicalize_name
 from ruamel.yaml import YAML
 
-from pipeline.hashing import file_sha256
 from pipeline.params import Machine
+from pipeline.runtime.hashing import file_sha256
 from tests.conftest import REPOSITORY
 
 

@@ -13,10 +13,10 @@ from typing import Any
 
 import pytest
 
-from pipeline import fingerprint, source_code
 from pipeline.engine.stages import STAGES
 from pipeline.extraction import backends
 from pipeline.params.file import load
+from pipeline.runtime import fingerprint, source_code
 from tests import missing_packages
 from tests.conftest import REPOSITORY
 from tests.gpu_cases import CASES, NOT_COVERED

@@ -13,7 +13,7 @@ from zipfile import ZipFile
 
 import pytest
 
-from pipeline.hashing import file_sha256
+from pipeline.runtime.hashing import file_sha256
 from tests.conftest import REPOSITORY
 
 UV = Path(sys.prefix, "uv/bin/uv")

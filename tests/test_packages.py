@@ -5,7 +5,7 @@ from importlib.metadata import PackageNotFoundError, requires
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
-from pipeline.graphs import reachable
+from pipeline.runtime.graphs import reachable
 
 
 def needed_by(package: str) -> list[str]:

@@ -4,7 +4,7 @@ import ast
 import re
 from collections import Counter
 
-from pipeline import source_code
+from pipeline.runtime import source_code
 
 TREES = {module: source_code.syntax_tree(module) for module in source_code.all_modules()}
 COPIED_TO_USERS = "pipeline.trained.onnx.run_model"

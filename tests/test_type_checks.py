@@ -3,9 +3,9 @@ import pytest
 from beartype import beartype
 from beartype.roar import BeartypeCallHintViolation
 
-from pipeline import hashing
 from pipeline.apps.edit.grade import LUT
 from pipeline.evaluation.frame_metrics import squared_error
+from pipeline.runtime import hashing
 from tests import type_checks
 
 

@@ -10,7 +10,7 @@ from flows import driver, stage_locks
 from flows.last_run import LOCK_FILES
 from flows.sync import git, transfer
 from flows.sync.unattended import SyncError
-from pipeline import log, params, paths, source_code
+from pipeline import params, paths
 from pipeline.engine import run_log
 from pipeline.engine.file_hashes import named_files
 from pipeline.engine.stages import STAGES, TRAININGS
@@ -18,6 +18,7 @@ from pipeline.engine.targets import Target, with_upstream
 from pipeline.errors import InputError, format_names
 from pipeline.io import outputs
 from pipeline.params.file import load, parse
+from pipeline.runtime import log, source_code
 
 UNFINISHED = stage_locks.DVC_TMP / "unfinished-sync.json"
 """It exists from the end of the pull to the end of the push."""

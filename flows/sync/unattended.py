@@ -12,8 +12,8 @@ from typing import TypeVar
 import psutil  # type: ignore[import-untyped]
 
 from flows import environment
-from pipeline import log
 from pipeline.errors import InputError
+from pipeline.runtime import log
 
 T = TypeVar("T")
 

@@ -12,7 +12,7 @@ from pipeline.clips.sources import VIDEOS, Footage, SourceSequence, open_sequenc
 from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.io.images import read_size
-from pipeline.progress import track
+from pipeline.runtime.progress import track
 
 MANY_SEQUENCES = 50
 """With more to open, a bar shows the progress."""

@@ -19,12 +19,12 @@ from pipeline.clips.sources import Footage, SourceFrame, SourceSequence, open_se
 from pipeline.clips.sources.sequence_parameters import TestFrames
 from pipeline.context import StageContext
 from pipeline.errors import BadFootage, InputError
-from pipeline.hashing import file_sha256, key_of
 from pipeline.io import arrays, manifest
 from pipeline.io.manifest import Row
 from pipeline.io.outputs import link_or_copy
 from pipeline.params.preprocessing import is_turned
-from pipeline.progress import notice, track, with_heartbeats
+from pipeline.runtime.hashing import file_sha256, key_of
+from pipeline.runtime.progress import notice, track, with_heartbeats
 from pipeline.vision.boxes import Box
 
 COLUMNS = ["clip", "split", "sequence", "first_frame", "frames_per_second", "num_frames", "labelled", "height", "width"]

@@ -8,7 +8,7 @@ from jaxtyping import Bool, Float, Float32, UInt8
 
 from pipeline.clips.sources import Bars, SourceFrame
 from pipeline.errors import InputError
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 from pipeline.vision.boxes import Box
 
 SAME_ASPECT = 0.01

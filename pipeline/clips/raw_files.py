@@ -15,11 +15,12 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from pipeline import fingerprint, paths, source_code
+from pipeline import paths
 from pipeline.errors import InputError, as_input_error
-from pipeline.hashing import file_sha256, key_of
 from pipeline.io import folders, manifest, outputs, tables
-from pipeline.progress import track
+from pipeline.runtime import fingerprint, source_code
+from pipeline.runtime.hashing import file_sha256, key_of
+from pipeline.runtime.progress import track
 
 root = folders.root
 

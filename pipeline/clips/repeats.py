@@ -12,7 +12,7 @@ from jaxtyping import UInt8
 
 from pipeline.clips.sources import SourceFrame
 from pipeline.io import video
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 
 FOR_TRAINERS = 0.6
 """A value of `clips.max_repeated` that allows each picture to be shown twice."""

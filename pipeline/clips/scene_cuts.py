@@ -11,7 +11,7 @@ from jaxtyping import UInt8
 from pipeline.clips.changes import SuddenChanges
 from pipeline.clips.sources import Footage, SourceSequence
 from pipeline.io import arrays
-from pipeline.progress import track
+from pipeline.runtime.progress import track
 
 DETECTOR_WIDTH = 256
 """Wider frames are scaled down to this width, in pixels. This saves time and removes noise."""

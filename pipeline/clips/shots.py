@@ -16,7 +16,7 @@ from pipeline.clips.trimming import FrameMeasures, Trim
 from pipeline.context import InParts
 from pipeline.errors import with_unit
 from pipeline.io.images.pixels import Picture
-from pipeline.progress import notice, track, with_heartbeats
+from pipeline.runtime.progress import notice, track, with_heartbeats
 from pipeline.vision.boxes import Box
 from pipeline.vision.warping import Grey
 

@@ -12,7 +12,7 @@ from pipeline.errors import BadFootage
 from pipeline.io import ffmpeg_commands
 from pipeline.io.video import decoding
 from pipeline.io.video.reformatting import reformat
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 
 CYCLE = 5
 """Each field repeats once in this many frames."""

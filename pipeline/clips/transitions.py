@@ -17,7 +17,7 @@ from jaxtyping import Float, Float32
 from numpy.lib.stride_tricks import sliding_window_view
 
 from pipeline.clips.changes import EMPTY, LONGEST, UNRELATED, mismatch
-from pipeline.frame_lists import consecutive_ranges
+from pipeline.runtime.frame_lists import consecutive_ranges
 from pipeline.vision.warping import Flow, Grey, pixel_grid
 
 WIDTH, HEIGHT = 96, 54

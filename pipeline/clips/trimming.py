@@ -14,9 +14,9 @@ from pipeline.clips.fit import fit
 from pipeline.clips.sources import Bars, Footage, SourceSequence
 from pipeline.clips.sources.sequence_parameters import SequenceParameters, copy_settings
 from pipeline.errors import BadFootage, InputError
-from pipeline.frame_lists import format_frames
 from pipeline.io.images.pixels import Picture
-from pipeline.progress import notice, track
+from pipeline.runtime.frame_lists import format_frames
+from pipeline.runtime.progress import notice, track
 from pipeline.vision.boxes import Box
 from pipeline.vision.warping import Grey
 

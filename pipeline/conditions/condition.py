@@ -9,12 +9,13 @@ import cv2
 import numpy as np
 from jaxtyping import Bool
 
-from pipeline import params, visualize
+from pipeline import params
 from pipeline.conditions.preprocessing import Preprocessing, for_new_video
 from pipeline.conditions.transform import Transform
 from pipeline.extraction.pose_map import DroppedBodyParts
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
+from pipeline.vision import visualize
 
 Camera = Callable[[Picture], tuple[dict[str, np.ndarray], Picture]]
 """Returns the maps of a picture by name, and a drawing of them. Raises InputError if it has no face or person."""

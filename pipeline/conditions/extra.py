@@ -18,7 +18,7 @@ from pipeline.extraction.pose_map import NOTHING, DroppedBodyParts
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 from pipeline.params.extra_maps import INPUT
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 
 FILE = "map.json"
 """Beside the clips of a map: the fields of `ExtraMapCondition`."""

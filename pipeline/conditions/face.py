@@ -25,7 +25,7 @@ from pipeline.extraction.pose_map import DroppedBodyParts
 from pipeline.io import arrays, manifest
 from pipeline.io.annotations import keypoint_files
 from pipeline.io.images.pixels import Picture
-from pipeline.progress import track
+from pipeline.runtime.progress import track
 
 FAR = 255
 """Largest distance that a sketch can store, in pixels. It means this distance or more."""

@@ -13,7 +13,7 @@ import cv2
 import numpy as np
 from jaxtyping import Bool
 
-from pipeline import params, paths, visualize
+from pipeline import params, paths
 from pipeline.clips.fit import fit_picture
 from pipeline.conditions.body_fit import BodyFit, add_missing_legs, body_points, find_fit, fit_shots
 from pipeline.conditions.condition import Condition, FileFormat, TrainingStatistics
@@ -23,6 +23,7 @@ from pipeline.extraction import backends, pose_map
 from pipeline.io import arrays, manifest
 from pipeline.io.annotations import keypoint_files
 from pipeline.io.images.pixels import Picture
+from pipeline.vision import visualize
 
 REMEMBERED = 60
 """Number of pictures of a camera from which the size of a person is estimated."""

@@ -11,11 +11,11 @@ import pandas as pd
 
 from pipeline import params, paths
 from pipeline.errors import InputError
-from pipeline.hashing import file_sha256
 from pipeline.io import arrays, captions, dvc_lock, folders, manifest
 from pipeline.io.palettes import Palette
 from pipeline.io.split_table import read_index
-from pipeline.progress import notice
+from pipeline.runtime.hashing import file_sha256
+from pipeline.runtime.progress import notice
 
 SPLITS = ("train", "test")
 REQUIRED = ("clips", *params.MAPS, "optical_flow", "dataset")

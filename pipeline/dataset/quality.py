@@ -16,9 +16,9 @@ from pipeline.conditions.maps import Maps
 from pipeline.context import StageContext
 from pipeline.dataset import clip_preview
 from pipeline.dataset.quality_metrics import broken_objects, changed_labels
-from pipeline.frame_lists import consecutive_ranges, format_frames
 from pipeline.io import arrays
 from pipeline.io.arrays import CONFIDENT
+from pipeline.runtime.frame_lists import consecutive_ranges, format_frames
 from pipeline.vision import warping
 
 FAST_MOTION = 1.0

@@ -15,7 +15,7 @@ from torch.utils.data import Dataset
 from pipeline.dataset.finished import DatasetVersion, FinishedDataset
 from pipeline.errors import InputError
 from pipeline.io.palettes import Palette
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 
 CAPTION = "caption"
 

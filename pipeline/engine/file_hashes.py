@@ -11,7 +11,7 @@ from typing import Any
 
 from ruamel.yaml import YAML
 
-from pipeline import fingerprint, hashing, params, paths, source_code, weights
+from pipeline import params, paths, weights
 from pipeline.clips import raw_files
 from pipeline.engine.needed_weights import weight_settings
 from pipeline.engine.stages import STAGES
@@ -19,6 +19,7 @@ from pipeline.extraction.backends import raised_versions
 from pipeline.io import outputs
 from pipeline.params import yaml_file
 from pipeline.params.file import load
+from pipeline.runtime import fingerprint, hashing, source_code
 
 CODE = "edited_code"
 """The section with the modules that differ from the released ones."""

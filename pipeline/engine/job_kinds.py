@@ -23,11 +23,11 @@ from pipeline.engine.checks import duplicates, file_roles, sequence_checks, spli
 from pipeline.engine.declaration import ALL_MAPS, MAPS, Need, Stage
 from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError, did_you_mean
-from pipeline.hashing import key_of
 from pipeline.io import captions, manifest
 from pipeline.io.manifest import WHOLE, Row
 from pipeline.io.store import Store
 from pipeline.params.file import Params
+from pipeline.runtime.hashing import key_of
 
 Inputs = dict[str, Any]
 """What a job reads, as keys of earlier results or hashes of raw files."""

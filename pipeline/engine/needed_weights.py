@@ -11,7 +11,7 @@ from pipeline.extraction import backends
 from pipeline.params.file import Params
 from pipeline.params.preprocessing import WITH_EFFICIENTNET
 from pipeline.params.training import TORCHVISION_MOBILENET
-from pipeline.source_code import read_constant
+from pipeline.runtime.source_code import read_constant
 from pipeline.weights import hub
 
 

@@ -16,7 +16,7 @@ from pipeline.io.manifest import Row
 from pipeline.io.store import walk_files
 from pipeline.params import yaml_file
 from pipeline.params.file import load
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 
 
 def scan(dataset: str, *, hashes_later: bool = False) -> list[Row]:

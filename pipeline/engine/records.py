@@ -12,10 +12,10 @@ from pipeline.engine.job_kinds import Inputs
 from pipeline.engine.keys import StageKeys
 from pipeline.engine.plan import StagePlan
 from pipeline.engine.stages import STAGES
-from pipeline.hashing import file_sha256, key_of
 from pipeline.io import outputs
 from pipeline.io.store import Store
 from pipeline.params.file import merge
+from pipeline.runtime.hashing import file_sha256, key_of
 
 
 @dataclass(frozen=True)

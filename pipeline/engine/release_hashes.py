@@ -1,4 +1,4 @@
-"""Writes released.csv, and so declares that the code gives the results of its versions: see pipeline/fingerprint.py.
+"""Writes released.csv, and so declares that the code gives the results of its versions: see pipeline/runtime/fingerprint.py.
 
 The stored projects in tests/releases/ check that for the stages and for some back-ends.
 If the code of another back-end has changed, but not its VERSION, this asks whether its results are the same.
@@ -9,10 +9,10 @@ import csv
 import os
 import sys
 
-from pipeline import fingerprint, source_code
 from pipeline.engine.stages import STAGES
 from pipeline.errors import format_names
 from pipeline.extraction import backends
+from pipeline.runtime import fingerprint, source_code
 
 CHECKED = {
     "edges_canny",
@@ -58,7 +58,9 @@ def outdated() -> str:
     rows = set(table().splitlines()) ^ set(fingerprint.RELEASED.read_text(encoding="utf-8").splitlines())
     modules = sorted({row.partition(",")[0] for row in rows})
     advice = "run `make release-hashes` before you merge"
-    return f"pipeline/released.csv is out of date for {format_names(modules, most=3)}: {advice}" if modules else ""
+    return (
+        f"pipeline/runtime/released.csv is out of date for {format_names(modules, most=3)}: {advice}" if modules else ""
+    )
 
 
 def main(option: str = "") -> None:

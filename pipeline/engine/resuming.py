@@ -7,7 +7,7 @@ from pipeline import params, paths
 from pipeline.engine.job_kinds import Inputs
 from pipeline.engine.training_keys import TrainingKeys
 from pipeline.io.store import InUse
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 from pipeline.training.phase_cache import OTHER_MACHINE, PhaseCache, saved_step
 from pipeline.training.saved_steps import find_saved_steps
 

@@ -1,4 +1,4 @@
-"""Writes the log of a run to `runs/`, with the records of its workers: see pipeline/log.py."""
+"""Writes the log of a run to `runs/`, with the records of its workers: see pipeline/runtime/log.py."""
 
 import json
 import logging
@@ -11,8 +11,9 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from threading import Event, Lock, Thread
 
-from pipeline import log, paths, progress
+from pipeline import paths
 from pipeline.errors import one_line, with_unit
+from pipeline.runtime import log, progress
 
 COLLECT_SECONDS = 1.0
 """How often the records of the workers are read."""

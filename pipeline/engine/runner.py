@@ -10,7 +10,7 @@ from itertools import groupby
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from pipeline import log, paths, source_code
+from pipeline import paths
 from pipeline.clips import clip_table
 from pipeline.engine import resuming, run_log
 from pipeline.engine.checks import preflight, raw_changes, sequence_checks
@@ -31,7 +31,8 @@ from pipeline.errors import InputError, format_names, one_line, storage_problem,
 from pipeline.io import manifest
 from pipeline.io.store import ALL_RESULTS, InUse, Store
 from pipeline.params.file import load
-from pipeline.progress import notice_all, waiting
+from pipeline.runtime import log, source_code
+from pipeline.runtime.progress import notice_all, waiting
 
 
 @dataclass(frozen=True)

@@ -19,7 +19,7 @@ from pipeline.io.manifest import WHOLE
 from pipeline.io.store import Store
 from pipeline.params.file import load
 from pipeline.params.tasks import has_ability, require_ability
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 from pipeline.trained import provenance
 from pipeline.training.phase_cache import PhaseCache
 from pipeline.training.saved_steps import SavedStep, checkpoints_in, find_saved_steps, mark_unfinished, stopped_step

@@ -17,7 +17,7 @@ from pipeline.io.manifest import Row
 from pipeline.io.outputs import link_or_copy
 from pipeline.io.store import ALL_RESULTS, Store, file_size, is_complete, walk_entries, walk_files
 from pipeline.older_releases.projects import replace_links
-from pipeline.progress import track
+from pipeline.runtime.progress import track
 
 
 def read_rows(folder: Path) -> list[Row] | None:

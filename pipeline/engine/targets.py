@@ -7,9 +7,9 @@ from typing import NamedTuple
 from pipeline import params, paths
 from pipeline.engine.declaration import Stage
 from pipeline.engine.stages import STAGES
-from pipeline.graphs import reachable
 from pipeline.older_releases.dvc_yaml import project_has_stage
 from pipeline.params.file import Params
+from pipeline.runtime.graphs import reachable
 
 
 class Target(NamedTuple):

@@ -12,9 +12,9 @@ from pipeline.engine.declaration import Stage
 from pipeline.engine.job_kinds import Inputs
 from pipeline.engine.keys import CodeVersion, StageKeys
 from pipeline.errors import InputError
-from pipeline.hashing import file_sha256, key_of
 from pipeline.io.store import Store
 from pipeline.params.file import Params
+from pipeline.runtime.hashing import file_sha256, key_of
 from pipeline.training.saved_steps import stopped_step
 
 

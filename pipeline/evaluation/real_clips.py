@@ -15,7 +15,7 @@ from pipeline.errors import InputError
 from pipeline.io import arrays
 from pipeline.io.split_table import read_index
 from pipeline.params.metrics import REAL
-from pipeline.progress import track
+from pipeline.runtime.progress import track
 
 T = TypeVar("T")
 

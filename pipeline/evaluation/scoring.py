@@ -10,12 +10,13 @@ from typing import Any
 
 import numpy as np
 
-from pipeline import params, paths, progress, weights
+from pipeline import params, paths, weights
 from pipeline.context import ForClips, one_by_one
 from pipeline.errors import InputError, format_names
 from pipeline.evaluation.frame_metrics import round_scores
 from pipeline.evaluation.real_clips import Comparison, RealClip, TrueLabels, Videos
 from pipeline.params.metrics import BY_KEY, METRICS, PACKAGE, REAL, Metric
+from pipeline.runtime import progress
 
 
 def count_pixels(clips: list[RealClip]) -> int:

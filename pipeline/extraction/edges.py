@@ -16,8 +16,8 @@ from pipeline.context import StageContext
 from pipeline.extraction import backends, face_sketch
 from pipeline.extraction.backends.edges import Draw, LandmarkDetector
 from pipeline.io import arrays
-from pipeline.prefetch import background_writer, read_ahead
-from pipeline.progress import RereadableProgress, track
+from pipeline.runtime.prefetch import background_writer, read_ahead
+from pipeline.runtime.progress import RereadableProgress, track
 from pipeline.vision.frame_gaps import fill_gaps, has_all_points, refuse_gaps, smooth_over_time
 
 

@@ -16,8 +16,8 @@ from pipeline.clips.given_maps import GivenMap
 from pipeline.context import StageContext
 from pipeline.extraction import backends
 from pipeline.io import arrays
-from pipeline.prefetch import read_ahead
-from pipeline.progress import track
+from pipeline.runtime.prefetch import read_ahead
+from pipeline.runtime.progress import track
 
 NEAREST_SHARE = 0.01
 """A few wrong pixels near the camera would make all other inverse distances dark."""

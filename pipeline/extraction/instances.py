@@ -12,8 +12,8 @@ from pipeline.extraction.backends import _source_maps
 from pipeline.extraction.backends.instances import Find
 from pipeline.extraction.instance_tracking import InstanceTracker
 from pipeline.io import arrays, palettes, stored_flow
-from pipeline.prefetch import background_writer, read_ahead
-from pipeline.progress import track
+from pipeline.runtime.prefetch import background_writer, read_ahead
+from pipeline.runtime.progress import track
 
 
 def run_clip(clips: Path, segmentation: Path, optical_flow: Path, p: params.Instances, context: StageContext) -> None:

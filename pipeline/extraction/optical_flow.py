@@ -18,8 +18,8 @@ from pipeline.errors import InputError
 from pipeline.extraction import backends
 from pipeline.extraction.backends.optical_flow import KnownMotion, Measure, Motion
 from pipeline.io import arrays, stored_flow
-from pipeline.prefetch import background_writer, read_ahead
-from pipeline.progress import track
+from pipeline.runtime.prefetch import background_writer, read_ahead
+from pipeline.runtime.progress import track
 from pipeline.vision.warping import bands, pixel_grid, sample_at
 
 ROUNDING = 1 / 16

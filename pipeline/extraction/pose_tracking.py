@@ -8,14 +8,15 @@ import cv2
 import numpy as np
 from jaxtyping import Float, Float32, UInt8
 
-from pipeline import params, progress
+from pipeline import params
 from pipeline.context import StageContext
 from pipeline.extraction import backends
 from pipeline.extraction.backends.pose import Person, Poses
-from pipeline.frame_lists import consecutive_ranges
 from pipeline.io import arrays
 from pipeline.io.keypoints import BODY, POINTS
-from pipeline.prefetch import background_writer, read_ahead
+from pipeline.runtime import progress
+from pipeline.runtime.frame_lists import consecutive_ranges
+from pipeline.runtime.prefetch import background_writer, read_ahead
 from pipeline.vision.frame_gaps import refuse_gaps
 from pipeline.vision.tracking import track
 

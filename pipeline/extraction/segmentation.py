@@ -15,8 +15,8 @@ from pipeline.extraction.backends import _source_maps
 from pipeline.extraction.backends.segmentation import Labels
 from pipeline.io import arrays
 from pipeline.io.palettes import VOID, Palette
-from pipeline.prefetch import background_writer, read_ahead
-from pipeline.progress import track
+from pipeline.runtime.prefetch import background_writer, read_ahead
+from pipeline.runtime.progress import track
 from pipeline.vision.label_scaling import limit_frame, upscale_labels
 from pipeline.vision.label_votes import Label, steady_labels
 

@@ -21,7 +21,7 @@ import numpy as np
 from numcodecs.blosc import Blosc
 
 from pipeline.errors import InputError, as_input_error
-from pipeline.progress import heartbeat
+from pipeline.runtime.progress import heartbeat
 
 CONFIDENT = 128
 """Stored optical flow with a lower confidence (0..255) is not used."""

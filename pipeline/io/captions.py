@@ -21,7 +21,7 @@ from pipeline.io.manifest import Row
 from pipeline.io.tables import as_one_line
 from pipeline.io.video.frame_rate import TIME_TOLERANCE
 from pipeline.io.video_tables import VideoSegment
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 
 FILE = "captions.json"
 """In the outputs of the stages `clips` and `captions`."""

@@ -16,7 +16,7 @@ from types import FrameType
 from typing import Any
 
 from pipeline.errors import InputError
-from pipeline.hashing import key_of
+from pipeline.runtime.hashing import key_of
 
 UNFINISHED = ".unfinished-"
 """The names of temporary folders beside an output begin with it.

@@ -25,8 +25,8 @@ from pathlib import Path
 
 from pipeline import paths
 from pipeline.errors import InputError
-from pipeline.hashing import key_of
 from pipeline.io.outputs import link_or_copy, move_finished
+from pipeline.runtime.hashing import key_of
 
 ALL_RESULTS = "the store"
 """Name of the lock that all runs share, so that `prune` cannot remove results that they need. Its file is `use`."""

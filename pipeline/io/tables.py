@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from pipeline.errors import InputError, as_input_error, short_repr
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 
 DELIMITERS = ",;\t"
 """Excel separates values by semicolons where numbers have a decimal comma."""

@@ -7,7 +7,18 @@ from importlib.util import find_spec
 from types import CodeType, ModuleType
 
 MOVED = {
+    "pipeline.costs": "pipeline.runtime.costs",
+    "pipeline.fingerprint": "pipeline.runtime.fingerprint",
+    "pipeline.frame_lists": "pipeline.runtime.frame_lists",
+    "pipeline.graphs": "pipeline.runtime.graphs",
+    "pipeline.hashing": "pipeline.runtime.hashing",
     "pipeline.io.weights": "pipeline.weights",
+    "pipeline.log": "pipeline.runtime.log",
+    "pipeline.machine_variables": "pipeline.runtime.machine_variables",
+    "pipeline.prefetch": "pipeline.runtime.prefetch",
+    "pipeline.progress": "pipeline.runtime.progress",
+    "pipeline.source_code": "pipeline.runtime.source_code",
+    "pipeline.visualize": "pipeline.vision.visualize",
 }
 """Old name -> current name. The row of a package also covers its modules, unless they have their own rows."""
 

@@ -3,10 +3,11 @@
 import logging
 import uuid
 
-from pipeline import log, params, paths
+from pipeline import params, paths
 from pipeline.io.outputs import link_or_copy, move_finished
 from pipeline.io.store import SIZES, Store, walk_files
 from pipeline.params.file import load
+from pipeline.runtime import log
 
 HIDING_REPORT = 3
 """The first version of the stage `report` that leaves nothing of the footage in what is hidden."""

@@ -3,7 +3,7 @@
 Only a setting that is newer than the first release has a default here, for older files: see `Section.key_fields`.
 Begin with entry.py, which lists the sections of a data set. file.py reads params.yaml.
 
-Import each name from the file that defines it, without an alias: pipeline/fingerprint.py finds its file by the name.
+Import each name from the file that defines it, without an alias: pipeline/runtime/fingerprint.py finds its file by the name.
 """
 
 from pipeline.params.captions import Captions

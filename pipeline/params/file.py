@@ -9,9 +9,10 @@ from typing import Any, TypeVar
 
 from pydantic import ValidationError
 
-from pipeline import machine_variables, params, paths
+from pipeline import params, paths
 from pipeline.errors import InputError, did_you_mean, short_repr
 from pipeline.params import yaml_file
+from pipeline.runtime import machine_variables
 
 T = TypeVar("T", bound=params.Section)
 

@@ -14,7 +14,6 @@ from pipeline.engine.targets import all_up_to
 from pipeline.errors import InputError
 from pipeline.params.extra_maps import INPUT
 from pipeline.params.file import load
-from pipeline.progress import notice_all
 from pipeline.project import (
     check_data,
     for_diffusion,
@@ -26,6 +25,7 @@ from pipeline.project import (
     recipes,
 )
 from pipeline.project.choices import Choices
+from pipeline.runtime.progress import notice_all
 
 GPU_ENTRIES = ("cityscapes", "cityscapes-fast", "apolloscape", "faceforensics", "dance")
 

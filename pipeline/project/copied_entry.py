@@ -18,10 +18,10 @@ from pipeline.io.annotations.street_palettes import better_palette
 from pipeline.io.images.files import group_by_folder
 from pipeline.io.video.files import filter_videos
 from pipeline.params import yaml_file
-from pipeline.progress import notice
 from pipeline.project.choices import Choices
 from pipeline.project.raw_data import file_patterns, folder_layout, sequence_table
 from pipeline.project.raw_data.sequence_table import SequenceRow
+from pipeline.runtime.progress import notice
 
 Changes = dict[str, dict[str, Any]]
 """Section -> its new settings."""

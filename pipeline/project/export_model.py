@@ -10,8 +10,8 @@ from pipeline.engine import model_status, named_models
 from pipeline.errors import InputError
 from pipeline.io import outputs
 from pipeline.params.file import load
-from pipeline.progress import notice
 from pipeline.report import model_card
+from pipeline.runtime.progress import notice
 from pipeline.synthesis import pretrained
 from pipeline.trained import provenance
 from pipeline.trained.folder import CARD, ModelFolder

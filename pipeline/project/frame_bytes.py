@@ -11,7 +11,7 @@ from pipeline.clips.fit import fit_picture
 from pipeline.clips.sources import Footage, SourceSequence
 from pipeline.errors import InputError
 from pipeline.io import arrays, images, video
-from pipeline.progress import as_bytes
+from pipeline.runtime.progress import as_bytes
 
 MANY_BYTES = 10**9
 TIMES_THE_FOOTAGE = 10

@@ -14,11 +14,11 @@ import psutil  # type: ignore[import-untyped]
 
 from pipeline import params, paths
 from pipeline.errors import InputError, with_unit
-from pipeline.machine_variables import is_overridden, setting_name
 from pipeline.params.file import load, parse
-from pipeline.progress import notice
 from pipeline.project import edit_params
 from pipeline.runtime import gpu_checks
+from pipeline.runtime.machine_variables import is_overridden, setting_name
+from pipeline.runtime.progress import notice
 
 MOST_THREADS = 8
 """More threads of torch mostly wait for each other."""

@@ -24,7 +24,6 @@ from pipeline.params.captions import SMOLVLM2
 from pipeline.params.file import load
 from pipeline.params.sources import cuts_out, has_stills
 from pipeline.params.training import RefinerTraining
-from pipeline.progress import track
 from pipeline.project import machine, new_dataset, recipes, resolution, summary, task_maps
 from pipeline.project.choices import Choices
 from pipeline.project.clip_length import FEWEST, STILL_FRAMES, choose_clips_and_test_frames, choose_training_clips
@@ -33,6 +32,7 @@ from pipeline.project.raw_data.footage_source import FootageTask
 from pipeline.project.recipes import GOOD, ON_GPU, QUICK, Recipe
 from pipeline.project.resolution import Resolution
 from pipeline.runtime import gpu_checks
+from pipeline.runtime.progress import track
 
 GREY_LEVELS = 4
 """In compressed grey footage, the channels of a pixel differ by at most this."""

@@ -19,13 +19,13 @@ from pipeline.errors import InputError, with_unit
 from pipeline.io.images.pixels import resized
 from pipeline.params.extra_maps import INPUT
 from pipeline.params.file import load
-from pipeline.progress import notice, notice_all, track
 from pipeline.project import pair_checks
 from pipeline.project.choices import Choices
 from pipeline.project.new_from_footage import GREY_LEVELS, Draft, add, make_draft
 from pipeline.project.raw_data import pair_layouts
 from pipeline.project.recipes import GENERATING, RESTORING
 from pipeline.project.resolution import LOW
+from pipeline.runtime.progress import notice, notice_all, track
 
 COMPARED_SEQUENCES = 8
 LEAST_CORRELATION = 0.5

@@ -13,7 +13,7 @@ from pipeline.clips.given_maps.reading import MapFiles, Values, clip_stuck_pixel
 from pipeline.errors import InputError, format_names, with_unit
 from pipeline.io import ffmpeg_commands, video
 from pipeline.io.images.reading import white_level
-from pipeline.progress import track
+from pipeline.runtime.progress import track
 from pipeline.vision import alignment
 
 T = TypeVar("T")

@@ -12,7 +12,7 @@ from pipeline import params
 from pipeline.errors import with_unit
 from pipeline.params.sources import has_real_person
 from pipeline.params.training import HUB_MOBILENET
-from pipeline.progress import format_duration
+from pipeline.runtime.progress import format_duration
 
 
 @dataclass(frozen=True)

@@ -9,11 +9,11 @@ from pipeline.io import palettes
 from pipeline.params.file import Params
 from pipeline.params.preprocessing import HUB_EFFICIENTNET
 from pipeline.params.sources import has_stills
-from pipeline.progress import notice
 from pipeline.project import new_dataset
 from pipeline.project.clip_length import FEWEST
 from pipeline.project.raw_data.footage_source import FootageTask
 from pipeline.project.resolution import Resolution
+from pipeline.runtime.progress import notice
 
 MOST_CUTS = 5
 """In footage with more cuts, no labels are looked for: each shot would get its own."""

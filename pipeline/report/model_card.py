@@ -14,7 +14,7 @@ from jinja2 import Environment, StrictUndefined
 from PIL import Image
 
 from models.refiner import RefinedGenerator
-from pipeline import paths, visualize
+from pipeline import paths
 from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.conditions.landmarks import Landmarks
 from pipeline.conditions.maps import Maps
@@ -27,6 +27,7 @@ from pipeline.trained import examples, provenance
 from pipeline.trained.folder import CARD, CARD_PICTURE, ModelFolder
 from pipeline.trained.loading import open_folder
 from pipeline.trained.model import Model
+from pipeline.vision import visualize
 
 TEMPLATE = Path(__file__).with_name("model_card.md.j2")
 COLUMNS = 4

@@ -8,9 +8,9 @@ from typing import Any
 import numpy as np
 from jaxtyping import UInt8
 
-from pipeline import visualize
 from pipeline.io import arrays, video
 from pipeline.params.metrics import METHOD_LABELS, REAL
+from pipeline.vision import visualize
 
 
 @dataclass(frozen=True)

@@ -14,7 +14,7 @@ import numpy as np
 import pandas as pd
 from jaxtyping import Bool, UInt8
 
-from pipeline import params, visualize
+from pipeline import params
 from pipeline.conditions.maps import Maps
 from pipeline.context import StageContext
 from pipeline.dataset import clip_preview
@@ -23,8 +23,9 @@ from pipeline.extraction.pose_map import pictures, pose_map
 from pipeline.io import arrays, manifest, outputs, palettes
 from pipeline.io.arrays import CONFIDENT
 from pipeline.io.manifest import Row
-from pipeline.progress import track
 from pipeline.report import lookalikes, page
+from pipeline.runtime.progress import track
+from pipeline.vision import visualize
 
 FLAT_MAP_SCORE = 2.0
 """The least score of a clip with a flat map. For comparison: with the usual limits, a clip without anybody has 5."""

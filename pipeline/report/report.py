@@ -13,7 +13,7 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-from pipeline import params, paths, visualize
+from pipeline import params, paths
 from pipeline.conditions.maps import MapKind, Maps
 from pipeline.context import StageContext
 from pipeline.extraction.segmenter.scores import label_scores
@@ -26,6 +26,7 @@ from pipeline.report import page
 from pipeline.report.players import PlayerVideo, real_video_caption, write_videos
 from pipeline.trained import provenance
 from pipeline.training.curves import loss_curves
+from pipeline.vision import visualize
 
 STILLS = 5
 """Number of frames in the picture that shows a clip from the first frame to the last."""

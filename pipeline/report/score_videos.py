@@ -27,12 +27,12 @@ from pipeline.extraction import optical_flow
 from pipeline.io import arrays, outputs
 from pipeline.params.file import load_or_released
 from pipeline.params.metrics import BY_KEY, FAKE, METHOD_LABELS, METRICS, OPTIONAL, REAL, format_table
-from pipeline.progress import notice, track
 from pipeline.report import page, scored_files
 from pipeline.report.frame_pairing import Fit, Pair, Pairing, frames_at
 from pipeline.report.pairing_check import PairingOptions, checked_pairing, count_copies, describe_pairing
 from pipeline.report.players import PlayerVideo, write_videos
 from pipeline.report.scored_files import ScoredVideo
+from pipeline.runtime.progress import notice, track
 from pipeline.synthesis.standalone import prepare_torch
 
 IMAGES_PER_SECOND = Fraction(15)

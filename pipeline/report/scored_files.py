@@ -17,7 +17,7 @@ from pipeline.io.file_order import sort_by_number
 from pipeline.io.images.files import IMAGES, group_by_folder
 from pipeline.io.images.pixels import Picture
 from pipeline.io.video.files import VIDEOS
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 
 ANIMATIONS = (".gif", ".webp", ".png", ".apng")
 """Pillow reads these if they have several frames."""

@@ -8,15 +8,16 @@ from typing import Any
 import cv2
 import numpy as np
 
-from pipeline import paths, visualize
+from pipeline import paths
 from pipeline.conditions.maps import Maps
-from pipeline.costs import CostEstimate
 from pipeline.extraction import face_sketch
 from pipeline.extraction.known_answers.verdicts import Verdict
 from pipeline.io import arrays, manifest, outputs
 from pipeline.io.images.pixels import Picture
-from pipeline.progress import as_bytes, format_duration
 from pipeline.report import page
+from pipeline.runtime.costs import CostEstimate
+from pipeline.runtime.progress import as_bytes, format_duration
+from pipeline.vision import visualize
 
 PICTURE_WIDTH = 640
 """Wider frames are scaled down to this many pixels."""

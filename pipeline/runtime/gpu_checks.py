@@ -5,7 +5,7 @@ from concurrent.futures import ProcessPoolExecutor
 from multiprocessing import get_context
 
 from pipeline.errors import InputError
-from pipeline.machine_variables import setting_name
+from pipeline.runtime.machine_variables import setting_name
 from pipeline.runtime.subprocesses import hiding_main_module
 
 

@@ -8,9 +8,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from threading import Event, Thread
 
-from pipeline import log
 from pipeline.errors import one_line
-from pipeline.hashing import key_of
+from pipeline.runtime import log
+from pipeline.runtime.hashing import key_of
 
 SAVE_SECONDS = 60
 """After SIGTERM, a training has this long to finish a step and save a checkpoint."""

@@ -11,7 +11,7 @@ from pipeline.errors import InputError
 from pipeline.io.images.pixels import Picture
 from pipeline.io.video.writing import write_video
 from pipeline.params.file import load_or_released
-from pipeline.progress import track
+from pipeline.runtime.progress import track
 from pipeline.synthesis.standalone import prepare_torch
 from pipeline.trained import examples, loading
 from pipeline.trained.folder import ModelFolder

@@ -20,7 +20,7 @@ from pipeline.io.file_order import sort_by_number
 from pipeline.io.images.files import IMAGES
 from pipeline.io.video.files import VIDEOS
 from pipeline.params.extra_maps import INPUT
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 from pipeline.trained.input_video import fit_input, read_values
 from pipeline.vision.boxes import Box
 

@@ -24,7 +24,7 @@ from pipeline.io.images.files import IMAGES
 from pipeline.io.recording import DEFAULT_RATE
 from pipeline.io.video import Video
 from pipeline.params.file import load_or_released
-from pipeline.progress import notice, track
+from pipeline.runtime.progress import notice, track
 from pipeline.synthesis import extra_map_files, map_files
 from pipeline.synthesis.request import Request
 from pipeline.trained import examples, segments, video_maps

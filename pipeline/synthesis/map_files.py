@@ -41,7 +41,7 @@ from pipeline.io.folders import is_hidden
 from pipeline.io.images import read_layer, read_size
 from pipeline.io.images.files import IMAGES
 from pipeline.io.palettes import VOID, Palette
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 from pipeline.synthesis import extra_map_files, saved_maps
 from pipeline.training.augmentation import borders
 from pipeline.vision.boxes import Box

@@ -11,9 +11,9 @@ from safetensors.torch import load_file, save_file
 
 from pipeline.engine.named_models import find_model, load
 from pipeline.errors import InputError
-from pipeline.hashing import file_sha256
 from pipeline.io import outputs
-from pipeline.progress import notice
+from pipeline.runtime.hashing import file_sha256
+from pipeline.runtime.progress import notice
 from pipeline.trained import examples, provenance
 from pipeline.trained.folder import (
     CARD,

@@ -7,9 +7,9 @@ from typing import NamedTuple
 from pipeline import params, paths
 from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError
-from pipeline.hashing import file_sha256, key_of
 from pipeline.io import folders, outputs, palettes
 from pipeline.io.video.writing import FORMATS
+from pipeline.runtime.hashing import file_sha256, key_of
 from pipeline.trained.folder import FIRST_FRAMES, PREPROCESSING_FILE
 from pipeline.trained.model import Model
 

@@ -15,7 +15,7 @@ from pipeline.errors import BadFootage, InputError
 from pipeline.io import arrays, outputs
 from pipeline.io.images.pixels import Picture
 from pipeline.io.video.writing import SegmentWriter, saving_images
-from pipeline.progress import Bar, notice, transient_bars
+from pipeline.runtime.progress import Bar, notice, transient_bars
 from pipeline.synthesis.request import Request, Result
 from pipeline.trained import segments
 from pipeline.trained.segments import InferenceState, WorkFolder

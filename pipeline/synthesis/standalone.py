@@ -20,8 +20,8 @@ from pipeline.io.video import Video, sound
 from pipeline.io.video.writing import SegmentWriter, describe_picture_losses, saving_images, writing_video
 from pipeline.params.file import load_or_released
 from pipeline.params.tasks import has_ability, require_ability
-from pipeline.progress import notice_all
 from pipeline.runtime import allocator, determinism, gpu_checks
+from pipeline.runtime.progress import notice_all
 from pipeline.synthesis import input_maps, resuming, video_folder
 from pipeline.synthesis.request import Request, Result, model_key
 from pipeline.trained.map_model import MapModel

@@ -14,13 +14,13 @@ from models.video_generator import VideoGenerator
 from pipeline import params, paths
 from pipeline.conditions.maps import Maps
 from pipeline.context import TrainingContext
-from pipeline.costs import logging_part
 from pipeline.errors import InputError
 from pipeline.io import outputs
 from pipeline.io.split_table import read_index
 from pipeline.params.tasks import Task
-from pipeline.progress import notice
 from pipeline.runtime import torchrun
+from pipeline.runtime.costs import logging_part
+from pipeline.runtime.progress import notice
 from pipeline.synthesis import synthesize
 from pipeline.trained.generator import Network
 from pipeline.training import train

@@ -9,7 +9,7 @@ import torch
 from jaxtyping import Float, UInt8
 from torch import Tensor
 
-from pipeline import paths, progress, visualize
+from pipeline import paths
 from pipeline.conditions.maps import Maps
 from pipeline.conditions.tensors import tensor_to_frames
 from pipeline.errors import InputError
@@ -18,8 +18,10 @@ from pipeline.evaluation.perceptual_distance import FrameFeatures, differences, 
 from pipeline.evaluation.real_clips import RealClip
 from pipeline.extraction.segmenter.iou import confusion, mean_iou
 from pipeline.io.palettes import VOID
+from pipeline.runtime import progress
 from pipeline.trained.generate import append_empty_maps, append_predicted_maps, predict_frames, read_for_prediction
 from pipeline.trained.generator import TrainedGenerator
+from pipeline.vision import visualize
 
 FRAMES = (1, 5, 10, 30)
 """Which of the predicted frames are scored, if test clips are long enough. 1 is the first after the last seen one."""

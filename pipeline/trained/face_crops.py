@@ -14,7 +14,7 @@ from pipeline.conditions.preprocessing import FaceCrop
 from pipeline.errors import InputError
 from pipeline.io.images.pixels import Picture
 from pipeline.io.video.writing import checked_frames
-from pipeline.progress import notice, track
+from pipeline.runtime.progress import notice, track
 from pipeline.vision import face_tracking, tracking
 from pipeline.vision.boxes import Box
 from pipeline.vision.face_tracking import Track

@@ -35,7 +35,7 @@ from pipeline.io import manifest, outputs
 from pipeline.params.file import load
 from pipeline.params.sources import cuts_out, has_real_person
 from pipeline.params.tasks import Application, Task, application_of
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 from pipeline.weights import hub
 
 PREPROCESSING_FILE = "finding.json"

@@ -20,7 +20,7 @@ from pipeline.conditions.tensors import (
 )
 from pipeline.errors import InputError
 from pipeline.params.extra_maps import INPUT
-from pipeline.prefetch import read_ahead
+from pipeline.runtime.prefetch import read_ahead
 from pipeline.trained.appearances import Appearances
 from pipeline.trained.generator import TrainedGenerator, TrainedImageGenerator
 from pipeline.trained.step import Window, forward_input, next_window, step

@@ -27,7 +27,7 @@ from pipeline import applications
 from pipeline.conditions.maps import ChannelName, MapKind
 from pipeline.errors import InputError, as_input_error
 from pipeline.io import outputs
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 from pipeline.trained import channel_matching
 
 MATCH_BY_NAME = "set train.initial_channels to by_name"

@@ -15,7 +15,7 @@ from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.errors import InputError
 from pipeline.io.images.pixels import Picture
 from pipeline.io.recording import FrameFolder, Recording
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 from pipeline.trained.segments import InferenceState, MappedFrame, MapStream
 from pipeline.trained.video_maps import mark_cuts
 

@@ -4,7 +4,7 @@ from pathlib import Path
 
 from pipeline import applications
 from pipeline.params.tasks import Task
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 from pipeline.trained.folder import ModelFolder
 from pipeline.trained.model import Model
 

@@ -23,9 +23,9 @@ from pipeline.io.file_order import sort_by_number
 from pipeline.io.images.files import filter_images
 from pipeline.io.images.pixels import Picture
 from pipeline.io.video.encoding import encoding
-from pipeline.prefetch import background_writer
-from pipeline.progress import notice, track
 from pipeline.runtime import allocator
+from pipeline.runtime.prefetch import background_writer
+from pipeline.runtime.progress import notice, track
 from pipeline.trained import examples, input_video, segments, video_maps
 from pipeline.trained.folder import PREPROCESSING_FILE
 from pipeline.trained.generate import (

@@ -21,7 +21,7 @@ from pipeline.context import StageContext
 from pipeline.extraction import pose_tracking
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
-from pipeline.progress import Bar, transient_bars
+from pipeline.runtime.progress import Bar, transient_bars
 from pipeline.trained import segments
 from pipeline.trained.generate import require_suitable
 from pipeline.trained.generator import TrainedGenerator

@@ -19,9 +19,9 @@ from pipeline.errors import InputError
 from pipeline.extraction.backends.instances import DetectedObject
 from pipeline.extraction.instance_tracking import InstanceTracker, LostObject
 from pipeline.extraction.pose_tracking import DetectedPerson, Detections
-from pipeline.frame_lists import format_frames
 from pipeline.io import arrays, torch_files
-from pipeline.progress import notice
+from pipeline.runtime.frame_lists import format_frames
+from pipeline.runtime.progress import notice
 from pipeline.trained.generate import FrameMaps, ShotState, require_suitable, with_appearances
 from pipeline.trained.generator import TrainedGenerator
 from pipeline.vision.boxes import Box

@@ -24,7 +24,7 @@ from pipeline.io.images.pixels import Picture
 from pipeline.io.recording import Recording
 from pipeline.io.video import Video
 from pipeline.io.video.writing import checked_frames
-from pipeline.progress import notice, track
+from pipeline.runtime.progress import notice, track
 from pipeline.vision.boxes import Box
 
 T = TypeVar("T")

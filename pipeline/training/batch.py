@@ -17,8 +17,8 @@ from pipeline import params
 from pipeline.conditions.maps import MapKind
 from pipeline.conditions.tensors import foreground_from_maps, network_input, window_input
 from pipeline.io.arrays import CONFIDENT
-from pipeline.prefetch import map_in_threads
 from pipeline.runtime import torchrun
+from pipeline.runtime.prefetch import map_in_threads
 from pipeline.training.devices import Devices
 from pipeline.training.schedule import TrainingStep
 from pipeline.training.windows import COARSE_MAPS, Window, Windows, frame_groups

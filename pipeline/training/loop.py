@@ -9,7 +9,7 @@ from functools import partial
 from pathlib import Path
 
 from pipeline import params, paths
-from pipeline.progress import notice_all
+from pipeline.runtime.progress import notice_all
 from pipeline.training import diagnostics, saved_steps
 from pipeline.training.batch import Batch, StepInput, carry_over, start_of_sequence
 from pipeline.training.devices import Devices

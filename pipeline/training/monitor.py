@@ -19,17 +19,18 @@ from PIL import Image, ImageDraw
 from torch import Tensor
 
 from models.video_generator import Generated
-from pipeline import log, params, paths, progress
+from pipeline import params, paths
 from pipeline.conditions.maps import MapKind
 from pipeline.conditions.tensors import maps_to_picture, tensor_to_frames
 from pipeline.io import outputs
-from pipeline.machine_variables import setting_name
 from pipeline.params.training import RefinerPhase
+from pipeline.runtime import log, progress
+from pipeline.runtime.machine_variables import setting_name
 from pipeline.trained.provenance import flat_settings
 from pipeline.training import curves, diagnostics
 from pipeline.training.batch import Batch
 from pipeline.training.schedule import Schedule, TrainingStep
-from pipeline.visualize import optical_flow_colours, saturation_length
+from pipeline.vision.visualize import optical_flow_colours, saturation_length
 
 LAST_STEPS = 200
 """How many steps the speed of the training is measured on. With fewer, the time that is left would jump."""

@@ -15,8 +15,8 @@ from pipeline import params, paths
 from pipeline.conditions.maps import MapKind, Maps
 from pipeline.errors import InputError
 from pipeline.io.split_table import read_index
-from pipeline.progress import notice
 from pipeline.runtime import gpu_checks
+from pipeline.runtime.progress import notice
 from pipeline.trained.generator import Network, save_generator
 from pipeline.training import diagnostics, memory_probe, setup
 from pipeline.training.batch import Batch, batches

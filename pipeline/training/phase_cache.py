@@ -23,11 +23,11 @@ from pydantic import ValidationError
 
 from pipeline import params, paths
 from pipeline.errors import with_unit
-from pipeline.hashing import key_of
 from pipeline.io import outputs
 from pipeline.params import yaml_file
 from pipeline.params.training import PhaseSettings, RefinerPhase
-from pipeline.progress import notice
+from pipeline.runtime.hashing import key_of
+from pipeline.runtime.progress import notice
 from pipeline.training.schedule import decay_starts, same_steps
 
 NOT_COMPARED = {"log_every", "preview_every", "checkpoints", "stop_at", "step_share"}

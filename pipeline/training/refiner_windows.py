@@ -23,7 +23,7 @@ from pipeline.conditions.maps import Maps
 from pipeline.conditions.tensors import coarse_input, foreground_from_maps, maps_as_tensors, tensor_to_frames
 from pipeline.conditions.transform import Transform
 from pipeline.io import arrays, outputs
-from pipeline.progress import track
+from pipeline.runtime.progress import track
 from pipeline.training.augmentation import random_transform
 from pipeline.training.schedule import TrainingStep
 from pipeline.training.trainer import Trainer

@@ -11,9 +11,9 @@ from typing import Any
 import torch
 
 from pipeline import params, paths
-from pipeline.costs import Cost, cost_since, logging_part
 from pipeline.params.training import RefinerPhase
-from pipeline.progress import track
+from pipeline.runtime.costs import Cost, cost_since, logging_part
+from pipeline.runtime.progress import track
 from pipeline.training.batch import Batch
 from pipeline.training.diagnostics import MEASURE_EVERY
 from pipeline.training.parts import Training

@@ -10,7 +10,7 @@ from typing import Any
 
 from pipeline import params, paths
 from pipeline.io import outputs
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 from pipeline.training.phase_cache import PhaseCache, link_folder, saved_step
 
 

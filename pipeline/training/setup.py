@@ -21,7 +21,7 @@ from pipeline.conditions.maps import MapKind
 from pipeline.errors import InputError
 from pipeline.io.torch_files import load_weights
 from pipeline.params.training import TORCHVISION_MOBILENET
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 from pipeline.trained.generator import Network, load_generator_weights, load_refiner_weights, save_generator
 from pipeline.training import own_losses
 from pipeline.training.devices import Devices

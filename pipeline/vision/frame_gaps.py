@@ -9,7 +9,7 @@ from jaxtyping import Bool, Float32
 
 from pipeline import params
 from pipeline.errors import InputError
-from pipeline.frame_lists import consecutive_ranges, format_frames
+from pipeline.runtime.frame_lists import consecutive_ranges, format_frames
 
 
 def refuse_gaps(missing: list[int], clip: str, p: params.Gaps) -> None:

@@ -11,10 +11,11 @@ from typing import Any
 from urllib.parse import urlsplit
 from zipfile import ZipFile
 
-from pipeline import log, paths
+from pipeline import paths
 from pipeline.errors import InputError
 from pipeline.io import outputs
-from pipeline.progress import notice
+from pipeline.runtime import log
+from pipeline.runtime.progress import notice
 from pipeline.weights import downloads, hub, wheels
 from pipeline.weights.known_file import PACKAGE, KnownFile
 from pipeline.weights.weights import table

@@ -10,7 +10,7 @@ from importlib import import_module
 from pathlib import Path
 
 from pipeline.errors import InputError, as_input_error, one_line
-from pipeline.hashing import file_sha256
+from pipeline.runtime.hashing import file_sha256
 from pipeline.weights.hub import SITE
 
 TIMEOUT_SECONDS = 60

@@ -13,9 +13,9 @@ from fnmatch import fnmatch
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from pipeline import log
 from pipeline.errors import InputError, as_input_error
 from pipeline.io import outputs
+from pipeline.runtime import log
 
 if TYPE_CHECKING:
     from huggingface_hub import ModelInfo

@@ -7,8 +7,8 @@ from pathlib import Path, PurePosixPath
 from urllib.parse import urlsplit
 
 from pipeline import paths
-from pipeline.hashing import file_sha256
-from pipeline.progress import notice
+from pipeline.runtime.hashing import file_sha256
+from pipeline.runtime.progress import notice
 from pipeline.weights import hub
 
 PACKAGE = "pkg:pypi/"

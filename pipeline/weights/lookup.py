@@ -5,8 +5,8 @@ from pathlib import Path
 
 from pipeline import paths
 from pipeline.errors import InputError
-from pipeline.hashing import file_sha256, key_of
-from pipeline.progress import notice
+from pipeline.runtime.hashing import file_sha256, key_of
+from pipeline.runtime.progress import notice
 from pipeline.weights import downloads, hub
 from pipeline.weights.cache_folder import download, writable_folder
 from pipeline.weights.weights import TABLE, suggest_names, table

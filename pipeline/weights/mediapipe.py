@@ -16,7 +16,8 @@ import numpy as np
 from ai_edge_litert.interpreter import Interpreter
 from jaxtyping import Float, Float32, UInt8
 
-from pipeline import progress, weights
+from pipeline import weights
+from pipeline.runtime import progress
 
 MIN_OVERLAP = 0.3
 """Detections show the same object if the intersection over union of their boxes is at least this."""

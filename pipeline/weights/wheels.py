@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from pipeline.errors import InputError, one_line
-from pipeline.progress import Bar
+from pipeline.runtime.progress import Bar
 
 PIP_DOWNLOAD = ("-m", "pip", "download", "--no-deps", "--no-cache-dir")
 UNATTENDED = ("--no-input", "--disable-pip-version-check", "--progress-bar=raw")

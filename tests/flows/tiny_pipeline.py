@@ -22,7 +22,6 @@ from pathlib import Path
 
 import pandas as pd
 
-from pipeline import fingerprint
 from pipeline.__main__ import main
 from pipeline.clips.sources import SourceSequence
 from pipeline.context import StageContext
@@ -30,7 +29,8 @@ from pipeline.engine import job_kinds, stages
 from pipeline.engine.checks import preflight
 from pipeline.engine.declaration import Need, Stage
 from pipeline.errors import InputError
-from pipeline.progress import notice
+from pipeline.runtime import fingerprint
+from pipeline.runtime.progress import notice
 
 
 def clips(sequence: SourceSequence, root: Path, context: StageContext) -> None:

@@ -7,7 +7,7 @@ import pytest
 from flows import environment
 from pipeline import paths
 from pipeline.__main__ import main
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 from tests.conftest import IN_PROCESS, change_params
 from tests.support.documents import examples
 from tests.support.stored_projects import BASE, open_copy

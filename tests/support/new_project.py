@@ -10,7 +10,7 @@ from pipeline.__main__ import main
 from pipeline.clips import raw_files
 from pipeline.clips.sources import find_sequences
 from pipeline.params.file import load
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 from tests.conftest import REPOSITORY
 
 

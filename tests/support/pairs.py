@@ -11,7 +11,7 @@ from pipeline.engine import raw_scan, runner
 from pipeline.engine.unused_stages import skip_if_unused
 from pipeline.io import video
 from pipeline.params.file import load
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 from tests.conftest import IN_PROCESS, change_params
 from tests.gpu_cases import in_order
 

@@ -5,7 +5,7 @@ from pathlib import Path
 import cv2
 import numpy as np
 
-from pipeline import visualize
+from pipeline.vision import visualize
 
 HEIGHT, WIDTH, SPEED = 96, 160, 2
 RED = (230, 20, 20)

@@ -90,7 +90,7 @@ def as_released(monkeypatch: pytest.MonkeyPatch) -> None:
     """`make release-hashes` runs these tests before it writes the hashes of edited code, which are part of the keys
     until then.
     """
-    monkeypatch.setattr("pipeline.fingerprint.edited_modules", lambda modules: {})
+    monkeypatch.setattr("pipeline.runtime.fingerprint.edited_modules", lambda modules: {})
 
 
 def open_copy(stored: Stored) -> Params:

@@ -6,10 +6,11 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 
-from pipeline import params, paths, visualize
+from pipeline import params, paths
 from pipeline.context import StageContext
 from pipeline.dataset import dataset
 from pipeline.io import arrays
+from pipeline.vision import visualize
 from tests.support.mapped_clips import HEIGHT, WIDTH, MappedClips
 
 FRAMES = 6

@@ -36,13 +36,13 @@ from pipeline.clips.sources import SourceSequence, format_rate, sequence_name
 from pipeline.clips.sources.sequence_parameters import SequenceParameters, copy_settings
 from pipeline.context import StageContext
 from pipeline.errors import InputError
-from pipeline.hashing import key_of
 from pipeline.io import arrays, folders, manifest
 from pipeline.io.images.files import filter_images
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.io.recording import Recording, open_recording, read_frame, recording_files
 from pipeline.io.video import Video
-from pipeline.progress import notice, notice_all, track
+from pipeline.runtime.hashing import key_of
+from pipeline.runtime.progress import notice, notice_all, track
 
 
 def find_sequences(source: params.Edit, files: list[str]) -> list[SourceSequence]:

@@ -5,10 +5,11 @@ from tempfile import TemporaryDirectory
 
 import cv2
 
-from pipeline import paths, visualize
+from pipeline import paths
 from pipeline.apps.edit import new
 from pipeline.io import video
 from pipeline.io.recording import read_frame
+from pipeline.vision import visualize
 
 MARKED_FRAME = 50
 """The frame of the video in which the woman is marked."""

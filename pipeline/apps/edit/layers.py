@@ -8,7 +8,7 @@ import numpy as np
 
 from pipeline.apps.vision.shots import Shot
 from pipeline.io.images.pixels import Picture
-from pipeline.prefetch import read_ahead
+from pipeline.runtime.prefetch import read_ahead
 
 ALWAYS = range(-(2**31), 2**31)
 """The range of a layer that is shown in all frames."""

@@ -29,15 +29,15 @@ from pipeline.apps.vision.cut_outs import as_rgba
 from pipeline.apps.vision.shots import Shot
 from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.errors import InputError
-from pipeline.frame_lists import format_frames
 from pipeline.io import arrays
 from pipeline.io.images import composite_on_black
 from pipeline.io.images.pixels import Picture, with_hidden
 from pipeline.io.recording import Recording
 from pipeline.io.store import Store
 from pipeline.io.video.writing import checked_frames
-from pipeline.prefetch import background_writer
-from pipeline.progress import notice, notice_all, track
+from pipeline.runtime.frame_lists import format_frames
+from pipeline.runtime.prefetch import background_writer
+from pipeline.runtime.progress import notice, notice_all, track
 from pipeline.trained.folder import PREPROCESSING_FILE
 from pipeline.trained.model import GivenMaps, Model, Options, StoredClip
 from pipeline.trained.video_maps import rereadable

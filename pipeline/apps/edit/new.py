@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from pipeline import paths, visualize
+from pipeline import paths
 from pipeline.apps.edit import new_things, recipes
 from pipeline.apps.edit.clips import require_same_frames
 from pipeline.apps.edit.keyframes.files import find_keyframes, read_keyframe, record_draft
@@ -18,8 +18,9 @@ from pipeline.io.images.pixels import Picture, fitting_size
 from pipeline.io.recording import DEFAULT_RATE, FrameFolder, Recording, open_recording, read_frame, recording_files
 from pipeline.io.video.writing import describe_losses
 from pipeline.params.file import load
-from pipeline.progress import notice, notice_all, track
 from pipeline.project import machine, new_dataset
+from pipeline.runtime.progress import notice, notice_all, track
+from pipeline.vision import visualize
 
 KEYFRAME_POSITIONS = (0.1, 0.5, 0.9)
 """Where the keyframes of a shot are, as shares of its length."""

@@ -14,7 +14,7 @@ from pipeline.io.annotations.mask_files import read_masks
 from pipeline.io.file_order import likeliest_numbers
 from pipeline.io.images.files import filter_images
 from pipeline.io.recording import Recording
-from pipeline.progress import notice, notice_all
+from pipeline.runtime.progress import notice, notice_all
 
 PAST_PARTICIPLES = {"remove": "removed", "cut_out": "cut out", "blur": "blurred"}
 NEWER_SETTINGS = {"remove": "shadow", "cut_out": "steady"}

@@ -18,8 +18,8 @@ from pipeline.io import arrays, manifest
 from pipeline.io.images.pixels import encode_png, with_hidden
 from pipeline.io.video import Video
 from pipeline.io.video.writing import writing_video
-from pipeline.prefetch import read_ahead
-from pipeline.progress import track
+from pipeline.runtime.prefetch import read_ahead
+from pipeline.runtime.progress import track
 
 
 class EditResult:

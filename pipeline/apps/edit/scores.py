@@ -17,8 +17,8 @@ from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture, fitting_size, resized
 from pipeline.io.split_table import read_index
 from pipeline.params.metrics import REAL, UNEDITED
-from pipeline.prefetch import read_ahead
-from pipeline.progress import track
+from pipeline.runtime.prefetch import read_ahead
+from pipeline.runtime.progress import track
 from pipeline.vision import warping
 
 NEAR_KEYFRAME = 3

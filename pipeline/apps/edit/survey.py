@@ -9,7 +9,7 @@ from pathlib import Path, PurePosixPath
 
 import numpy as np
 
-from pipeline import fingerprint, hashing, paths
+from pipeline import paths
 from pipeline.apps.edit.things.footage import THUMBNAIL, Thumbnails
 from pipeline.apps.vision.shots import edited_code_fields, load_arrays, pixel_hash, save_arrays
 from pipeline.clips import scene_cuts
@@ -17,8 +17,9 @@ from pipeline.io.folders import file_version
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.io.recording import FrameFolder, Recording
 from pipeline.io.store import Store
-from pipeline.prefetch import read_ahead
-from pipeline.progress import track
+from pipeline.runtime import fingerprint, hashing
+from pipeline.runtime.prefetch import read_ahead
+from pipeline.runtime.progress import track
 
 VERSION = 1
 """Raise it when a change of the code changes cuts or decoded pixels, so that stored surveys are not used."""

@@ -6,12 +6,12 @@ from typing import Any
 
 from safetensors.numpy import save_file
 
-from pipeline import log, params, paths
+from pipeline import params, paths
 from pipeline.conditions.maps import MapKind
 from pipeline.conditions.picture import InputVideo
 from pipeline.context import TrainingContext
 from pipeline.io import manifest
-from pipeline.runtime import allocator
+from pipeline.runtime import allocator, log
 
 
 def run(clips: Path, p: params.Train, context: TrainingContext, **others: Any) -> None:

@@ -23,10 +23,10 @@ from pipeline.clips.fit import with_bars
 from pipeline.conditions.maps import Maps
 from pipeline.conditions.pose import fit_poses
 from pipeline.conditions.preprocessing import Preprocessing
-from pipeline.frame_lists import format_frames
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
-from pipeline.progress import notice
+from pipeline.runtime.frame_lists import format_frames
+from pipeline.runtime.progress import notice
 from pipeline.trained.folder import REFERENCES
 from pipeline.trained.map_model import MapModel
 from pipeline.trained.model import StoredClip

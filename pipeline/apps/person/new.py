@@ -14,8 +14,8 @@ from pipeline.apps.person.figure.cut_out import camera_only_shakes
 from pipeline.clips import raw_files, trimming
 from pipeline.clips.sources import Footage, find_sequences
 from pipeline.errors import InputError
-from pipeline.progress import notice
 from pipeline.project.new_from_footage import add, frame_size, make_draft
+from pipeline.runtime.progress import notice
 
 BOX_PIXELS = 1.25
 """The box of a cut-out person may have more pixels than a frame, because the generator has no branch for a

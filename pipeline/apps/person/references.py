@@ -16,7 +16,7 @@ from pipeline.apps.person.figure.skeleton import Skeleton
 from pipeline.errors import as_input_error
 from pipeline.io import arrays
 from pipeline.io.images.pixels import decode_jpeg, encode_jpeg
-from pipeline.progress import track
+from pipeline.runtime.progress import track
 
 MOST = 400
 """The largest number of references."""

@@ -20,8 +20,8 @@ from pipeline.errors import InputError
 from pipeline.io import arrays
 from pipeline.io.split_table import read_index
 from pipeline.params.preprocessing import MOST_REFERENCES
-from pipeline.progress import track
 from pipeline.runtime import torchrun
+from pipeline.runtime.progress import track
 from pipeline.trained.folder import REFERENCES
 from pipeline.trained.generate import FrameMaps, generate, read_frame_maps
 from pipeline.trained.generator import TrainedGenerator

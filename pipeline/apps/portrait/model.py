@@ -14,7 +14,7 @@ from pipeline.errors import InputError
 from pipeline.extraction import face_shape
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
-from pipeline.progress import notice, track
+from pipeline.runtime.progress import notice, track
 from pipeline.trained.map_model import MapModel
 from pipeline.trained.model import GivenMaps, Options, StoredClip
 from pipeline.trained.segments import report_missing

@@ -9,7 +9,6 @@ from typing import Any
 import numpy as np
 from starlette.applications import Starlette
 
-from pipeline import visualize
 from pipeline.apps.portrait.animation import Animation
 from pipeline.apps.portrait.driving import HEAD, Driving, measure_face
 from pipeline.apps.portrait.model import PortraitModel
@@ -17,6 +16,7 @@ from pipeline.conditions.condition import TrainingStatistics
 from pipeline.conditions.landmarks import Landmarks
 from pipeline.extraction import face_shape
 from pipeline.io.images.pixels import Picture, resized
+from pipeline.vision import visualize
 from pipeline.web.play.server import Player, application
 
 EXAMPLE_FRAMES = 120

@@ -14,7 +14,7 @@ from pipeline.errors import InputError
 from pipeline.extraction import face_shape
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture, resized
-from pipeline.progress import notice, track
+from pipeline.runtime.progress import notice, track
 from pipeline.weights.mediapipe import Square, network
 
 HANDS_EVERY = 4

@@ -10,10 +10,10 @@ from typing import Any
 
 import numpy as np
 
-from pipeline import fingerprint
 from pipeline.io.images.pixels import Picture
 from pipeline.io.store import Store
-from pipeline.progress import notice
+from pipeline.runtime import fingerprint
+from pipeline.runtime.progress import notice
 
 Track = dict[str, np.ndarray]
 """Where something is in each frame of a shot, as small arrays by name."""

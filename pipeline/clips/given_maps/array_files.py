@@ -18,7 +18,7 @@ from pipeline.io.images.headers import require_within_limit
 from pipeline.io.video_tables import MAP_NAMES
 from pipeline.params import DEPTH_MAPS
 from pipeline.params.extra_maps import INPUT
-from pipeline.progress import as_bytes
+from pipeline.runtime.progress import as_bytes
 
 ARRAYS = (".npy", ".npz")
 """These hold one frame, or all."""

@@ -6,7 +6,7 @@ import numpy as np
 
 from pipeline.clips.sources import pairing
 from pipeline.errors import InputError
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 
 TIME = re.compile(r"\D*(\d+\.\d+|[1-9]\d{9,})\D*")
 """A file name with seconds, or with a time since 1970 in any unit."""

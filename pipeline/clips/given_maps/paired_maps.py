@@ -15,7 +15,7 @@ from pipeline.errors import InputError, with_unit
 from pipeline.io import folders, images, video
 from pipeline.params.extra_maps import INPUT
 from pipeline.params.preprocessing import has_similar_shape
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 
 SAME_LENGTH = 1.5
 """In frames of the slower video. The lengths of two videos with different rates may differ by this much."""

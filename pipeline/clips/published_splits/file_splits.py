@@ -8,7 +8,7 @@ from pathlib import Path
 from pipeline.clips.published_splits import lists
 from pipeline.clips.published_splits.names import HELD_OUT, WORD, has_train_and_other, most_held_out, splits_of_names
 from pipeline.clips.published_splits.path_index import PathIndex, PathSegments
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 
 KAIST_SET = re.compile(r"(?:^|/)set(?:(?P<train>0[0-5])|(?P<test>0[6-9]|1[01]))/V\d{3}/(?:visible|lwir)/")
 """From data/README.md of github.com/SoonminHwang/rgbt-ped-detection."""

@@ -15,7 +15,7 @@ from pipeline.clips.sources.source_sequence import SourceSequence
 from pipeline.context import InParts
 from pipeline.errors import BadFootage, InputError
 from pipeline.io import folders
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 
 EARLIER_NAMES = {"find_sequences": "items", "open_sequence": "open_item"}
 """A source that was written for release 0.6 has these functions."""

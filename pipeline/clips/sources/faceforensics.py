@@ -21,7 +21,7 @@ from pipeline.clips import scene_cuts, splits
 from pipeline.clips.sources import Footage, SourceSequence, sequence_name, videos
 from pipeline.clips.sources.sequence_parameters import TestFrames, copy_settings
 from pipeline.errors import InputError
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 from pipeline.vision import face_tracking
 from pipeline.vision.boxes import Box
 

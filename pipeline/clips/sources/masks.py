@@ -18,7 +18,7 @@ from jaxtyping import UInt8
 from pipeline.errors import InputError
 from pipeline.io import tables
 from pipeline.io.images import read_layer
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 
 LABEL_STUDIO = re.compile(r"task-(?P<task>\d+)-annotation-(?P<annotation>\d+)-by-[^-]*-[^-]+-(?P<name>.+)-\d+\.png")
 

@@ -22,7 +22,7 @@ from pipeline.io import palettes, tables
 from pipeline.io.annotations.instance_files import NO_OBJECT, InstanceImages, find_background_id
 from pipeline.io.file_order import frames_after_gaps, sort_by_number
 from pipeline.io.images.files import IMAGES, group_by_folder
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 
 FRAMES = {"B": ("A", "inst"), "img": ("keypoints", "openpose", "densepose")}
 """Folder of frames -> folders of their ground truth. All names are without `train_` or `test_`."""

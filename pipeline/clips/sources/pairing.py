@@ -4,7 +4,7 @@ from collections.abc import Sequence
 
 from pipeline.io import tables
 from pipeline.io.file_order import frames_after_gaps, pair_by_number
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 
 TURN_ON = "set source.use_numbers to true"
 

@@ -12,7 +12,7 @@ from pipeline.io import tables
 from pipeline.io.annotations import shape_files
 from pipeline.io.annotations.packed_labels import ObjectIds
 from pipeline.io.images.files import group_by_folder, subfolder
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 
 
 @dataclass(frozen=True)

@@ -25,7 +25,7 @@ from pipeline.io import folders, patterns, video, video_tables
 from pipeline.io.images.pixels import Picture
 from pipeline.io.video.files import filter_videos
 from pipeline.older_releases import conversions
-from pipeline.progress import notice, notice_all, track
+from pipeline.runtime.progress import notice, notice_all, track
 from pipeline.vision.boxes import Box
 
 FASTEST = 31

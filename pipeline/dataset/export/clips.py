@@ -12,7 +12,7 @@ from typing import Any, TypeVar
 
 import numpy as np
 
-from pipeline import applications, params, paths, visualize
+from pipeline import applications, params, paths
 from pipeline.conditions.condition import FileFormat
 from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.conditions.maps import Maps
@@ -23,7 +23,8 @@ from pipeline.io import arrays, captions
 from pipeline.io.video import lossless
 from pipeline.io.video.stored import StoredVideo, encoding_frames
 from pipeline.io.video.writing import notice_odd_size
-from pipeline.progress import track
+from pipeline.runtime.progress import track
+from pipeline.vision import visualize
 
 T = TypeVar("T")
 

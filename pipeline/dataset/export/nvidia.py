@@ -8,8 +8,8 @@ import numpy as np
 
 from pipeline.dataset.export.clips import Export, ExportClip
 from pipeline.errors import InputError, format_names
-from pipeline.frame_lists import consecutive_ranges
 from pipeline.io import palettes
+from pipeline.runtime.frame_lists import consecutive_ranges
 
 PAST_FRAMES = 2
 """A sample has this many frames before those that are generated."""

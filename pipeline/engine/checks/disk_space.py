@@ -6,7 +6,7 @@ from pathlib import Path
 from pipeline.engine.plan import Job
 from pipeline.errors import InputError
 from pipeline.io.store import walk_files
-from pipeline.progress import as_bytes, notice
+from pipeline.runtime.progress import as_bytes, notice
 
 FIRST_CLIPS = 8
 

@@ -10,8 +10,8 @@ from pipeline import params, paths
 from pipeline.clips import raw_files
 from pipeline.clips.sources import SourceSequence
 from pipeline.errors import InputError, format_names
-from pipeline.hashing import file_sha256
 from pipeline.io import manifest, video_tables
+from pipeline.runtime.hashing import file_sha256
 
 NOT_COMPARED = {"", hashlib.sha256().hexdigest()}
 """The hashes of a file that has not been read yet, and of an empty one."""

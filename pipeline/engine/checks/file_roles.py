@@ -20,7 +20,7 @@ from pipeline.io.images.files import IMAGES, subfolder
 from pipeline.io.palettes import class_lists
 from pipeline.io.path_forms import without_ending
 from pipeline.params.extra_maps import INPUT
-from pipeline.progress import notice_all
+from pipeline.runtime.progress import notice_all
 
 FOOTAGE = "footage"
 LEFT_OUT = "footage that is left out"

@@ -3,7 +3,7 @@
 from pipeline import params
 from pipeline.engine.stages import STAGES
 from pipeline.params.file import Params
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 
 
 def training_processes(stage: str, dataset: str, all_params: Params) -> int:

@@ -18,14 +18,14 @@ from pipeline.engine.replacements import replacement_for
 from pipeline.engine.stages import STAGES, TRAININGS, has_own_model
 from pipeline.errors import InputError
 from pipeline.extraction import backends
-from pipeline.graphs import reachable
-from pipeline.machine_variables import setting_name
 from pipeline.older_releases.dvc_yaml import project_has_stage
 from pipeline.params import yaml_file
 from pipeline.params.file import Params
 from pipeline.params.tasks import require_ability
-from pipeline.progress import notice
 from pipeline.runtime import torchrun
+from pipeline.runtime.graphs import reachable
+from pipeline.runtime.machine_variables import setting_name
+from pipeline.runtime.progress import notice
 
 GPU_PIXELS = 1_000_000
 """Larger frames take far too long to train on a CPU."""

@@ -11,7 +11,7 @@ from pipeline import params, paths
 from pipeline.clips import raw_files
 from pipeline.engine.plan import Job
 from pipeline.errors import InputError, format_names
-from pipeline.hashing import file_sha256
+from pipeline.runtime.hashing import file_sha256
 
 
 @contextmanager

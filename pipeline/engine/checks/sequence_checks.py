@@ -10,7 +10,7 @@ from pipeline.clips.sources import SourceSequence
 from pipeline.engine.declaration import Stage
 from pipeline.errors import InputError
 from pipeline.params.file import Params
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 
 
 def check_sequences(sequences: list[SourceSequence], dataset: str, all_params: Params) -> None:

@@ -9,7 +9,7 @@ from typing import Any
 
 from pydantic import ValidationError
 
-from pipeline import params, paths, source_code
+from pipeline import params, paths
 from pipeline.engine import stage_outputs
 from pipeline.engine.declaration import Stage
 from pipeline.engine.job_kinds import Inputs
@@ -21,6 +21,7 @@ from pipeline.engine.targets import Target
 from pipeline.errors import format_names, with_unit
 from pipeline.io.manifest import Row
 from pipeline.params.file import Params
+from pipeline.runtime import source_code
 from pipeline.trained import provenance
 
 LOST = "a file of its output is lost or changed"

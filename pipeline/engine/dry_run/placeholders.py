@@ -13,7 +13,7 @@ from pipeline.engine.job_kinds import SequenceJobs
 from pipeline.errors import InputError
 from pipeline.io.manifest import Row
 from pipeline.io.store import Store
-from pipeline.progress import track
+from pipeline.runtime.progress import track
 
 PLACEHOLDER = "placeholder"
 """A column of that manifest. It is true for such clips."""

@@ -1,10 +1,10 @@
 """Adds the setting to change to the error of a job."""
 
 from pipeline import params
-from pipeline.costs import CostEstimate
 from pipeline.engine.stages import STAGES
 from pipeline.engine.workers.worker import Outcome
 from pipeline.errors import mentions_memory, one_line
+from pipeline.runtime.costs import CostEstimate
 
 
 def with_advice(

@@ -11,7 +11,6 @@ from pipeline.clips.camera_moves import animate_if_still
 from pipeline.clips.clip_count import PlannedSequence
 from pipeline.clips.clips import fit_to_clip
 from pipeline.clips.sources import Footage, SourceSequence, open_sequence
-from pipeline.costs import CostEstimate
 from pipeline.engine.checks import disk_space
 from pipeline.engine.stages import STAGES
 from pipeline.engine.trial.trial import Trial, workspace
@@ -19,8 +18,9 @@ from pipeline.extraction import backends
 from pipeline.io import manifest
 from pipeline.params.file import Params
 from pipeline.params.tasks import require_ability
-from pipeline.progress import notice
 from pipeline.report.trial_page import Findings, StageResult
+from pipeline.runtime.costs import CostEstimate
+from pipeline.runtime.progress import notice
 
 FRAMES = 4
 """One batch of the default size."""

@@ -8,15 +8,16 @@ from itertools import cycle, islice
 from pathlib import Path
 from statistics import mean
 
-from pipeline import params, progress
+from pipeline import params
 from pipeline.context import TrainingContext
-from pipeline.costs import Cost, CostEstimate, read_parts
 from pipeline.engine.checks.disk_space import folder_bytes
 from pipeline.engine.plan import Job
 from pipeline.engine.trial.workload import FrameCounts, Workload
 from pipeline.engine.workers import dispatch, pool
 from pipeline.engine.workers.worker import Outcome
-from pipeline.hashing import key_of
+from pipeline.runtime import progress
+from pipeline.runtime.costs import Cost, CostEstimate, read_parts
+from pipeline.runtime.hashing import key_of
 
 
 class JobFailed(Exception):

@@ -10,7 +10,6 @@ from pipeline import params, paths
 from pipeline.clips.clip_count import PlannedSequence
 from pipeline.clips.sources import SourceSequence
 from pipeline.context import TrainingContext
-from pipeline.costs import CostEstimate, read_parts
 from pipeline.engine.checks import disk_space, preflight
 from pipeline.engine.job_kinds import Upstream
 from pipeline.engine.plan import Job, StagePlan
@@ -32,6 +31,7 @@ from pipeline.io.store import Store
 from pipeline.params.file import Params
 from pipeline.report import trial_page
 from pipeline.report.trial_page import Findings, StageResult
+from pipeline.runtime.costs import CostEstimate, read_parts
 
 
 @contextmanager

@@ -7,7 +7,7 @@ from pipeline.engine.plan import Job
 from pipeline.engine.trial.extrapolation import JobFailed, compute_jobs
 from pipeline.extraction.known_answers import verdicts
 from pipeline.extraction.known_answers.verdicts import Verdict
-from pipeline.hashing import key_of
+from pipeline.runtime.hashing import key_of
 
 NOT_COMPARED = {
     "given": "the maps come with the dataset",

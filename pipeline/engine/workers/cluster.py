@@ -22,14 +22,15 @@ from typing import Any
 import dask
 import distributed
 
-from pipeline import fingerprint, hashing, log, params, paths, source_code
+from pipeline import params, paths
 from pipeline.engine.plan import Job
 from pipeline.engine.workers import pool
 from pipeline.engine.workers.worker import Outcome
 from pipeline.engine.workers.worker_process import Worker
 from pipeline.errors import InputError, one_line
 from pipeline.io.store import InUse
-from pipeline.progress import notice
+from pipeline.runtime import fingerprint, hashing, log, source_code
+from pipeline.runtime.progress import notice
 
 IDLE_SECONDS = 10.0
 """A process that gets no job for this long ends, which frees its GPU."""

@@ -8,13 +8,13 @@ from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 
-from pipeline import params, paths, progress
+from pipeline import params, paths
 from pipeline.engine.checks.disk_space import DiskForecast
 from pipeline.engine.plan import Job
 from pipeline.engine.workers import multi_gpu, pool
 from pipeline.engine.workers.worker import Outcome, SubjobsMissing
-from pipeline.machine_variables import setting_name
-from pipeline.runtime import gpu_checks, torchrun
+from pipeline.runtime import gpu_checks, progress, torchrun
+from pipeline.runtime.machine_variables import setting_name
 
 
 class Observer:

@@ -7,12 +7,12 @@ from dataclasses import replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from pipeline import log, paths, source_code
+from pipeline import paths
 from pipeline.context import StageContext
 from pipeline.engine.plan import Job
 from pipeline.engine.workers import worker
 from pipeline.errors import InputError
-from pipeline.runtime import gpu_checks, subprocesses, torchrun
+from pipeline.runtime import gpu_checks, log, source_code, subprocesses, torchrun
 
 JOB_FILE = "job.pickle"
 

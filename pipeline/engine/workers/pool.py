@@ -9,13 +9,13 @@ from pathlib import Path
 from queue import SimpleQueue
 from threading import Event, Lock
 
-from pipeline import log, params
+from pipeline import params
 from pipeline.engine.declaration import Stage
 from pipeline.engine.plan import Job
 from pipeline.engine.workers.worker import Outcome, compute, import_stages
 from pipeline.engine.workers.worker_process import Worker
 from pipeline.errors import InputError, prefix_name
-from pipeline.runtime import torchrun
+from pipeline.runtime import log, torchrun
 
 OnStart = Callable[[str], None]
 """Is called with the name of a job before each attempt."""

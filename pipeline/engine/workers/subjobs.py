@@ -14,17 +14,16 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from pipeline import progress
 from pipeline.context import StageContext
 from pipeline.engine.plan import Job
 from pipeline.engine.stages import STAGES
 from pipeline.engine.workers import pool, worker
 from pipeline.errors import InputError
-from pipeline.hashing import key_of
 from pipeline.io import manifest
 from pipeline.io.manifest import Row
 from pipeline.io.store import Store
-from pipeline.runtime import determinism
+from pipeline.runtime import determinism, progress
+from pipeline.runtime.hashing import key_of
 
 FILE = "part.json"
 FEW_PIXELS = 50_000_000

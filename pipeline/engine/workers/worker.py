@@ -8,8 +8,7 @@ from dataclasses import dataclass, field, replace
 from importlib import import_module
 from pathlib import Path
 
-from pipeline import fingerprint, log, paths, source_code
-from pipeline.costs import Cost, cost_since
+from pipeline import paths
 from pipeline.engine.declaration import Stage
 from pipeline.engine.plan import Job
 from pipeline.errors import BadFootage, InputError, prefix_name, storage_problem
@@ -17,7 +16,8 @@ from pipeline.extraction.backends import own_hash
 from pipeline.extraction.backends._own_files import describe_error
 from pipeline.io.manifest import WHOLE
 from pipeline.io.store import InUse
-from pipeline.runtime import allocator, determinism
+from pipeline.runtime import allocator, determinism, fingerprint, log, source_code
+from pipeline.runtime.costs import Cost, cost_since
 
 
 class SubjobsMissing(Exception):

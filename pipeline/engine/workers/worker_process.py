@@ -11,11 +11,11 @@ from multiprocessing import get_context
 from pathlib import Path
 from typing import Any, TypeVar
 
-from pipeline import costs, paths, progress, source_code, weights
+from pipeline import paths, weights
 from pipeline.engine.plan import Job
 from pipeline.engine.workers.worker import Outcome, compute
 from pipeline.io import arrays
-from pipeline.runtime import allocator, subprocesses, torchrun
+from pipeline.runtime import allocator, costs, progress, source_code, subprocesses, torchrun
 
 T = TypeVar("T")
 

@@ -20,7 +20,7 @@ from pipeline.extraction.backends.pose import Person, Poses
 from pipeline.extraction.backends.segmentation import Labels
 from pipeline.io.keypoints import POINTS
 from pipeline.io.palettes import VOID, Palette
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 
 
 @dataclass(frozen=True)

@@ -16,7 +16,7 @@ from threading import RLock
 from types import ModuleType
 from typing import Any
 
-from pipeline.source_code import ROOT
+from pipeline.runtime.source_code import ROOT
 
 NAME = "models"
 

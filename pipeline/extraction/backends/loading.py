@@ -10,10 +10,11 @@ from typing import Any
 
 from pydantic import ConfigDict, ValidationError, create_model
 
-from pipeline import fingerprint, params, source_code
+from pipeline import params
 from pipeline.errors import InputError
 from pipeline.extraction.backends import _own_files, _own_models
 from pipeline.params.file import format_error
+from pipeline.runtime import fingerprint, source_code
 
 PACKAGE = "pipeline.extraction.backends"
 FOLDER = Path(__file__).parent

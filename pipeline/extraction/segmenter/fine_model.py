@@ -21,7 +21,7 @@ from pipeline.extraction.segmenter.labelled_frames import LabelledFrame
 from pipeline.extraction.segmenter.network import FineSegmenter, normalise_frames
 from pipeline.io.images.pixels import Picture
 from pipeline.params.preprocessing import GOOGLE_EFFICIENTNET, HUB_EFFICIENTNET
-from pipeline.progress import track
+from pipeline.runtime.progress import track
 
 MOST_VIEWS = 400
 """The networks see at most this many pictures. Of more labelled frames, these are evenly spread."""

@@ -15,9 +15,8 @@ from torch import Tensor
 from torch.nn import functional as F
 from torch.optim.swa_utils import update_bn
 
-from pipeline import params, paths, progress
+from pipeline import params, paths
 from pipeline.context import TrainingContext
-from pipeline.costs import cost_since, logging_part
 from pipeline.errors import InputError
 from pipeline.extraction.segmenter import deeplabv3
 from pipeline.extraction.segmenter.examples import batch
@@ -26,7 +25,9 @@ from pipeline.extraction.segmenter.network import Segmenter
 from pipeline.io.palettes import VOID
 from pipeline.io.torch_files import read_state, save_state
 from pipeline.params.preprocessing import DEEPLABV3
-from pipeline.prefetch import read_ahead
+from pipeline.runtime import progress
+from pipeline.runtime.costs import cost_since, logging_part
+from pipeline.runtime.prefetch import read_ahead
 from pipeline.runtime.stop_signals import delayed_signals
 from pipeline.weights import path_of
 

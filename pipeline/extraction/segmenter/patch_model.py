@@ -17,7 +17,7 @@ from pipeline.extraction.segmenter.outlines import OutlineFinder, Outlines
 from pipeline.extraction.segmenter.patches import CELLS, PatchFeatures, fit_classifier, label_shares
 from pipeline.io import arrays, manifest
 from pipeline.io.palettes import VOID, Class, Palette, colours
-from pipeline.progress import track
+from pipeline.runtime.progress import track
 from pipeline.vision.label_scaling import limit_frame
 
 MOST_LABELLED = 200

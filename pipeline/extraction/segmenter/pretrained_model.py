@@ -11,7 +11,7 @@ from pipeline.extraction.segmenter.patch_model import sample_frame_pairs
 from pipeline.extraction.segmenter.pretrained_network import PretrainedNetwork
 from pipeline.io import palettes
 from pipeline.io.palettes import VOID, Class, Palette, colours
-from pipeline.progress import track
+from pipeline.runtime.progress import track
 from pipeline.weights import path_of
 
 FRAMES = 60

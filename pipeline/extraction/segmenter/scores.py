@@ -8,7 +8,7 @@ from pipeline.extraction.segmenter.iou import confusion, iou, mean_iou
 from pipeline.extraction.segmenter.labelled_frames import labelled_frames
 from pipeline.io import arrays
 from pipeline.io.palettes import Palette
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 
 
 def kept_given(segmentation: Path, clip: str) -> bool:

@@ -9,7 +9,7 @@ from PIL import ExifTags, Image, ImageFile, UnidentifiedImageError
 from pipeline.errors import BadFootage, InputError, as_input_error
 from pipeline.io.images.colour_profiles import is_other_than_srgb
 from pipeline.io.images.deep import has_float_colours
-from pipeline.progress import heartbeat
+from pipeline.runtime.progress import heartbeat
 
 MOST_PIXELS = 2**28
 """Largest image: 16384x16384. Phones take pictures of up to 200 million pixels."""

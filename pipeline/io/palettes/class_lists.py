@@ -17,7 +17,7 @@ from pipeline.errors import InputError, as_input_error, short_repr
 from pipeline.io import palettes, tables
 from pipeline.io.palettes import VOID, Class, Palette, class_tables, colours
 from pipeline.io.palettes.colours import Colour
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 
 LABELMAP, CLASS_NAMES = "labelmap.txt", "class_names.txt"
 COLOUR_LISTS = ("colors.txt", "label_colors.txt", "class_dict.csv")

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from pipeline.errors import InputError, as_input_error, short_repr
 from pipeline.io import tables
 from pipeline.io.palettes.colours import Colour
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 
 RGB = ("red", "green", "blue")
 COLUMNS = {

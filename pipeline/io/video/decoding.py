@@ -12,10 +12,10 @@ import av
 from av.stream import Disposition
 
 from pipeline.errors import BadFootage, InputError
-from pipeline.hashing import file_sha256
 from pipeline.io.video import timestamps
 from pipeline.io.video.display import SUPPORTED
-from pipeline.progress import notice, with_heartbeats
+from pipeline.runtime.hashing import file_sha256
+from pipeline.runtime.progress import notice, with_heartbeats
 
 ALPHA_DECODERS = {"vp8": "libvpx", "vp9": "libvpx-vp9"}
 """Codec -> decoder that reads its alpha channel. FFmpeg's own one leaves it out."""

@@ -5,7 +5,7 @@ from pathlib import Path, PurePath, PurePosixPath
 
 from pipeline.errors import InputError
 from pipeline.io import folders
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 
 COMMON = (".mp4", ".mov", ".mkv", ".avi", ".webm", ".m4v")
 MPEG = (".mts", ".m2ts", ".m2t", ".ts", ".trp", ".mod", ".tod", ".mpg", ".mpeg", ".vob", ".vro", ".m2v", ".m1v")

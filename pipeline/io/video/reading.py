@@ -21,7 +21,7 @@ from pipeline.io.video import decoding, frame_rate
 from pipeline.io.video.display import DisplayProperties, opacity
 from pipeline.io.video.interlaced import deinterlace
 from pipeline.io.video.planes import Format, as_image
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 
 REORDERED = 17
 """Fewer frames than this are shown before a keyframe, but stored after it (an open GOP).

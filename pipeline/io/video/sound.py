@@ -17,7 +17,7 @@ from av.stream import Discard
 
 from pipeline.errors import InputError
 from pipeline.io.video.sound_encoder import SoundEncoder
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 
 IN_BOTH = ("aac", "mp3", "ac3", "eac3", "alac")
 PCM = ("pcm_s16le", "pcm_s16be", "pcm_s24le", "pcm_s24be", "pcm_s32le", "pcm_s32be", "pcm_f32le", "pcm_f32be")

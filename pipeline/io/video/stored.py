@@ -19,12 +19,12 @@ from av.video.reformatter import Colorspace, Interpolation
 from jaxtyping import UInt8
 
 from pipeline.errors import InputError, as_input_error
-from pipeline.hashing import file_sha256
 from pipeline.io.video.display import ACCURATE, BT709
 from pipeline.io.video.encoding import encoding
 from pipeline.io.video.planes import BT601, Format, with_even_size
 from pipeline.io.video.reformatting import reformat
-from pipeline.progress import heartbeat
+from pipeline.runtime.hashing import file_sha256
+from pipeline.runtime.progress import heartbeat
 
 CRF = 13
 PRESET = "ultrafast"

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 import av
 
 from pipeline.errors import BadFootage
-from pipeline.progress import with_heartbeats
+from pipeline.runtime.progress import with_heartbeats
 
 WITHOUT_INDEX = ("mpegts", "mpeg", "mpegvideo", "h264", "hevc")
 """Formats of camcorders, dashcams and television, in which only decoding tells the number of frames.

@@ -22,7 +22,7 @@ from pipeline.io.video.display import BT709
 from pipeline.io.video.encoding import encoding
 from pipeline.io.video.planes import H264, PRORES, UNSPECIFIED, Format
 from pipeline.io.video.sound import Sound
-from pipeline.progress import notice, notice_all, track
+from pipeline.runtime.progress import notice, notice_all, track
 
 FORMATS = (".mp4", ".mov")
 

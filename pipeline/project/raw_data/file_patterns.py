@@ -17,8 +17,8 @@ from pipeline.io.images.files import DPX, subfolder
 from pipeline.io.path_forms import place_of, without_ending
 from pipeline.io.patterns import NAME, normalize
 from pipeline.io.video.files import VIDEOS
-from pipeline.progress import notice
 from pipeline.project.choices import Choices
+from pipeline.runtime.progress import notice
 
 MOST_PATTERNS = 8
 MOST_STARS = 4

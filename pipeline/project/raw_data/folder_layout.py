@@ -24,7 +24,7 @@ from pipeline.errors import InputError
 from pipeline.io.annotations.label_files import MODES, MOST_OBJECTS, sample_files
 from pipeline.io.images import read_exact
 from pipeline.io.images.files import IMAGES, group_by_folder, subfolder
-from pipeline.progress import track
+from pipeline.runtime.progress import track
 
 FRAMES = ("images", "frames", "jpegimages")
 LABELS = ("labels", "segmentationclasspng", "segmentationclass", "masks")

@@ -9,8 +9,8 @@ from pipeline.errors import BadFootage
 from pipeline.io import video
 from pipeline.io.images import read_size
 from pipeline.params.preprocessing import has_similar_shape
-from pipeline.progress import track
 from pipeline.project.raw_data import footage_source
+from pipeline.runtime.progress import track
 
 
 def open_sequences(

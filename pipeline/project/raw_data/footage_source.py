@@ -20,7 +20,6 @@ from pipeline.errors import BadFootage, InputError
 from pipeline.io.images.files import group_by_folder
 from pipeline.io.video.files import filter_videos
 from pipeline.params.file import Params
-from pipeline.progress import notice, track
 from pipeline.project.choices import Choices
 from pipeline.project.raw_data import (
     file_patterns,
@@ -34,6 +33,7 @@ from pipeline.project.raw_data import (
 from pipeline.project.raw_data.folder_layout import LABELS, FolderLayout, first_with_name
 from pipeline.project.raw_data.known_datasets import KnownDataset
 from pipeline.project.raw_data.sequence_table import SequenceRow
+from pipeline.runtime.progress import notice, track
 
 T = TypeVar("T", bound=params.Source)
 FootageTask = Literal["face", "person", "street", "edges", "depth", "pairs"]

@@ -8,12 +8,12 @@ from pipeline.clips.sources.frames import group_by_sequence
 from pipeline.errors import InputError
 from pipeline.io.images.files import group_by_folder
 from pipeline.io.video.files import filter_videos
-from pipeline.progress import notice
 from pipeline.project.choices import Choices
 from pipeline.project.raw_data import label_source, sequence_table, shape_source, still_images
 from pipeline.project.raw_data.known_datasets import KnownDataset
 from pipeline.project.raw_data.label_source import LabelledSequence
 from pipeline.project.raw_data.sequence_table import SequenceRow
+from pipeline.runtime.progress import notice
 
 Sequences = dict[str, LabelledSequence]
 """By folder."""

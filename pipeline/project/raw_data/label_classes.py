@@ -15,9 +15,9 @@ from pipeline.io.annotations.label_files import ADVICE, BLACK, CHANNELS, LabelIm
 from pipeline.io.annotations.packed_labels import Labels, PackedLabels
 from pipeline.io.annotations.street_palettes import STREETS, looks_like_street, single_palette
 from pipeline.io.palettes import VOID, Class, Palette, class_lists
-from pipeline.progress import notice
 from pipeline.project.raw_data import label_values
 from pipeline.project.raw_data.label_values import LabelSurvey
+from pipeline.runtime.progress import notice
 
 TELLING_COLOURS = 3
 """It takes this many colours to identify a palette. Fewer can match by chance."""

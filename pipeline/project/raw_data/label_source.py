@@ -13,12 +13,12 @@ from pipeline.io import palettes, tables
 from pipeline.io.annotations.label_files import sample_files
 from pipeline.io.images.files import subfolder
 from pipeline.io.palettes import VOID, Palette, class_lists
-from pipeline.progress import notice, track
 from pipeline.project.raw_data import known_datasets, label_classes, label_values
 from pipeline.project.raw_data.folder_layout import have_same_names
 from pipeline.project.raw_data.known_datasets import KnownDataset
 from pipeline.project.raw_data.label_classes import LabelReading
 from pipeline.project.raw_data.label_values import LabelSurvey
+from pipeline.runtime.progress import notice, track
 
 DROPPED = 40
 """If at most one of this many frames lacks its label image, these frames are left out.

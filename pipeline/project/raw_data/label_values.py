@@ -15,8 +15,8 @@ from pipeline.io.annotations.packed_labels import CHANNELS, LARGEST
 from pipeline.io.images import is_deep, read_exact
 from pipeline.io.images.deep import read_16_bits
 from pipeline.io.palettes import VOID
-from pipeline.progress import track
 from pipeline.project import machine
+from pipeline.runtime.progress import track
 
 DIVISORS = (10_000, 1000, 256, 100)
 """Data sets store class * divisor + number with these."""

@@ -7,7 +7,7 @@ import numpy as np
 
 from pipeline.clips.given_maps.reading import Values, is_grey
 from pipeline.params.extra_maps import Meaning
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 
 CLEAR_SLOPE = 0.3
 """See `_slope`. At 0.3, about twice as many pixels speak for one direction as for the other."""

@@ -15,9 +15,9 @@ from pipeline.clips.sources import SourceSequence
 from pipeline.engine.checks import preflight
 from pipeline.errors import InputError, format_names
 from pipeline.params.extra_maps import INPUT
-from pipeline.progress import notice, track
 from pipeline.project.choices import Choices
 from pipeline.project.raw_data import map_meaning
+from pipeline.runtime.progress import notice, track
 
 EXACT = re.compile(r"normal|seg|flow|densepose")
 """These maps look like pictures, but the mean of two of their colours would be wrong."""

@@ -19,10 +19,10 @@ from pipeline.errors import InputError, format_names
 from pipeline.io import folders, images, path_forms, patterns
 from pipeline.io.path_forms import place_of, without_ending
 from pipeline.io.video_tables import TABLE_ENDING
-from pipeline.progress import notice
 from pipeline.project.choices import Choices
 from pipeline.project.raw_data.file_patterns import MOST_PATTERNS, patterns_of_footage
 from pipeline.project.raw_data.folder_layout import FLAT
+from pipeline.runtime.progress import notice
 
 Forms = dict[str, list[str]]
 """A pattern -> its files."""

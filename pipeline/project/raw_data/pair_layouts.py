@@ -15,8 +15,8 @@ from pipeline.io.file_order import sort_by_number
 from pipeline.io.images.files import group_by_folder
 from pipeline.io.path_forms import place_of
 from pipeline.params.extra_maps import INPUT
-from pipeline.progress import notice
 from pipeline.project.choices import parse_pattern
+from pipeline.runtime.progress import notice
 
 USUAL_FOLDERS = {"--input": ("{name}_A", "trainA", "A"), "--target": ("{name}_B", "trainB", "B")}
 """Those of vid2vid, CycleGAN and pix2pix."""

@@ -13,8 +13,8 @@ from pipeline.io.annotations import shape_files
 from pipeline.io.images.files import filter_images, subfolder
 from pipeline.io.palettes import class_lists
 from pipeline.params import yaml_file
-from pipeline.progress import notice, track
 from pipeline.project.raw_data.folder_layout import FolderLayout, common_pattern
+from pipeline.runtime.progress import notice, track
 
 
 def find(root: Path, files: list[str], chosen: FolderLayout) -> FolderLayout | None:

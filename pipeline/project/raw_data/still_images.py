@@ -12,10 +12,10 @@ from pipeline.clips.published_splits import HELD_OUT
 from pipeline.errors import BadFootage, format_names
 from pipeline.io.file_order import sort_by_number
 from pipeline.io.images import read_frames
-from pipeline.progress import notice, track
 from pipeline.project.clip_length import STILL_FRAMES
 from pipeline.project.raw_data.label_source import LabelledSequence
 from pipeline.project.raw_data.sequence_table import SequenceRow
+from pipeline.runtime.progress import notice, track
 from pipeline.vision import warping
 
 TEST_SHARE = 0.1

@@ -20,15 +20,15 @@ from typing import Any
 import numpy as np
 import torch
 
-from pipeline import visualize
 from pipeline.conditions.extra import ExtraMapCondition
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 from pipeline.trained.appearances import appearance_tables
 from pipeline.trained.examples import OBJECTS, ExampleMaps
 from pipeline.trained.generator import TrainedGenerator
 from pipeline.trained.onnx.graph import join_convolutions, with_exported_norms
 from pipeline.trained.onnx.quantization import quantize
 from pipeline.trained.onnx.step_module import StepModule
+from pipeline.vision import visualize
 
 OPSET = 18
 """ONNX Runtime Web has GridSample for opsets 16 to 19 on WebGPU."""

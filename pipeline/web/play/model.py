@@ -10,7 +10,7 @@ from typing import Any
 import numpy as np
 
 from models.refiner import RefinedGenerator
-from pipeline import fingerprint, hashing, params, paths, weights
+from pipeline import params, paths, weights
 from pipeline.conditions.condition import Camera, Condition
 from pipeline.conditions.edges import EdgeCondition
 from pipeline.conditions.extra import ExtraMapCondition
@@ -22,7 +22,8 @@ from pipeline.errors import InputError
 from pipeline.io import outputs
 from pipeline.params.file import load_or_released
 from pipeline.params.tasks import Ability, require_ability
-from pipeline.progress import notice
+from pipeline.runtime import fingerprint, hashing
+from pipeline.runtime.progress import notice
 from pipeline.trained import examples
 from pipeline.trained.examples import ExampleMaps
 from pipeline.trained.onnx import export

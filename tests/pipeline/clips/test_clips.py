@@ -3,7 +3,7 @@ from collections.abc import Callable
 import numpy as np
 import pytest
 
-from pipeline import params, paths, progress, sample_world
+from pipeline import params, paths, sample_world
 from pipeline.clips import clip_files
 from pipeline.clips.clips import plan_clips, run_sequence
 from pipeline.clips.fit import fit
@@ -12,6 +12,7 @@ from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.extraction.backends import _source_maps
 from pipeline.io import arrays, manifest
+from pipeline.runtime import progress
 from pipeline.vision.boxes import Box
 from tests.support.sample_street import source
 

@@ -8,8 +8,8 @@ import pytest
 from pipeline import paths
 from pipeline.clips import raw_files
 from pipeline.errors import InputError
-from pipeline.hashing import file_sha256
 from pipeline.io import manifest
+from pipeline.runtime.hashing import file_sha256
 
 
 def test_scan_hashes_only_changed_files(project, monkeypatch):

@@ -10,7 +10,7 @@ from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.engine import raw_scan
 from pipeline.errors import InputError
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 from tests.conftest import IN_PROCESS, change_params
 from tests.support.dry_runs import UP_TO_DATE, dry, outdated  # noqa: F401
 from tests.support.stored_projects import BASE, FILM, STORED, as_released, open_copy  # noqa: F401

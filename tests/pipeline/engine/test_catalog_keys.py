@@ -11,13 +11,14 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from pipeline import fingerprint, hashing, weights
+from pipeline import weights
 from pipeline.engine.job_kinds import SequenceJobs, Upstream
 from pipeline.engine.stages import STAGES
 from pipeline.engine.training_keys import keys_for
 from pipeline.engine.unused_stages import is_unused
 from pipeline.io.store import Store
 from pipeline.io.video import write_mp4
+from pipeline.runtime import fingerprint, hashing
 from tests.support.settings import changed
 
 TABLE = Path(__file__).with_name("catalog_keys.csv")

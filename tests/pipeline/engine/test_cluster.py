@@ -13,8 +13,8 @@ import pytest
 from pipeline import paths
 from pipeline.engine import runner
 from pipeline.errors import InputError
-from pipeline.hashing import file_sha256
 from pipeline.io.store import Store
+from pipeline.runtime.hashing import file_sha256
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
 from tests.support.clone import free_port
 

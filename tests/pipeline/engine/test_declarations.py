@@ -5,10 +5,11 @@ from typing import get_args, get_type_hints
 
 import pytest
 
-from pipeline import applications, fingerprint
+from pipeline import applications
 from pipeline.context import StageContext, TrainingContext
 from pipeline.engine.job_kinds import job_kind
 from pipeline.engine.stages import STAGES
+from pipeline.runtime import fingerprint
 
 CASES = [(None, name) for name in STAGES]
 CASES += [(application, name) for application, hooks in applications.HOOKS.items() for name in hooks if name in STAGES]

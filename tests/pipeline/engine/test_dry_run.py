@@ -14,7 +14,7 @@ from pipeline.engine import raw_scan, runner, store_admin
 from pipeline.engine.targets import Target
 from pipeline.errors import InputError
 from pipeline.io import video
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 from tests.conftest import change_params
 from tests.support.dry_runs import (
     UP_TO_DATE,

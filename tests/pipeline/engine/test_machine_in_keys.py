@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from pipeline import applications, fingerprint, params
+from pipeline import applications, params
 from pipeline.clips import sources
 from pipeline.engine.keys import machine_in_key, root_modules
 from pipeline.engine.plan import job_maker
@@ -17,6 +17,7 @@ from pipeline.engine.stages import STAGES
 from pipeline.extraction import backends
 from pipeline.io.store import Store
 from pipeline.params.file import load
+from pipeline.runtime import fingerprint
 from tests.conftest import REPOSITORY
 from tests.support.settings import changed
 

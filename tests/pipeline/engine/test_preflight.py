@@ -71,7 +71,7 @@ def test_data_set_without_labels_needs_another_model():
 
 def test_missing_weights_and_libraries_are_listed_for_all_stages_ahead(tmp_path, monkeypatch):
     monkeypatch.setattr(
-        "pipeline.fingerprint._version", lambda library: "not installed" if library == "detectron2" else "1"
+        "pipeline.runtime.fingerprint._version", lambda library: "not installed" if library == "detectron2" else "1"
     )
     folder = tmp_path / "leftImg8bit_sequence" / "train" / "aachen"
     folder.mkdir(parents=True)

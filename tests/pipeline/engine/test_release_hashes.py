@@ -2,7 +2,7 @@
 
 import pytest
 
-from pipeline import fingerprint, params, paths, source_code
+from pipeline import params, paths
 from pipeline.engine import release_hashes
 from pipeline.engine.plan import job_maker
 from pipeline.engine.stages import STAGES
@@ -11,6 +11,7 @@ from pipeline.io.store import Store
 from pipeline.params import yaml_file
 from pipeline.params.file import load
 from pipeline.project import create, stage_files
+from pipeline.runtime import fingerprint, source_code
 from tests.support.settings import changed
 from tests.support.stored_projects import STORED
 

@@ -14,8 +14,8 @@ from pipeline.engine.stages import STAGES
 from pipeline.engine.workers import worker
 from pipeline.io.store import Store
 from pipeline.params.file import load
-from pipeline.progress import notice
 from pipeline.project import create
+from pipeline.runtime.progress import notice
 from tests.conftest import IN_PROCESS, change_params
 from tests.gpu_cases import run
 from tests.support.stored_projects import BASE, as_released, open_copy  # noqa: F401

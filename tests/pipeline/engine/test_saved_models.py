@@ -15,7 +15,7 @@ from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.errors import InputError
 from pipeline.params.file import load
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 from tests.conftest import IN_PROCESS, change_params
 from tests.gpu_cases import run
 from tests.support.dry_runs import dry  # noqa: F401

@@ -16,8 +16,8 @@ from pipeline.engine.checks import duplicates
 from pipeline.engine.targets import Target
 from pipeline.io import captions, manifest, video, video_tables
 from pipeline.params.file import load
-from pipeline.progress import notice
 from pipeline.project import check_data, new_from_footage
+from pipeline.runtime.progress import notice
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
 from tests.support.raw_videos import write_video
 

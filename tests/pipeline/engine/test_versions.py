@@ -17,7 +17,7 @@ from pipeline.engine.targets import Target, with_upstream
 from pipeline.errors import InputError
 from pipeline.params import yaml_file
 from pipeline.params.file import load
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 from tests.conftest import IN_PROCESS, change_params
 from tests.support.dry_runs import change
 from tests.support.stored_projects import DRIVE, as_released, open_copy  # noqa: F401

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 
 from pipeline.errors import InputError
 from pipeline.io import tables
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 
 ROWS = [{"name": "Zoë.mp4", "why": "a, b; c"}, {"name": "007", "why": "NA"}, {"name": "1e5", "why": ""}]
 TEXT = 'name,why\nZoë.mp4,"a, b; c"\n007,NA\n1e5,\n'

@@ -18,8 +18,8 @@ from pipeline.io import palettes
 from pipeline.io.palettes import class_lists
 from pipeline.io.palettes.colours import voc_colour
 from pipeline.params.file import load
-from pipeline.progress import notice
 from pipeline.project import new_from_footage
+from pipeline.runtime.progress import notice
 from tests.conftest import REPOSITORY
 
 NAMES = np.array(["background", "Straße", "race-car"])

@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import pytest
 from ruamel.yaml import YAML
 
-from pipeline import fingerprint, params, paths
+from pipeline import params, paths
 from pipeline.cli.main import main
 from pipeline.clips import sources
 from pipeline.clips.sources.cityscapes import TRAIN, VAL
@@ -17,8 +17,9 @@ from pipeline.engine.checks import preflight
 from pipeline.errors import InputError
 from pipeline.extraction import backends
 from pipeline.params.file import load
-from pipeline.progress import notice
 from pipeline.project import new_dataset
+from pipeline.runtime import fingerprint
+from pipeline.runtime.progress import notice
 from tests.conftest import PARAMS_TEXT, change_params
 from tests.support.cityscapes import write_frames, write_snippet, write_usual_download
 

@@ -19,11 +19,11 @@ from pipeline.errors import InputError
 from pipeline.evaluation.image_scores import AS_WANG_ET_AL
 from pipeline.evaluation.video_fid import frechet_distance
 from pipeline.io import video
-from pipeline.progress import notice
 from pipeline.report import scored_files
 from pipeline.report.frame_pairing import Pair, Pairing
 from pipeline.report.pairing_check import PairingOptions, checked_pairing
 from pipeline.report.scored_files import ScoredVideo
+from pipeline.runtime.progress import notice
 
 PHOTO = cv2.resize(data.astronaut(), (192, 192), interpolation=cv2.INTER_AREA)
 

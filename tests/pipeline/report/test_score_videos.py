@@ -12,7 +12,7 @@ from PIL import Image
 
 from pipeline import __main__, paths
 from pipeline.io import video
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 from tests.conftest import PARAMS_TEXT
 from tests.support.reports import Page
 

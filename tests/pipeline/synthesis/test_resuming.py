@@ -24,7 +24,7 @@ from pipeline.extraction import backends, instance_tracking
 from pipeline.extraction.backends.pose import Person, Poses
 from pipeline.extraction.instance_masks import components
 from pipeline.io import video
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 from pipeline.trained import generate, segments
 from tests.support.mapped_clips import CAR, PALETTE, ROAD
 from tests.support.poses import standing, write_pose

@@ -12,7 +12,7 @@ from pipeline.conditions.tensors import foreground_from_maps, network_input
 from pipeline.errors import InputError
 from pipeline.io.palettes import Palette
 from pipeline.io.palettes.palette import Class
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 from pipeline.trained.generator import load_generator_weights, save_generator
 from tests.support.untrained import SMALL, enlarge_weights
 

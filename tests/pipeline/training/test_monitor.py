@@ -5,7 +5,8 @@ import pytest
 from PIL import Image
 from tensorboard.backend.event_processing.event_accumulator import EventAccumulator
 
-from pipeline import paths, progress
+from pipeline import paths
+from pipeline.runtime import progress
 from pipeline.training.monitor import Monitor
 from pipeline.training.schedule import Schedule
 from tests.support.training_phases import phase, train

@@ -7,7 +7,7 @@ import pytest
 from pipeline import paths
 from pipeline.engine import store_admin
 from pipeline.io.store import Store
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
 from tests.gpu_cases import in_order, run
 from tests.support.tiny_trainings import PHASES, VALIDATION, Folder

@@ -1,7 +1,7 @@
 import numpy as np
 import pytest
 
-from pipeline.frame_lists import consecutive_ranges, format_frames
+from pipeline.runtime.frame_lists import consecutive_ranges, format_frames
 from pipeline.vision.frame_gaps import fill_gaps, has_all_points, smooth_over_time
 
 

@@ -20,7 +20,7 @@ from pipeline.io.file_order import likeliest_numbers
 from pipeline.io.images.pixels import Picture, resized, round_to_uint8
 from pipeline.io.recording import Recording, read_frame
 from pipeline.io.video import Video
-from pipeline.progress import track
+from pipeline.runtime.progress import track
 
 DRAFTS = "drafts.txt"
 """A draft shows the result so far, for people to correct.

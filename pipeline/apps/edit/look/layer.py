@@ -18,7 +18,7 @@ from pipeline.apps.edit.look.motion import Correspondence, FlowChain, FlowStep, 
 from pipeline.apps.edit.look.segments import ShotSegment, split_into_segments
 from pipeline.apps.vision.shots import Shot
 from pipeline.io.images.pixels import Picture, resized
-from pipeline.progress import track
+from pipeline.runtime.progress import track
 from pipeline.vision.warping import Flow, Grey, flow_is_right, optical_flow, small_grey, warped
 
 SMOOTHING = 0.7

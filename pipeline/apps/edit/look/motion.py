@@ -11,7 +11,7 @@ from tempfile import TemporaryDirectory
 import cv2
 import numpy as np
 
-from pipeline.progress import track
+from pipeline.runtime.progress import track
 from pipeline.vision.masks import Weight
 from pipeline.vision.warping import Flow, Grey, optical_flow, pixel_grid, similarity, warped
 

@@ -32,9 +32,9 @@ from pipeline.io.recording import FrameFolder
 from pipeline.io.store import Store
 from pipeline.io.video.writing import describe_picture_losses
 from pipeline.params.file import load, parse
-from pipeline.progress import notice_all
 from pipeline.project import demos, edit_params
 from pipeline.project.create import create_if_missing
+from pipeline.runtime.progress import notice_all
 from pipeline.web import local_page
 
 

@@ -9,10 +9,10 @@ from collections.abc import Callable
 from subprocess import PIPE, STDOUT
 from threading import Lock, Thread
 
-from pipeline import progress
 from pipeline.apps.edit.page.jobs import Priority
 from pipeline.apps.edit.page.preview import EditPreview
 from pipeline.errors import InputError
+from pipeline.runtime import progress
 
 STAGES = ("clips", "train", "synthesize", "evaluate", "report")
 """Those of an edit that take time."""

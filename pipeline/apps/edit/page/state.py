@@ -16,7 +16,7 @@ from pipeline.apps.edit.page.preview import EditPreview
 from pipeline.apps.edit.page.runs import STAGES, PipelineRun
 from pipeline.apps.edit.page.selection import ClickSelection
 from pipeline.apps.vision.shots import LOST
-from pipeline.frame_lists import consecutive_ranges
+from pipeline.runtime.frame_lists import consecutive_ranges
 from pipeline.vision.boxes import Box
 
 RESULTS = {

@@ -14,13 +14,13 @@ from collections.abc import Iterator, Sequence
 
 import numpy as np
 
-from pipeline import progress
 from pipeline.apps.edit.paint.decal import Decal, Region, gradient_length, log_grey, ramp
 from pipeline.apps.edit.paint.surface import MATCH, SurfaceFrame, SurfaceTracker, correlation
 from pipeline.apps.vision.camera import camera_motion
 from pipeline.apps.vision.shots import CHUNK, Shot, Track, edited_code_fields, load_arrays, pixel_hash, save_arrays
-from pipeline.hashing import key_of
-from pipeline.prefetch import read_ahead
+from pipeline.runtime import progress
+from pipeline.runtime.hashing import key_of
+from pipeline.runtime.prefetch import read_ahead
 from pipeline.vision.masks import dilated
 from pipeline.vision.warping import grid, is_inside, sample_at
 

@@ -26,10 +26,10 @@ from pipeline.apps.edit.removal.filling import FilledHole, Filling
 from pipeline.apps.edit.removal.patches import Margins, Window
 from pipeline.apps.edit.removal.source_search import SourceSearch
 from pipeline.apps.vision.shots import Shot, edited_code_fields, pixel_hash
-from pipeline.hashing import key_of
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.io.outputs import link_or_copy
-from pipeline.progress import track
+from pipeline.runtime.hashing import key_of
+from pipeline.runtime.progress import track
 from pipeline.vision.boxes import Box
 from pipeline.vision.masks import Mask, grown
 

@@ -14,7 +14,7 @@ from pipeline.apps.vision.shots import Shot
 from pipeline.apps.vision.tracking.mask_track import MaskTrack
 from pipeline.apps.vision.tracking.steady_matte import SteadyMattes
 from pipeline.io.images.pixels import Picture, resized
-from pipeline.progress import track
+from pipeline.runtime.progress import track
 from pipeline.vision.masks import Mask
 
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from pipeline.apps.edit.layers import Drawn
 from pipeline.apps.edit.things.thing import FollowedThing
 from pipeline.apps.vision.shots import LOST
-from pipeline.frame_lists import format_frames
+from pipeline.runtime.frame_lists import format_frames
 
 ORIGINALS = (
     "only the result is blurred: "

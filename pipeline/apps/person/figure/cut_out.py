@@ -15,11 +15,11 @@ from pipeline.apps.person.figure.identity import Marked, Sighting
 from pipeline.apps.vision.camera import Stabilizer, shown_area, stabilized
 from pipeline.clips.sources import Footage
 from pipeline.errors import InputError
-from pipeline.frame_lists import format_frames
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.io.keypoints import POINTS
-from pipeline.prefetch import read_ahead
-from pipeline.progress import notice, track
+from pipeline.runtime.frame_lists import format_frames
+from pipeline.runtime.prefetch import read_ahead
+from pipeline.runtime.progress import notice, track
 from pipeline.vision.masks import Area
 from pipeline.vision.warping import Homography, apply_homography
 from pipeline.weights.mediapipe import Square, network

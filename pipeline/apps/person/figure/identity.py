@@ -16,11 +16,11 @@ from pipeline.apps.person.figure import skeleton
 from pipeline.apps.person.figure.skeleton import END, RADIUS, START, USED_POINTS, Skeleton
 from pipeline.clips.sources import Footage
 from pipeline.errors import InputError
-from pipeline.frame_lists import consecutive_ranges
 from pipeline.io.images.pixels import Picture
 from pipeline.io.keypoints import MIDDLE_OF_HIPS, NECK
-from pipeline.prefetch import read_ahead
-from pipeline.progress import track
+from pipeline.runtime.frame_lists import consecutive_ranges
+from pipeline.runtime.prefetch import read_ahead
+from pipeline.runtime.progress import track
 from pipeline.vision import tracking
 from pipeline.vision.body_tracking import MIN_SCORE, People
 from pipeline.vision.masks import Mask

@@ -9,8 +9,8 @@ from pipeline.apps.person.figure import boxes
 from pipeline.apps.person.figure.cut_out import LARGEST, SHAKE_EVERY, PersonCutter
 from pipeline.apps.vision.camera import Stabilizer, stabilized
 from pipeline.io.keypoints import BODY, POINTS
-from pipeline.prefetch import read_ahead
-from pipeline.progress import track
+from pipeline.runtime.prefetch import read_ahead
+from pipeline.runtime.progress import track
 from pipeline.vision.body_tracking import People
 from pipeline.vision.warping import Homography
 

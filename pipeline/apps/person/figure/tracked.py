@@ -32,7 +32,7 @@ from pipeline.apps.vision.tracking.matte import matte
 from pipeline.errors import InputError
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture, round_to_uint8
-from pipeline.progress import notice, track
+from pipeline.runtime.progress import notice, track
 from pipeline.vision.boxes import Box
 from pipeline.vision.masks import Area, Mask, distance_to
 

@@ -20,7 +20,7 @@ from pipeline.apps.place.detail.guides import GuideLayout, SmallPlaceFrame, blur
 from pipeline.apps.place.detail.objects import ObjectPainter
 from pipeline.apps.place.detail.references import PlaceReferences
 from pipeline.io.images.pixels import Picture, resized, round_to_uint8
-from pipeline.progress import notice
+from pipeline.runtime.progress import notice
 from pipeline.vision.masks import Colours, Weight, blend, grown
 from pipeline.vision.warping import Flow, inverse, stays_inside, warped
 

@@ -18,8 +18,8 @@ from pipeline import weights
 from pipeline.apps.vision.shots import CHUNK, LOST, Shot, edited_code_fields, load_arrays, pixel_hash, save_arrays
 from pipeline.apps.vision.tracking.coarse_mask import CoarseMask, pack_masks, unpack_masks
 from pipeline.apps.vision.tracking.matte import matte
-from pipeline.hashing import key_of
 from pipeline.io.images.pixels import Picture
+from pipeline.runtime.hashing import key_of
 from pipeline.vision.masks import Mask
 
 TRACK_VERSION = 1

@@ -4,7 +4,7 @@ import numpy as np
 from jaxtyping import Float32
 
 from pipeline.extraction.backends.edges import Frames, LandmarkDetector
-from pipeline.prefetch import read_ahead
+from pipeline.runtime.prefetch import read_ahead
 from pipeline.vision import face_mesh, face_tracking
 
 WEIGHTS = ("mediapipe-*",)

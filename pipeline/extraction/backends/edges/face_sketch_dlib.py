@@ -8,7 +8,7 @@ from jaxtyping import Float32
 
 from pipeline.errors import InputError, as_input_error
 from pipeline.extraction.backends.edges import Frames, LandmarkDetector
-from pipeline.prefetch import read_ahead
+from pipeline.runtime.prefetch import read_ahead
 from pipeline.vision import face_tracking
 from pipeline.weights import path_of
 

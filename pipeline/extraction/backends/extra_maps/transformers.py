@@ -16,7 +16,7 @@ from pipeline.extraction.backends.extra_maps._alignment import align_frames
 from pipeline.extraction.segmenter.pretrained_network import from_folder
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
-from pipeline.progress import track
+from pipeline.runtime.progress import track
 from pipeline.weights import load_once, path_of
 
 MACHINE_IN_KEY = True

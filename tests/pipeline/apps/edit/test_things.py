@@ -13,11 +13,12 @@ from PIL import Image
 
 import vid2vid
 from flows.run import run as flows_run
-from pipeline import paths, visualize
+from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.apps.vision.tracking import mask_track
 from pipeline.errors import InputError
 from pipeline.io import video
+from pipeline.vision import visualize
 from tests.conftest import IN_PROCESS, change_params
 from tests.gpu_cases import run
 from tests.support import hdr_video

@@ -12,7 +12,7 @@ import pytest
 from starlette.testclient import TestClient
 
 import vid2vid
-from pipeline import paths, progress, weights
+from pipeline import paths, weights
 from pipeline.__main__ import main
 from pipeline.apps.portrait.training_frames import _has_hand
 from pipeline.clips.fit import with_bars
@@ -21,6 +21,7 @@ from pipeline.conditions.preprocessing import FaceCrop
 from pipeline.engine import runner
 from pipeline.errors import InputError
 from pipeline.io import arrays, manifest, video
+from pipeline.runtime import progress
 from pipeline.trained.face_crops import find_face_crops
 from pipeline.web import local_page
 from tests.conftest import IN_PROCESS, change_params

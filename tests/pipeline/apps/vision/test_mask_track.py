@@ -152,7 +152,7 @@ def test_edited_code_follows_anew(trackers: Trackers, tmp_path: Path, monkeypatc
     shot = replace(SHOT, store=Store(tmp_path), content="footage")
     rows({10: dot(10)}, shot)
     monkeypatch.setattr(
-        "pipeline.fingerprint.edited_modules",
+        "pipeline.runtime.fingerprint.edited_modules",
         lambda modules: {name: "new" for name in modules if name == mask_track.TRACKER},
     )
     rows({10: dot(10)}, shot)

@@ -42,6 +42,8 @@ def test_wrong_options_are_refused(backend, options, sentence):
 
 
 def test_missing_libraries_are_listed_with_installation_instructions(monkeypatch):
-    monkeypatch.setattr("pipeline.fingerprint._version", lambda name: "not installed" if name == "pyopenpose" else "1")
+    monkeypatch.setattr(
+        "pipeline.runtime.fingerprint._version", lambda name: "not installed" if name == "pyopenpose" else "1"
+    )
     p = params.Pose(backend="openpose", options={}, people=1, batch_size=1, carry=0, missing="cut")
     assert backends.missing_libraries(p) == ["pyopenpose: see docs/reference/backends.md"]

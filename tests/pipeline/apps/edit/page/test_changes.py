@@ -15,7 +15,7 @@ import pytest
 from PIL import Image
 from starlette.testclient import TestClient
 
-from pipeline import paths, visualize
+from pipeline import paths
 from pipeline.apps.edit import survey as edit_shots
 from pipeline.apps.edit.page import command as edit_page
 from pipeline.apps.edit.page import state
@@ -24,6 +24,7 @@ from pipeline.apps.edit.removal import background
 from pipeline.io import manifest
 from pipeline.io.images.pixels import encode_png
 from pipeline.params.file import load
+from pipeline.vision import visualize
 from pipeline.web import guard
 from tests.conftest import IN_PROCESS, change_params
 from tests.support import hdr_video

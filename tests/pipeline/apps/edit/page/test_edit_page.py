@@ -12,11 +12,12 @@ import pytest
 from PIL import Image
 from playwright.sync_api import expect
 
-from pipeline import paths, visualize
+from pipeline import paths
 from pipeline.apps.edit.keyframes.files import read_drafts
 from pipeline.apps.edit.page import command as edit_page
 from pipeline.io import video
 from pipeline.params.file import load
+from pipeline.vision import visualize
 from tests.conftest import change_params
 from tests.support.scene import HEIGHT, WIDTH
 from tests.support.square import EMPTY, FILMED, LENGTH, MASKS

@@ -19,7 +19,7 @@ from typing import Any, Generic, TypeVar
 
 from tqdm import tqdm
 
-from pipeline import log
+from pipeline.runtime import log
 
 T = TypeVar("T")
 

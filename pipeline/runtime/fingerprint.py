@@ -17,9 +17,9 @@ from importlib.metadata import PackageNotFoundError, version
 from importlib.util import cache_from_source, find_spec
 from pathlib import Path
 
-from pipeline.graphs import reachable
-from pipeline.hashing import file_sha256, key_of
-from pipeline.source_code import (
+from pipeline.runtime.graphs import reachable
+from pipeline.runtime.hashing import file_sha256, key_of
+from pipeline.runtime.source_code import (
     OWN_PACKAGES,
     all_modules,
     imported_modules,
@@ -99,7 +99,7 @@ def _context() -> str:
     """Returns a hash of what a summary depends on besides its module: this code, the list of modules, the settings."""
     modules = all_modules()
     settings = [read_source(module) for module in modules if module.startswith("pipeline.params.")]
-    code = [read_source(module) for module in ("pipeline.fingerprint", "pipeline.source_code")]
+    code = [read_source(module) for module in ("pipeline.runtime.fingerprint", "pipeline.runtime.source_code")]
     return key_of({"code": code, "modules": modules, "settings": settings})
 
 

@@ -8,7 +8,7 @@ from typing import ClassVar
 
 import pytest
 
-from pipeline import log, progress
+from pipeline.runtime import log, progress
 
 
 @pytest.fixture(autouse=True)

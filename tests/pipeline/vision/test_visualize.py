@@ -1,7 +1,7 @@
 import numpy as np
 from PIL import Image
 
-from pipeline import visualize
+from pipeline.vision import visualize
 
 
 def test_optical_flow_colours():

@@ -1,12 +1,12 @@
 import grimp
 import pytest
 
-from pipeline import fingerprint, source_code
 from pipeline.engine import release_hashes
 from pipeline.engine.stages import STAGES
-from pipeline.fingerprint import edited_modules, library_versions, reached_modules
-from pipeline.graphs import reachable
-from pipeline.source_code import SETTINGS_READERS
+from pipeline.runtime import fingerprint, source_code
+from pipeline.runtime.fingerprint import edited_modules, library_versions, reached_modules
+from pipeline.runtime.graphs import reachable
+from pipeline.runtime.source_code import SETTINGS_READERS
 
 CODE = '''
 """Module text."""
@@ -53,7 +53,9 @@ def test_outdated_hashes_fail_only_the_check(tmp_path, monkeypatch, capsys):
     release_hashes.main("--check")
     file.write_text(release_hashes.table().replace("models.warp,", "models.warp,0"))
     release_hashes.main("--remind")
-    assert capsys.readouterr().out.startswith("reminder: pipeline/released.csv is out of date for models.warp: ")
+    assert capsys.readouterr().out.startswith(
+        "reminder: pipeline/runtime/released.csv is out of date for models.warp: "
+    )
     with pytest.raises(SystemExit, match="out of date for models.warp: run `make release-hashes`"):
         release_hashes.main("--check")
 

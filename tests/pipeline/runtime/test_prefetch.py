@@ -2,7 +2,7 @@ from threading import Barrier
 
 import pytest
 
-from pipeline.prefetch import map_in_threads, read_ahead
+from pipeline.runtime.prefetch import map_in_threads, read_ahead
 
 
 def test_threads_compute_several_items_at_the_same_time_and_keep_their_order():
