@@ -24,9 +24,9 @@ from benchmarks.deployments import prefect_server, run_deployment, vid2vid
 from benchmarks.measure import print_table
 from pipeline import paths
 from pipeline.clips.sources.cityscapes import ANNOTATED, DEMO, SNIPPET, TRAIN, VAL
-from pipeline.extraction.segmenter.iou import confusion, iou, mean_iou
-from pipeline.extraction.segmenter.labelled_frames import labelled_frames
 from pipeline.io import arrays, manifest, palettes
+from pipeline.preprocessing.segmenter.iou import confusion, iou, mean_iou
+from pipeline.preprocessing.segmenter.labelled_frames import labelled_frames
 
 NAME = "cityscapes"
 WIDTH, HEIGHT = 320, 240

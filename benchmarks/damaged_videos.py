@@ -18,9 +18,9 @@ from pipeline import params
 from pipeline.context import StageContext
 from pipeline.evaluation.real_clips import RealClip
 from pipeline.evaluation.scoring import score
-from pipeline.extraction import optical_flow
 from pipeline.io import arrays, images, video
 from pipeline.params.metrics import OPTIONAL, REAL
+from pipeline.preprocessing import optical_flow
 
 Damage = Callable[[np.ndarray, np.random.Generator], np.ndarray]
 """Takes and returns all frames, as floats from 0 to 255 with axes t h w 3."""

@@ -24,9 +24,9 @@ from jaxtyping import Bool, Float32, UInt8
 
 from benchmarks import label_models, poses
 from benchmarks.measure import print_table
-from pipeline.extraction.backends.optical_flow import Measure, opencv_dis, torchvision_raft
-from pipeline.extraction.optical_flow import scaled_measure
 from pipeline.io.images import read_frames
+from pipeline.preprocessing.backends.optical_flow import Measure, opencv_dis, torchvision_raft
+from pipeline.preprocessing.optical_flow import scaled_measure
 from pipeline.sample_world import render
 from pipeline.vision import face_mesh, face_tracking
 from pipeline.vision.face_tracking import FaceBox

@@ -14,11 +14,11 @@ from benchmarks.deployments import vid2vid
 from benchmarks.measure import print_table
 from pipeline import paths
 from pipeline.context import StageContext, TrainingContext
-from pipeline.extraction import segmentation, segmentation_model
-from pipeline.extraction.segmenter.scores import label_scores
 from pipeline.io import arrays, manifest
 from pipeline.params.file import load
 from pipeline.params.preprocessing import HUB_EFFICIENTNET, WITH_EFFICIENTNET
+from pipeline.preprocessing import segmentation, segmentation_model
+from pipeline.preprocessing.segmenter.scores import label_scores
 from pipeline.project.task_maps import VOTES
 from pipeline.runtime import determinism
 from pipeline.vision import warping

@@ -16,12 +16,12 @@ from pipeline import params, weights
 from pipeline.clips.fit import fit_picture
 from pipeline.context import StageContext
 from pipeline.errors import InputError
-from pipeline.extraction import backends, instances
-from pipeline.extraction.known_answers import verdicts
-from pipeline.extraction.known_answers.verdicts import Verdict
 from pipeline.io import arrays, palettes
 from pipeline.io.recording import read_video
 from pipeline.params.file import load_or_released
+from pipeline.preprocessing import backends, instances
+from pipeline.preprocessing.known_answers import verdicts
+from pipeline.preprocessing.known_answers.verdicts import Verdict
 
 HEIGHT = 480
 FIRST_FRAME = 40

@@ -12,10 +12,10 @@ import numpy as np
 from jaxtyping import Bool, Float32, UInt8
 
 from pipeline.evaluation.map_scores import correct_keypoints
-from pipeline.extraction.backends.pose import Person, detr_mediapipe, mediapipe
 from pipeline.io import video
 from pipeline.io.images import read_frames
 from pipeline.io.keypoints import BODY, COCO_BODY, NECK, POINTS
+from pipeline.preprocessing.backends.pose import Person, detr_mediapipe, mediapipe
 from pipeline.runtime.progress import track
 
 BACKENDS: dict[str, Callable[..., Iterator[list[Person]]]] = {

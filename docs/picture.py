@@ -23,11 +23,11 @@ from benchmarks.resolution import add_noise
 from pipeline import paths, sample_world
 from pipeline.conditions.maps import Maps
 from pipeline.engine.named_models import load
-from pipeline.extraction import pose_map
 from pipeline.io import arrays, palettes
 from pipeline.io.palettes import colours
 from pipeline.io.split_table import read_index
 from pipeline.io.video import Video
+from pipeline.preprocessing import pose_map
 from pipeline.synthesis.pretrained import synthesize
 from pipeline.trained import examples
 from pipeline.vision import visualize

@@ -23,10 +23,10 @@ from pipeline.engine.targets import Target, with_upstream
 from pipeline.engine.unused_stages import is_unused, skip_if_unused
 from pipeline.engine.workers import pool
 from pipeline.errors import InputError, with_unit
-from pipeline.extraction import backends
 from pipeline.io.store import Store
 from pipeline.older_releases.dvc_yaml import project_has_stage
 from pipeline.params.file import Params, load
+from pipeline.preprocessing import backends
 from pipeline.project import demos, new_dataset, stage_files
 from pipeline.project.create import create_if_missing
 from pipeline.runtime import log

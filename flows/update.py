@@ -10,8 +10,8 @@ from pipeline.engine.dry_run import DryRun, StageForecast, table
 from pipeline.engine.stages import SCAN, STAGES
 from pipeline.engine.targets import Target, with_upstream
 from pipeline.engine.unused_stages import skip_if_unused
-from pipeline.extraction import backends
 from pipeline.params.file import Params, load
+from pipeline.preprocessing import backends
 from pipeline.project import create, edit_params, stage_files
 
 

@@ -22,13 +22,13 @@ from pipeline.conditions.labels import LabelCondition
 from pipeline.conditions.maps import MapKind
 from pipeline.conditions.pose import PoseCondition
 from pipeline.evaluation import perceptual_distance, video_fid
-from pipeline.extraction.backends.optical_flow import ptlflow
-from pipeline.extraction.backends.pose import detr_mediapipe
-from pipeline.extraction.segmenter import outlines
-from pipeline.extraction.segmenter.gradient_training import OPTIMIZERS
-from pipeline.extraction.segmenter.network import FineSegmenter, Segmenter
 from pipeline.io import palettes
 from pipeline.params.preprocessing import HUB_EFFICIENTNET
+from pipeline.preprocessing.backends.optical_flow import ptlflow
+from pipeline.preprocessing.backends.pose import detr_mediapipe
+from pipeline.preprocessing.segmenter import outlines
+from pipeline.preprocessing.segmenter.gradient_training import OPTIMIZERS
+from pipeline.preprocessing.segmenter.network import FineSegmenter, Segmenter
 from pipeline.tables.methods import METHODS
 from pipeline.trained.generate import generate, generate_single_frames
 from pipeline.training import setup

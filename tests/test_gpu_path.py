@@ -14,8 +14,8 @@ from typing import Any
 import pytest
 
 from pipeline.engine.stages import STAGES
-from pipeline.extraction import backends
 from pipeline.params.file import load
+from pipeline.preprocessing import backends
 from pipeline.runtime import fingerprint, source_code
 from tests import missing_packages
 from tests.conftest import REPOSITORY

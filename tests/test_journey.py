@@ -95,7 +95,7 @@ def test_a_run_changes_no_file_that_git_tracks(finished):
 
 
 def test_edited_code_and_raised_versions_run_their_stage(project):
-    backend = "pipeline/extraction/backends/optical_flow/opencv_dis.py"
+    backend = "pipeline/preprocessing/backends/optical_flow/opencv_dis.py"
     for file, old, new, is_released in [
         (backend, "COLOR_RGB2GRAY", "COLOR_BGR2GRAY", False),
         (backend, "def build", "VERSION = 2\ndef build", True),

@@ -12,9 +12,9 @@ from jaxtyping import Bool
 from pipeline import params
 from pipeline.conditions.preprocessing import Preprocessing, for_new_video
 from pipeline.conditions.transform import Transform
-from pipeline.extraction.pose_map import DroppedBodyParts
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
+from pipeline.preprocessing.pose_map import DroppedBodyParts
 from pipeline.vision import visualize
 
 Camera = Callable[[Picture], tuple[dict[str, np.ndarray], Picture]]

@@ -8,9 +8,9 @@ import numpy as np
 from pipeline.clips.fit import fit_picture
 from pipeline.conditions.condition import Condition, TrainingStatistics
 from pipeline.conditions.preprocessing import Preprocessing
-from pipeline.extraction import backends
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
+from pipeline.preprocessing import backends
 
 
 @dataclass(frozen=True)

@@ -14,10 +14,10 @@ from pipeline import params
 from pipeline.conditions.condition import Condition, FileFormat
 from pipeline.conditions.transform import Transform
 from pipeline.errors import InputError, as_input_error
-from pipeline.extraction.pose_map import NOTHING, DroppedBodyParts
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 from pipeline.params.extra_maps import INPUT
+from pipeline.preprocessing.pose_map import NOTHING, DroppedBodyParts
 from pipeline.runtime.progress import notice
 
 FILE = "map.json"
@@ -186,7 +186,7 @@ class ExtraMapCondition(Condition):
 
 
 def _stored_range(files: Sequence[Path], *, inverse: bool, including: Sequence[float] = ()) -> tuple[float, float]:
-    """Returns the lowest and the highest value in the files, from the attributes of extraction/extra_maps.py."""
+    """Returns the lowest and the highest value in the files, from the attributes of preprocessing/extra_maps.py."""
     ends = [end for file in files for end in arrays.reading(file).attributes["distances" if inverse else "range"]]
     ends += including
     low, high = min(ends, default=1.0), max(ends, default=1.0)

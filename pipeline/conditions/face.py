@@ -20,11 +20,11 @@ from pipeline.conditions.condition import Condition, FileFormat, TrainingStatist
 from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.conditions.transform import Transform
 from pipeline.errors import InputError
-from pipeline.extraction import face_sketch
-from pipeline.extraction.pose_map import DroppedBodyParts
 from pipeline.io import arrays, manifest
 from pipeline.io.annotations import keypoint_files
 from pipeline.io.images.pixels import Picture
+from pipeline.preprocessing import face_sketch
+from pipeline.preprocessing.pose_map import DroppedBodyParts
 from pipeline.runtime.progress import track
 
 FAR = 255

@@ -15,10 +15,10 @@ from pipeline import params, paths
 from pipeline.conditions.condition import Condition, TrainingStatistics
 from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.errors import InputError
-from pipeline.extraction import face_shape
-from pipeline.extraction.pose_map import DroppedBodyParts
 from pipeline.io import arrays, manifest
 from pipeline.io.images.pixels import Picture
+from pipeline.preprocessing import face_shape
+from pipeline.preprocessing.pose_map import DroppedBodyParts
 
 SIDE = 384
 """The faces of other videos are cropped to this size to find their landmarks."""

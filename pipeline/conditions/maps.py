@@ -15,10 +15,10 @@ from pipeline.conditions import KINDS
 from pipeline.conditions.condition import Condition
 from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.conditions.labels import LabelCondition
-from pipeline.extraction.pose_map import NOTHING, DroppedBodyParts
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 from pipeline.io.palettes import Palette
+from pipeline.preprocessing.pose_map import NOTHING, DroppedBodyParts
 
 ABSENT = {"palette": None, "instances": False, "edges": 0, "pose": 0}
 """Every generator.json has these keys, which earlier releases need."""

@@ -1,6 +1,6 @@
 """Poses, as uint8 `h w c`: a body surface, a drawing of keypoints or both, and channels with the position.
 
-extraction/pose_map.py draws them.
+preprocessing/pose_map.py draws them.
 """
 
 from collections import deque
@@ -19,10 +19,10 @@ from pipeline.conditions.body_fit import BodyFit, add_missing_legs, body_points,
 from pipeline.conditions.condition import Condition, FileFormat, TrainingStatistics
 from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.errors import InputError
-from pipeline.extraction import backends, pose_map
 from pipeline.io import arrays, manifest
 from pipeline.io.annotations import keypoint_files
 from pipeline.io.images.pixels import Picture
+from pipeline.preprocessing import backends, pose_map
 from pipeline.vision import visualize
 
 REMEMBERED = 60

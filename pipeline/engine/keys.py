@@ -17,13 +17,13 @@ from pipeline.clips import sources
 from pipeline.engine import needed_weights, stage_outputs
 from pipeline.engine.declaration import Need, Stage
 from pipeline.engine.job_kinds import Inputs
-from pipeline.extraction import backends
 from pipeline.io.store import Store
 from pipeline.older_releases.keys import version_in_key
 from pipeline.params.file import Params
 from pipeline.params.metrics import METRICS
 from pipeline.params.section import MOST_THREADS
 from pipeline.params.tasks import Application
+from pipeline.preprocessing import backends
 from pipeline.runtime import fingerprint, source_code
 from pipeline.runtime.hashing import key_of, keys_with
 

@@ -7,10 +7,10 @@ from typing import Any
 from pipeline import applications, params, weights
 from pipeline.clips.sources import module_name
 from pipeline.engine.stages import STAGES, TRAININGS
-from pipeline.extraction import backends
 from pipeline.params.file import Params
 from pipeline.params.preprocessing import WITH_EFFICIENTNET
 from pipeline.params.training import TORCHVISION_MOBILENET
+from pipeline.preprocessing import backends
 from pipeline.runtime.source_code import read_constant
 from pipeline.weights import hub
 

@@ -11,7 +11,7 @@ import sys
 
 from pipeline.engine.stages import STAGES
 from pipeline.errors import format_names
-from pipeline.extraction import backends
+from pipeline.preprocessing import backends
 from pipeline.runtime import fingerprint, source_code
 
 CHECKED = {

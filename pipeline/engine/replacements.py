@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from pipeline import params
-from pipeline.extraction import backends
+from pipeline.preprocessing import backends
 
 
 @dataclass(frozen=True)

@@ -6,8 +6,8 @@ dvc.yaml and the cache keys come from this table. After a change, run `make dvc-
 from pipeline import params, paths
 from pipeline.engine.declaration import ALL_MAPS, MAPS, Need, Stage
 from pipeline.errors import InputError, did_you_mean
-from pipeline.extraction.backends import uses_segmentation_model
 from pipeline.io.manifest import TEST_IMAGE, TRAIN_IMAGE, Row
+from pipeline.preprocessing.backends import uses_segmentation_model
 
 SCAN = "scan"
 """The first stage in dvc.yaml. It only lists files for DVC, so it has no results and is not in STAGES."""
@@ -63,7 +63,7 @@ STAGES = {
         ),
         Stage(
             "segmentation_model",
-            function="pipeline.extraction.segmentation_model:run",
+            function="pipeline.preprocessing.segmentation_model:run",
             per="dataset",
             inputs=("clips",),
             settings={"p": params.SegmentationModel},
@@ -78,7 +78,7 @@ STAGES = {
         ),
         Stage(
             "segmentation",
-            function="pipeline.extraction.segmentation:run_clip",
+            function="pipeline.preprocessing.segmentation:run_clip",
             per="clip",
             inputs=("clips", "segmentation_model"),
             settings={"p": params.Segmentation},
@@ -88,7 +88,7 @@ STAGES = {
         ),
         Stage(
             "segmentation_scores",
-            function="pipeline.extraction.segmentation_scores:run",
+            function="pipeline.preprocessing.segmentation_scores:run",
             per="dataset",
             inputs=("clips", "segmentation"),
             is_used=_predicts_labels,
@@ -97,7 +97,7 @@ STAGES = {
         ),
         Stage(
             "optical_flow",
-            function="pipeline.extraction.optical_flow:run_clip",
+            function="pipeline.preprocessing.optical_flow:run_clip",
             per="clip",
             inputs=("clips",),
             settings={"p": params.OpticalFlow},
@@ -105,7 +105,7 @@ STAGES = {
         ),
         Stage(
             "instances",
-            function="pipeline.extraction.instances:run_clip",
+            function="pipeline.preprocessing.instances:run_clip",
             per="clip",
             inputs=("clips", "segmentation", "optical_flow"),
             settings={"p": params.Instances},
@@ -113,7 +113,7 @@ STAGES = {
         ),
         Stage(
             "pose",
-            function="pipeline.extraction.pose:run_clip",
+            function="pipeline.preprocessing.pose:run_clip",
             per="clip",
             inputs=("clips",),
             settings={"p": params.Pose},
@@ -121,7 +121,7 @@ STAGES = {
         ),
         Stage(
             "edges",
-            function="pipeline.extraction.edges:run_clip",
+            function="pipeline.preprocessing.edges:run_clip",
             per="clip",
             inputs=("clips",),
             settings={"p": params.Edges},
@@ -129,14 +129,14 @@ STAGES = {
         ),
         Stage(
             "extra_maps",
-            function="pipeline.extraction.extra_maps:run_clip",
+            function="pipeline.preprocessing.extra_maps:run_clip",
             per="map",
             inputs=("clips",),
             uses_device=True,
         ),
         Stage(
             "captions",
-            function="pipeline.extraction.captions:run_clip",
+            function="pipeline.preprocessing.captions:run_clip",
             per="caption",
             inputs=("clips",),
             settings={"p": params.Captions},

@@ -12,15 +12,15 @@ from scipy.optimize import linear_sum_assignment
 
 from pipeline.errors import InputError
 from pipeline.evaluation.real_clips import Comparison, ReadFrame, Samples, Scores, TrueLabels
-from pipeline.extraction.backends.edges import canny
-from pipeline.extraction.segmenter.iou import confusion, mean_iou
-from pipeline.extraction.segmenter.network import Segmenter
-from pipeline.extraction.segmenter.scores import kept_given
 from pipeline.io import arrays
 from pipeline.io.images.pixels import resized
 from pipeline.io.keypoints import COCO_BODY, POINTS
 from pipeline.io.palettes import Palette
 from pipeline.params.metrics import BY_KEY, REAL
+from pipeline.preprocessing.backends.edges import canny
+from pipeline.preprocessing.segmenter.iou import confusion, mean_iou
+from pipeline.preprocessing.segmenter.network import Segmenter
+from pipeline.preprocessing.segmenter.scores import kept_given
 from pipeline.weights import load_once
 
 Bodies = Float32[np.ndarray, "_ 17 3"]
@@ -66,7 +66,7 @@ def pck(c: Comparison) -> Samples:
 
 def _keypoints(c: Comparison, video: ReadFrame) -> Iterator[Bodies]:
     """Yields the people in each frame, as `evaluate.pck_backend` finds them."""
-    from pipeline.extraction.backends.pose import detr_mediapipe, mediapipe  # slow to import
+    from pipeline.preprocessing.backends.pose import detr_mediapipe, mediapipe  # slow to import
 
     frames = map(video, range(len(c.clip.times)))
     in_shot = mediapipe.in_shot if c.p.pck_backend == "mediapipe" else partial(detr_mediapipe.in_shot, device=c.device)

@@ -8,7 +8,7 @@ import cv2
 import numpy as np
 from jaxtyping import Float32, Float64, UInt8
 
-from pipeline.extraction.backends.optical_flow import opencv_dis
+from pipeline.preprocessing.backends.optical_flow import opencv_dis
 
 SPACING = 3
 """Frames from the first to the second of a pair.

@@ -8,6 +8,7 @@ from types import CodeType, ModuleType
 
 MOVED = {
     "pipeline.costs": "pipeline.runtime.costs",
+    "pipeline.extraction": "pipeline.preprocessing",
     "pipeline.fingerprint": "pipeline.runtime.fingerprint",
     "pipeline.frame_lists": "pipeline.runtime.frame_lists",
     "pipeline.graphs": "pipeline.runtime.graphs",

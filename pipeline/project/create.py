@@ -10,7 +10,7 @@ from pathlib import Path
 from pipeline import paths
 from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError
-from pipeline.extraction.backends import raised_versions
+from pipeline.preprocessing.backends import raised_versions
 from pipeline.project import machine, stage_files
 
 IGNORED_BY_GIT = ("/.prefect/", "/.store", "/dvc_plots/", "/reports/*.backends/", "/runs/", ".env")

@@ -14,11 +14,11 @@ from pipeline.engine import raw_scan
 from pipeline.engine.model_records import footage_hash
 from pipeline.engine.replacements import replacement_for
 from pipeline.errors import InputError, format_names, short_repr
-from pipeline.extraction import backends
 from pipeline.params import yaml_file
 from pipeline.params.file import Params, check_name, load, parse
 from pipeline.params.sources import raw_path
 from pipeline.params.tasks import has_ability
+from pipeline.preprocessing import backends
 from pipeline.project import copied_entry, edit_params, machine
 from pipeline.runtime import gpu_checks
 from pipeline.runtime.hashing import file_sha256

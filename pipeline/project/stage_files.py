@@ -15,8 +15,8 @@ from pipeline.engine import file_hashes
 from pipeline.engine.declaration import ALL_MAPS, Need, Stage
 from pipeline.engine.keys import machine_in_key
 from pipeline.engine.stages import SCAN, STAGES
-from pipeline.extraction import backends
 from pipeline.older_releases.dvc_yaml import project_has_stage
+from pipeline.preprocessing import backends
 
 DATASET = "${key}"
 MODEL_OWNER = "${item.segmentation.weights_from}"

@@ -19,10 +19,10 @@ from pipeline.conditions.maps import Maps
 from pipeline.context import StageContext
 from pipeline.dataset import clip_preview
 from pipeline.dataset.quality_metrics import changed_labels
-from pipeline.extraction.pose_map import pictures, pose_map
 from pipeline.io import arrays, manifest, outputs, palettes
 from pipeline.io.arrays import CONFIDENT
 from pipeline.io.manifest import Row
+from pipeline.preprocessing.pose_map import pictures, pose_map
 from pipeline.report import lookalikes, page
 from pipeline.runtime.progress import track
 from pipeline.vision import visualize

@@ -23,10 +23,10 @@ from pipeline.errors import InputError, did_you_mean, format_names, with_unit
 from pipeline.evaluation.real_clips import RealClip
 from pipeline.evaluation.scoring import require_weights, score, score_sets
 from pipeline.evaluation.streamed_clips import StreamedClip, frame_reader
-from pipeline.extraction import optical_flow
 from pipeline.io import arrays, outputs
 from pipeline.params.file import load_or_released
 from pipeline.params.metrics import BY_KEY, FAKE, METHOD_LABELS, METRICS, OPTIONAL, REAL, format_table
+from pipeline.preprocessing import optical_flow
 from pipeline.report import page, scored_files
 from pipeline.report.frame_pairing import Fit, Pair, Pairing, frames_at
 from pipeline.report.pairing_check import PairingOptions, checked_pairing, count_copies, describe_pairing

@@ -31,8 +31,6 @@ from pipeline.conditions.instances import InstanceCondition
 from pipeline.conditions.maps import MapKind, Maps
 from pipeline.context import StageContext
 from pipeline.errors import InputError
-from pipeline.extraction import edges, extra_maps, instance_masks
-from pipeline.extraction.instance_tracking import InstanceTracker
 from pipeline.io import arrays, palettes
 from pipeline.io.annotations.instance_files import NO_OBJECT, InstanceImages, find_background_id
 from pipeline.io.annotations.street_palettes import better_palette
@@ -41,6 +39,8 @@ from pipeline.io.folders import is_hidden
 from pipeline.io.images import read_layer, read_size
 from pipeline.io.images.files import IMAGES
 from pipeline.io.palettes import VOID, Palette
+from pipeline.preprocessing import edges, extra_maps, instance_masks
+from pipeline.preprocessing.instance_tracking import InstanceTracker
 from pipeline.runtime.progress import notice
 from pipeline.synthesis import extra_map_files, saved_maps
 from pipeline.training.augmentation import borders

@@ -16,8 +16,8 @@ from pipeline.errors import InputError
 from pipeline.evaluation.frame_metrics import psnr, squared_error
 from pipeline.evaluation.perceptual_distance import FrameFeatures, differences, distance
 from pipeline.evaluation.real_clips import RealClip
-from pipeline.extraction.segmenter.iou import confusion, mean_iou
 from pipeline.io.palettes import VOID
+from pipeline.preprocessing.segmenter.iou import confusion, mean_iou
 from pipeline.runtime import progress
 from pipeline.trained.generate import append_empty_maps, append_predicted_maps, predict_frames, read_for_prediction
 from pipeline.trained.generator import TrainedGenerator

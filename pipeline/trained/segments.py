@@ -16,10 +16,10 @@ import torch
 
 from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError
-from pipeline.extraction.backends.instances import DetectedObject
-from pipeline.extraction.instance_tracking import InstanceTracker, LostObject
-from pipeline.extraction.pose_tracking import DetectedPerson, Detections
 from pipeline.io import arrays, torch_files
+from pipeline.preprocessing.backends.instances import DetectedObject
+from pipeline.preprocessing.instance_tracking import InstanceTracker, LostObject
+from pipeline.preprocessing.pose_tracking import DetectedPerson, Detections
 from pipeline.runtime.frame_lists import format_frames
 from pipeline.runtime.progress import notice
 from pipeline.trained.generate import FrameMaps, ShotState, require_suitable, with_appearances

@@ -18,12 +18,12 @@ from pipeline.conditions.maps import MapKind, Maps
 from pipeline.conditions.preprocessing import CHANGED, Preprocessing
 from pipeline.context import StageContext
 from pipeline.errors import InputError
-from pipeline.extraction import backends
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 from pipeline.io.recording import Recording
 from pipeline.io.video import Video
 from pipeline.io.video.writing import checked_frames
+from pipeline.preprocessing import backends
 from pipeline.runtime.progress import notice, track
 from pipeline.vision.boxes import Box
 
@@ -166,7 +166,7 @@ def find_maps(
     """
     for stage in preprocessing.stages if stages is None else stages:
         section = preprocessing.section(stage)
-        run = importlib.import_module(f"pipeline.extraction.{params.section_name(type(section))}").run_clip
+        run = importlib.import_module(f"pipeline.preprocessing.{params.section_name(type(section))}").run_clip
         other_inputs: dict[type, dict[str, object]] = {
             params.Segmentation: {"segmentation_model": labeller.parent},
             params.Instances: {"segmentation": clip, "optical_flow": clip},

@@ -8,8 +8,8 @@ from jaxtyping import Bool, UInt8
 
 from pipeline import params
 from pipeline.conditions.transform import Transform
-from pipeline.extraction.pose_map import LIMBS, DroppedBodyParts
 from pipeline.io.keypoints import PARTS
+from pipeline.preprocessing.pose_map import LIMBS, DroppedBodyParts
 
 
 def random_transform(random: np.random.Generator, p: params.Augmentation, height: int, width: int) -> Transform:

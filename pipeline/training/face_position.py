@@ -5,9 +5,9 @@ from collections.abc import Sequence
 import numpy as np
 from jaxtyping import Float
 
-from pipeline.extraction.pose_map import LEAST_FACE_SCORE, LEAST_SCORE
 from pipeline.io import arrays
 from pipeline.io.keypoints import EARS, EYES, FACE, HEAD_PARTS, NOSE
+from pipeline.preprocessing.pose_map import LEAST_FACE_SCORE, LEAST_SCORE
 
 
 def face_positions(pose: arrays.ArrayFile, frames: Sequence[int]) -> Float[np.ndarray, "t 2"]:

@@ -15,8 +15,8 @@ from torch import Tensor
 from models.video_generator import Generated
 from pipeline import params
 from pipeline.errors import InputError, is_out_of_memory
-from pipeline.extraction.backends import _own_files
 from pipeline.params.training import OwnLoss
+from pipeline.preprocessing.backends import _own_files
 from pipeline.training.batch import Batch
 from pipeline.training.losses import Losses
 

@@ -25,8 +25,8 @@ from pipeline.conditions.maps import Maps
 from pipeline.conditions.tensors import maps_as_tensors
 from pipeline.conditions.transform import Transform
 from pipeline.errors import InputError
-from pipeline.extraction.pose_map import DroppedBodyParts
 from pipeline.io import arrays, stored_flow
+from pipeline.preprocessing.pose_map import DroppedBodyParts
 from pipeline.training.added_objects import AddedObject, CutOut, crop_objects, paste_objects, random_objects
 from pipeline.training.augmentation import (
     random_dropped_parts,

@@ -17,7 +17,7 @@ from tests.conftest import AT_START, IN_PROCESS, REPOSITORY, change_params
 
 pytestmark = pytest.mark.server
 
-CANNY = "pipeline/extraction/backends/edges/canny.py"
+CANNY = "pipeline/preprocessing/backends/edges/canny.py"
 BACKEND = "def build(weights: str):\n    return lambda rgb: rgb[..., :1] * 0 + int(open(weights).read())\n"
 ONLY_EDGES = {
     "source": {"train_clips": 1},
@@ -218,10 +218,10 @@ def test_a_stage_whose_settings_change_meanwhile_is_not_recorded(folders, driver
 
 
 def test_a_stage_whose_code_is_edited_after_its_import_is_not_recorded(folders):
-    edit = f"open({str(folders.code / 'pipeline/extraction/edges.py')!r}, 'a').write('EDITED = True\\n')"
+    edit = f"open({str(folders.code / 'pipeline/preprocessing/edges.py')!r}, 'a').write('EDITED = True\\n')"
     (folders.project / "mine.py").write_text(BACKEND.replace("rgb:", f"rgb: {edit} and"))
     printed = folders.python("-m", "dvc", "repro", "edges@own", status=None)
-    assert "edges@own is not recorded" in printed and "the code of pipeline.extraction.edges was edited" in printed
+    assert "edges@own is not recorded" in printed and "the code of pipeline.preprocessing.edges was edited" in printed
 
 
 def test_a_worker_stores_nothing_if_its_code_is_not_that_of_the_key(folders):

@@ -66,7 +66,7 @@ def backend(monkeypatch, tmp_path):
     names = []
 
     def imported(name):
-        names.append(f"pipeline.extraction.backends.{name}")
+        names.append(f"pipeline.preprocessing.backends.{name}")
         return importlib.import_module(names[-1]), str(tmp_path / "model.pth"), settings
 
     yield imported

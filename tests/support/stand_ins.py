@@ -58,8 +58,8 @@ def pyopenpose(folder: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[object
 def _forget() -> None:
     for name in (
         "pyopenpose",
-        "pipeline.extraction.backends.pose.openpose",
-        "pipeline.extraction.backends.pose.densepose_and_openpose",
+        "pipeline.preprocessing.backends.pose.openpose",
+        "pipeline.preprocessing.backends.pose.densepose_and_openpose",
     ):
         sys.modules.pop(name, None)
 
@@ -98,7 +98,7 @@ def detectron2_options(folder: Path) -> dict[str, str]:
 def densepose_weights(folder: Path) -> str:
     from detectron2.modeling import build_model
 
-    from pipeline.extraction.backends.pose.densepose import configuration
+    from pipeline.preprocessing.backends.pose.densepose import configuration
 
     torch.manual_seed(0)
     return _saved(build_model(configuration("R_50_FPN_s1x", 0.0, 64, "cpu")), folder / "densepose.pth")

@@ -14,8 +14,8 @@ from pipeline.apps.portrait.driving import HEAD, Driving, measure_face
 from pipeline.apps.portrait.model import PortraitModel
 from pipeline.conditions.condition import TrainingStatistics
 from pipeline.conditions.landmarks import Landmarks
-from pipeline.extraction import face_shape
 from pipeline.io.images.pixels import Picture, resized
+from pipeline.preprocessing import face_shape
 from pipeline.vision import visualize
 from pipeline.web.play.server import Player, application
 

@@ -11,8 +11,8 @@ from pipeline.apps.portrait.network import PortraitNetwork
 from pipeline.apps.portrait.references import PortraitReferences
 from pipeline.apps.portrait.training_frames import TrainingFrames
 from pipeline.context import TrainingContext
-from pipeline.extraction import face_shape
 from pipeline.io.images.pixels import resized
+from pipeline.preprocessing import face_shape
 from pipeline.runtime import torchrun
 from pipeline.training import train
 from pipeline.training.windows import Window, Windows, single_frames

@@ -11,9 +11,9 @@ from scipy.ndimage import maximum_filter1d
 
 from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError
-from pipeline.extraction import face_shape
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture, resized
+from pipeline.preprocessing import face_shape
 from pipeline.runtime.progress import notice, track
 from pipeline.weights.mediapipe import Square, network
 

@@ -7,8 +7,8 @@ import numpy as np
 
 from pipeline.apps.portrait.references import PortraitReferences
 from pipeline.clips.fit import with_bars
-from pipeline.extraction import face_shape
 from pipeline.io.images.pixels import Picture, resized
+from pipeline.preprocessing import face_shape
 from pipeline.vision import warping
 
 BAND = 0.16

@@ -17,11 +17,11 @@ from pipeline.engine.needed_weights import names_of_weights, section_names, weig
 from pipeline.engine.replacements import replacement_for
 from pipeline.engine.stages import STAGES, TRAININGS, has_own_model
 from pipeline.errors import InputError
-from pipeline.extraction import backends
 from pipeline.older_releases.dvc_yaml import project_has_stage
 from pipeline.params import yaml_file
 from pipeline.params.file import Params
 from pipeline.params.tasks import require_ability
+from pipeline.preprocessing import backends
 from pipeline.runtime import torchrun
 from pipeline.runtime.graphs import reachable
 from pipeline.runtime.machine_variables import setting_name

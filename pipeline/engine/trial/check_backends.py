@@ -14,10 +14,10 @@ from pipeline.clips.sources import Footage, SourceSequence, open_sequence
 from pipeline.engine.checks import disk_space
 from pipeline.engine.stages import STAGES
 from pipeline.engine.trial.trial import Trial, workspace
-from pipeline.extraction import backends
 from pipeline.io import manifest
 from pipeline.params.file import Params
 from pipeline.params.tasks import require_ability
+from pipeline.preprocessing import backends
 from pipeline.report.trial_page import Findings, StageResult
 from pipeline.runtime.costs import CostEstimate
 from pipeline.runtime.progress import notice

@@ -5,8 +5,8 @@ from dataclasses import replace
 from pipeline import params
 from pipeline.engine.plan import Job
 from pipeline.engine.trial.extrapolation import JobFailed, compute_jobs
-from pipeline.extraction.known_answers import verdicts
-from pipeline.extraction.known_answers.verdicts import Verdict
+from pipeline.preprocessing.known_answers import verdicts
+from pipeline.preprocessing.known_answers.verdicts import Verdict
 from pipeline.runtime.hashing import key_of
 
 NOT_COMPARED = {

@@ -12,10 +12,10 @@ from pipeline import paths
 from pipeline.engine.declaration import Stage
 from pipeline.engine.plan import Job
 from pipeline.errors import BadFootage, InputError, prefix_name, storage_problem
-from pipeline.extraction.backends import own_hash
-from pipeline.extraction.backends._own_files import describe_error
 from pipeline.io.manifest import WHOLE
 from pipeline.io.store import InUse
+from pipeline.preprocessing.backends import own_hash
+from pipeline.preprocessing.backends._own_files import describe_error
 from pipeline.runtime import allocator, determinism, fingerprint, log, source_code
 from pipeline.runtime.costs import Cost, cost_since
 

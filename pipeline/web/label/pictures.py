@@ -8,11 +8,11 @@ import numpy as np
 from jaxtyping import UInt8
 from PIL import Image
 
-from pipeline.extraction.segmenter.labelled_frames import labelled_pictures
-from pipeline.extraction.segmenter.network import Segmenter
 from pipeline.io import arrays, manifest, outputs, palettes
 from pipeline.io.images.files import IMAGES
 from pipeline.io.palettes import VOID, Class, Palette
+from pipeline.preprocessing.segmenter.labelled_frames import labelled_pictures
+from pipeline.preprocessing.segmenter.network import Segmenter
 
 COUNT = 6
 """The number of pictures that the page begins with."""

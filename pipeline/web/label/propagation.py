@@ -10,8 +10,8 @@ from jaxtyping import Bool, Float, UInt8
 from torch import Tensor
 from torch.nn import functional as F
 
-from pipeline.extraction.segmenter.network import normalise_frames
-from pipeline.extraction.segmenter.patches import CELLS, PatchFeatures, fit_classifier, label_shares, sharpen
+from pipeline.preprocessing.segmenter.network import normalise_frames
+from pipeline.preprocessing.segmenter.patches import CELLS, PatchFeatures, fit_classifier, label_shares, sharpen
 from pipeline.weights import dinov2
 
 REACH = 0.25

@@ -10,8 +10,8 @@ from pipeline.clips.fit import fit
 from pipeline.clips.sources import Footage, SourceFrame, SourceSequence, find_sequences
 from pipeline.context import StageContext
 from pipeline.errors import InputError
-from pipeline.extraction.backends import _source_maps
 from pipeline.io import arrays, manifest
+from pipeline.preprocessing.backends import _source_maps
 from pipeline.runtime import progress
 from pipeline.vision.boxes import Box
 from tests.support.sample_street import source

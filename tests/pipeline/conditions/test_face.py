@@ -7,10 +7,10 @@ from pipeline.conditions.face import FaceCondition
 from pipeline.conditions.maps import Maps
 from pipeline.conditions.preprocessing import FaceCrop, Preprocessing
 from pipeline.errors import InputError
-from pipeline.extraction import face_sketch
-from pipeline.extraction.backends.edges import face_sketch as landmarks
 from pipeline.io import arrays, manifest, video
 from pipeline.params.file import load_or_released
+from pipeline.preprocessing import face_sketch
+from pipeline.preprocessing.backends.edges import face_sketch as landmarks
 
 RANDOM = np.random.default_rng(0)
 TRAINED, NEW = RANDOM.uniform(20, 60, (2, 68, 2))

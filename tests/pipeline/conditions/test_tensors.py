@@ -14,8 +14,8 @@ from pipeline.conditions.tensors import (
     tensor_to_frames,
     window_input,
 )
-from pipeline.extraction.pose_map import POSITION_CHANNELS
 from pipeline.io import arrays, palettes
+from pipeline.preprocessing.pose_map import POSITION_CHANNELS
 from tests.support.mapped_clips import maps_to_tensor
 
 ARRAYS = {"segmentation": "label", "instances": "instance", "edges": "edge", "pose": "iuv"}

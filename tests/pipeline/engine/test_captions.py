@@ -19,10 +19,10 @@ from pipeline.engine import raw_scan, runner
 from pipeline.engine.targets import Target, with_upstream
 from pipeline.engine.trial import command
 from pipeline.errors import InputError
-from pipeline.extraction import backends
 from pipeline.io import manifest
 from pipeline.params.captions import SMOLVLM2
 from pipeline.params.file import load
+from pipeline.preprocessing import backends
 from tests.conftest import IN_PROCESS, change_params
 from tests.support.documents import examples
 from tests.support.new_project import empty_project, new  # noqa: F401

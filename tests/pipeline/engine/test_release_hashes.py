@@ -6,16 +6,16 @@ from pipeline import params, paths
 from pipeline.engine import release_hashes
 from pipeline.engine.plan import job_maker
 from pipeline.engine.stages import STAGES
-from pipeline.extraction import backends
 from pipeline.io.store import Store
 from pipeline.params import yaml_file
 from pipeline.params.file import load
+from pipeline.preprocessing import backends
 from pipeline.project import create, stage_files
 from pipeline.runtime import fingerprint, source_code
 from tests.support.settings import changed
 from tests.support.stored_projects import STORED
 
-HED = "pipeline.extraction.backends.edges.hed"
+HED = "pipeline.preprocessing.backends.edges.hed"
 
 
 def raise_version(monkeypatch):

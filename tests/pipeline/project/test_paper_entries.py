@@ -15,8 +15,8 @@ from pipeline.clips import sources
 from pipeline.clips.sources.cityscapes import TRAIN, VAL
 from pipeline.engine.checks import preflight
 from pipeline.errors import InputError
-from pipeline.extraction import backends
 from pipeline.params.file import load
+from pipeline.preprocessing import backends
 from pipeline.project import new_dataset
 from pipeline.runtime import fingerprint
 from pipeline.runtime.progress import notice

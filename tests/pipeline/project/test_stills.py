@@ -11,8 +11,8 @@ import pytest
 from pipeline import paths, sample_world
 from pipeline.clips.camera_moves import camera_move
 from pipeline.clips.sources.cityscapes import DEMO
-from pipeline.extraction.segmenter.labelled_frames import labelled_frames
 from pipeline.io import arrays, manifest, video
+from pipeline.preprocessing.segmenter.labelled_frames import labelled_frames
 from tests.conftest import change_params
 from tests.gpu_cases import in_order
 from tests.support.new_project import empty_project, new, splits  # noqa: F401

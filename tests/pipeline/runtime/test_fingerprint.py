@@ -78,7 +78,7 @@ def test_reached_modules_equal_the_import_graph(imports, module):
 
 def test_settings_count_only_where_they_are_used():
     assert "pipeline.params.training" in reached_modules("pipeline.training.train")
-    assert "pipeline.params.training" not in reached_modules("pipeline.extraction.optical_flow")
+    assert "pipeline.params.training" not in reached_modules("pipeline.preprocessing.optical_flow")
 
 
 def test_only_edited_modules_are_listed(monkeypatch):

@@ -12,8 +12,8 @@ from pipeline.conditions.instances import InstanceCondition
 from pipeline.conditions.labels import LabelCondition
 from pipeline.conditions.maps import MapKind, Maps
 from pipeline.errors import InputError
-from pipeline.extraction import face_sketch
 from pipeline.io import palettes
+from pipeline.preprocessing import face_sketch
 from pipeline.synthesis import map_files
 from tests.support import streets
 from tests.support.mapped_clips import CAR, PALETTE

@@ -12,9 +12,9 @@ from pipeline import __main__, params, paths
 from pipeline.conditions import labels
 from pipeline.conditions.instances import InstanceCondition
 from pipeline.conditions.maps import MapKind
-from pipeline.extraction import backends
-from pipeline.extraction.backends.segmentation import Labels
 from pipeline.io import palettes, video
+from pipeline.preprocessing import backends
+from pipeline.preprocessing.backends.segmentation import Labels
 from pipeline.trained.generator import save_generator
 from tests.conftest import REPOSITORY
 from tests.support.untrained import save_untrained

@@ -20,10 +20,10 @@ from pipeline.conditions.instances import InstanceCondition
 from pipeline.conditions.labels import LabelCondition
 from pipeline.conditions.maps import MapKind
 from pipeline.conditions.pose import PoseCondition
-from pipeline.extraction import backends, instance_tracking
-from pipeline.extraction.backends.pose import Person, Poses
-from pipeline.extraction.instance_masks import components
 from pipeline.io import video
+from pipeline.preprocessing import backends, instance_tracking
+from pipeline.preprocessing.backends.pose import Person, Poses
+from pipeline.preprocessing.instance_masks import components
 from pipeline.runtime.progress import notice
 from pipeline.trained import generate, segments
 from tests.support.mapped_clips import CAR, PALETTE, ROAD
@@ -38,7 +38,7 @@ FRAMES = np.concatenate([pan(7), pan(9, seed=1), pan(5, seed=2)])
 
 NOISY_LABELS = f"""
 import numpy as np
-from pipeline.extraction.backends.segmentation import Labels
+from pipeline.preprocessing.backends.segmentation import Labels
 from pipeline.io import palettes
 
 def build():

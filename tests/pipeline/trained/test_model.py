@@ -19,11 +19,11 @@ from pipeline.conditions.face import FaceCondition
 from pipeline.conditions.maps import MapKind
 from pipeline.conditions.pose import PoseCondition
 from pipeline.errors import InputError
-from pipeline.extraction import backends
-from pipeline.extraction.backends.pose import Person, Poses
-from pipeline.extraction.segmenter.network import Segmenter
 from pipeline.io import arrays, video
 from pipeline.params.file import load
+from pipeline.preprocessing import backends
+from pipeline.preprocessing.backends.pose import Person, Poses
+from pipeline.preprocessing.segmenter.network import Segmenter
 from pipeline.synthesis.pretrained import export
 from tests.conftest import PARAMS_TEXT, REPOSITORY, SHARED
 from tests.support.mapped_clips import PALETTE, MappedClips

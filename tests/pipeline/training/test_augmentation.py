@@ -7,8 +7,8 @@ from models.warp import warp
 from pipeline import params
 from pipeline.conditions.face import FaceCondition
 from pipeline.conditions.transform import Transform
-from pipeline.extraction import face_sketch
-from pipeline.extraction.pose_map import LIMBS
+from pipeline.preprocessing import face_sketch
+from pipeline.preprocessing.pose_map import LIMBS
 from pipeline.training.augmentation import (
     random_dropped_parts,
     random_edgeless_classes,

@@ -4,9 +4,9 @@ import pytest
 
 from pipeline import params
 from pipeline.context import StageContext
-from pipeline.extraction import backends, segmentation
-from pipeline.extraction.backends.segmentation import Labels
 from pipeline.io import arrays, palettes
+from pipeline.preprocessing import backends, segmentation
+from pipeline.preprocessing.backends.segmentation import Labels
 from pipeline.trained.video_maps import write_frames
 from pipeline.vision.label_votes import steady_labels
 

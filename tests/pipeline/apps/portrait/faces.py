@@ -6,8 +6,8 @@ import cv2
 import numpy as np
 import pandas as pd
 
-from pipeline.extraction import face_shape
 from pipeline.io import arrays, manifest
+from pipeline.preprocessing import face_shape
 
 SIDE = 96
 

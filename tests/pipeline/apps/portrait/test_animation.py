@@ -15,8 +15,8 @@ from pipeline.apps.portrait.references import PortraitReferences
 from pipeline.apps.portrait.whole_frame import in_whole_frame
 from pipeline.conditions.maps import Maps
 from pipeline.conditions.tensors import tensor_to_frames
-from pipeline.extraction import face_shape
 from pipeline.io import arrays
+from pipeline.preprocessing import face_shape
 from tests.pipeline.apps.portrait.faces import SIDE, face, filmed, picture, write_clips
 
 

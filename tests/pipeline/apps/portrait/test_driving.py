@@ -2,7 +2,7 @@ import numpy as np
 import pytest
 
 from pipeline.apps.portrait.driving import EYES, GAP, Driving, measure_face
-from pipeline.extraction import face_shape
+from pipeline.preprocessing import face_shape
 from tests.pipeline.apps.portrait.faces import face, filmed
 
 OTHER = {"size": 70.0, "long": 1.3}

@@ -68,7 +68,7 @@ def test_the_trained_model_of_another_data_set_makes_the_labels(project, capsys)
 
 
 SWAPPED_FLOW = """
-from pipeline.extraction.backends.optical_flow import opencv_dis
+from pipeline.preprocessing.backends.optical_flow import opencv_dis
 
 def build():
     measure = opencv_dis.build("medium")

@@ -1,0 +1,64 @@
+"""Keypoints of body, hands and face by MediaPipe's networks, only of the people whom DETR finds."""
+
+from collections.abc import Iterable, Iterator
+from functools import partial
+from itertools import chain
+from math import sqrt
+from pathlib import Path
+
+import numpy as np
+import torch
+from jaxtyping import Float32, UInt8
+from torch.nn import functional as F
+from torchvision.ops import box_convert
+
+from pipeline.clips import scene_cuts
+from pipeline.io import arrays
+from pipeline.preprocessing.backends.pose import Person, Poses, mediapipe
+from pipeline.preprocessing.backends.pose._box_tracking import follow_people
+from pipeline.preprocessing.segmenter import outlines
+from pipeline.preprocessing.segmenter.network import normalise_frames
+from pipeline.weights import cached_network
+
+MACHINE_IN_KEY = True
+WEIGHTS = ("mediapipe-*", "detr-resnet-50")
+
+DETR_PIXELS = 400 * 712
+"""DETR sees frames of this area. Its time grows with the area, and with less it misses distant people."""
+
+_detr = cached_network(outlines.load_detr)
+
+
+def build(device: str, clips: Path | None = None) -> Poses:
+    """Returns the poses of a clip, which it reads ahead. A camera has no `clips`, and gets MediaPipe alone."""
+    if clips is None:
+        return mediapipe.build()
+    frames = arrays.reading(clips / "frames.zip")
+    rgb = frames["rgb"]
+    people = chain.from_iterable(in_shot((rgb[t] for t in shot), device) for shot in scene_cuts.shots_of_clip(frames))
+    return Poses(lambda batch: [next(people) for _ in batch], keypoints=True, surface=False)
+
+
+def in_shot(frames: Iterable[UInt8[np.ndarray, "h w 3"]], device: str) -> Iterator[list[Person]]:
+    """Yields the people in each frame of a shot."""
+    return follow_people(frames, partial(person_boxes, device=device))
+
+
+def person_boxes(rgb: UInt8[np.ndarray, "h w 3"], device: str) -> Float32[np.ndarray, "n 5"]:
+    """Returns all of DETR's boxes: left, top, right and bottom in pixels, and the probability of a person."""
+    corners, scores = detect(rgb, device)
+    return np.column_stack([corners, scores[:, outlines.class_names().index("person")]])
+
+
+@torch.inference_mode()
+def detect(
+    rgb: UInt8[np.ndarray, "h w 3"], device: str
+) -> tuple[Float32[np.ndarray, "n 4"], Float32[np.ndarray, "n k"]]:
+    """Returns the corners of all of DETR's boxes in pixels, and the probability of each class."""
+    height, width = rgb.shape[:2]
+    scale = sqrt(DETR_PIXELS / (height * width))
+    size = round(height * scale), round(width * scale)
+    detected = _detr(device)(F.interpolate(normalise_frames(rgb[None], device), size, mode="bicubic", antialias=True))
+    corners = box_convert(detected.pred_boxes[0], "cxcywh", "xyxy").cpu().numpy()
+    scores = detected.logits[0].softmax(dim=-1)[:, :-1].cpu().numpy()
+    return corners * np.array([width, height] * 2, np.float32), scores
