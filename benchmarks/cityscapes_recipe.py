@@ -23,8 +23,8 @@ from ruamel.yaml import YAML
 from benchmarks.deployments import prefect_server, run_deployment, vid2vid
 from benchmarks.measure import print_table
 from pipeline import paths
-from pipeline.clips.sources.cityscapes import ANNOTATED, DEMO, SNIPPET, TRAIN, VAL
 from pipeline.io import arrays, manifest, palettes
+from pipeline.preprocessing.clips.sources.cityscapes import ANNOTATED, DEMO, SNIPPET, TRAIN, VAL
 from pipeline.preprocessing.segmenter.iou import confusion, iou, mean_iou
 from pipeline.preprocessing.segmenter.labelled_frames import labelled_frames
 

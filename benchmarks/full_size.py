@@ -20,8 +20,8 @@ from benchmarks.cityscapes_recipe import read_label
 from benchmarks.measure import print_table
 from flows import environment
 from pipeline import paths
-from pipeline.clips.sources.cityscapes import SNIPPET
 from pipeline.io import arrays
+from pipeline.preprocessing.clips.sources.cityscapes import SNIPPET
 
 SIZE = 2048, 1024
 STAGES = Path(__file__).with_name("full_size_stages.py")

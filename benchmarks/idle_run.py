@@ -14,11 +14,11 @@ from ruamel.yaml import YAML
 from benchmarks.full_size import python
 from benchmarks.measure import median_seconds, print_table
 from pipeline import paths
-from pipeline.clips.sources.cityscapes import SNIPPET, TRAIN, VAL
 from pipeline.engine.stages import STAGES
 from pipeline.engine.training_keys import keys_for
 from pipeline.io.store import Store
 from pipeline.params.file import load
+from pipeline.preprocessing.clips.sources.cityscapes import SNIPPET, TRAIN, VAL
 from pipeline.runtime.progress import track
 
 SNIPPETS = {TRAIN: 2975, VAL: 500}

@@ -13,13 +13,13 @@ from typing import Any
 import numpy as np
 
 from pipeline import params, weights
-from pipeline.clips.fit import fit_picture
 from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.io import arrays, palettes
 from pipeline.io.recording import read_video
 from pipeline.params.file import load_or_released
 from pipeline.preprocessing import backends, instances
+from pipeline.preprocessing.clips.fit import fit_picture
 from pipeline.preprocessing.known_answers import verdicts
 from pipeline.preprocessing.known_answers.verdicts import Verdict
 

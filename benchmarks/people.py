@@ -14,14 +14,14 @@ from benchmarks.measure import print_table
 from pipeline import params, paths
 from pipeline.apps.person.figure import boxes
 from pipeline.apps.person.scores import WholeClip
-from pipeline.clips import raw_files
-from pipeline.clips.fit import fit_picture
 from pipeline.evaluation.real_clips import RealClip, real_clips
 from pipeline.evaluation.scoring import score
 from pipeline.io import arrays, video
 from pipeline.io.images.pixels import resized
 from pipeline.params.file import load
 from pipeline.params.metrics import REAL
+from pipeline.preprocessing.clips import raw_files
+from pipeline.preprocessing.clips.fit import fit_picture
 
 SCORES = "resnet_distance", "sharpness", "psnr", "own_flicker"
 

@@ -13,10 +13,10 @@ import cv2
 import numpy as np
 
 from benchmarks.measure import print_table
-from pipeline.clips.fit import centre_crop, fit
-from pipeline.clips.sources import SourceFrame
 from pipeline.io import video
 from pipeline.io.video import stored
+from pipeline.preprocessing.clips.fit import centre_crop, fit
+from pipeline.preprocessing.clips.sources import SourceFrame
 from pipeline.project.for_diffusion import FRAMES
 
 WIDTH, HEIGHT = 832, 480

@@ -21,10 +21,10 @@ import numpy as np
 from scenedetect import FrameTimecode, detectors  # type: ignore[import-untyped]
 
 from benchmarks.measure import print_table
-from pipeline.clips import scene_cuts
-from pipeline.clips.shots import ShotSearch
 from pipeline.io import video
 from pipeline.io.images.pixels import Picture
+from pipeline.preprocessing.clips import scene_cuts
+from pipeline.preprocessing.clips.shots import ShotSearch
 from pipeline.runtime.progress import track
 
 SIZE = 256, 144

@@ -182,7 +182,7 @@ def _scan(dataset: str) -> int:
 def _restore_output(target: Target) -> bool:
     """Takes back the output that DVC has removed before it started the stage. Returns whether there is one now."""
     from flows.dvc_records import Recorder
-    from pipeline.clips import clip_table
+    from pipeline.preprocessing.clips import clip_table
 
     try:
         Recorder().restore(target)
@@ -197,8 +197,8 @@ def _restore_output(target: Target) -> bool:
 
 def forecast(target: Target) -> "StageForecast":
     """Returns what a run would do at this stage, with the raw files of the last scan."""
-    from pipeline.clips import raw_files
     from pipeline.engine.dry_run import DryRun, StageForecast
+    from pipeline.preprocessing.clips import raw_files
 
     try:
         all_params = load(paths.PARAMS)

@@ -4,7 +4,6 @@ from itertools import product
 
 from flows.dvc_records import Recorder
 from pipeline import params, paths
-from pipeline.clips import raw_files
 from pipeline.engine import file_hashes
 from pipeline.engine.dry_run import DryRun, StageForecast, table
 from pipeline.engine.stages import SCAN, STAGES
@@ -12,6 +11,7 @@ from pipeline.engine.targets import Target, with_upstream
 from pipeline.engine.unused_stages import skip_if_unused
 from pipeline.params.file import Params, load
 from pipeline.preprocessing import backends
+from pipeline.preprocessing.clips import raw_files
 from pipeline.project import create, edit_params, stage_files
 
 

@@ -6,7 +6,7 @@ It gets the same arguments: see engine/stages.py. The other hooks:
 
 new           `vid2vid new`
 demo          adds the data set of a demo, if `new` is not enough
-source        the module of a source with the name of the application: see clips/sources/
+source        the module of a source with the name of the application: see preprocessing/clips/sources/
 trial         the frames for `vid2vid check --backends`
 needs         its weights, and the networks that its stages import by name: see `Needs`
 model         its subclass of `Model`

@@ -3,9 +3,9 @@
 from graphlib import TopologicalSorter
 
 from pipeline import paths
-from pipeline.clips import raw_files
 from pipeline.engine import runner
 from pipeline.engine.stages import STAGES
+from pipeline.preprocessing.clips import raw_files
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
 
 

@@ -12,10 +12,10 @@ from PIL import Image
 
 import vid2vid
 from pipeline import paths
-from pipeline.clips.sources.cityscapes import ANNOTATED, DEMO, SNIPPET, TRAIN, VAL
 from pipeline.engine import runner
 from pipeline.engine.trial import command as trial
 from pipeline.io import arrays, manifest, palettes, video
+from pipeline.preprocessing.clips.sources.cityscapes import ANNOTATED, DEMO, SNIPPET, TRAIN, VAL
 from pipeline.project import new_dataset
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
 from tests.support.tiny_datasets import TINY_TRAINING, run, save

@@ -13,7 +13,6 @@ from flows.last_run import LOCK_FILES
 from flows.sync.git import git, read
 from flows.sync.unattended import run_unattended, with_retries, without_credentials
 from pipeline import params
-from pipeline.clips import raw_files
 from pipeline.engine import raw_scan
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target
@@ -22,6 +21,7 @@ from pipeline.io import dvc_lock
 from pipeline.io.store import walk_files
 from pipeline.params import yaml_file
 from pipeline.params.file import Params
+from pipeline.preprocessing.clips import raw_files
 from pipeline.runtime import log
 from pipeline.runtime.progress import waiting
 

@@ -106,9 +106,9 @@ def _add_label(commands: Commands) -> None:
 
 
 def describe(dataset: str) -> None:
-    from pipeline.clips import clip_table
     from pipeline.engine import saved_models
     from pipeline.params.file import load
+    from pipeline.preprocessing.clips import clip_table
 
     load(paths.PARAMS).require(dataset)
     print(*filter(None, [clip_table.describe(dataset), saved_models.describe(dataset)]), sep="\n\n")

@@ -14,8 +14,6 @@ import numpy as np
 from jaxtyping import Bool, Float, Float32
 
 from pipeline import params, paths
-from pipeline.clips.fit import fit
-from pipeline.clips.sources import SourceFrame
 from pipeline.conditions.condition import Condition, FileFormat, TrainingStatistics
 from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.conditions.transform import Transform
@@ -24,6 +22,8 @@ from pipeline.io import arrays, manifest
 from pipeline.io.annotations import keypoint_files
 from pipeline.io.images.pixels import Picture
 from pipeline.preprocessing import face_sketch
+from pipeline.preprocessing.clips.fit import fit
+from pipeline.preprocessing.clips.sources import SourceFrame
 from pipeline.preprocessing.pose_map import DroppedBodyParts
 from pipeline.runtime.progress import track
 

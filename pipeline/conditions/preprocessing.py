@@ -5,8 +5,8 @@ from typing import Any, TypeVar
 from pydantic import PositiveFloat, model_validator
 
 from pipeline import params
-from pipeline.clips.fit import SAME_ASPECT, cropped_share
 from pipeline.params.section import Count, Pixels, Section, Size
+from pipeline.preprocessing.clips.fit import SAME_ASPECT, cropped_share
 
 B = TypeVar("B", bound=params.Backend)
 CHANGED = "changed"

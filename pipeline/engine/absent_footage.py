@@ -5,14 +5,14 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from pipeline import applications, params, paths
-from pipeline.clips import raw_files
-from pipeline.clips.sources import VIDEOS
 from pipeline.engine import stage_outputs
 from pipeline.engine.declaration import Stage
 from pipeline.engine.stages import STAGES
 from pipeline.errors import format_names
 from pipeline.io.folders import is_hidden
 from pipeline.io.images.files import IMAGES
+from pipeline.preprocessing.clips import raw_files
+from pipeline.preprocessing.clips.sources import VIDEOS
 
 
 def is_absent(dataset: str, entry: params.Entry) -> bool:

@@ -4,12 +4,12 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from pipeline import params
-from pipeline.clips import raw_files
-from pipeline.clips.given_maps import GivenMap
-from pipeline.clips.given_maps.files import find_map_files
-from pipeline.clips.sources import find_sequences
 from pipeline.errors import InputError
 from pipeline.params.extra_maps import INPUT
+from pipeline.preprocessing.clips import raw_files
+from pipeline.preprocessing.clips.given_maps import GivenMap
+from pipeline.preprocessing.clips.given_maps.files import find_map_files
+from pipeline.preprocessing.clips.sources import find_sequences
 
 GivenMaps = dict[tuple[str, str], GivenMap]
 """By the names of the map and of the sequence."""

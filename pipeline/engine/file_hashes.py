@@ -12,13 +12,13 @@ from typing import Any
 from ruamel.yaml import YAML
 
 from pipeline import params, paths, weights
-from pipeline.clips import raw_files
 from pipeline.engine.needed_weights import weight_settings
 from pipeline.engine.stages import STAGES
 from pipeline.io import outputs
 from pipeline.params import yaml_file
 from pipeline.params.file import load
 from pipeline.preprocessing.backends import raised_versions
+from pipeline.preprocessing.clips import raw_files
 from pipeline.runtime import fingerprint, hashing, source_code
 
 CODE = "edited_code"

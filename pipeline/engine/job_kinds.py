@@ -12,10 +12,6 @@ from pathlib import Path
 from typing import Any, ClassVar
 
 from pipeline import params, paths
-from pipeline.clips import raw_files
-from pipeline.clips.given_maps import GivenMap
-from pipeline.clips.sources import SourceSequence, find_sequences
-from pipeline.clips.sources.sequence_parameters import SequenceParameters
 from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.conditions.maps import Maps
 from pipeline.engine import extra_maps, page_notes
@@ -27,6 +23,10 @@ from pipeline.io import captions, manifest
 from pipeline.io.manifest import WHOLE, Row
 from pipeline.io.store import Store
 from pipeline.params.file import Params
+from pipeline.preprocessing.clips import raw_files
+from pipeline.preprocessing.clips.given_maps import GivenMap
+from pipeline.preprocessing.clips.sources import SourceSequence, find_sequences
+from pipeline.preprocessing.clips.sources.sequence_parameters import SequenceParameters
 from pipeline.runtime.hashing import key_of
 
 Inputs = dict[str, Any]

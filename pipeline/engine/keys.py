@@ -13,7 +13,6 @@ from itertools import chain, product
 from typing import Any, NamedTuple
 
 from pipeline import applications, params, paths, weights
-from pipeline.clips import sources
 from pipeline.engine import needed_weights, stage_outputs
 from pipeline.engine.declaration import Need, Stage
 from pipeline.engine.job_kinds import Inputs
@@ -24,6 +23,7 @@ from pipeline.params.metrics import METRICS
 from pipeline.params.section import MOST_THREADS
 from pipeline.params.tasks import Application
 from pipeline.preprocessing import backends
+from pipeline.preprocessing.clips import sources
 from pipeline.runtime import fingerprint, source_code
 from pipeline.runtime.hashing import key_of, keys_with
 

@@ -11,11 +11,11 @@ from typing import Any
 from pydantic import ConfigDict, TypeAdapter
 
 from pipeline import params
-from pipeline.clips import raw_files
 from pipeline.engine import file_hashes
 from pipeline.engine.job_kinds import Inputs, Upstream
 from pipeline.engine.keys import StageKeys
 from pipeline.engine.stages import STAGES
+from pipeline.preprocessing.clips import raw_files
 from pipeline.runtime import fingerprint, source_code
 from pipeline.runtime.graphs import reachable
 from pipeline.runtime.hashing import file_sha256, key_of

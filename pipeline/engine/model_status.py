@@ -4,7 +4,6 @@ from collections.abc import Callable
 from pathlib import Path
 
 from pipeline import paths
-from pipeline.clips import raw_files
 from pipeline.engine.dry_run import DryRun, table
 from pipeline.engine.plan import plan
 from pipeline.engine.stages import STAGES
@@ -13,6 +12,7 @@ from pipeline.errors import InputError
 from pipeline.io import dvc_lock
 from pipeline.io.store import Store
 from pipeline.params.file import load
+from pipeline.preprocessing.clips import raw_files
 
 RESULTS = ("synthesize", "evaluate")
 

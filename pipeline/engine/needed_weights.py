@@ -5,12 +5,12 @@ from collections.abc import Collection, Iterator
 from typing import Any
 
 from pipeline import applications, params, weights
-from pipeline.clips.sources import module_name
 from pipeline.engine.stages import STAGES, TRAININGS
 from pipeline.params.file import Params
 from pipeline.params.preprocessing import WITH_EFFICIENTNET
 from pipeline.params.training import TORCHVISION_MOBILENET
 from pipeline.preprocessing import backends
+from pipeline.preprocessing.clips.sources import module_name
 from pipeline.runtime.source_code import read_constant
 from pipeline.weights import hub
 

@@ -5,11 +5,11 @@ from contextlib import suppress
 from pathlib import Path
 
 from pipeline import params, paths
-from pipeline.clips import raw_files
-from pipeline.clips.sources import SourceSequence, find_sequences
 from pipeline.errors import InputError
 from pipeline.io import captions, manifest, outputs
 from pipeline.params.file import Params
+from pipeline.preprocessing.clips import raw_files
+from pipeline.preprocessing.clips.sources import SourceSequence, find_sequences
 
 FILE = "notes.js"
 """A page that is opened from the disk may load scripts, but no JSON."""

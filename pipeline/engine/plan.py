@@ -7,7 +7,6 @@ from pathlib import Path
 from typing import Any
 
 from pipeline import params, paths
-from pipeline.clips import raw_files
 from pipeline.context import StageContext
 from pipeline.engine import raw_scan
 from pipeline.engine.checks import parallel_training, sequence_checks
@@ -23,6 +22,7 @@ from pipeline.io import manifest
 from pipeline.io.store import Store
 from pipeline.params.file import Params
 from pipeline.params.tasks import require_ability
+from pipeline.preprocessing.clips import raw_files
 from pipeline.runtime import torchrun
 
 GPU_LIBRARIES = {"torch", "pyopenpose"}

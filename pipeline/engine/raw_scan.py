@@ -5,8 +5,6 @@ from functools import partial
 from pathlib import Path
 
 from pipeline import params, paths
-from pipeline.clips import raw_files, splits
-from pipeline.clips.sources import VIDEOS, find_sequences
 from pipeline.engine import absent_footage, extra_maps
 from pipeline.engine.stage_outputs import adopt_outputs
 from pipeline.engine.stages import STAGES
@@ -16,6 +14,8 @@ from pipeline.io.manifest import Row
 from pipeline.io.store import walk_files
 from pipeline.params import yaml_file
 from pipeline.params.file import load
+from pipeline.preprocessing.clips import raw_files, splits
+from pipeline.preprocessing.clips.sources import VIDEOS, find_sequences
 from pipeline.runtime.progress import notice
 
 

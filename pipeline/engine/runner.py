@@ -11,7 +11,6 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from pipeline import paths
-from pipeline.clips import clip_table
 from pipeline.engine import resuming, run_log
 from pipeline.engine.checks import preflight, raw_changes, sequence_checks
 from pipeline.engine.dry_run import causes
@@ -31,6 +30,7 @@ from pipeline.errors import InputError, format_names, one_line, storage_problem,
 from pipeline.io import manifest
 from pipeline.io.store import ALL_RESULTS, InUse, Store
 from pipeline.params.file import load
+from pipeline.preprocessing.clips import clip_table
 from pipeline.runtime import log, source_code
 from pipeline.runtime.progress import notice_all, waiting
 

@@ -55,7 +55,7 @@ STAGES = {
     for stage in (
         Stage(
             "clips",
-            function="pipeline.clips.clips:run_sequence",
+            function="pipeline.preprocessing.clips.clips:run_sequence",
             per="sequence",
             settings={"p": params.Clips},
             needs=(Need.ROOT,),

@@ -7,6 +7,7 @@ from importlib.util import find_spec
 from types import CodeType, ModuleType
 
 MOVED = {
+    "pipeline.clips": "pipeline.preprocessing.clips",
     "pipeline.costs": "pipeline.runtime.costs",
     "pipeline.extraction": "pipeline.preprocessing",
     "pipeline.fingerprint": "pipeline.runtime.fingerprint",

@@ -293,7 +293,7 @@ class FaceForensics(VideoFiles):
 
 
 class Paired(Section):
-    """The folder layout of NVIDIA's vid2vid code: see pipeline/clips/sources/paired.py."""
+    """The folder layout of NVIDIA's vid2vid code: see pipeline/preprocessing/clips/sources/paired.py."""
 
     kind: Literal["paired"]
     path: str

@@ -11,11 +11,11 @@ from pathlib import Path
 import numpy as np
 
 from pipeline import params
-from pipeline.clips import scene_cuts
 from pipeline.context import StageContext
 from pipeline.io import arrays
 from pipeline.preprocessing import backends, face_sketch
 from pipeline.preprocessing.backends.edges import Draw, LandmarkDetector
+from pipeline.preprocessing.clips import scene_cuts
 from pipeline.runtime.prefetch import background_writer, read_ahead
 from pipeline.runtime.progress import RereadableProgress, track
 from pipeline.vision.frame_gaps import fill_gaps, has_all_points, refuse_gaps, smooth_over_time

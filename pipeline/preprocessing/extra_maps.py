@@ -12,10 +12,10 @@ from typing import Any
 import numpy as np
 
 from pipeline import params
-from pipeline.clips.given_maps import GivenMap
 from pipeline.context import StageContext
 from pipeline.io import arrays
 from pipeline.preprocessing import backends
+from pipeline.preprocessing.clips.given_maps import GivenMap
 from pipeline.runtime.prefetch import read_ahead
 from pipeline.runtime.progress import track
 

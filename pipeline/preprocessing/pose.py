@@ -10,9 +10,9 @@ The attribute `carried` lists the frames where the main person was not found, an
 from pathlib import Path
 
 from pipeline import params
-from pipeline.clips import scene_cuts
 from pipeline.context import StageContext
 from pipeline.io import arrays
+from pipeline.preprocessing.clips import scene_cuts
 from pipeline.preprocessing.pose_tracking import detect, write_tracks
 
 

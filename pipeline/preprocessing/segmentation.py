@@ -7,7 +7,6 @@ from pathlib import Path
 import numpy as np
 
 from pipeline import params
-from pipeline.clips.scene_cuts import shots_of_clip
 from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.io import arrays
@@ -15,6 +14,7 @@ from pipeline.io.palettes import VOID, Palette
 from pipeline.preprocessing import backends
 from pipeline.preprocessing.backends import _source_maps
 from pipeline.preprocessing.backends.segmentation import Labels
+from pipeline.preprocessing.clips.scene_cuts import shots_of_clip
 from pipeline.runtime.prefetch import background_writer, read_ahead
 from pipeline.runtime.progress import track
 from pipeline.vision.label_scaling import limit_frame, upscale_labels

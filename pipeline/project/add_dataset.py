@@ -5,8 +5,6 @@ from pathlib import Path
 from typing import Any
 
 from pipeline import params, paths
-from pipeline.clips import raw_files
-from pipeline.clips.sources import find_sequences
 from pipeline.engine import absent_footage, raw_scan
 from pipeline.engine.checks import duplicates, file_roles, preflight, sequence_checks, split_leaks
 from pipeline.engine.stages import STAGES
@@ -14,6 +12,8 @@ from pipeline.engine.targets import all_up_to
 from pipeline.errors import InputError
 from pipeline.params.extra_maps import INPUT
 from pipeline.params.file import load
+from pipeline.preprocessing.clips import raw_files
+from pipeline.preprocessing.clips.sources import find_sequences
 from pipeline.project import (
     check_data,
     for_diffusion,

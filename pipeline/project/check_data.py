@@ -5,9 +5,6 @@ from itertools import product
 from pathlib import Path
 
 from pipeline import params, paths
-from pipeline.clips import raw_files
-from pipeline.clips.clip_count import plan_sequences
-from pipeline.clips.sources import SourceSequence, cityscapes, find_sequences
 from pipeline.engine import absent_footage, extra_maps, raw_scan
 from pipeline.engine.checks import duplicates, file_roles, preflight, sequence_checks, split_leaks
 from pipeline.engine.stages import STAGES
@@ -16,6 +13,9 @@ from pipeline.engine.trial import check_backends
 from pipeline.errors import BadFootage, InputError, prefix_name, with_unit
 from pipeline.params.extra_maps import INPUT
 from pipeline.params.file import load
+from pipeline.preprocessing.clips import raw_files
+from pipeline.preprocessing.clips.clip_count import plan_sequences
+from pipeline.preprocessing.clips.sources import SourceSequence, cityscapes, find_sequences
 from pipeline.project import pair_checks
 
 SHOWN = 10

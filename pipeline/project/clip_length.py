@@ -7,10 +7,10 @@ from math import ceil
 from statistics import median_high
 
 from pipeline import params
-from pipeline.clips import scene_cuts
-from pipeline.clips.clips import plan_clips
-from pipeline.clips.sources import Footage
 from pipeline.errors import BadFootage, InputError, format_names
+from pipeline.preprocessing.clips import scene_cuts
+from pipeline.preprocessing.clips.clips import plan_clips
+from pipeline.preprocessing.clips.sources import Footage
 from pipeline.project.recipes import Recipe
 
 CLIP_FRAMES = (range(40, 19, -1), range(19, 9, -1))

@@ -6,11 +6,6 @@ from typing import Any
 import numpy as np
 
 from pipeline import params
-from pipeline.clips import published_splits, raw_files
-from pipeline.clips.given_maps import array_files
-from pipeline.clips.sources import cityscapes, paired
-from pipeline.clips.sources.frames import group_by_sequence
-from pipeline.clips.sources.videos import footage_files
 from pipeline.errors import InputError
 from pipeline.io import palettes, patterns
 from pipeline.io.annotations.instance_files import find_background_id
@@ -18,6 +13,11 @@ from pipeline.io.annotations.street_palettes import better_palette
 from pipeline.io.images.files import group_by_folder
 from pipeline.io.video.files import filter_videos
 from pipeline.params import yaml_file
+from pipeline.preprocessing.clips import published_splits, raw_files
+from pipeline.preprocessing.clips.given_maps import array_files
+from pipeline.preprocessing.clips.sources import cityscapes, paired
+from pipeline.preprocessing.clips.sources.frames import group_by_sequence
+from pipeline.preprocessing.clips.sources.videos import footage_files
 from pipeline.project.choices import Choices
 from pipeline.project.raw_data import file_patterns, folder_layout, sequence_table
 from pipeline.project.raw_data.sequence_table import SequenceRow

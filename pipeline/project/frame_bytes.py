@@ -5,12 +5,12 @@ from contextlib import suppress
 from pathlib import Path
 
 from pipeline import params, paths
-from pipeline.clips import raw_files
-from pipeline.clips.clips import plan_clips
-from pipeline.clips.fit import fit_picture
-from pipeline.clips.sources import Footage, SourceSequence
 from pipeline.errors import InputError
 from pipeline.io import arrays, images, video
+from pipeline.preprocessing.clips import raw_files
+from pipeline.preprocessing.clips.clips import plan_clips
+from pipeline.preprocessing.clips.fit import fit_picture
+from pipeline.preprocessing.clips.sources import Footage, SourceSequence
 from pipeline.runtime.progress import as_bytes
 
 MANY_BYTES = 10**9

@@ -8,8 +8,6 @@ from ruamel.yaml import YAML
 from ruamel.yaml.comments import CommentedMap
 
 from pipeline import params, paths
-from pipeline.clips import raw_files, repeats
-from pipeline.clips.sources import find_sequences
 from pipeline.engine import raw_scan
 from pipeline.engine.model_records import footage_hash
 from pipeline.engine.replacements import replacement_for
@@ -19,6 +17,8 @@ from pipeline.params.file import Params, check_name, load, parse
 from pipeline.params.sources import raw_path
 from pipeline.params.tasks import has_ability
 from pipeline.preprocessing import backends
+from pipeline.preprocessing.clips import raw_files, repeats
+from pipeline.preprocessing.clips.sources import find_sequences
 from pipeline.project import copied_entry, edit_params, machine
 from pipeline.runtime import gpu_checks
 from pipeline.runtime.hashing import file_sha256

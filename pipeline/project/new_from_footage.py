@@ -11,11 +11,6 @@ from typing import Any, cast
 import numpy as np
 
 from pipeline import applications, params, paths
-from pipeline.clips import raw_files, repeats, scene_cuts
-from pipeline.clips.clips import plan_clips
-from pipeline.clips.fit import cropped_share
-from pipeline.clips.given_maps.files import find_all_maps
-from pipeline.clips.sources import Footage, find_sequences
 from pipeline.engine.checks import duplicates, preflight
 from pipeline.errors import BadFootage, InputError
 from pipeline.io import captions
@@ -24,6 +19,11 @@ from pipeline.params.captions import SMOLVLM2
 from pipeline.params.file import load
 from pipeline.params.sources import cuts_out, has_stills
 from pipeline.params.training import RefinerTraining
+from pipeline.preprocessing.clips import raw_files, repeats, scene_cuts
+from pipeline.preprocessing.clips.clips import plan_clips
+from pipeline.preprocessing.clips.fit import cropped_share
+from pipeline.preprocessing.clips.given_maps.files import find_all_maps
+from pipeline.preprocessing.clips.sources import Footage, find_sequences
 from pipeline.project import machine, new_dataset, recipes, resolution, summary, task_maps
 from pipeline.project.choices import Choices
 from pipeline.project.clip_length import FEWEST, STILL_FRAMES, choose_clips_and_test_frames, choose_training_clips

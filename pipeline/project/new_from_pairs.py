@@ -8,17 +8,17 @@ import numpy as np
 from jaxtyping import Float
 
 from pipeline import params, paths
-from pipeline.clips import raw_files
-from pipeline.clips.given_maps import GivenMap
-from pipeline.clips.given_maps.files import find_map_files
-from pipeline.clips.given_maps.reading import MapFiles, clip_stuck_pixels
-from pipeline.clips.sources import find_sequences
-from pipeline.clips.trimming import keep_frame_range
 from pipeline.engine.checks import preflight
 from pipeline.errors import InputError, with_unit
 from pipeline.io.images.pixels import resized
 from pipeline.params.extra_maps import INPUT
 from pipeline.params.file import load
+from pipeline.preprocessing.clips import raw_files
+from pipeline.preprocessing.clips.given_maps import GivenMap
+from pipeline.preprocessing.clips.given_maps.files import find_map_files
+from pipeline.preprocessing.clips.given_maps.reading import MapFiles, clip_stuck_pixels
+from pipeline.preprocessing.clips.sources import find_sequences
+from pipeline.preprocessing.clips.trimming import keep_frame_range
 from pipeline.project import pair_checks
 from pipeline.project.choices import Choices
 from pipeline.project.new_from_footage import GREY_LEVELS, Draft, add, make_draft

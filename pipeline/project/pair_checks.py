@@ -8,11 +8,11 @@ from typing import TypeVar
 
 import numpy as np
 
-from pipeline.clips.given_maps import GivenMap
-from pipeline.clips.given_maps.reading import MapFiles, Values, clip_stuck_pixels
 from pipeline.errors import InputError, format_names, with_unit
 from pipeline.io import ffmpeg_commands, video
 from pipeline.io.images.reading import white_level
+from pipeline.preprocessing.clips.given_maps import GivenMap
+from pipeline.preprocessing.clips.given_maps.reading import MapFiles, Values, clip_stuck_pixels
 from pipeline.runtime.progress import track
 from pipeline.vision import alignment
 

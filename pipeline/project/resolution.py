@@ -7,7 +7,7 @@ from math import ceil
 from statistics import median_low
 
 from pipeline import params
-from pipeline.clips.sources import Footage
+from pipeline.preprocessing.clips.sources import Footage
 from pipeline.project.recipes import Recipe
 
 LOW = "low"
@@ -50,7 +50,7 @@ def default_for(task: str, recipe: Recipe, *, has_published_split: bool = False)
 
 def face_crop_size(footage: Sequence[Footage], source: params.FaceForensics) -> tuple[int, int]:
     """Estimates the size of the square around the face, from the first frames of a few videos."""
-    from pipeline.clips.sources.faceforensics import crop_boxes  # slow to import
+    from pipeline.preprocessing.clips.sources.faceforensics import crop_boxes  # slow to import
     from pipeline.vision import face_tracking
 
     sides = []

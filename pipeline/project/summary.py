@@ -4,13 +4,13 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from pipeline import params, paths
-from pipeline.clips.clips import MOST_ENLARGED
-from pipeline.clips.sources import Footage
 from pipeline.errors import format_names, with_unit
 from pipeline.io import captions, palettes
 from pipeline.params.extra_maps import INPUT
 from pipeline.params.file import load
 from pipeline.params.preprocessing import has_similar_shape
+from pipeline.preprocessing.clips.clips import MOST_ENLARGED
+from pipeline.preprocessing.clips.sources import Footage
 from pipeline.project.raw_data import sequence_table
 from pipeline.project.recipes import expected_bytes, expected_caption_time, expected_time, is_worth_a_trial
 

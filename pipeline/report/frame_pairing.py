@@ -9,9 +9,9 @@ import numpy as np
 from jaxtyping import Integer
 from PIL import Image
 
-from pipeline.clips.fit import fit_picture
 from pipeline.errors import InputError
 from pipeline.io.images.pixels import Picture
+from pipeline.preprocessing.clips.fit import fit_picture
 from pipeline.report.scored_files import ScoredVideo, match_names
 
 Fit = Literal["crop", "squeeze", "middle", "corner"]

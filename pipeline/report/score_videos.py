@@ -17,7 +17,6 @@ from typing import Any
 import numpy as np
 
 from pipeline import params
-from pipeline.clips.sources import short_name
 from pipeline.context import StageContext
 from pipeline.errors import InputError, did_you_mean, format_names, with_unit
 from pipeline.evaluation.real_clips import RealClip
@@ -27,6 +26,7 @@ from pipeline.io import arrays, outputs
 from pipeline.params.file import load_or_released
 from pipeline.params.metrics import BY_KEY, FAKE, METHOD_LABELS, METRICS, OPTIONAL, REAL, format_table
 from pipeline.preprocessing import optical_flow
+from pipeline.preprocessing.clips.sources import short_name
 from pipeline.report import page, scored_files
 from pipeline.report.frame_pairing import Fit, Pair, Pairing, frames_at
 from pipeline.report.pairing_check import PairingOptions, checked_pairing, count_copies, describe_pairing

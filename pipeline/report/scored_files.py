@@ -10,13 +10,13 @@ from pathlib import Path
 
 import numpy as np
 
-from pipeline.clips.sources.image_files import read_images
 from pipeline.errors import InputError, format_names
 from pipeline.io import folders, images, video
 from pipeline.io.file_order import sort_by_number
 from pipeline.io.images.files import IMAGES, group_by_folder
 from pipeline.io.images.pixels import Picture
 from pipeline.io.video.files import VIDEOS
+from pipeline.preprocessing.clips.sources.image_files import read_images
 from pipeline.runtime.progress import notice
 
 ANIMATIONS = (".gif", ".webp", ".png", ".apng")

@@ -9,9 +9,6 @@ from typing import Any
 
 import numpy as np
 
-from pipeline.clips.fit import fit_map, fit_smoothly, notice_crop
-from pipeline.clips.given_maps import array_files, finding
-from pipeline.clips.given_maps.reading import MapFiles, Values
 from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.conditions.maps import MapKind
 from pipeline.errors import InputError
@@ -20,6 +17,9 @@ from pipeline.io.file_order import sort_by_number
 from pipeline.io.images.files import IMAGES
 from pipeline.io.video.files import VIDEOS
 from pipeline.params.extra_maps import INPUT
+from pipeline.preprocessing.clips.fit import fit_map, fit_smoothly, notice_crop
+from pipeline.preprocessing.clips.given_maps import array_files, finding
+from pipeline.preprocessing.clips.given_maps.reading import MapFiles, Values
 from pipeline.runtime.progress import notice
 from pipeline.trained.input_video import fit_input, read_values
 from pipeline.vision.boxes import Box

@@ -11,9 +11,6 @@ import numpy as np
 from jaxtyping import UInt8
 
 from pipeline import params, paths
-from pipeline.clips import clip_table, scene_cuts, transitions
-from pipeline.clips.changes import LONGEST
-from pipeline.clips.sources import image_files
 from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError, format_names
@@ -24,6 +21,9 @@ from pipeline.io.images.files import IMAGES
 from pipeline.io.recording import DEFAULT_RATE
 from pipeline.io.video import Video
 from pipeline.params.file import load_or_released
+from pipeline.preprocessing.clips import clip_table, scene_cuts, transitions
+from pipeline.preprocessing.clips.changes import LONGEST
+from pipeline.preprocessing.clips.sources import image_files
 from pipeline.runtime.progress import notice, track
 from pipeline.synthesis import extra_map_files, map_files
 from pipeline.synthesis.request import Request

@@ -21,10 +21,6 @@ from typing import Any
 import numpy as np
 
 from pipeline import params
-from pipeline.clips import clip_files
-from pipeline.clips.fit import fit, fit_picture, notice_crop
-from pipeline.clips.sources import Footage, SourceSequence, image_files, pairing
-from pipeline.clips.sources.sequence_parameters import SequenceParameters
 from pipeline.conditions.edges import EdgeCondition
 from pipeline.conditions.extra import ExtraMapCondition
 from pipeline.conditions.instances import InstanceCondition
@@ -40,6 +36,10 @@ from pipeline.io.images import read_layer, read_size
 from pipeline.io.images.files import IMAGES
 from pipeline.io.palettes import VOID, Palette
 from pipeline.preprocessing import edges, extra_maps, instance_masks
+from pipeline.preprocessing.clips import clip_files
+from pipeline.preprocessing.clips.fit import fit, fit_picture, notice_crop
+from pipeline.preprocessing.clips.sources import Footage, SourceSequence, image_files, pairing
+from pipeline.preprocessing.clips.sources.sequence_parameters import SequenceParameters
 from pipeline.preprocessing.instance_tracking import InstanceTracker
 from pipeline.runtime.progress import notice
 from pipeline.synthesis import extra_map_files, saved_maps

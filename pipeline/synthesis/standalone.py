@@ -11,7 +11,6 @@ from typing import Any
 import numpy as np
 
 from pipeline import params, paths
-from pipeline.clips import raw_files
 from pipeline.engine.named_models import load
 from pipeline.errors import InputError, is_out_of_memory
 from pipeline.io import arrays, outputs
@@ -20,6 +19,7 @@ from pipeline.io.video import Video, sound
 from pipeline.io.video.writing import SegmentWriter, describe_picture_losses, saving_images, writing_video
 from pipeline.params.file import load_or_released
 from pipeline.params.tasks import has_ability, require_ability
+from pipeline.preprocessing.clips import raw_files
 from pipeline.runtime import allocator, determinism, gpu_checks
 from pipeline.runtime.progress import notice_all
 from pipeline.synthesis import input_maps, resuming, video_folder

@@ -8,11 +8,11 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path, PurePosixPath
 
-from pipeline.clips.given_maps.array_files import FLOAT_IMAGES
 from pipeline.errors import InputError, format_names, prefix_name, with_unit
 from pipeline.io import folders, outputs
 from pipeline.io.images.files import OTHER_PHOTOS, filter_images
 from pipeline.io.video.files import filter_videos, notice_left_out
+from pipeline.preprocessing.clips.given_maps.array_files import FLOAT_IMAGES
 from pipeline.runtime.progress import notice
 from pipeline.synthesis import resuming
 from pipeline.synthesis.request import MARKER, Request

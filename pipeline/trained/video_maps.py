@@ -11,9 +11,6 @@ from typing import Any, TypeVar
 import numpy as np
 
 from pipeline import params
-from pipeline.clips import scene_cuts, transitions, trimming
-from pipeline.clips.changes import LONGEST
-from pipeline.clips.fit import covering_size, fit_picture, notice_crop
 from pipeline.conditions.maps import MapKind, Maps
 from pipeline.conditions.preprocessing import CHANGED, Preprocessing
 from pipeline.context import StageContext
@@ -24,6 +21,9 @@ from pipeline.io.recording import Recording
 from pipeline.io.video import Video
 from pipeline.io.video.writing import checked_frames
 from pipeline.preprocessing import backends
+from pipeline.preprocessing.clips import scene_cuts, transitions, trimming
+from pipeline.preprocessing.clips.changes import LONGEST
+from pipeline.preprocessing.clips.fit import covering_size, fit_picture, notice_crop
 from pipeline.runtime.progress import notice, track
 from pipeline.vision.boxes import Box
 

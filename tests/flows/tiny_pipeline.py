@@ -23,12 +23,12 @@ from pathlib import Path
 import pandas as pd
 
 from pipeline.__main__ import main
-from pipeline.clips.sources import SourceSequence
 from pipeline.context import StageContext
 from pipeline.engine import job_kinds, stages
 from pipeline.engine.checks import preflight
 from pipeline.engine.declaration import Need, Stage
 from pipeline.errors import InputError
+from pipeline.preprocessing.clips.sources import SourceSequence
 from pipeline.runtime import fingerprint
 from pipeline.runtime.progress import notice
 

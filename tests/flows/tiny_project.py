@@ -11,7 +11,7 @@ from typing import IO, Any
 from ruamel.yaml import YAML
 
 from flows import environment
-from pipeline.clips import raw_files
+from pipeline.preprocessing.clips import raw_files
 from tests.conftest import AT_START, REPOSITORY
 
 DATASET, IN_CATALOG = "tiny-street", "famous-street"

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import numpy as np
 
-from pipeline.clips.sources.cityscapes import DEMO
+from pipeline.preprocessing.clips.sources.cityscapes import DEMO
 from tests.support.raw_folder import grey, ids, write
 
 CAR = 26

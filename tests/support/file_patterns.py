@@ -4,9 +4,9 @@ from pathlib import Path
 
 import numpy as np
 
-from pipeline.clips import raw_files
-from pipeline.clips.sources import find_sequences
 from pipeline.engine import extra_maps
+from pipeline.preprocessing.clips import raw_files
+from pipeline.preprocessing.clips.sources import find_sequences
 from tests.support.raw_videos import write
 from tests.support.video_frames import pan
 

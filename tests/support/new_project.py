@@ -7,9 +7,9 @@ import pytest
 
 from pipeline import paths
 from pipeline.__main__ import main
-from pipeline.clips import raw_files
-from pipeline.clips.sources import find_sequences
 from pipeline.params.file import load
+from pipeline.preprocessing.clips import raw_files
+from pipeline.preprocessing.clips.sources import find_sequences
 from pipeline.runtime.progress import notice
 from tests.conftest import REPOSITORY
 

@@ -9,9 +9,9 @@ import numpy as np
 from PIL import Image
 
 from pipeline import params
-from pipeline.clips.sources import Footage, SourceSequence, find_sequences, open_sequence
 from pipeline.io import folders
 from pipeline.io.annotations import keypoint_files
+from pipeline.preprocessing.clips.sources import Footage, SourceSequence, find_sequences, open_sequence
 
 HEIGHT, WIDTH = 6, 8
 

@@ -7,10 +7,10 @@ import numpy as np
 from PIL import Image
 
 from pipeline import paths
-from pipeline.clips import raw_files
-from pipeline.clips.sources import SourceFrame, find_sequences, open_sequence
 from pipeline.io import palettes
 from pipeline.params.file import load
+from pipeline.preprocessing.clips import raw_files
+from pipeline.preprocessing.clips.sources import SourceFrame, find_sequences, open_sequence
 
 NAMES = np.array(["road", "building", "vegetation", "sky", "person", "car"])
 IDS = {

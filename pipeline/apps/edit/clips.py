@@ -31,9 +31,6 @@ from pipeline.apps.edit.things.footage import MarkedFootage
 from pipeline.apps.edit.things.mask_files import read_things
 from pipeline.apps.edit.things.thing import FollowedThing
 from pipeline.apps.vision.shots import Shot, pixel_hash
-from pipeline.clips.clips import COLUMNS
-from pipeline.clips.sources import SourceSequence, format_rate, sequence_name
-from pipeline.clips.sources.sequence_parameters import SequenceParameters, copy_settings
 from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.io import arrays, folders, manifest
@@ -41,6 +38,9 @@ from pipeline.io.images.files import filter_images
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.io.recording import Recording, open_recording, read_frame, recording_files
 from pipeline.io.video import Video
+from pipeline.preprocessing.clips.clips import COLUMNS
+from pipeline.preprocessing.clips.sources import SourceSequence, format_rate, sequence_name
+from pipeline.preprocessing.clips.sources.sequence_parameters import SequenceParameters, copy_settings
 from pipeline.runtime.hashing import key_of
 from pipeline.runtime.progress import notice, notice_all, track
 

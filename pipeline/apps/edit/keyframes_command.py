@@ -8,13 +8,13 @@ from pipeline.apps.edit.keyframes.strokes import is_strokes_file
 from pipeline.apps.edit.look.segments import worst_covered_frames
 from pipeline.apps.edit.new import open_footage, write_frame
 from pipeline.apps.edit.stored_segments import StoredSegment
-from pipeline.clips import raw_files
 from pipeline.errors import InputError
 from pipeline.io import arrays, manifest
 from pipeline.io.file_order import likeliest_numbers
 from pipeline.io.images.files import filter_images
 from pipeline.io.images.pixels import Picture
 from pipeline.params.file import load
+from pipeline.preprocessing.clips import raw_files
 
 
 def _segments_of_last_result(dataset: str) -> list[StoredSegment]:

@@ -10,7 +10,6 @@ from pipeline.apps.edit import new_things, recipes
 from pipeline.apps.edit.clips import require_same_frames
 from pipeline.apps.edit.keyframes.files import find_keyframes, read_keyframe, record_draft
 from pipeline.apps.edit.survey import stored_survey
-from pipeline.clips import raw_files, trimming
 from pipeline.errors import InputError
 from pipeline.io import outputs
 from pipeline.io.images.files import filter_images
@@ -18,6 +17,7 @@ from pipeline.io.images.pixels import Picture, fitting_size
 from pipeline.io.recording import DEFAULT_RATE, FrameFolder, Recording, open_recording, read_frame, recording_files
 from pipeline.io.video.writing import describe_losses
 from pipeline.params.file import load
+from pipeline.preprocessing.clips import raw_files, trimming
 from pipeline.project import machine, new_dataset
 from pipeline.runtime.progress import notice, notice_all, track
 from pipeline.vision import visualize

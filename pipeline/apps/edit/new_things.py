@@ -7,13 +7,13 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from pipeline.apps.edit.things.mask_files import files_by_frame, oversize_notices
-from pipeline.clips.sources import sequence_name
 from pipeline.errors import InputError
 from pipeline.io import folders, outputs
 from pipeline.io.annotations.mask_files import read_masks
 from pipeline.io.file_order import likeliest_numbers
 from pipeline.io.images.files import filter_images
 from pipeline.io.recording import Recording
+from pipeline.preprocessing.clips.sources import sequence_name
 from pipeline.runtime.progress import notice, notice_all
 
 PAST_PARTICIPLES = {"remove": "removed", "cut_out": "cut out", "blur": "blurred"}

@@ -12,11 +12,11 @@ import numpy as np
 from pipeline import paths
 from pipeline.apps.edit.things.footage import THUMBNAIL, Thumbnails
 from pipeline.apps.vision.shots import edited_code_fields, load_arrays, pixel_hash, save_arrays
-from pipeline.clips import scene_cuts
 from pipeline.io.folders import file_version
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.io.recording import FrameFolder, Recording
 from pipeline.io.store import Store
+from pipeline.preprocessing.clips import scene_cuts
 from pipeline.runtime import fingerprint, hashing
 from pipeline.runtime.prefetch import read_ahead
 from pipeline.runtime.progress import track

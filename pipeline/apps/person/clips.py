@@ -10,13 +10,13 @@ from pipeline.apps.person.figure.cut_out import PersonCutter
 from pipeline.apps.person.figure.identity import Marked
 from pipeline.apps.person.figure.nearest_person import NearestPersonCutter
 from pipeline.apps.person.figure.tracked import TrackedPersonCutter
-from pipeline.clips.clips import plan_clips, write_clips
-from pipeline.clips.sources import Footage, SourceFrame, SourceSequence, open_sequence
 from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.io.annotations.mask_files import read_mask
 from pipeline.io.file_order import likeliest_numbers
+from pipeline.preprocessing.clips.clips import plan_clips, write_clips
+from pipeline.preprocessing.clips.sources import Footage, SourceFrame, SourceSequence, open_sequence
 
 
 def run_sequence(sequence: SourceSequence, root: Path, p: params.Clips, context: StageContext) -> None:

@@ -11,9 +11,9 @@ from pipeline.apps.person.clips import read_given_mask
 from pipeline.apps.person.figure import identity, skeleton
 from pipeline.apps.person.figure.boxes import ASPECT
 from pipeline.apps.person.figure.cut_out import camera_only_shakes
-from pipeline.clips import raw_files, trimming
-from pipeline.clips.sources import Footage, find_sequences
 from pipeline.errors import InputError
+from pipeline.preprocessing.clips import raw_files, trimming
+from pipeline.preprocessing.clips.sources import Footage, find_sequences
 from pipeline.project.new_from_footage import add, frame_size, make_draft
 from pipeline.runtime.progress import notice
 

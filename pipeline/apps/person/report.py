@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Any
 
 from pipeline.apps.person.figure.screen import PERSON_FILE, Backdrop, real_frames
-from pipeline.clips.fit import with_bars
+from pipeline.preprocessing.clips.fit import with_bars
 from pipeline.report import report
 from pipeline.report.players import PlayerVideo
 

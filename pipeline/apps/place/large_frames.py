@@ -8,12 +8,12 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from pipeline import params
-from pipeline.clips.clips import plan_clips, write_clips
-from pipeline.clips.fit import centre_crop, fit
-from pipeline.clips.sources import SourceFrame, SourceSequence, open_sequence
 from pipeline.context import StageContext
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
+from pipeline.preprocessing.clips.clips import plan_clips, write_clips
+from pipeline.preprocessing.clips.fit import centre_crop, fit
+from pipeline.preprocessing.clips.sources import SourceFrame, SourceSequence, open_sequence
 
 FILE = "large.zip"
 FEWEST_TEST_FRAMES = 10

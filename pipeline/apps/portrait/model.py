@@ -9,11 +9,11 @@ from pipeline.apps.portrait.animation import Animation
 from pipeline.apps.portrait.driving import Driving, measure_face
 from pipeline.apps.portrait.references import PortraitReferences
 from pipeline.apps.portrait.whole_frame import in_whole_frame
-from pipeline.clips import scene_cuts
 from pipeline.errors import InputError
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 from pipeline.preprocessing import face_shape
+from pipeline.preprocessing.clips import scene_cuts
 from pipeline.runtime.progress import notice, track
 from pipeline.trained.map_model import MapModel
 from pipeline.trained.model import GivenMaps, Options, StoredClip

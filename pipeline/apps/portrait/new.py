@@ -5,10 +5,10 @@ from pathlib import Path
 from typing import Any
 
 from pipeline import params, paths
-from pipeline.clips import raw_files
-from pipeline.clips.sources import find_sequences, open_sequence
 from pipeline.errors import InputError
 from pipeline.params.file import load
+from pipeline.preprocessing.clips import raw_files
+from pipeline.preprocessing.clips.sources import find_sequences, open_sequence
 from pipeline.project import new_dataset, recipes
 from pipeline.project.clip_length import choose_clips_and_test_frames
 from pipeline.project.raw_data import footage_source

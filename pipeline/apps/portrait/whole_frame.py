@@ -6,9 +6,9 @@ import cv2
 import numpy as np
 
 from pipeline.apps.portrait.references import PortraitReferences
-from pipeline.clips.fit import with_bars
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.preprocessing import face_shape
+from pipeline.preprocessing.clips.fit import with_bars
 from pipeline.vision import warping
 
 BAND = 0.16

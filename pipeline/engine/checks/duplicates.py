@@ -7,10 +7,10 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from pipeline import params, paths
-from pipeline.clips import raw_files
-from pipeline.clips.sources import SourceSequence
 from pipeline.errors import InputError, format_names
 from pipeline.io import manifest, video_tables
+from pipeline.preprocessing.clips import raw_files
+from pipeline.preprocessing.clips.sources import SourceSequence
 from pipeline.runtime.hashing import file_sha256
 
 NOT_COMPARED = {"", hashlib.sha256().hexdigest()}

@@ -7,12 +7,6 @@ from itertools import chain
 from pathlib import Path, PurePosixPath
 
 from pipeline import params, paths
-from pipeline.clips import published_splits, raw_files
-from pipeline.clips.given_maps.files import find_all_maps
-from pipeline.clips.published_splits.lists import LISTS
-from pipeline.clips.published_splits.names import WORD
-from pipeline.clips.sources import VIDEOS, SourceSequence, frames
-from pipeline.clips.sources.videos import footage_files
 from pipeline.engine import extra_maps
 from pipeline.errors import format_names
 from pipeline.io import path_forms, patterns, video_tables
@@ -20,6 +14,12 @@ from pipeline.io.images.files import IMAGES, subfolder
 from pipeline.io.palettes import class_lists
 from pipeline.io.path_forms import without_ending
 from pipeline.params.extra_maps import INPUT
+from pipeline.preprocessing.clips import published_splits, raw_files
+from pipeline.preprocessing.clips.given_maps.files import find_all_maps
+from pipeline.preprocessing.clips.published_splits.lists import LISTS
+from pipeline.preprocessing.clips.published_splits.names import WORD
+from pipeline.preprocessing.clips.sources import VIDEOS, SourceSequence, frames
+from pipeline.preprocessing.clips.sources.videos import footage_files
 from pipeline.runtime.progress import notice_all
 
 FOOTAGE = "footage"

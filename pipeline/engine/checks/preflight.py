@@ -8,8 +8,6 @@ from contextlib import suppress
 from importlib.util import find_spec
 
 from pipeline import params, paths, weights
-from pipeline.clips import raw_files
-from pipeline.clips.sources import cityscapes, find_sequences
 from pipeline.engine.checks import initial_weights
 from pipeline.engine.checks.parallel_training import training_processes, why_not_parallel
 from pipeline.engine.declaration import Stage
@@ -22,6 +20,8 @@ from pipeline.params import yaml_file
 from pipeline.params.file import Params
 from pipeline.params.tasks import require_ability
 from pipeline.preprocessing import backends
+from pipeline.preprocessing.clips import raw_files
+from pipeline.preprocessing.clips.sources import cityscapes, find_sequences
 from pipeline.runtime import torchrun
 from pipeline.runtime.graphs import reachable
 from pipeline.runtime.machine_variables import setting_name

@@ -8,9 +8,9 @@ from pathlib import Path
 from typing import Any
 
 from pipeline import params, paths
-from pipeline.clips import raw_files
 from pipeline.engine.plan import Job
 from pipeline.errors import InputError, format_names
+from pipeline.preprocessing.clips import raw_files
 from pipeline.runtime.hashing import file_sha256
 
 

@@ -6,10 +6,10 @@ from collections.abc import Collection
 from math import ceil
 
 from pipeline import paths
-from pipeline.clips.sources import SourceSequence
 from pipeline.engine.declaration import Stage
 from pipeline.errors import InputError
 from pipeline.params.file import Params
+from pipeline.preprocessing.clips.sources import SourceSequence
 from pipeline.runtime.progress import notice
 
 

@@ -5,10 +5,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 
 from pipeline import params
-from pipeline.clips import published_splits, raw_files
-from pipeline.clips.sources import VIDEOS, SourceSequence
 from pipeline.engine.checks import duplicates
 from pipeline.errors import format_names
+from pipeline.preprocessing.clips import published_splits, raw_files
+from pipeline.preprocessing.clips.sources import VIDEOS, SourceSequence
 
 SHARED_FRAMES = 5
 """A copy shares at least this many images. Unrelated videos may share a black frame."""

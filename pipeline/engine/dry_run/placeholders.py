@@ -4,15 +4,15 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from pipeline import params, paths
-from pipeline.clips import raw_files
-from pipeline.clips.clip_count import MANY_SEQUENCES, most_clips
-from pipeline.clips.sources import SourceSequence
 from pipeline.engine import stage_outputs
 from pipeline.engine.checks import sequence_checks
 from pipeline.engine.job_kinds import SequenceJobs
 from pipeline.errors import InputError
 from pipeline.io.manifest import Row
 from pipeline.io.store import Store
+from pipeline.preprocessing.clips import raw_files
+from pipeline.preprocessing.clips.clip_count import MANY_SEQUENCES, most_clips
+from pipeline.preprocessing.clips.sources import SourceSequence
 from pipeline.runtime.progress import track
 
 PLACEHOLDER = "placeholder"

@@ -8,7 +8,6 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from pipeline import applications, paths
-from pipeline.clips import raw_files
 from pipeline.engine import absent_footage, stage_outputs
 from pipeline.engine.dry_run import causes, placeholders
 from pipeline.engine.job_kinds import Inputs, SequenceJobs, Upstream
@@ -25,6 +24,7 @@ from pipeline.io.manifest import Row
 from pipeline.io.store import Store
 from pipeline.params import yaml_file
 from pipeline.params.file import Params
+from pipeline.preprocessing.clips import raw_files
 
 
 @dataclass(frozen=True)

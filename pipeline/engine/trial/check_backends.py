@@ -6,11 +6,6 @@ from itertools import islice
 from pathlib import Path
 
 from pipeline import applications, params, paths
-from pipeline.clips import clip_files, raw_files
-from pipeline.clips.camera_moves import animate_if_still
-from pipeline.clips.clip_count import PlannedSequence
-from pipeline.clips.clips import fit_to_clip
-from pipeline.clips.sources import Footage, SourceSequence, open_sequence
 from pipeline.engine.checks import disk_space
 from pipeline.engine.stages import STAGES
 from pipeline.engine.trial.trial import Trial, workspace
@@ -18,6 +13,11 @@ from pipeline.io import manifest
 from pipeline.params.file import Params
 from pipeline.params.tasks import require_ability
 from pipeline.preprocessing import backends
+from pipeline.preprocessing.clips import clip_files, raw_files
+from pipeline.preprocessing.clips.camera_moves import animate_if_still
+from pipeline.preprocessing.clips.clip_count import PlannedSequence
+from pipeline.preprocessing.clips.clips import fit_to_clip
+from pipeline.preprocessing.clips.sources import Footage, SourceSequence, open_sequence
 from pipeline.report.trial_page import Findings, StageResult
 from pipeline.runtime.costs import CostEstimate
 from pipeline.runtime.progress import notice

@@ -5,9 +5,6 @@ from dataclasses import replace
 from pathlib import Path
 
 from pipeline import params, paths
-from pipeline.clips import raw_files
-from pipeline.clips.clip_count import PlannedSequence, plan_sequences
-from pipeline.clips.sources import find_sequences
 from pipeline.engine import absent_footage, raw_scan
 from pipeline.engine.checks import duplicates, preflight, sequence_checks
 from pipeline.engine.dry_run import DryRun
@@ -20,6 +17,9 @@ from pipeline.errors import InputError, prefix_name
 from pipeline.io import manifest
 from pipeline.params.file import Params, load
 from pipeline.params.tasks import has_ability
+from pipeline.preprocessing.clips import raw_files
+from pipeline.preprocessing.clips.clip_count import PlannedSequence, plan_sequences
+from pipeline.preprocessing.clips.sources import find_sequences
 from pipeline.report.trial_page import Findings, StageResult
 from pipeline.runtime.costs import CostEstimate
 from pipeline.runtime.progress import notice, notice_all

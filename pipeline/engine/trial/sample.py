@@ -5,9 +5,9 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from pipeline import params
-from pipeline.clips.clip_count import PlannedSequence
-from pipeline.clips.sources import SourceSequence
 from pipeline.io import manifest
+from pipeline.preprocessing.clips.clip_count import PlannedSequence
+from pipeline.preprocessing.clips.sources import SourceSequence
 
 GROWTH = (1, 4, 16)
 """A sample may have no usable clip, because of cuts, titles or frames without a person. Each attempt has this many

@@ -4,14 +4,14 @@ from contextlib import suppress
 from pathlib import Path
 
 from pipeline import params, paths
-from pipeline.clips.clip_count import PlannedSequence
-from pipeline.clips.sources import SourceSequence
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target
 from pipeline.engine.trial.sample import needed_test_frames
 from pipeline.errors import InputError
 from pipeline.io import manifest
 from pipeline.io.split_table import read_index
+from pipeline.preprocessing.clips.clip_count import PlannedSequence
+from pipeline.preprocessing.clips.sources import SourceSequence
 
 
 def plans(dataset: str) -> list[PlannedSequence]:

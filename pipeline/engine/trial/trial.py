@@ -7,8 +7,6 @@ from pathlib import Path
 from typing import Any
 
 from pipeline import params, paths
-from pipeline.clips.clip_count import PlannedSequence
-from pipeline.clips.sources import SourceSequence
 from pipeline.context import TrainingContext
 from pipeline.engine.checks import disk_space, preflight
 from pipeline.engine.job_kinds import Upstream
@@ -28,6 +26,8 @@ from pipeline.io import arrays, captions, manifest, outputs
 from pipeline.io.store import Store
 from pipeline.params.file import Params
 from pipeline.preprocessing.backends import uses_segmentation_model
+from pipeline.preprocessing.clips.clip_count import PlannedSequence
+from pipeline.preprocessing.clips.sources import SourceSequence
 from pipeline.preprocessing.known_answers import verdicts
 from pipeline.report import trial_page
 from pipeline.report.trial_page import Findings, StageResult

@@ -4,9 +4,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from pipeline import paths
-from pipeline.clips.clip_count import PlannedSequence
 from pipeline.engine.plan import Job
 from pipeline.io import manifest
+from pipeline.preprocessing.clips.clip_count import PlannedSequence
 
 
 @dataclass(frozen=True)

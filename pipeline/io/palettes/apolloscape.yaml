@@ -1,5 +1,5 @@
 # ApolloScape's scene parsing classes. The published ids go up to 168, and the one-hot input of the networks would have as many
-# channels. So we number the classes from 0 to 26: pipeline/clips/sources/apolloscape.py converts the ids. A group of objects has
+# channels. So we number the classes from 0 to 26: pipeline/preprocessing/clips/sources/apolloscape.py converts the ids. A group of objects has
 # the class of its objects. `learned: false` marks the classes that ApolloScape's evaluation ignores.
 classes:
   - {id: 0, name: others, colour: [0, 0, 0], learned: false}

@@ -1,7 +1,7 @@
 """Reads and writes video files with PyAV. Damaged or truncated videos raise InputError.
 
 The frame rate of a video is decided in frame_rate.py, by `select`, from the file's timestamps and the setting
-`source.frames_per_second`. `vid2vid new` chooses that setting with `rate_to_use` in pipeline/clips/sources/videos.py.
+`source.frames_per_second`. `vid2vid new` chooses that setting with `rate_to_use` in pipeline/preprocessing/clips/sources/videos.py.
 
 files.py        which files are videos
 probing.py      the size, length and frame rate of a video

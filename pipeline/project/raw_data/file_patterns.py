@@ -7,16 +7,16 @@ from itertools import chain, takewhile
 from pathlib import Path
 from typing import Any
 
-from pipeline.clips import control_videos
-from pipeline.clips.given_maps import finding
-from pipeline.clips.given_maps.files import EXACT_FILES, MAP_FILES
-from pipeline.clips.published_splits.names import WORD as SPLIT
 from pipeline.errors import InputError
 from pipeline.io import path_forms, patterns, video_tables
 from pipeline.io.images.files import DPX, subfolder
 from pipeline.io.path_forms import place_of, without_ending
 from pipeline.io.patterns import NAME, normalize
 from pipeline.io.video.files import VIDEOS
+from pipeline.preprocessing.clips import control_videos
+from pipeline.preprocessing.clips.given_maps import finding
+from pipeline.preprocessing.clips.given_maps.files import EXACT_FILES, MAP_FILES
+from pipeline.preprocessing.clips.published_splits.names import WORD as SPLIT
 from pipeline.project.choices import Choices
 from pipeline.runtime.progress import notice
 

@@ -17,13 +17,13 @@ from pathlib import Path, PurePosixPath
 
 import numpy as np
 
-from pipeline.clips.published_splits.names import WORD
-from pipeline.clips.sources import masks, pairing
-from pipeline.clips.sources.frames import find_masks, images_by_name
 from pipeline.errors import InputError
 from pipeline.io.annotations.label_files import MODES, MOST_OBJECTS, sample_files
 from pipeline.io.images import read_exact
 from pipeline.io.images.files import IMAGES, group_by_folder, subfolder
+from pipeline.preprocessing.clips.published_splits.names import WORD
+from pipeline.preprocessing.clips.sources import masks, pairing
+from pipeline.preprocessing.clips.sources.frames import find_masks, images_by_name
 from pipeline.runtime.progress import track
 
 FRAMES = ("images", "frames", "jpegimages")

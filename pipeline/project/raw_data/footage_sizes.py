@@ -4,11 +4,11 @@ from collections import Counter
 from functools import partial
 from pathlib import Path
 
-from pipeline.clips.sources import Footage, SourceSequence, image_files, open_sequence
 from pipeline.errors import BadFootage
 from pipeline.io import video
 from pipeline.io.images import read_size
 from pipeline.params.preprocessing import has_similar_shape
+from pipeline.preprocessing.clips.sources import Footage, SourceSequence, image_files, open_sequence
 from pipeline.project.raw_data import footage_source
 from pipeline.runtime.progress import track
 

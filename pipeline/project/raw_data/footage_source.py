@@ -11,15 +11,15 @@ from jaxtyping import UInt8
 from PIL import Image
 
 from pipeline import params
-from pipeline.clips import published_splits, raw_files, trimming
-from pipeline.clips.given_maps import finding
-from pipeline.clips.sources import SourceSequence, find_sequences, open_sequence
-from pipeline.clips.sources.frames import group_by_sequence
-from pipeline.clips.sources.videos import footage_files, rate_to_use
 from pipeline.errors import BadFootage, InputError
 from pipeline.io.images.files import group_by_folder
 from pipeline.io.video.files import filter_videos
 from pipeline.params.file import Params
+from pipeline.preprocessing.clips import published_splits, raw_files, trimming
+from pipeline.preprocessing.clips.given_maps import finding
+from pipeline.preprocessing.clips.sources import SourceSequence, find_sequences, open_sequence
+from pipeline.preprocessing.clips.sources.frames import group_by_sequence
+from pipeline.preprocessing.clips.sources.videos import footage_files, rate_to_use
 from pipeline.project.choices import Choices
 from pipeline.project.raw_data import (
     file_patterns,

@@ -3,11 +3,11 @@
 from pathlib import Path
 
 from pipeline import params
-from pipeline.clips import published_splits
-from pipeline.clips.sources.frames import group_by_sequence
 from pipeline.errors import InputError
 from pipeline.io.images.files import group_by_folder
 from pipeline.io.video.files import filter_videos
+from pipeline.preprocessing.clips import published_splits
+from pipeline.preprocessing.clips.sources.frames import group_by_sequence
 from pipeline.project.choices import Choices
 from pipeline.project.raw_data import label_source, sequence_table, shape_source, still_images
 from pipeline.project.raw_data.known_datasets import KnownDataset

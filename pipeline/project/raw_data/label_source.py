@@ -6,13 +6,13 @@ from dataclasses import dataclass, replace
 from pathlib import Path, PurePosixPath
 
 from pipeline import params, paths
-from pipeline.clips.sources import find_sequences, masks, open_sequence, pairing, shapes
-from pipeline.clips.sources.frames import find_masks, group_by_sequence
 from pipeline.errors import InputError
 from pipeline.io import palettes, tables
 from pipeline.io.annotations.label_files import sample_files
 from pipeline.io.images.files import subfolder
 from pipeline.io.palettes import VOID, Palette, class_lists
+from pipeline.preprocessing.clips.sources import find_sequences, masks, open_sequence, pairing, shapes
+from pipeline.preprocessing.clips.sources.frames import find_masks, group_by_sequence
 from pipeline.project.raw_data import known_datasets, label_classes, label_values
 from pipeline.project.raw_data.folder_layout import have_same_names
 from pipeline.project.raw_data.known_datasets import KnownDataset

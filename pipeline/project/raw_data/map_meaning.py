@@ -5,8 +5,8 @@ from collections.abc import Sequence
 import cv2
 import numpy as np
 
-from pipeline.clips.given_maps.reading import Values, is_grey
 from pipeline.params.extra_maps import Meaning
+from pipeline.preprocessing.clips.given_maps.reading import Values, is_grey
 from pipeline.runtime.progress import notice
 
 CLEAR_SLOPE = 0.3

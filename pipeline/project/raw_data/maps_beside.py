@@ -8,13 +8,13 @@ from typing import Any
 import numpy as np
 
 from pipeline import params
-from pipeline.clips import given_maps
-from pipeline.clips.given_maps.files import CONTROL, MapsOfSequences
-from pipeline.clips.given_maps.reading import Values
-from pipeline.clips.sources import SourceSequence
 from pipeline.engine.checks import preflight
 from pipeline.errors import InputError, format_names
 from pipeline.params.extra_maps import INPUT
+from pipeline.preprocessing.clips import given_maps
+from pipeline.preprocessing.clips.given_maps.files import CONTROL, MapsOfSequences
+from pipeline.preprocessing.clips.given_maps.reading import Values
+from pipeline.preprocessing.clips.sources import SourceSequence
 from pipeline.project.choices import Choices
 from pipeline.project.raw_data import map_meaning
 from pipeline.runtime.progress import notice, track

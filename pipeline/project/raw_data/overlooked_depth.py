@@ -11,14 +11,14 @@ from pathlib import Path
 import numpy as np
 
 from pipeline import params
-from pipeline.clips.given_maps.array_files import CAMERA_SIDE, NoMap
-from pipeline.clips.given_maps.files import CONTROL, EXACT_FILES, MAP_FILES, find_all_maps
-from pipeline.clips.given_maps.reading import MapFiles
-from pipeline.clips.sources import VIDEOS, find_sequences
 from pipeline.errors import InputError, format_names
 from pipeline.io import folders, images, path_forms, patterns
 from pipeline.io.path_forms import place_of, without_ending
 from pipeline.io.video_tables import TABLE_ENDING
+from pipeline.preprocessing.clips.given_maps.array_files import CAMERA_SIDE, NoMap
+from pipeline.preprocessing.clips.given_maps.files import CONTROL, EXACT_FILES, MAP_FILES, find_all_maps
+from pipeline.preprocessing.clips.given_maps.reading import MapFiles
+from pipeline.preprocessing.clips.sources import VIDEOS, find_sequences
 from pipeline.project.choices import Choices
 from pipeline.project.raw_data.file_patterns import MOST_PATTERNS, patterns_of_footage
 from pipeline.project.raw_data.folder_layout import FLAT

@@ -4,17 +4,17 @@ import re
 from contextlib import suppress
 from pathlib import Path
 
-from pipeline.clips import published_splits
-from pipeline.clips.given_maps.files import MAP_FILES
-from pipeline.clips.given_maps.paired_maps import have_similar_length
-from pipeline.clips.published_splits.names import has_train_and_other
-from pipeline.clips.sources import VIDEOS, pairing
 from pipeline.errors import BadFootage, InputError, format_names
 from pipeline.io import ffmpeg_commands, images, patterns
 from pipeline.io.file_order import sort_by_number
 from pipeline.io.images.files import group_by_folder
 from pipeline.io.path_forms import place_of
 from pipeline.params.extra_maps import INPUT
+from pipeline.preprocessing.clips import published_splits
+from pipeline.preprocessing.clips.given_maps.files import MAP_FILES
+from pipeline.preprocessing.clips.given_maps.paired_maps import have_similar_length
+from pipeline.preprocessing.clips.published_splits.names import has_train_and_other
+from pipeline.preprocessing.clips.sources import VIDEOS, pairing
 from pipeline.project.choices import parse_pattern
 from pipeline.runtime.progress import notice
 

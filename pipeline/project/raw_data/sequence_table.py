@@ -6,11 +6,11 @@ from itertools import pairwise
 from pathlib import Path
 
 from pipeline import paths
-from pipeline.clips import published_splits
-from pipeline.clips.published_splits import HELD_OUT
 from pipeline.errors import InputError, format_names
 from pipeline.io import manifest, tables
 from pipeline.io.file_order import sort_by_number
+from pipeline.preprocessing.clips import published_splits
+from pipeline.preprocessing.clips.published_splits import HELD_OUT
 
 COLUMNS = ["sequence", "split", "published", "reason"]
 QUICK_SEQUENCES = {"train": 20, "test": 3}

@@ -6,13 +6,13 @@ from os.path import commonpath
 from pathlib import Path, PurePosixPath
 
 from pipeline import params, paths
-from pipeline.clips.sources import shapes
 from pipeline.errors import InputError
 from pipeline.io import palettes
 from pipeline.io.annotations import shape_files
 from pipeline.io.images.files import filter_images, subfolder
 from pipeline.io.palettes import class_lists
 from pipeline.params import yaml_file
+from pipeline.preprocessing.clips.sources import shapes
 from pipeline.project.raw_data.folder_layout import FolderLayout, common_pattern
 from pipeline.runtime.progress import notice, track
 

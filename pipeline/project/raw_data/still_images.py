@@ -8,10 +8,10 @@ from statistics import median
 import cv2
 import numpy as np
 
-from pipeline.clips.published_splits import HELD_OUT
 from pipeline.errors import BadFootage, format_names
 from pipeline.io.file_order import sort_by_number
 from pipeline.io.images import read_frames
+from pipeline.preprocessing.clips.published_splits import HELD_OUT
 from pipeline.project.clip_length import STILL_FRAMES
 from pipeline.project.raw_data.label_source import LabelledSequence
 from pipeline.project.raw_data.sequence_table import SequenceRow

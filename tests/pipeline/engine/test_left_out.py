@@ -9,11 +9,11 @@ import pytest
 
 from flows.driver import dry_run
 from pipeline import paths
-from pipeline.clips.sources import Footage
 from pipeline.engine import raw_scan, runner
 from pipeline.engine.targets import Target
 from pipeline.errors import BadFootage, InputError
 from pipeline.io import images, manifest, video
+from pipeline.preprocessing.clips.sources import Footage
 from pipeline.project import new_from_footage
 from pipeline.project.clip_length import choose_clips_and_test_frames
 from pipeline.project.recipes import QUICK

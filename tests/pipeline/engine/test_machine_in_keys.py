@@ -10,13 +10,13 @@ from pathlib import Path
 import pytest
 
 from pipeline import applications, params
-from pipeline.clips import sources
 from pipeline.engine.keys import machine_in_key, root_modules
 from pipeline.engine.plan import job_maker
 from pipeline.engine.stages import STAGES
 from pipeline.io.store import Store
 from pipeline.params.file import load
 from pipeline.preprocessing import backends
+from pipeline.preprocessing.clips import sources
 from pipeline.runtime import fingerprint
 from tests.conftest import REPOSITORY
 from tests.support.settings import changed

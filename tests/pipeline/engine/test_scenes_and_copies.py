@@ -10,12 +10,12 @@ import pytest
 
 from flows.driver import dry_run
 from pipeline import paths
-from pipeline.clips.sources import find_sequences
 from pipeline.engine import raw_scan, runner
 from pipeline.engine.checks import duplicates
 from pipeline.engine.targets import Target
 from pipeline.io import captions, manifest, video, video_tables
 from pipeline.params.file import load
+from pipeline.preprocessing.clips.sources import find_sequences
 from pipeline.project import check_data, new_from_footage
 from pipeline.runtime.progress import notice
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params

@@ -14,7 +14,6 @@ from PIL import Image
 import vid2vid
 from benchmarks import networks
 from pipeline import params, sample_world
-from pipeline.clips.fit import fit_picture
 from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.io import arrays, palettes
@@ -24,6 +23,7 @@ from pipeline.preprocessing import backends
 from pipeline.preprocessing import instances as instances_stage
 from pipeline.preprocessing.backends.optical_flow import opencv_dis, ptlflow, torchvision_raft
 from pipeline.preprocessing.backends.pose import Person
+from pipeline.preprocessing.clips.fit import fit_picture
 from pipeline.preprocessing.instance_masks import combine, components
 from pipeline.preprocessing.known_answers import instances, optical_flow, pose
 from tests.support import fake_detectron2

@@ -14,9 +14,9 @@ from hypothesis import strategies as st
 
 from pipeline import paths
 from pipeline.__main__ import main
-from pipeline.clips import raw_files
 from pipeline.io import patterns
 from pipeline.params.file import load
+from pipeline.preprocessing.clips import raw_files
 from pipeline.project.choices import parse_pattern
 from tests.support.file_patterns import METRES, OPTIONS, paired, videos
 from tests.support.new_project import empty_project, new  # noqa: F401

@@ -9,12 +9,12 @@ import pytest
 
 from pipeline import params, paths
 from pipeline.__main__ import main
-from pipeline.clips import raw_files
-from pipeline.clips.sources import find_sequences
 from pipeline.engine.checks import file_roles
 from pipeline.errors import InputError
 from pipeline.io import path_forms, patterns
 from pipeline.params.file import load
+from pipeline.preprocessing.clips import raw_files
+from pipeline.preprocessing.clips.sources import find_sequences
 from pipeline.project.choices import Choices
 from pipeline.project.raw_data import file_patterns
 from tests.support import streets

@@ -9,10 +9,10 @@ import pytest
 
 from pipeline import paths
 from pipeline.__main__ import main
-from pipeline.clips import raw_files
-from pipeline.clips.sources import find_sequences
 from pipeline.io import palettes
 from pipeline.params.file import load
+from pipeline.preprocessing.clips import raw_files
+from pipeline.preprocessing.clips.sources import find_sequences
 from tests.conftest import change_params
 from tests.support.new_project import (
     empty_project,  # noqa: F401

@@ -13,7 +13,6 @@ import pytest
 import vid2vid
 from pipeline import paths
 from pipeline.__main__ import main
-from pipeline.clips import raw_files
 from pipeline.engine import runner
 from pipeline.engine.checks.disk_space import folder_bytes
 from pipeline.errors import InputError
@@ -21,6 +20,7 @@ from pipeline.io import arrays, manifest
 from pipeline.io.store import Store
 from pipeline.io.video import decoding, stored
 from pipeline.params.file import load
+from pipeline.preprocessing.clips import raw_files
 from pipeline.project import frame_bytes
 from tests.conftest import IN_PROCESS, change_params
 from tests.support.new_project import empty_project, new  # noqa: F401

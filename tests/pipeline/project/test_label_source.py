@@ -10,14 +10,14 @@ from PIL import Image
 
 from pipeline import paths
 from pipeline.__main__ import main
-from pipeline.clips import raw_files
-from pipeline.clips.sources import find_sequences, open_sequence
 from pipeline.engine import raw_scan
 from pipeline.errors import InputError
 from pipeline.io import palettes
 from pipeline.io.palettes import class_lists
 from pipeline.io.palettes.colours import voc_colour
 from pipeline.params.file import load
+from pipeline.preprocessing.clips import raw_files
+from pipeline.preprocessing.clips.sources import find_sequences, open_sequence
 from pipeline.project import new_from_footage
 from pipeline.runtime.progress import notice
 from tests.conftest import REPOSITORY

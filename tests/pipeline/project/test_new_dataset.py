@@ -7,11 +7,11 @@ from dvc.utils.hydra import apply_overrides
 
 from pipeline import params, paths
 from pipeline.__main__ import main
-from pipeline.clips import raw_files
 from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.params import yaml_file
 from pipeline.params.file import load
+from pipeline.preprocessing.clips import raw_files
 from pipeline.project import new_dataset
 from tests.conftest import REPOSITORY, change_params
 from tests.support.streets import frame

@@ -8,12 +8,12 @@ import pytest
 from PIL import Image
 
 from pipeline import __main__, params, paths
-from pipeline.clips.clips import plan_clips
-from pipeline.clips.sources import Footage
 from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.params import yaml_file
 from pipeline.params.file import load
+from pipeline.preprocessing.clips.clips import plan_clips
+from pipeline.preprocessing.clips.sources import Footage
 from pipeline.project import new_from_footage
 from pipeline.project.clip_length import choose_clips_and_test_frames
 from pipeline.project.new_from_footage import frame_size

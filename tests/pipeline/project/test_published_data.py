@@ -15,11 +15,11 @@ from pycocotools import mask as coco_mask
 
 from pipeline import paths
 from pipeline.__main__ import main
-from pipeline.clips import raw_files
 from pipeline.io import arrays, manifest, palettes
 from pipeline.io.annotations import shape_files
 from pipeline.io.palettes.colours import voc_colour
 from pipeline.params.file import load
+from pipeline.preprocessing.clips import raw_files
 from pipeline.project.raw_data import known_datasets
 from tests.conftest import IN_PROCESS, REPOSITORY, change_params
 from tests.support.new_project import empty_project, new, splits  # noqa: F401

@@ -9,9 +9,9 @@ import numpy as np
 import pytest
 
 from pipeline import paths, sample_world
-from pipeline.clips.camera_moves import camera_move
-from pipeline.clips.sources.cityscapes import DEMO
 from pipeline.io import arrays, manifest, video
+from pipeline.preprocessing.clips.camera_moves import camera_move
+from pipeline.preprocessing.clips.sources.cityscapes import DEMO
 from pipeline.preprocessing.segmenter.labelled_frames import labelled_frames
 from tests.conftest import change_params
 from tests.gpu_cases import in_order

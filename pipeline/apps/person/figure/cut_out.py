@@ -13,10 +13,10 @@ from pipeline.apps.person.figure import boxes, identity, screen, skeleton
 from pipeline.apps.person.figure.background import filled_background
 from pipeline.apps.person.figure.identity import Marked, Sighting
 from pipeline.apps.vision.camera import Stabilizer, shown_area, stabilized
-from pipeline.clips.sources import Footage
 from pipeline.errors import InputError
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.io.keypoints import POINTS
+from pipeline.preprocessing.clips.sources import Footage
 from pipeline.runtime.frame_lists import format_frames
 from pipeline.runtime.prefetch import read_ahead
 from pipeline.runtime.progress import notice, track

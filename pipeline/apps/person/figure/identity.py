@@ -14,10 +14,10 @@ from jaxtyping import Float, Float32
 
 from pipeline.apps.person.figure import skeleton
 from pipeline.apps.person.figure.skeleton import END, RADIUS, START, USED_POINTS, Skeleton
-from pipeline.clips.sources import Footage
 from pipeline.errors import InputError
 from pipeline.io.images.pixels import Picture
 from pipeline.io.keypoints import MIDDLE_OF_HIPS, NECK
+from pipeline.preprocessing.clips.sources import Footage
 from pipeline.runtime.frame_lists import consecutive_ranges
 from pipeline.runtime.prefetch import read_ahead
 from pipeline.runtime.progress import track

@@ -14,10 +14,10 @@ from jaxtyping import Float, Float32, UInt8
 
 from pipeline import params, paths
 from pipeline.apps.person.figure import boxes
-from pipeline.clips.fit import with_bars
-from pipeline.clips.sources import Bars
 from pipeline.io import arrays, manifest
 from pipeline.io.images.pixels import Picture, round_to_uint8
+from pipeline.preprocessing.clips.fit import with_bars
+from pipeline.preprocessing.clips.sources import Bars
 from pipeline.vision.boxes import Box
 
 Colour = UInt8[np.ndarray, "3"]

@@ -3,11 +3,11 @@
 from dataclasses import replace
 from pathlib import Path
 
-from pipeline.clips.given_maps import GivenMap
 from pipeline.errors import InputError
 from pipeline.io import arrays
 from pipeline.params.extra_maps import INPUT
 from pipeline.preprocessing.backends.extra_maps import WholeClip
+from pipeline.preprocessing.clips.given_maps import GivenMap
 
 
 def build(

@@ -12,10 +12,10 @@ from jaxtyping import Float32, UInt8
 from torch.nn import functional as F
 from torchvision.ops import box_convert
 
-from pipeline.clips import scene_cuts
 from pipeline.io import arrays
 from pipeline.preprocessing.backends.pose import Person, Poses, mediapipe
 from pipeline.preprocessing.backends.pose._box_tracking import follow_people
+from pipeline.preprocessing.clips import scene_cuts
 from pipeline.preprocessing.segmenter import outlines
 from pipeline.preprocessing.segmenter.network import normalise_frames
 from pipeline.weights import cached_network

@@ -18,9 +18,9 @@ from pipeline import paths, weights
 from pipeline.__main__ import main
 from pipeline.apps.person.figure import tracked
 from pipeline.apps.person.figure.screen import Backdrop, screen_share
-from pipeline.clips.fit import with_bars
 from pipeline.io import arrays, manifest, video
 from pipeline.params.file import load
+from pipeline.preprocessing.clips.fit import with_bars
 from pipeline.project import check_data
 from pipeline.vision.body_tracking import People
 from pipeline.web import local_page

@@ -12,12 +12,12 @@ import torch
 
 from models.i3d import i3d
 from pipeline import paths, sample_world
-from pipeline.clips.sources.cityscapes import ANNOTATED, SNIPPET, TRAIN, VAL
 from pipeline.engine import raw_scan, runner
 from pipeline.engine.checks import disk_space
 from pipeline.engine.trial import command
 from pipeline.errors import InputError
 from pipeline.io import video
+from pipeline.preprocessing.clips.sources.cityscapes import ANNOTATED, SNIPPET, TRAIN, VAL
 from pipeline.project import new_dataset
 from pipeline.training.trainer import Trainer
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, REPOSITORY, change_params

@@ -9,10 +9,10 @@ import cv2
 import numpy as np
 import pytest
 
-from pipeline.clips import clip_files
-from pipeline.clips.sources import Footage, SourceFrame
 from pipeline.errors import InputError
 from pipeline.io import arrays, video
+from pipeline.preprocessing.clips import clip_files
+from pipeline.preprocessing.clips.sources import Footage, SourceFrame
 from tests.support.video_frames import as_older_readers, pan
 
 KEPT = Path(__file__).with_name("stored_clip")

@@ -6,9 +6,9 @@ import pytest
 
 from pipeline.apps.person.clips import read_given_mask
 from pipeline.apps.person.figure import background, ground, outline, skeleton
-from pipeline.clips.sources import Footage
 from pipeline.errors import InputError
 from pipeline.io import video
+from pipeline.preprocessing.clips.sources import Footage
 from pipeline.vision import visualize
 from pipeline.vision.masks import distance_to
 from tests.support.puppet import COLOURS, HEIGHT, drawn, keypoints, pose

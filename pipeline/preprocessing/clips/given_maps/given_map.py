@@ -1,0 +1,106 @@
+"""Crops and scales a map that a user has brought, as the stage `clips` has done with the frames of a clip."""
+
+import pickle
+from collections.abc import Iterator
+from dataclasses import dataclass
+from functools import lru_cache
+from pathlib import Path
+from typing import Any
+
+import cv2
+import numpy as np
+
+from pipeline import params, sample_world
+from pipeline.io import arrays, folders
+from pipeline.preprocessing.clips.fit import SAME_ASPECT, centre_crop, cropped_share, fit_map, fit_smoothly
+from pipeline.preprocessing.clips.given_maps.paired_maps import PairedMaps, pair_with_frames
+from pipeline.preprocessing.clips.given_maps.reading import Values, clip_stuck_pixels
+from pipeline.preprocessing.clips.sources import Footage, SourceSequence, open_sequence
+from pipeline.vision.boxes import Box
+
+
+@dataclass(frozen=True)
+class GivenMap:
+    """One map of one sequence."""
+
+    name: str
+    sequence: SourceSequence
+    root: Path
+    files: list[str]
+    p: params.Clips
+    layer: str | None = None
+    as_shown: bool = False
+
+    def paired(self) -> PairedMaps:
+        return pair_with_frames(self.sequence, self.root, self.files, self.name, self.layer)
+
+    def read_for_clip(
+        self,
+        clip: arrays.ArrayFile,
+        *,
+        smooth: bool,
+        bicubic: bool = False,
+        clip_stuck: bool = False,
+        direct: bool = False,
+    ) -> Iterator[Values]:
+        """Yields the map of each frame of a clip, in the size of the clip. `clip` is its frames.zip.
+
+        The backend `given` documents the options.
+        """
+        first = clip.attributes["first_frame"]
+        frames = range(first, first + len(clip["rgb"]))
+        size, maps = self._read(frames)
+        crop = clip.attributes.get("crop") or self._find_crop(frames)
+        picture = Box(*crop["picture"]) if crop["picture"] else Box(0, 0, *size)
+        centre = centre_crop(picture.width, picture.height, self.p.crop, self.sequence.name)
+        smoothly = cv2.INTER_CUBIC if bicubic else cv2.INTER_LINEAR
+
+        def fit_to_clip(t: int, values: np.ndarray) -> np.ndarray:
+            box = (Box(*crop["boxes"][t]) if crop["boxes"] else centre).moved(picture.left, picture.top)
+            interpolation = smoothly if smooth else cv2.INTER_NEAREST_EXACT
+            if smooth and direct:
+                is_whole = box == Box(0, 0, *size) and not self.p.full_size
+                if is_whole and cropped_share(values.shape[1::-1], size) <= SAME_ASPECT:
+                    return fit_smoothly(values, self.p.width, self.p.height, bicubic=bicubic)
+                if len(values) > size[1]:
+                    interpolation = cv2.INTER_AREA
+            whole = cv2.resize(values, size, interpolation=interpolation)
+            return fit_map(whole, box, self.p.width, self.p.height, self.p.full_size, smooth=smooth)
+
+        return map(fit_to_clip, range(len(frames)), map(clip_stuck_pixels, maps) if clip_stuck else maps)
+
+    def _read(self, frames: range) -> tuple[tuple[int, int], Iterator[Values]]:
+        """Returns the width and height of the footage, and the maps of these frames."""
+        if street := self.sequence.parameters.get("render"):
+            return (street["width"], street["height"]), sample_world.render_depth(frames, **street)
+        pairs = self.paired()
+        is_depth = self.name in params.DEPTH_MAPS
+        return pairs.size, pairs.read(frames, grey=is_depth, name=self.name, as_shown=self.as_shown)
+
+    def _find_crop(self, frames: range) -> dict[str, Any]:
+        """Finds the crop of a clip again, from its footage.
+
+        Clips of release 0.5 and older do not say how they were cropped.
+        """
+        if not self.sequence.parameters.get("cut_bars") and self.sequence.kind != "faceforensics":
+            return {"picture": None, "boxes": None}
+        version = folders.file_version(self.root / self.sequence.files[0])
+        footage = _open_cached(pickle.dumps(self.sequence), self.root, version)
+        start = footage.numbers.index(frames.start) if footage.numbers else frames.start
+        boxes = footage.crop(range(start, start + len(frames))) if footage.crop else None
+        return {"picture": footage.picture, "boxes": boxes}
+
+    def holds_distances(self) -> bool:
+        """Returns whether this is a depth map with real distances.
+
+        A video in colours holds a picture of the depth, however many bits it has.
+        """
+        if self.name != "depth":
+            return False
+        return not self.files or not self.paired().maps.is_colour_video
+
+
+@lru_cache(maxsize=1)
+def _open_cached(sequence: bytes, root: Path, version: object) -> Footage:
+    """Opens a pickled SourceSequence. Unlike the sequence itself, its bytes can be a key of the cache."""
+    return open_sequence(pickle.loads(sequence), root)

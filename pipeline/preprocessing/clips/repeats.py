@@ -1,0 +1,108 @@
+"""Finds clips that are frozen: a still picture, a recording that has stalled, or frames that are repeated."""
+
+from collections.abc import Iterable, Iterator
+from fractions import Fraction
+from itertools import islice, pairwise
+from pathlib import Path
+from typing import NamedTuple
+
+import cv2
+import numpy as np
+from jaxtyping import UInt8
+
+from pipeline.io import video
+from pipeline.preprocessing.clips.sources import SourceFrame
+from pipeline.runtime.progress import notice
+
+FOR_TRAINERS = 0.6
+"""A value of `clips.max_repeated` that allows each picture to be shown twice."""
+FOR_ANIMATION = 0.8
+"""This one allows four times, as in drawn animation."""
+
+Grey = UInt8[np.ndarray, "h w"]
+
+
+class Difference(NamedTuple):
+    """Between two frames, in grey levels."""
+
+    mean: float
+    local: float
+    """The largest mean of 4x4 pixels. It shows a small movement before a camera that stands still."""
+
+
+REPEAT = Difference(mean=0.4, local=8)
+"""An encoder changes a repeated frame by less than this. The noise of a sensor has a higher mean."""
+DRIFT = Difference(mean=2, local=24)
+"""If many such small changes add up to more than this, something moves slowly."""
+PADDING = Difference(mean=0.8, local=16)
+"""A repeat between moving frames changes more, because the encoder mixes them in."""
+PADDING_FRAMES = 75
+"""The search for regular repeats reads at most this many."""
+PADDING_PERIOD = 7
+"""A padded video has a repeat within this many frames. From 25 to 30 frames a second, every sixth is one."""
+
+
+class Repeats:
+    """Counts how long each picture of a clip is shown."""
+
+    def __init__(self) -> None:
+        self._lengths: list[int] = []
+        self._first: np.ndarray = np.zeros(0)
+        self._last: np.ndarray = np.zeros(0)
+
+    def counting(self, frames: Iterable[SourceFrame]) -> Iterator[SourceFrame]:
+        """Passes the frames on, and adds each to the count."""
+        for frame in frames:
+            self.add(frame.rgb)
+            yield frame
+
+    def add(self, rgb: UInt8[np.ndarray, "h w 3"]) -> None:
+        grey = cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY)
+        if not self._lengths or not _are_alike(grey, self._last, REPEAT):
+            self._lengths.append(1)
+            self._first = grey
+        elif _are_alike(grey, self._first, DRIFT):
+            self._lengths[-1] += 1
+        else:  # slow motion: none of these frames was a repeat
+            self._lengths += [1] * (self._lengths.pop() + 1)
+        self._last = grey
+
+    def has_repeats(self) -> bool:
+        return max(self._lengths) > 1
+
+    def problem(self, max_share: float) -> str:
+        """Says why the clip is frozen. Empty if it is not. `max_share`: see `clips.max_repeated`."""
+        frames = sum(self._lengths)
+        repeated = frames - len(self._lengths)
+        is_mostly_one = max(self._lengths) - 1 > (frames - 1) / 2
+        if is_mostly_one or repeated > max_share * (frames - 1):
+            return f"{repeated} of its {frames} frames repeat the one before"
+        return ""
+
+
+def warn_of_padding(path: Path, used_rate: str) -> None:
+    """Warns if the start of a video repeats frames regularly, as after a conversion to a higher rate."""
+    whole = video.Video(path, accurate=False)
+    greys = (cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY) for rgb in islice(whole, PADDING_FRAMES))
+    new_pictures = []
+    for t, (before, grey) in enumerate(pairwise(greys), start=1):
+        if not _are_alike(before, grey, PADDING):
+            new_pictures.append(t)
+        if len(new_pictures) == t == PADDING_PERIOD:
+            return
+    if len(new_pictures) < 2 * PADDING_PERIOD:
+        return
+    interval, first = np.polyfit(range(len(new_pictures)), new_pictures, 1)
+    is_regular = np.abs(first + interval * np.arange(len(new_pictures)) - new_pictures).max() < 1
+    without_repeats = whole.frames_per_second / int(np.diff(new_pictures).max())
+    if is_regular and interval > 1 + 1 / PADDING_PERIOD and Fraction(used_rate) > 1.01 * without_repeats:
+        notice(
+            f"warning: {path.name} has only {whole.frames_per_second / interval:.0f} different images a second, "
+            f"so its clips repeat frames: set source.frames_per_second to {float(without_repeats):.5g} or less"
+        )
+
+
+def _are_alike(first: Grey, second: Grey, limit: Difference) -> bool:
+    if cv2.norm(first, second, cv2.NORM_L1) > limit.mean * first.size:
+        return False
+    return bool(cv2.blur(cv2.absdiff(first, second), (4, 4)).max() <= limit.local)

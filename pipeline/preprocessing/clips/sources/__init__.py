@@ -1,0 +1,43 @@
+"""Reads frames from Cityscapes, a folder of videos and other sources.
+
+Each `source.kind` has a module of its name, with these functions:
+
+find_sequences(source, files) -> list[SourceSequence]   finds the sequences from the names of the files
+open_sequence(sequence, root) -> Footage                reads the frames of a sequence one by one
+
+It names the weights that it needs in `WEIGHTS`, as a back-end does. The other files serve several sources:
+
+dispatch.py              calls the module of a source
+source_sequence.py       what `find_sequences` returns; with sequence_parameters.py and sequence_names.py
+source_footage.py        what `open_sequence` returns
+image_files.py           reads images and their ground truth
+pairing.py               finds the frame of a label image
+masks.py, shapes.py      labels as a mask for each class, and as outlines
+stills.py                folders of images that are not a video
+"""
+
+from pipeline.io.video.files import VIDEOS
+from pipeline.preprocessing.clips.sources.dispatch import find_sequences, module_name, open_sequence
+from pipeline.preprocessing.clips.sources.sequence_names import sequence_name, short_name
+from pipeline.preprocessing.clips.sources.sequence_parameters import SequenceParameters
+from pipeline.preprocessing.clips.sources.source_footage import Bars, Footage, SourceFrame, first_frames, format_rate
+from pipeline.preprocessing.clips.sources.source_sequence import SourceSequence
+
+# The names of release 0.6.
+Item, items_of, open_item, item_name, rate = SourceSequence, find_sequences, open_sequence, sequence_name, format_rate
+
+__all__ = [
+    "VIDEOS",
+    "Bars",
+    "Footage",
+    "SequenceParameters",
+    "SourceFrame",
+    "SourceSequence",
+    "find_sequences",
+    "first_frames",
+    "format_rate",
+    "module_name",
+    "open_sequence",
+    "sequence_name",
+    "short_name",
+]

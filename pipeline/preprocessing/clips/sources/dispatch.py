@@ -1,0 +1,92 @@
+"""Finds and opens the sequences of any source, by calling the module of its `kind`."""
+
+import hashlib
+import importlib
+import os
+from collections import Counter
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from pipeline import applications, params, paths
+from pipeline.context import InParts
+from pipeline.errors import BadFootage, InputError
+from pipeline.io import folders
+from pipeline.preprocessing.clips.sources.sequence_names import short_name
+from pipeline.preprocessing.clips.sources.source_footage import Footage
+from pipeline.preprocessing.clips.sources.source_sequence import SourceSequence
+from pipeline.runtime.progress import notice
+
+EARLIER_NAMES = {"find_sequences": "items", "open_sequence": "open_item"}
+"""A source that was written for release 0.6 has these functions."""
+
+
+def find_sequences(source: params.Source, files: list[str]) -> list[SourceSequence]:
+    """Finds the sequences of a source. `files` are sorted paths relative to the source's path."""
+    sequences: list[SourceSequence] = _source_function(source.kind, "find_sequences")(source, files)
+    if isinstance(source, params.VideoFiles | params.Frames):  # other sources have folders with a fixed meaning
+        sequences = _make_names_unique(_drop_linked_copies(sequences, folders.root(paths.raw(source.path))))
+        return [_ending_at(sequence, source.last_frames.get(sequence.name)) for sequence in sequences]
+    return sequences
+
+
+def _ending_at(sequence: SourceSequence, last_frame: int | None) -> SourceSequence:
+    if last_frame is None:
+        return sequence
+    first, last = sequence.parameters.get("frame_range", [0, last_frame])
+    return replace(sequence, parameters=sequence.parameters | {"frame_range": [first, min(last, last_frame)]})
+
+
+def open_sequence(sequence: SourceSequence, root: Path, in_parts: InParts | None = None) -> Footage:
+    """Opens a sequence. `root` is the source's path."""
+    if sequence.problem:
+        is_incomplete = sequence.kind == "cityscapes"  # in other sources, a wrong setting may be the cause
+        raise BadFootage(sequence.problem) if is_incomplete else InputError(sequence.problem)
+    of_videos = {"in_parts": in_parts} if sequence.kind == "videos" else {}
+    return _source_function(sequence.kind, "open_sequence")(sequence, root, **of_videos)
+
+
+def _source_function(kind: str, name: str) -> Any:
+    module = importlib.import_module(module_name(kind))
+    return getattr(module, name if hasattr(module, name) else EARLIER_NAMES[name])
+
+
+def module_name(kind: str) -> str:
+    return applications.hook_module(kind, "source") or f"pipeline.preprocessing.clips.sources.{kind}"
+
+
+def _make_names_unique(sequences: list[SourceSequence]) -> list[SourceSequence]:
+    """Adds a hash of its path to each name that several would have, such as those of clip.mp4 and clip.mkv."""
+    counts = Counter(sequence.name for sequence in sequences)
+
+    def with_hash(sequence: SourceSequence) -> SourceSequence:
+        is_folder = sequence.kind == "frames" and not sequence.is_still
+        path = sequence.files[0].rpartition("/")[0] if is_folder else sequence.files[0]
+        name = short_name(f"{sequence.name}-{hashlib.sha256(path.encode()).hexdigest()[:6]}")
+        notice(f"{path} is called {name}, because several sequences would be called {sequence.name}")
+        return replace(sequence, name=name)
+
+    return [with_hash(sequence) if counts[sequence.name] > 1 and sequence.files else sequence for sequence in sequences]
+
+
+def _drop_linked_copies(sequences: list[SourceSequence], root: Path) -> list[SourceSequence]:
+    """Leaves out recordings that are there already under another name, by a link to their files or folder.
+
+    The one for testing is kept, or else the one with more labels, or the one that is no link.
+    """
+    root = Path(os.path.realpath(root))
+    first_files = [
+        os.path.realpath(root / sequence.files[0]) if sequence.files else sequence.name for sequence in sequences
+    ]
+    counts = Counter(first_files)
+    groups: dict[tuple[str, ...], list[SourceSequence]] = {}  # by the real paths of their files
+    for sequence, place in zip(sequences, first_files, strict=True):
+        others = [os.path.realpath(root / file) for file in sequence.files[1:]] if counts[place] > 1 else []
+        groups.setdefault((place, *others), []).append(sequence)
+
+    def priority(sequence: SourceSequence) -> tuple[bool, int, bool]:
+        is_link = any(os.path.realpath(root / file) != str(root / file) for file in sequence.files[:1])
+        return sequence.parameters["test_frames"] == "all", sum(map(len, sequence.truth.values())), not is_link
+
+    kept = {id(max(group, key=priority)) for group in groups.values()}
+    return [sequence for sequence in sequences if id(sequence) in kept]

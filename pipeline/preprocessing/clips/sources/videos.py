@@ -1,0 +1,254 @@
+"""A folder of videos; each file is a sequence. No labels."""
+
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from fractions import Fraction
+from functools import partial
+from itertools import compress, islice
+from math import ceil
+from pathlib import Path, PurePosixPath
+from tempfile import TemporaryFile
+
+import numpy as np
+
+from pipeline import params, paths
+from pipeline.context import InParts
+from pipeline.errors import BadFootage, InputError, format_names
+from pipeline.io import folders, patterns, video, video_tables
+from pipeline.io.images.pixels import Picture
+from pipeline.io.video.files import filter_videos
+from pipeline.older_releases import conversions
+from pipeline.preprocessing.clips import control_videos, parts, raw_files, scene_cuts, shots, splits, trimming
+from pipeline.preprocessing.clips.fit import covering_size, fit
+from pipeline.preprocessing.clips.previews import Previews
+from pipeline.preprocessing.clips.sources import Footage, SourceFrame, SourceSequence, first_frames, sequence_name
+from pipeline.preprocessing.clips.sources.sequence_parameters import SequenceParameters, TestFrames, copy_settings
+from pipeline.preprocessing.clips.trimming import Trim
+from pipeline.runtime.progress import notice, notice_all, track
+from pipeline.vision.boxes import Box
+
+FASTEST = 31
+"""Frames per second. Of faster videos, every second or third frame is enough."""
+
+
+def find_sequences(source: params.Videos, files: list[str]) -> list[SourceSequence]:
+    videos = footage_files(source, files)
+    for name in source.test_videos:
+        if not any(PurePosixPath(file).is_relative_to(name) for file in videos):
+            there = ", ".join(videos[:10]) or "no videos"
+            raise InputError(
+                f"source.test_videos: there is no {name} in {source.path}; there are {there}; set [] for none"
+            )
+
+    test = {file for file in videos if any(PurePosixPath(file).is_relative_to(name) for name in source.test_videos)}
+    default: dict[str, TestFrames] = {file: "all" if file in test else source.test_frames for file in videos}
+    if source.cut_out and len(videos) > 1:
+        raise InputError(
+            f"source.cut_out is for one video, but {source.path} has {len(videos)}: name that file, or set it to false"
+        )
+    own = copy_settings(source, {"frame_range", "cut_out", "real_pixels", "same_person", "mask"}, omit_defaults=True)
+    hashed = {"mask": dict(enumerate(file for file in files if file.startswith("/mask/")))} if source.mask else {}
+    return [
+        SourceSequence(
+            sequence_name(PurePosixPath(file).with_suffix("").as_posix()),
+            source.kind,
+            (file,),
+            parameters(source, file, test_frames) | own,
+            hashed,
+            folders={setting: path.absolute() for setting, path in params.other_paths(source).items()},
+        )
+        for file, test_frames in splits.test_frames(source, default, files).items()
+    ]
+
+
+def open_sequence(sequence: SourceSequence, root: Path, in_parts: InParts | None = None) -> Footage:
+    path, frames_per_second = root / sequence.files[0], sequence.parameters["frames_per_second"]
+    properties = video.properties(path, frames_per_second)
+    accurate = sequence.parameters.get("accurate_colours", False)
+    pictures = partial(video.frames, path, frames_per_second, accurate=accurate)
+    whole = Footage(
+        (SourceFrame(rgb) for rgb in pictures()),
+        properties.num_frames,
+        properties.frames_per_second,
+        pictures=pictures,
+        pictures_at=partial(video.frames_at, path, frames_per_second, accurate=accurate),
+    )
+    whole = first_frames(whole, sequence.max_frames)
+    if sequence.parameters.get("transitions"):
+        return _open_with_transitions(whole, sequence, properties, path, in_parts)
+    if sequence.parameters.get("single_pass"):
+        return _open_in_single_pass(whole, sequence, properties, pictures)
+    return scene_cuts.with_cuts(_keep_usable_frames(whole, sequence, properties), sequence)
+
+
+def _keep_usable_frames(
+    whole: Footage, sequence: SourceSequence, properties: video.VideoProperties, trim: Trim | None = None
+) -> Footage:
+    """Leaves out bars, fades, gaps, and frames outside of `frame_range`, as far as the parameters ask for it."""
+    footage = trimming.apply_trim(whole, sequence, trim)
+    footage = trimming.drop_gap_frames(footage, sequence, properties.in_gaps)
+    return trimming.keep_frame_range(footage, sequence.parameters.get("frame_range"))
+
+
+@dataclass(frozen=True)
+class VideoReader:
+    """Reads some frames of a video, at the frame rate of the data set."""
+
+    path: Path
+    frames_per_second: float | None
+    accurate: bool
+    jumps: bool
+    """Whether it jumps to the frames. Otherwise, it decodes the video from its start."""
+
+    def pictures(self, numbers: Sequence[int], size: tuple[int, int] | None = None) -> Iterator[Picture]:
+        if self.jumps:
+            return video.frames_at(self.path, self.frames_per_second, numbers, accurate=self.accurate, size=size)
+        all_frames = video.frames(self.path, self.frames_per_second, accurate=self.accurate, size=size)
+        return compress(all_frames, np.isin(range(numbers[-1] + 1), numbers))
+
+    def frames(
+        self, box: Box, may_shrink: bool, numbers: Sequence[int], least: tuple[int, int] | None
+    ) -> Iterator[SourceFrame]:
+        """Yields the `box` of these frames. The decoder `may_shrink` them, as long as they cover the size `least`."""
+        if may_shrink and least and (size := covering_size(box, *least))[0] < box.width:
+            return map(SourceFrame, self.pictures(numbers, size))
+        return (fit(SourceFrame(rgb), box, box.width, box.height) for rgb in self.pictures(numbers))
+
+
+def _open_with_transitions(
+    whole: Footage,
+    sequence: SourceSequence,
+    properties: video.VideoProperties,
+    path: Path,
+    in_parts: InParts | None,
+) -> Footage:
+    """Finds bars, fades and transitions in one pass. A long video that allows jumps is divided into parts."""
+    values, all_frames = sequence.parameters, range(whole.num_frames)
+    pieces = parts.divide(all_frames)
+    jumps = len(pieces) > 1 and video.Video(path).allows_exact_jumps()
+    reader = VideoReader(path, values["frames_per_second"], values.get("accurate_colours", False), jumps)
+    if jumps:
+        next(whole.pictures())  # prints the notices about the frame rate
+    trim, found = None, list[range]()
+    if shots.is_asked_for(sequence):
+        search = shots.ShotSearch(replace(reader, accurate=False).pictures, len(all_frames), values["scene_threshold"])
+        trim, found = search.run(pieces if jumps else [all_frames], in_parts)
+        if values.get("single_pass"):  # otherwise, `vid2vid new` has said it
+            trim.say_which_bars_stay(sequence.name)
+    footage = shots.apply_transitions(_keep_usable_frames(whole, sequence, properties, trim), sequence, found)
+    full = Box(0, 0, properties.width, properties.height)
+    box = footage.picture or full
+    # Scaling would blur the bars into the picture.
+    read = partial(reader.frames, box, bool(values.get("single_pass")) and box == full)
+    numbers = footage.numbers or all_frames
+    return replace(footage, covering=lambda *size: read(numbers, size), read_part=read if jumps else None)
+
+
+def _open_in_single_pass(
+    whole: Footage,
+    sequence: SourceSequence,
+    properties: video.VideoProperties,
+    decode: Callable[..., Iterator[Picture]],
+) -> Footage:
+    """Finds bars, fades and cuts while the video is decoded only once.
+
+    `decode` takes the keyword arguments of `video.frames`.
+    """
+    title = "finding bars and fades" if whole.num_frames > scene_cuts.LONG else ""
+    with TemporaryFile() as file:
+        previews = Previews(file, properties.width, properties.height)
+        trim = trimming.find(
+            track(islice(decode(accurate=False), sequence.max_frames), title, whole.num_frames), previews.add
+        )
+        trim.say_which_bars_stay(sequence.name)
+        footage = _keep_usable_frames(whole, sequence, properties, trim)
+        numbers = footage.numbers or range(footage.num_frames)
+        box = trim.picture if sequence.parameters.get("cut_bars") else trim.whole
+        footage = scene_cuts.with_cuts(footage, sequence, previews.read(numbers, box))
+
+    def covering(width: int, height: int) -> Iterator[SourceFrame]:
+        size = covering_size(box, width, height)
+        if box != trim.whole or size[0] >= box.width:  # scaling would blur the bars into the picture
+            return footage.frames
+        return map(SourceFrame, compress(decode(size=size), np.isin(range(whole.num_frames), numbers)))
+
+    return replace(footage, covering=covering)
+
+
+def rate_to_use(paths: list[Path]) -> float | None:
+    """Returns a value of `frames_per_second` for these videos: the first of some candidates that none of them refuses.
+
+    If all rates are constant, the first candidate is the fastest rate, divided by the smallest whole number that brings
+    it to at most FASTEST. Common rates from 30 down to 10 follow; if a rate varies, also 9 down to 1.
+
+    Returns None if all videos have a constant rate of at most FASTEST, and also if no candidate fits.
+    Videos that cannot be read are ignored.
+    """
+    properties = {}
+    for path in paths:
+        with suppress(BadFootage):
+            properties[path] = video.properties(path)
+    fastest = max((Fraction(of_video.frames_per_second) for of_video in properties.values()), default=Fraction())
+    some_vary = any(of_video.rate_varies for of_video in properties.values())
+    if fastest <= FASTEST and not some_vary:
+        return None
+    rates = [30.0, 25.0, 20.0, 15.0, 10.0]
+    if some_vary:
+        rates += map(float, range(9, 0, -1))
+    else:
+        rates.insert(0, float(fastest / ceil(fastest / FASTEST)))
+    for rate in rates:
+        with suppress(InputError):
+            for path in properties:
+                video.properties(path, rate)  # raises if the video is too slow for this rate
+            return rate
+    return None
+
+
+def footage_files(source: params.VideoFiles, files: list[str]) -> list[str]:
+    """Returns the videos of a source. Without `source.footage`, notices name those that look like maps."""
+    root = folders.root(paths.raw(source.path))
+    own = patterns.match_footage(files, source.footage, source.maps) if source.footage else files
+    videos = filter_videos(root, [file for file in own if not file.startswith("/")])
+    listed = video_tables.read(root, files)
+    if source.caption_tables:
+        notice_all(f"warning: {problem}" for problem in listed.problems)
+    elif listed.captions:
+        notice(f"{root}: the captions in {format_names(sorted(listed.tables))} are not read: see source.caption_tables")
+    if source.footage:
+        return [file for file in videos if file not in listed.controls]
+    controls, doubtful = control_videos.find_controls(videos, listed.controls, listed.captions)
+    if controls and not source.skip_controls:
+        notice(f"warning: {root}: control videos are taken for footage: {format_names(controls)}; see source.maps")
+    if not source.skip_controls:
+        return videos
+    if controls:
+        notice(
+            f"{root}: taken for maps, not for footage, as source.skip_controls says: {format_names(controls, most=3)}"
+        )
+    if doubtful and len(videos) > 1:
+        notice(f"{root}: these videos are named like maps, but are used as footage: {format_names(doubtful)}")
+    left_out = set(controls)
+    return [file for file in videos if file not in left_out]
+
+
+def parameters(source: params.VideoFiles, file: str, test_frames: TestFrames) -> SequenceParameters:
+    """Returns the parameters of a SourceSequence.
+
+    Only the key of the results needs `conversion`, which says what the first release read wrongly.
+    That release had no `single_pass`.
+    """
+    path = folders.root(paths.raw(source.path)) / file
+    conversion = (
+        None if source.single_pass else raw_files.read_cached(partial(conversions.video_conversion, path), [path])
+    )
+    values: SequenceParameters = {
+        "test_frames": test_frames,
+        "frames_per_second": source.frames_per_second,
+        "scene_threshold": source.scene_threshold,
+    }
+    values |= trimming.parameters(source)
+    if conversion:
+        values["conversion"] = conversion
+    return values
