@@ -12,9 +12,9 @@ import pandas as pd
 
 from benchmarks.measure import print_table
 from pipeline import paths
-from pipeline.conditions.appearance_ids import appearance_ids
-from pipeline.conditions.maps import Maps
 from pipeline.io import arrays, manifest
+from pipeline.preprocessing.conditions.appearance_ids import appearance_ids
+from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.trained.appearances import Appearances
 from pipeline.trained.generate import generate
 from pipeline.trained.generator import TrainedGenerator

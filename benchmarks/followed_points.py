@@ -17,10 +17,10 @@ from benchmarks.measure import print_table
 from pipeline import params, paths
 from pipeline.apps.person.figure import boxes
 from pipeline.apps.person.figure.screen import Backdrop
-from pipeline.conditions.body_fit import body_points
-from pipeline.conditions.maps import Maps
 from pipeline.io import arrays, manifest
 from pipeline.params.file import load
+from pipeline.preprocessing.conditions.body_fit import body_points
+from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.trained.folder import ModelFolder
 from pipeline.trained.video_maps import find_maps
 

@@ -18,14 +18,14 @@ from benchmarks.measure import PARAMS, median_seconds, print_table
 from benchmarks.training_step import training_step
 from models.video_generator import VideoGenerator
 from pipeline import params
-from pipeline.conditions.instances import InstanceCondition
-from pipeline.conditions.labels import LabelCondition
-from pipeline.conditions.maps import MapKind
-from pipeline.conditions.tensors import tensor_to_frames
 from pipeline.errors import InputError, is_out_of_memory
 from pipeline.io import palettes
 from pipeline.params import yaml_file
 from pipeline.params.file import CATALOG, Params
+from pipeline.preprocessing.conditions.instances import InstanceCondition
+from pipeline.preprocessing.conditions.labels import LabelCondition
+from pipeline.preprocessing.conditions.maps import MapKind
+from pipeline.preprocessing.conditions.tensors import tensor_to_frames
 from pipeline.runtime import gpu_checks
 
 MAPS = MapKind(LabelCondition(palettes.load("cityscapes")), InstanceCondition())

@@ -15,12 +15,12 @@ import psutil  # type: ignore[import-untyped]
 import vid2vid
 from benchmarks.deployments import vid2vid as command
 from pipeline import paths, sample_world
-from pipeline.conditions.maps import Maps
 from pipeline.evaluation.evaluate import mean_colours
 from pipeline.evaluation.frame_metrics import gradient_energy
 from pipeline.evaluation.perceptual_distance import FrameFeatures, differences, distance
 from pipeline.io import arrays, manifest
 from pipeline.io.images.pixels import Picture
+from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime.progress import track
 from pipeline.sample_world import shading, street
 from pipeline.sample_world.raster import RasterFrame

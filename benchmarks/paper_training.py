@@ -20,14 +20,6 @@ from benchmarks.deployments import vid2vid
 from benchmarks.measure import print_table
 from models.video_generator import VideoGenerator
 from pipeline import params, paths
-from pipeline.conditions.maps import Maps
-from pipeline.conditions.tensors import (
-    foreground_from_maps,
-    frames_to_tensor,
-    maps_as_tensors,
-    network_input,
-    tensor_to_frames,
-)
 from pipeline.evaluation.evaluate import mean_colours
 from pipeline.evaluation.real_clips import RealClip
 from pipeline.evaluation.scoring import score
@@ -36,6 +28,14 @@ from pipeline.io.store import Store
 from pipeline.io.torch_files import read_state
 from pipeline.params.file import load
 from pipeline.params.metrics import REAL
+from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.preprocessing.conditions.tensors import (
+    foreground_from_maps,
+    frames_to_tensor,
+    maps_as_tensors,
+    network_input,
+    tensor_to_frames,
+)
 from pipeline.training import setup
 from pipeline.training.devices import Devices
 from pipeline.training.phase_cache import PhaseCache

@@ -24,7 +24,6 @@ from pipeline.apps.place import training as place_references
 from pipeline.apps.place.detail.film import render_film
 from pipeline.apps.place.detail.guides import SmallPlaceFrame, enlarged
 from pipeline.apps.place.detail.references import PlaceReferences
-from pipeline.conditions.maps import Maps
 from pipeline.engine.named_models import load
 from pipeline.evaluation import motion_distance
 from pipeline.evaluation.frame_metrics import gradient_energy, own_flicker
@@ -32,6 +31,7 @@ from pipeline.evaluation.perceptual_distance import FeatureCloud, Features, Fram
 from pipeline.io import arrays
 from pipeline.io.images.pixels import fitting_size, resized
 from pipeline.io.split_table import read_index
+from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime import determinism
 from pipeline.vision import warping
 

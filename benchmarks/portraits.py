@@ -10,9 +10,9 @@ from collections.abc import Callable
 from benchmarks.measure import median_seconds, print_table
 from pipeline import paths
 from pipeline.apps.portrait.model import PortraitModel
-from pipeline.conditions.maps import Maps
 from pipeline.engine.named_models import load
 from pipeline.io import manifest
+from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime import determinism
 
 

@@ -30,11 +30,11 @@ from models.losses import (
 )
 from models.video_generator import Generated
 from pipeline import params
-from pipeline.conditions.instances import InstanceCondition
-from pipeline.conditions.labels import LabelCondition
-from pipeline.conditions.maps import MapKind
 from pipeline.io import palettes
 from pipeline.params.file import load
+from pipeline.preprocessing.conditions.instances import InstanceCondition
+from pipeline.preprocessing.conditions.labels import LabelCondition
+from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.runtime import determinism
 from pipeline.training import memory_probe, setup
 from pipeline.training.batch import StepInput, flatten_time, generated_frames

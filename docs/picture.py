@@ -21,13 +21,13 @@ from torchvision.utils import flow_to_image
 import vid2vid
 from benchmarks.resolution import add_noise
 from pipeline import paths, sample_world
-from pipeline.conditions.maps import Maps
 from pipeline.engine.named_models import load
 from pipeline.io import arrays, palettes
 from pipeline.io.palettes import colours
 from pipeline.io.split_table import read_index
 from pipeline.io.video import Video
 from pipeline.preprocessing import pose_map
+from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.synthesis.pretrained import synthesize
 from pipeline.trained import examples
 from pipeline.vision import visualize

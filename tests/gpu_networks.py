@@ -15,17 +15,17 @@ import torch.nn.functional as F
 
 from benchmarks.training_step import training_step
 from pipeline import params
-from pipeline.conditions.edges import EdgeCondition
-from pipeline.conditions.face import FaceCondition
-from pipeline.conditions.instances import InstanceCondition
-from pipeline.conditions.labels import LabelCondition
-from pipeline.conditions.maps import MapKind
-from pipeline.conditions.pose import PoseCondition
 from pipeline.evaluation import perceptual_distance, video_fid
 from pipeline.io import palettes
 from pipeline.params.preprocessing import HUB_EFFICIENTNET
 from pipeline.preprocessing.backends.optical_flow import ptlflow
 from pipeline.preprocessing.backends.pose import detr_mediapipe
+from pipeline.preprocessing.conditions.edges import EdgeCondition
+from pipeline.preprocessing.conditions.face import FaceCondition
+from pipeline.preprocessing.conditions.instances import InstanceCondition
+from pipeline.preprocessing.conditions.labels import LabelCondition
+from pipeline.preprocessing.conditions.maps import MapKind
+from pipeline.preprocessing.conditions.pose import PoseCondition
 from pipeline.preprocessing.segmenter import outlines
 from pipeline.preprocessing.segmenter.gradient_training import OPTIMIZERS
 from pipeline.preprocessing.segmenter.network import FineSegmenter, Segmenter

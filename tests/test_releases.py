@@ -18,7 +18,6 @@ from safetensors.numpy import load_file
 import vid2vid
 from flows.run import run
 from pipeline import paths
-from pipeline.conditions import extra
 from pipeline.engine import raw_scan, stage_outputs
 from pipeline.engine.job_kinds import job_kind
 from pipeline.engine.plan import Job, plan
@@ -28,6 +27,7 @@ from pipeline.io import arrays, captions
 from pipeline.io.images.pixels import decode_jpeg
 from pipeline.io.store import Store
 from pipeline.params.file import Params, load
+from pipeline.preprocessing.conditions import extra
 from pipeline.trained import provenance
 from tests.conftest import change_params
 from tests.support.stored_projects import (

@@ -11,11 +11,11 @@ import numpy as np
 import pandas as pd
 
 from pipeline import params, paths
-from pipeline.conditions.maps import Maps
 from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.io import arrays, manifest, palettes
 from pipeline.io.palettes import Palette
+from pipeline.preprocessing.conditions.maps import Maps
 
 POINTS = ("keypoints", "landmarks")
 """Arrays that have no height and width."""

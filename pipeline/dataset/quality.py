@@ -11,13 +11,13 @@ from typing import Any
 import cv2
 import numpy as np
 
-from pipeline.conditions.maps import Maps
 from pipeline.context import StageContext
 from pipeline.dataset import clip_preview
 from pipeline.dataset.quality_metrics import broken_objects, changed_labels
 from pipeline.io import arrays
 from pipeline.io.arrays import CONFIDENT
 from pipeline.preprocessing.clips import transitions
+from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime.frame_lists import consecutive_ranges, format_frames
 from pipeline.vision import warping
 

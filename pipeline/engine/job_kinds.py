@@ -12,8 +12,6 @@ from pathlib import Path
 from typing import Any, ClassVar
 
 from pipeline import params, paths
-from pipeline.conditions.extra import ExtraMapCondition
-from pipeline.conditions.maps import Maps
 from pipeline.engine import extra_maps, page_notes
 from pipeline.engine.checks import duplicates, file_roles, sequence_checks, split_leaks
 from pipeline.engine.declaration import ALL_MAPS, MAPS, Need, Stage
@@ -27,6 +25,8 @@ from pipeline.preprocessing.clips import raw_files
 from pipeline.preprocessing.clips.given_maps import GivenMap
 from pipeline.preprocessing.clips.sources import SourceSequence, find_sequences
 from pipeline.preprocessing.clips.sources.sequence_parameters import SequenceParameters
+from pipeline.preprocessing.conditions.extra import ExtraMapCondition
+from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime.hashing import key_of
 
 Inputs = dict[str, Any]

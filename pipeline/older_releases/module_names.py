@@ -8,6 +8,7 @@ from types import CodeType, ModuleType
 
 MOVED = {
     "pipeline.clips": "pipeline.preprocessing.clips",
+    "pipeline.conditions": "pipeline.preprocessing.conditions",
     "pipeline.costs": "pipeline.runtime.costs",
     "pipeline.extraction": "pipeline.preprocessing",
     "pipeline.fingerprint": "pipeline.runtime.fingerprint",

@@ -15,14 +15,14 @@ from PIL import Image
 
 from models.refiner import RefinedGenerator
 from pipeline import paths
-from pipeline.conditions.extra import ExtraMapCondition
-from pipeline.conditions.landmarks import Landmarks
-from pipeline.conditions.maps import Maps
 from pipeline.io import arrays, manifest
 from pipeline.io.images.pixels import fitting_size, resized
 from pipeline.io.split_table import read_index
 from pipeline.params import file as params_file
 from pipeline.params.metrics import METRICS
+from pipeline.preprocessing.conditions.extra import ExtraMapCondition
+from pipeline.preprocessing.conditions.landmarks import Landmarks
+from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.trained import examples, provenance
 from pipeline.trained.folder import CARD, CARD_PICTURE, ModelFolder
 from pipeline.trained.loading import open_folder

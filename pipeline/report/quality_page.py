@@ -15,13 +15,13 @@ import pandas as pd
 from jaxtyping import Bool, UInt8
 
 from pipeline import params
-from pipeline.conditions.maps import Maps
 from pipeline.context import StageContext
 from pipeline.dataset import clip_preview
 from pipeline.dataset.quality_metrics import changed_labels
 from pipeline.io import arrays, manifest, outputs, palettes
 from pipeline.io.arrays import CONFIDENT
 from pipeline.io.manifest import Row
+from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.preprocessing.pose_map import pictures, pose_map
 from pipeline.report import lookalikes, page
 from pipeline.runtime.progress import track

@@ -14,13 +14,13 @@ import numpy as np
 import pandas as pd
 
 from pipeline import params, paths
-from pipeline.conditions.maps import MapKind, Maps
 from pipeline.context import StageContext
 from pipeline.io import arrays
 from pipeline.io.palettes import Class, Palette
 from pipeline.io.split_table import read_index
 from pipeline.params.extra_maps import INPUT
 from pipeline.params.metrics import METHOD_LABELS, METRICS, REAL
+from pipeline.preprocessing.conditions.maps import MapKind, Maps
 from pipeline.preprocessing.segmenter.scores import label_scores
 from pipeline.report import page
 from pipeline.report.players import PlayerVideo, real_video_caption, write_videos

@@ -9,8 +9,6 @@ from typing import Any
 
 import numpy as np
 
-from pipeline.conditions.extra import ExtraMapCondition
-from pipeline.conditions.maps import MapKind
 from pipeline.errors import InputError
 from pipeline.io import folders
 from pipeline.io.file_order import sort_by_number
@@ -20,6 +18,8 @@ from pipeline.params.extra_maps import INPUT
 from pipeline.preprocessing.clips.fit import fit_map, fit_smoothly, notice_crop
 from pipeline.preprocessing.clips.given_maps import array_files, finding
 from pipeline.preprocessing.clips.given_maps.reading import MapFiles, Values
+from pipeline.preprocessing.conditions.extra import ExtraMapCondition
+from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.runtime.progress import notice
 from pipeline.trained.input_video import fit_input, read_values
 from pipeline.vision.boxes import Box

@@ -11,8 +11,6 @@ import numpy as np
 from jaxtyping import UInt8
 
 from pipeline import params, paths
-from pipeline.conditions.extra import ExtraMapCondition
-from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError, format_names
 from pipeline.io import arrays, manifest
 from pipeline.io.annotations.label_files import SAMPLE_SIZE
@@ -24,6 +22,8 @@ from pipeline.params.file import load_or_released
 from pipeline.preprocessing.clips import clip_table, scene_cuts, transitions
 from pipeline.preprocessing.clips.changes import LONGEST
 from pipeline.preprocessing.clips.sources import image_files
+from pipeline.preprocessing.conditions.extra import ExtraMapCondition
+from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime.progress import notice, track
 from pipeline.synthesis import extra_map_files, map_files
 from pipeline.synthesis.request import Request

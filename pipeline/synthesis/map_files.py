@@ -21,10 +21,6 @@ from typing import Any
 import numpy as np
 
 from pipeline import params
-from pipeline.conditions.edges import EdgeCondition
-from pipeline.conditions.extra import ExtraMapCondition
-from pipeline.conditions.instances import InstanceCondition
-from pipeline.conditions.maps import MapKind, Maps
 from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.io import arrays, palettes
@@ -40,6 +36,10 @@ from pipeline.preprocessing.clips import clip_files
 from pipeline.preprocessing.clips.fit import fit, fit_picture, notice_crop
 from pipeline.preprocessing.clips.sources import Footage, SourceSequence, image_files, pairing
 from pipeline.preprocessing.clips.sources.sequence_parameters import SequenceParameters
+from pipeline.preprocessing.conditions.edges import EdgeCondition
+from pipeline.preprocessing.conditions.extra import ExtraMapCondition
+from pipeline.preprocessing.conditions.instances import InstanceCondition
+from pipeline.preprocessing.conditions.maps import MapKind, Maps
 from pipeline.preprocessing.instance_tracking import InstanceTracker
 from pipeline.runtime.progress import notice
 from pipeline.synthesis import extra_map_files, saved_maps

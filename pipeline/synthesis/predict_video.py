@@ -10,13 +10,13 @@ from jaxtyping import Float, UInt8
 from torch import Tensor
 
 from pipeline import params, paths
-from pipeline.conditions.tensors import tensor_to_frames
 from pipeline.errors import InputError
 from pipeline.io import arrays, outputs, video
 from pipeline.io.video.writing import FORMATS, write_video
 from pipeline.params.file import load
 from pipeline.preprocessing.clips.clips import fit_to_clip
 from pipeline.preprocessing.clips.sources import SourceFrame
+from pipeline.preprocessing.conditions.tensors import tensor_to_frames
 from pipeline.synthesis.standalone import footage, prepare_torch
 from pipeline.trained import video_maps
 from pipeline.trained.folder import ModelFolder

@@ -5,10 +5,10 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pipeline import params, paths
-from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError
 from pipeline.io import folders, outputs, palettes
 from pipeline.io.video.writing import FORMATS
+from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime.hashing import file_sha256, key_of
 from pipeline.trained.folder import FIRST_FRAMES, PREPROCESSING_FILE
 from pipeline.trained.model import Model

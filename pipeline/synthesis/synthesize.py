@@ -3,9 +3,9 @@
 from pathlib import Path
 
 from pipeline import params, paths
-from pipeline.conditions.maps import Maps
 from pipeline.context import StageContext
 from pipeline.params.tasks import Task
+from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.trained.loading import open_networks
 from pipeline.trained.model import StoredClip
 from pipeline.weights import load_once

@@ -12,12 +12,12 @@ from models.baselines.mcnet import MCNet
 from models.baselines.prednet import PredNet
 from models.video_generator import VideoGenerator
 from pipeline import params, paths
-from pipeline.conditions.maps import Maps
 from pipeline.context import TrainingContext
 from pipeline.errors import InputError
 from pipeline.io import outputs
 from pipeline.io.split_table import read_index
 from pipeline.params.tasks import Task
+from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime import torchrun
 from pipeline.runtime.costs import logging_part
 from pipeline.runtime.progress import notice

@@ -10,13 +10,13 @@ from jaxtyping import Float, UInt8
 from torch import Tensor
 
 from pipeline import paths
-from pipeline.conditions.maps import Maps
-from pipeline.conditions.tensors import tensor_to_frames
 from pipeline.errors import InputError
 from pipeline.evaluation.frame_metrics import psnr, squared_error
 from pipeline.evaluation.perceptual_distance import FrameFeatures, differences, distance
 from pipeline.evaluation.real_clips import RealClip
 from pipeline.io.palettes import VOID
+from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.preprocessing.conditions.tensors import tensor_to_frames
 from pipeline.preprocessing.segmenter.iou import confusion, mean_iou
 from pipeline.runtime import progress
 from pipeline.trained.generate import append_empty_maps, append_predicted_maps, predict_frames, read_for_prediction

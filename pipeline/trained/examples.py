@@ -10,12 +10,12 @@ import numpy as np
 from jaxtyping import UInt8
 
 from pipeline import paths, sample_world
-from pipeline.conditions import objects
-from pipeline.conditions.instances import InstanceCondition
-from pipeline.conditions.maps import MapKind, Maps
 from pipeline.errors import as_input_error
 from pipeline.io import arrays, manifest
 from pipeline.params.file import load
+from pipeline.preprocessing.conditions import objects
+from pipeline.preprocessing.conditions.instances import InstanceCondition
+from pipeline.preprocessing.conditions.maps import MapKind, Maps
 
 CITY = 2
 """The city of the sample world on which the included model was trained."""
@@ -42,7 +42,7 @@ class ExampleMaps:
     """A real frame of the training."""
     frames_per_second: float = 15.0
     objects: dict[str, np.ndarray] = field(default_factory=dict)
-    """Maps with one object in each frame, which somebody can add: see conditions/objects.py."""
+    """Maps with one object in each frame, which somebody can add: see preprocessing/conditions/objects.py."""
 
     @property
     def size(self) -> tuple[int, int]:

@@ -8,12 +8,12 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from pipeline.conditions.preprocessing import FaceCrop
 from pipeline.errors import InputError
 from pipeline.io.images.pixels import Picture
 from pipeline.io.video.writing import checked_frames
 from pipeline.preprocessing.clips import scene_cuts
 from pipeline.preprocessing.clips.sources.faceforensics import crop_boxes
+from pipeline.preprocessing.conditions.preprocessing import FaceCrop
 from pipeline.runtime.progress import notice, track
 from pipeline.vision import face_tracking, tracking
 from pipeline.vision.boxes import Box

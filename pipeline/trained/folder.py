@@ -24,15 +24,15 @@ from typing import Any, cast
 import numpy as np
 
 from pipeline import applications, params, paths, weights
-from pipeline.conditions.condition import TrainingStatistics
-from pipeline.conditions.maps import MapKind, Maps
-from pipeline.conditions.preprocessing import CHANGED, FaceCrop, Preprocessing
 from pipeline.errors import InputError, as_input_error, did_you_mean
 from pipeline.io import manifest, outputs
 from pipeline.params.file import load
 from pipeline.params.sources import cuts_out, has_real_person
 from pipeline.params.tasks import Application, Task, application_of
 from pipeline.preprocessing import backends
+from pipeline.preprocessing.conditions.condition import TrainingStatistics
+from pipeline.preprocessing.conditions.maps import MapKind, Maps
+from pipeline.preprocessing.conditions.preprocessing import CHANGED, FaceCrop, Preprocessing
 from pipeline.preprocessing.segmenter import lines
 from pipeline.preprocessing.segmenter.metadata import read_palette
 from pipeline.runtime.progress import notice

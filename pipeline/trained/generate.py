@@ -10,16 +10,16 @@ from jaxtyping import Float, Float16, UInt8
 from torch import Tensor
 
 from models.video_generator import Generated, State
-from pipeline.conditions.extra import ExtraMapCondition
-from pipeline.conditions.maps import Maps
-from pipeline.conditions.tensors import (
+from pipeline.errors import InputError
+from pipeline.params.extra_maps import INPUT
+from pipeline.preprocessing.conditions.extra import ExtraMapCondition
+from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.preprocessing.conditions.tensors import (
     foreground_from_maps,
     frames_to_tensor,
     maps_as_tensors,
     tensor_to_frames,
 )
-from pipeline.errors import InputError
-from pipeline.params.extra_maps import INPUT
 from pipeline.runtime.prefetch import read_ahead
 from pipeline.trained.appearances import Appearances
 from pipeline.trained.generator import TrainedGenerator, TrainedImageGenerator

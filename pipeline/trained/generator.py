@@ -24,9 +24,9 @@ from models.refiner import RefinedGenerator, Refiner
 from models.slim import slim_weights
 from models.video_generator import VideoGenerator
 from pipeline import applications
-from pipeline.conditions.maps import ChannelName, MapKind
 from pipeline.errors import InputError, as_input_error
 from pipeline.io import outputs
+from pipeline.preprocessing.conditions.maps import ChannelName, MapKind
 from pipeline.runtime.progress import notice
 from pipeline.trained import channel_matching
 

@@ -7,14 +7,14 @@ from typing import Any
 import cv2
 import numpy as np
 
-from pipeline.conditions.extra import ExtraMapCondition
-from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.errors import InputError
 from pipeline.io.images.pixels import Picture
 from pipeline.io.recording import FrameFolder, Recording
 from pipeline.preprocessing.clips import transitions
 from pipeline.preprocessing.clips.fit import fit_smoothly, notice_crop
 from pipeline.preprocessing.clips.given_maps.reading import MapFiles, Values, as_map, clip_stuck_pixels
+from pipeline.preprocessing.conditions.extra import ExtraMapCondition
+from pipeline.preprocessing.conditions.preprocessing import Preprocessing
 from pipeline.runtime.progress import notice
 from pipeline.trained.segments import InferenceState, MappedFrame, MapStream
 from pipeline.trained.video_maps import mark_cuts

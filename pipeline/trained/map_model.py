@@ -11,9 +11,6 @@ import numpy as np
 
 from models.refiner import RefinedGenerator
 from pipeline import params
-from pipeline.conditions.extra import ExtraMapCondition
-from pipeline.conditions.maps import Maps
-from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.errors import InputError
 from pipeline.io import arrays, folders
 from pipeline.io.file_order import sort_by_number
@@ -23,6 +20,9 @@ from pipeline.io.video.encoding import encoding
 from pipeline.preprocessing.clips.given_maps.array_files import FLOAT_IMAGES
 from pipeline.preprocessing.clips.given_maps.reading import MapFiles
 from pipeline.preprocessing.clips.scene_cuts import shot_ranges
+from pipeline.preprocessing.conditions.extra import ExtraMapCondition
+from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.preprocessing.conditions.preprocessing import Preprocessing
 from pipeline.runtime import allocator
 from pipeline.runtime.prefetch import background_writer
 from pipeline.runtime.progress import notice, track

@@ -13,11 +13,11 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from pipeline import params
-from pipeline.conditions.maps import MapKind, Maps
 from pipeline.errors import InputError
 from pipeline.io.images.pixels import Picture
 from pipeline.io.recording import Recording, read_video
 from pipeline.params.tasks import Task, require_ability
+from pipeline.preprocessing.conditions.maps import MapKind, Maps
 from pipeline.trained.folder import ModelFolder
 
 if TYPE_CHECKING:

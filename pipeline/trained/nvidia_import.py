@@ -12,14 +12,14 @@ from torch import Tensor
 
 from models.nvidia_checkpoint import Weights, video_generator_weights
 from models.video_generator import VideoGenerator
-from pipeline.conditions.face import FaceCondition
-from pipeline.conditions.instances import InstanceCondition
-from pipeline.conditions.labels import LabelCondition
-from pipeline.conditions.maps import MapKind
-from pipeline.conditions.pose import PoseCondition
 from pipeline.errors import InputError, as_input_error
 from pipeline.io import outputs, palettes
 from pipeline.io.torch_files import read_weights
+from pipeline.preprocessing.conditions.face import FaceCondition
+from pipeline.preprocessing.conditions.instances import InstanceCondition
+from pipeline.preprocessing.conditions.labels import LabelCondition
+from pipeline.preprocessing.conditions.maps import MapKind
+from pipeline.preprocessing.conditions.pose import PoseCondition
 from pipeline.trained.generator import save_generator, with_more_channels
 
 POSES = PoseCondition(layers=2)

@@ -14,13 +14,13 @@ from typing import TypeVar
 
 import numpy as np
 
-from pipeline.conditions.maps import Maps
-from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.context import StageContext
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 from pipeline.preprocessing import pose_tracking
 from pipeline.preprocessing.clips.scene_cuts import shot_ranges
+from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.preprocessing.conditions.preprocessing import Preprocessing
 from pipeline.runtime.progress import Bar, transient_bars
 from pipeline.trained import segments
 from pipeline.trained.generate import require_suitable

@@ -14,10 +14,10 @@ from typing import Any, TypeVar
 import numpy as np
 import torch
 
-from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError
 from pipeline.io import arrays, torch_files
 from pipeline.preprocessing.backends.instances import DetectedObject
+from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.preprocessing.instance_tracking import InstanceTracker, LostObject
 from pipeline.preprocessing.pose_tracking import DetectedPerson, Detections
 from pipeline.runtime.frame_lists import format_frames

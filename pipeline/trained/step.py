@@ -13,8 +13,8 @@ from torch import Tensor
 
 from models.refiner import RefinedGenerator, Refiner, TwoScaleMaps
 from models.video_generator import State
-from pipeline.conditions.maps import MapKind
-from pipeline.conditions.tensors import coarse_input, foreground_from_maps, network_input
+from pipeline.preprocessing.conditions.maps import MapKind
+from pipeline.preprocessing.conditions.tensors import coarse_input, foreground_from_maps, network_input
 
 Window = dict[str, Tensor]
 """The maps of successive frames by name, as the stages store them."""

@@ -11,8 +11,6 @@ from typing import Any, TypeVar
 import numpy as np
 
 from pipeline import params
-from pipeline.conditions.maps import MapKind, Maps
-from pipeline.conditions.preprocessing import CHANGED, Preprocessing
 from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.io import arrays
@@ -24,6 +22,8 @@ from pipeline.preprocessing import backends
 from pipeline.preprocessing.clips import scene_cuts, transitions, trimming
 from pipeline.preprocessing.clips.changes import LONGEST
 from pipeline.preprocessing.clips.fit import covering_size, fit_picture, notice_crop
+from pipeline.preprocessing.conditions.maps import MapKind, Maps
+from pipeline.preprocessing.conditions.preprocessing import CHANGED, Preprocessing
 from pipeline.runtime.progress import notice, track
 from pipeline.vision.boxes import Box
 

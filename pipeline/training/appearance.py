@@ -13,10 +13,10 @@ import torch
 from jaxtyping import Float, Integer
 
 from models.feature_encoder import FeatureEncoder
-from pipeline.conditions.appearance_ids import appearance_classes, appearance_ids
-from pipeline.conditions.maps import Maps
-from pipeline.conditions.tensors import frames_to_tensor
 from pipeline.io import arrays
+from pipeline.preprocessing.conditions.appearance_ids import appearance_classes, appearance_ids
+from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.preprocessing.conditions.tensors import frames_to_tensor
 from pipeline.trained.generator import TrainedGenerator, update_description
 
 FRAMES = 4

@@ -7,8 +7,8 @@ import numpy as np
 from jaxtyping import Bool, UInt8
 
 from pipeline import params
-from pipeline.conditions.transform import Transform
 from pipeline.io.keypoints import PARTS
+from pipeline.preprocessing.conditions.transform import Transform
 from pipeline.preprocessing.pose_map import LIMBS, DroppedBodyParts
 
 

@@ -14,9 +14,9 @@ from models.discriminator import ImagePoint
 from models.maps import halve_size
 from models.video_generator import Generated, State
 from pipeline import params
-from pipeline.conditions.maps import MapKind
-from pipeline.conditions.tensors import foreground_from_maps, network_input, window_input
 from pipeline.io.arrays import CONFIDENT
+from pipeline.preprocessing.conditions.maps import MapKind
+from pipeline.preprocessing.conditions.tensors import foreground_from_maps, network_input, window_input
 from pipeline.runtime import torchrun
 from pipeline.runtime.prefetch import map_in_threads
 from pipeline.training.devices import Devices

@@ -9,10 +9,10 @@ import torch
 
 from models.video_generator import VideoGenerator
 from pipeline import params
-from pipeline.conditions.maps import MapKind
-from pipeline.conditions.tensors import maps_as_tensors
 from pipeline.errors import InputError, exceeds_cuda_index, is_out_of_memory
 from pipeline.params.training import RefinerPhase
+from pipeline.preprocessing.conditions.maps import MapKind
+from pipeline.preprocessing.conditions.tensors import maps_as_tensors
 from pipeline.runtime import gpu_checks
 from pipeline.trained.generator import Network
 from pipeline.training import own_losses, setup

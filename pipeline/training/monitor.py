@@ -20,10 +20,10 @@ from torch import Tensor
 
 from models.video_generator import Generated
 from pipeline import params, paths
-from pipeline.conditions.maps import MapKind
-from pipeline.conditions.tensors import maps_to_picture, tensor_to_frames
 from pipeline.io import outputs
 from pipeline.params.training import RefinerPhase
+from pipeline.preprocessing.conditions.maps import MapKind
+from pipeline.preprocessing.conditions.tensors import maps_to_picture, tensor_to_frames
 from pipeline.runtime import log, progress
 from pipeline.runtime.machine_variables import setting_name
 from pipeline.trained.provenance import flat_settings

@@ -12,9 +12,9 @@ from typing import Any
 import pandas as pd
 
 from pipeline import params, paths
-from pipeline.conditions.maps import MapKind, Maps
 from pipeline.errors import InputError
 from pipeline.io.split_table import read_index
+from pipeline.preprocessing.conditions.maps import MapKind, Maps
 from pipeline.runtime import gpu_checks
 from pipeline.runtime.progress import notice
 from pipeline.trained.generator import Network, save_generator

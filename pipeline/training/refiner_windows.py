@@ -19,10 +19,15 @@ from torch import Tensor
 from models.refiner import downscaling_factor, subsample
 from models.video_generator import State
 from pipeline import params
-from pipeline.conditions.maps import Maps
-from pipeline.conditions.tensors import coarse_input, foreground_from_maps, maps_as_tensors, tensor_to_frames
-from pipeline.conditions.transform import Transform
 from pipeline.io import arrays, outputs
+from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.preprocessing.conditions.tensors import (
+    coarse_input,
+    foreground_from_maps,
+    maps_as_tensors,
+    tensor_to_frames,
+)
+from pipeline.preprocessing.conditions.transform import Transform
 from pipeline.runtime.progress import track
 from pipeline.training.augmentation import random_transform
 from pipeline.training.schedule import TrainingStep

@@ -16,11 +16,11 @@ from models.perceptual import PerceptualNetwork, mobilenet_v2, vgg19
 from models.refiner import RefinedGenerator, Refiner
 from models.video_generator import VideoGenerator
 from pipeline import params
-from pipeline.conditions.extra import ExtraMapCondition
-from pipeline.conditions.maps import MapKind
 from pipeline.errors import InputError
 from pipeline.io.torch_files import load_weights
 from pipeline.params.training import TORCHVISION_MOBILENET
+from pipeline.preprocessing.conditions.extra import ExtraMapCondition
+from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.runtime.progress import notice
 from pipeline.trained.generator import Network, load_generator_weights, load_refiner_weights, save_generator
 from pipeline.training import own_losses

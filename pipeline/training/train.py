@@ -15,9 +15,9 @@ import torch
 
 from models.video_generator import VideoGenerator
 from pipeline import params, paths
-from pipeline.conditions.maps import Maps
 from pipeline.context import TrainingContext
 from pipeline.errors import InputError, exceeds_cuda_index, is_out_of_memory
+from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime import gpu_checks, log
 from pipeline.runtime.stop_signals import delayed_signals
 from pipeline.trained.generator import Network, update_description

@@ -16,8 +16,8 @@ from models.perceptual import PerceptualNetwork
 from models.refiner import Refiner
 from models.video_generator import Generated
 from pipeline import params
-from pipeline.conditions.maps import MapKind
 from pipeline.errors import InputError
+from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.trained.generator import Network
 from pipeline.training import diagnostics
 from pipeline.training.batch import StepInput, flatten_time

@@ -18,14 +18,14 @@ from torch.utils.data import Dataset, default_collate
 
 from models.discriminator import temporal_groups
 from pipeline import params
-from pipeline.conditions import objects
-from pipeline.conditions.appearance_ids import appearance_ids
-from pipeline.conditions.instances import InstanceCondition
-from pipeline.conditions.maps import Maps
-from pipeline.conditions.tensors import maps_as_tensors
-from pipeline.conditions.transform import Transform
 from pipeline.errors import InputError
 from pipeline.io import arrays, stored_flow
+from pipeline.preprocessing.conditions import objects
+from pipeline.preprocessing.conditions.appearance_ids import appearance_ids
+from pipeline.preprocessing.conditions.instances import InstanceCondition
+from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.preprocessing.conditions.tensors import maps_as_tensors
+from pipeline.preprocessing.conditions.transform import Transform
 from pipeline.preprocessing.pose_map import DroppedBodyParts
 from pipeline.training.added_objects import AddedObject, CutOut, crop_objects, paste_objects, random_objects
 from pipeline.training.augmentation import (

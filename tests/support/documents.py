@@ -6,10 +6,10 @@ from pathlib import Path
 import numpy as np
 
 from pipeline import params
-from pipeline.conditions.edges import EdgeCondition
-from pipeline.conditions.maps import MapKind
-from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.io import video
+from pipeline.preprocessing.conditions.edges import EdgeCondition
+from pipeline.preprocessing.conditions.maps import MapKind
+from pipeline.preprocessing.conditions.preprocessing import Preprocessing
 from tests.conftest import REPOSITORY
 from tests.support.untrained import save_untrained
 

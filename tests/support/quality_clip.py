@@ -4,10 +4,10 @@ from pathlib import Path
 
 import numpy as np
 
-from pipeline.conditions.maps import Maps
 from pipeline.context import StageContext
 from pipeline.dataset import quality
 from pipeline.io import arrays
+from pipeline.preprocessing.conditions.maps import Maps
 
 HEIGHT, WIDTH, FRAMES = 40, 60, 8
 CAR = 7

@@ -27,7 +27,6 @@ from pipeline.apps.edit.things.thing import FollowedThing, MarkedThing
 from pipeline.apps.edit.things.warnings import Warnings
 from pipeline.apps.vision.cut_outs import as_rgba
 from pipeline.apps.vision.shots import Shot
-from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.errors import InputError
 from pipeline.io import arrays
 from pipeline.io.images import composite_on_black
@@ -35,6 +34,7 @@ from pipeline.io.images.pixels import Picture, with_hidden
 from pipeline.io.recording import Recording
 from pipeline.io.store import Store
 from pipeline.io.video.writing import checked_frames
+from pipeline.preprocessing.conditions.preprocessing import Preprocessing
 from pipeline.runtime.frame_lists import format_frames
 from pipeline.runtime.prefetch import background_writer
 from pipeline.runtime.progress import notice, notice_all, track

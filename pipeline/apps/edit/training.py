@@ -7,10 +7,10 @@ from typing import Any
 from safetensors.numpy import save_file
 
 from pipeline import params, paths
-from pipeline.conditions.maps import MapKind
-from pipeline.conditions.picture import InputVideo
 from pipeline.context import TrainingContext
 from pipeline.io import manifest
+from pipeline.preprocessing.conditions.maps import MapKind
+from pipeline.preprocessing.conditions.picture import InputVideo
 from pipeline.runtime import allocator, log
 
 

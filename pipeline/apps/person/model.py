@@ -19,12 +19,12 @@ from pipeline.apps.person.choice import choose_references
 from pipeline.apps.person.figure import boxes, screen, skeleton
 from pipeline.apps.person.figure.screen import Backdrop
 from pipeline.apps.person.references import PersonReferences
-from pipeline.conditions.maps import Maps
-from pipeline.conditions.pose import fit_poses
-from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 from pipeline.preprocessing.clips.fit import with_bars
+from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.preprocessing.conditions.pose import fit_poses
+from pipeline.preprocessing.conditions.preprocessing import Preprocessing
 from pipeline.runtime.frame_lists import format_frames
 from pipeline.runtime.progress import notice
 from pipeline.trained.folder import REFERENCES

@@ -14,12 +14,12 @@ from pipeline import params, paths
 from pipeline.apps.place import large_frames
 from pipeline.apps.place.detail.guides import SmallPlaceFrame
 from pipeline.apps.place.detail.references import PlaceReferences, TrainingFrame
-from pipeline.conditions.maps import Maps
 from pipeline.context import TrainingContext
 from pipeline.errors import InputError
 from pipeline.io import arrays
 from pipeline.io.split_table import read_index
 from pipeline.params.preprocessing import MOST_REFERENCES
+from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime import torchrun
 from pipeline.runtime.progress import track
 from pipeline.trained.folder import REFERENCES

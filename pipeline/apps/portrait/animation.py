@@ -9,9 +9,9 @@ from jaxtyping import Float, Float32
 
 from pipeline.apps.portrait.network import SIDE, PortraitNetwork
 from pipeline.apps.portrait.references import PortraitReferences
-from pipeline.conditions.tensors import frames_to_tensor
 from pipeline.io.images.pixels import Picture, resized, round_to_uint8
 from pipeline.preprocessing import face_shape
+from pipeline.preprocessing.conditions.tensors import frames_to_tensor
 from pipeline.runtime.prefetch import read_ahead
 from pipeline.vision.boxes import Box, Slices
 from pipeline.vision.warping import pixel_grid, sample_at

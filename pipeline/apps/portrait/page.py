@@ -12,10 +12,10 @@ from starlette.applications import Starlette
 from pipeline.apps.portrait.animation import Animation
 from pipeline.apps.portrait.driving import HEAD, Driving, measure_face
 from pipeline.apps.portrait.model import PortraitModel
-from pipeline.conditions.condition import TrainingStatistics
-from pipeline.conditions.landmarks import Landmarks
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.preprocessing import face_shape
+from pipeline.preprocessing.conditions.condition import TrainingStatistics
+from pipeline.preprocessing.conditions.landmarks import Landmarks
 from pipeline.vision import visualize
 from pipeline.web.play.server import Player, application
 

@@ -9,11 +9,11 @@ import pandas as pd
 from jaxtyping import Bool, Float
 from scipy.ndimage import maximum_filter1d
 
-from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.preprocessing import face_shape
+from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime.progress import notice, track
 from pipeline.weights.mediapipe import Square, network
 

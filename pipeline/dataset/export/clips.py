@@ -13,9 +13,6 @@ from typing import Any, TypeVar
 import numpy as np
 
 from pipeline import applications, params, paths
-from pipeline.conditions.condition import FileFormat
-from pipeline.conditions.extra import ExtraMapCondition
-from pipeline.conditions.maps import Maps
 from pipeline.dataset.export import dwpose
 from pipeline.dataset.finished import SPLITS, FinishedDataset
 from pipeline.errors import InputError, format_names
@@ -23,6 +20,9 @@ from pipeline.io import arrays, captions
 from pipeline.io.video import lossless
 from pipeline.io.video.stored import StoredVideo, encoding_frames
 from pipeline.io.video.writing import notice_odd_size
+from pipeline.preprocessing.conditions.condition import FileFormat
+from pipeline.preprocessing.conditions.extra import ExtraMapCondition
+from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime.progress import track
 from pipeline.vision import visualize
 

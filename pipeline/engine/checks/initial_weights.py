@@ -5,13 +5,13 @@ from contextlib import suppress
 from pathlib import Path
 
 from pipeline import params, paths, weights
-from pipeline.conditions.edges import EdgeCondition
-from pipeline.conditions.instances import InstanceCondition
-from pipeline.conditions.labels import LabelCondition
-from pipeline.conditions.maps import MapKind, Maps
 from pipeline.errors import InputError
 from pipeline.io import manifest, palettes
 from pipeline.params.file import Params
+from pipeline.preprocessing.conditions.edges import EdgeCondition
+from pipeline.preprocessing.conditions.instances import InstanceCondition
+from pipeline.preprocessing.conditions.labels import LabelCondition
+from pipeline.preprocessing.conditions.maps import MapKind, Maps
 
 
 def problems(dataset: str, all_params: Params, stages: Collection[str]) -> Iterator[str]:

@@ -20,7 +20,7 @@ from typing import Any
 import numpy as np
 import torch
 
-from pipeline.conditions.extra import ExtraMapCondition
+from pipeline.preprocessing.conditions.extra import ExtraMapCondition
 from pipeline.runtime.progress import notice
 from pipeline.trained.appearances import appearance_tables
 from pipeline.trained.examples import OBJECTS, ExampleMaps

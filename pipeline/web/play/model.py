@@ -11,17 +11,17 @@ import numpy as np
 
 from models.refiner import RefinedGenerator
 from pipeline import params, paths, weights
-from pipeline.conditions.condition import Camera, Condition
-from pipeline.conditions.edges import EdgeCondition
-from pipeline.conditions.extra import ExtraMapCondition
-from pipeline.conditions.face import FaceCondition
-from pipeline.conditions.maps import MapKind
-from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.engine.named_models import load
 from pipeline.errors import InputError
 from pipeline.io import outputs
 from pipeline.params.file import load_or_released
 from pipeline.params.tasks import Ability, require_ability
+from pipeline.preprocessing.conditions.condition import Camera, Condition
+from pipeline.preprocessing.conditions.edges import EdgeCondition
+from pipeline.preprocessing.conditions.extra import ExtraMapCondition
+from pipeline.preprocessing.conditions.face import FaceCondition
+from pipeline.preprocessing.conditions.maps import MapKind
+from pipeline.preprocessing.conditions.preprocessing import Preprocessing
 from pipeline.runtime import fingerprint, hashing
 from pipeline.runtime.progress import notice
 from pipeline.trained import examples

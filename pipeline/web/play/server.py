@@ -15,9 +15,9 @@ from starlette.responses import JSONResponse, Response, StreamingResponse
 from starlette.routing import Mount, Route
 from starlette.staticfiles import StaticFiles
 
-from pipeline.conditions.condition import Camera
 from pipeline.errors import InputError
 from pipeline.io.video.encoding import encoding
+from pipeline.preprocessing.conditions.condition import Camera
 from pipeline.trained import model as trained
 from pipeline.trained.onnx.run_model import Model
 from pipeline.web.local_page import guarded_application, reading_request

@@ -83,7 +83,7 @@ def test_settings_count_only_where_they_are_used():
 
 def test_only_edited_modules_are_listed(monkeypatch):
     modules = reached_modules("pipeline.training.train")
-    assert {"pipeline.conditions.tensors", "models.generator"} <= set(modules)
+    assert {"pipeline.preprocessing.conditions.tensors", "models.generator"} <= set(modules)
     assert {"torch", "numpy"} <= library_versions(modules).keys()
     monkeypatch.setattr(
         fingerprint,

@@ -7,13 +7,13 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from pipeline.conditions.edges import EdgeCondition
-from pipeline.conditions.instances import InstanceCondition
-from pipeline.conditions.labels import LabelCondition
-from pipeline.conditions.maps import MapKind, Maps
 from pipeline.errors import InputError
 from pipeline.io import palettes
 from pipeline.preprocessing import face_sketch
+from pipeline.preprocessing.conditions.edges import EdgeCondition
+from pipeline.preprocessing.conditions.instances import InstanceCondition
+from pipeline.preprocessing.conditions.labels import LabelCondition
+from pipeline.preprocessing.conditions.maps import MapKind, Maps
 from pipeline.synthesis import map_files
 from tests.support import streets
 from tests.support.mapped_clips import CAR, PALETTE

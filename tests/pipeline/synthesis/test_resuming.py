@@ -14,15 +14,15 @@ from PIL import Image
 import vid2vid
 from pipeline import paths
 from pipeline.__main__ import main
-from pipeline.conditions.edges import EdgeCondition
-from pipeline.conditions.extra import ExtraMapCondition
-from pipeline.conditions.instances import InstanceCondition
-from pipeline.conditions.labels import LabelCondition
-from pipeline.conditions.maps import MapKind
-from pipeline.conditions.pose import PoseCondition
 from pipeline.io import video
 from pipeline.preprocessing import backends, instance_tracking
 from pipeline.preprocessing.backends.pose import Person, Poses
+from pipeline.preprocessing.conditions.edges import EdgeCondition
+from pipeline.preprocessing.conditions.extra import ExtraMapCondition
+from pipeline.preprocessing.conditions.instances import InstanceCondition
+from pipeline.preprocessing.conditions.labels import LabelCondition
+from pipeline.preprocessing.conditions.maps import MapKind
+from pipeline.preprocessing.conditions.pose import PoseCondition
 from pipeline.preprocessing.instance_masks import components
 from pipeline.runtime.progress import notice
 from pipeline.trained import generate, segments

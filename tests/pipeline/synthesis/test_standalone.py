@@ -8,11 +8,11 @@ import pytest
 from PIL import Image
 
 from pipeline import __main__, paths
-from pipeline.conditions.face import FaceCondition
-from pipeline.conditions.maps import MapKind
 from pipeline.io import palettes, video
 from pipeline.params.file import load
 from pipeline.preprocessing.clips import raw_files
+from pipeline.preprocessing.conditions.face import FaceCondition
+from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.project import new_dataset
 from pipeline.synthesis.pretrained import synthesize
 from pipeline.trained.appearances import Appearances

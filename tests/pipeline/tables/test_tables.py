@@ -4,11 +4,11 @@ import pandas as pd
 import pytest
 
 from pipeline import params, paths
-from pipeline.conditions.maps import Maps
 from pipeline.context import StageContext, TrainingContext
 from pipeline.errors import InputError
 from pipeline.io import manifest
 from pipeline.params.file import load
+from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.tables import methods, tables
 from pipeline.tables.methods import METHODS
 from tests.conftest import REPOSITORY

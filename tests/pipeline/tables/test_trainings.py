@@ -8,12 +8,12 @@ import pytest
 import vid2vid
 from flows import driver
 from pipeline import paths
-from pipeline.conditions.maps import Maps
 from pipeline.engine import raw_scan, runner
 from pipeline.engine.targets import Target, with_upstream
 from pipeline.errors import InputError
 from pipeline.io import arrays
 from pipeline.params.file import load
+from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.project import new_dataset
 from pipeline.synthesis import pretrained
 from pipeline.training import train

@@ -5,13 +5,13 @@ import pytest
 import torch
 
 from models.video_generator import VideoGenerator
-from pipeline.conditions.edges import EdgeCondition
-from pipeline.conditions.labels import LabelCondition
-from pipeline.conditions.maps import MapKind
-from pipeline.conditions.tensors import foreground_from_maps, network_input
 from pipeline.errors import InputError
 from pipeline.io.palettes import Palette
 from pipeline.io.palettes.palette import Class
+from pipeline.preprocessing.conditions.edges import EdgeCondition
+from pipeline.preprocessing.conditions.labels import LabelCondition
+from pipeline.preprocessing.conditions.maps import MapKind
+from pipeline.preprocessing.conditions.tensors import foreground_from_maps, network_input
 from pipeline.runtime.progress import notice
 from pipeline.trained.generator import load_generator_weights, save_generator
 from tests.support.untrained import SMALL, enlarge_weights

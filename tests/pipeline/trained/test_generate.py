@@ -8,10 +8,10 @@ import torch
 
 from models.baselines.covst import Covst
 from pipeline import paths
-from pipeline.conditions.face import FaceCondition
-from pipeline.conditions.maps import MapKind
-from pipeline.conditions.tensors import foreground_from_maps, frames_to_tensor, tensor_to_frames
 from pipeline.errors import InputError
+from pipeline.preprocessing.conditions.face import FaceCondition
+from pipeline.preprocessing.conditions.maps import MapKind
+from pipeline.preprocessing.conditions.tensors import foreground_from_maps, frames_to_tensor, tensor_to_frames
 from pipeline.trained.generate import generate, generate_first_frames, read_frame_maps
 from pipeline.trained.generator import TrainedImageGenerator, save_generator
 from tests.support.mapped_clips import maps_to_tensor

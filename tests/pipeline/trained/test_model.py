@@ -13,16 +13,16 @@ import pytest
 import vid2vid
 from pipeline import paths
 from pipeline.__main__ import main
-from pipeline.conditions import KINDS
-from pipeline.conditions.edges import EdgeCondition
-from pipeline.conditions.face import FaceCondition
-from pipeline.conditions.maps import MapKind
-from pipeline.conditions.pose import PoseCondition
 from pipeline.errors import InputError
 from pipeline.io import arrays, video
 from pipeline.params.file import load
 from pipeline.preprocessing import backends
 from pipeline.preprocessing.backends.pose import Person, Poses
+from pipeline.preprocessing.conditions import KINDS
+from pipeline.preprocessing.conditions.edges import EdgeCondition
+from pipeline.preprocessing.conditions.face import FaceCondition
+from pipeline.preprocessing.conditions.maps import MapKind
+from pipeline.preprocessing.conditions.pose import PoseCondition
 from pipeline.preprocessing.segmenter.network import Segmenter
 from pipeline.synthesis.pretrained import export
 from tests.conftest import PARAMS_TEXT, REPOSITORY, SHARED

@@ -2,8 +2,8 @@ import numpy as np
 import pandas as pd
 
 from pipeline import params
-from pipeline.conditions.maps import Maps
 from pipeline.io import arrays, palettes
+from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.training.added_objects import MAX_COVERED_SHARE, SCALES, crop_objects, paste_objects, random_objects
 from pipeline.training.augmentation import borders
 from pipeline.training.windows import Windows

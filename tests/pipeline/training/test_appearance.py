@@ -7,7 +7,7 @@ import pytest
 import torch
 
 from pipeline import paths
-from pipeline.conditions.appearance_ids import appearance_classes
+from pipeline.preprocessing.conditions.appearance_ids import appearance_classes
 from pipeline.trained.generator import TrainedGenerator, save_generator
 from pipeline.training import appearance, setup
 from pipeline.training.devices import Devices

@@ -5,9 +5,9 @@ import torch
 
 from models.warp import warp
 from pipeline import params
-from pipeline.conditions.face import FaceCondition
-from pipeline.conditions.transform import Transform
 from pipeline.preprocessing import face_sketch
+from pipeline.preprocessing.conditions.face import FaceCondition
+from pipeline.preprocessing.conditions.transform import Transform
 from pipeline.preprocessing.pose_map import LIMBS
 from pipeline.training.augmentation import (
     random_dropped_parts,

@@ -1,9 +1,9 @@
 import torch
 
 from models.video_generator import Generated, State
-from pipeline.conditions.labels import LabelCondition
-from pipeline.conditions.maps import MapKind
 from pipeline.io import palettes
+from pipeline.preprocessing.conditions.labels import LabelCondition
+from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.training.batch import Batch
 from pipeline.training.monitor import MAX_FRAMES, preview
 

@@ -10,11 +10,11 @@ import torch
 
 from models.refiner import RefinedGenerator
 from pipeline import paths
-from pipeline.conditions.extra import ExtraMapCondition
-from pipeline.conditions.tensors import frames_to_tensor
-from pipeline.conditions.transform import Transform
 from pipeline.errors import InputError
 from pipeline.io import arrays
+from pipeline.preprocessing.conditions.extra import ExtraMapCondition
+from pipeline.preprocessing.conditions.tensors import frames_to_tensor
+from pipeline.preprocessing.conditions.transform import Transform
 from pipeline.trained.generate import generate, generate_first_frames, read_frame_maps
 from pipeline.trained.generator import TrainedGenerator, TrainedImageGenerator
 from pipeline.training import memory_probe, parts, setup

@@ -5,9 +5,9 @@ import pytest
 import torch
 
 from pipeline import paths
-from pipeline.conditions.maps import MapKind
-from pipeline.conditions.tensors import coarse_input, frames_to_tensor, maps_as_tensors, network_input
 from pipeline.io import arrays
+from pipeline.preprocessing.conditions.maps import MapKind
+from pipeline.preprocessing.conditions.tensors import coarse_input, frames_to_tensor, maps_as_tensors, network_input
 from pipeline.trained import generate, step
 from pipeline.trained.generator import TrainedGenerator
 from pipeline.training import parts, setup

@@ -5,8 +5,8 @@ import torch
 import torch.nn.functional as F
 
 from models.maps import halve_size
-from pipeline.conditions.edges import EdgeCondition
-from pipeline.conditions.maps import MapKind
+from pipeline.preprocessing.conditions.edges import EdgeCondition
+from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.trained.generator import TrainedGenerator
 from pipeline.training.saved_steps import mark_unfinished
 from tests.support.tiny_trainings import PHASES, section

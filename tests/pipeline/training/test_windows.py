@@ -7,9 +7,9 @@ import torch
 
 from models.discriminator import temporal_groups
 from pipeline import params
-from pipeline.conditions.maps import Maps
 from pipeline.errors import InputError
 from pipeline.io import arrays, palettes
+from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.training.windows import Window, Windows, frame_groups
 from tests.support.mapped_clips import TRAINING
 

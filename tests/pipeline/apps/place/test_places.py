@@ -13,9 +13,9 @@ import vid2vid
 from pipeline import paths, sample_world
 from pipeline.__main__ import main
 from pipeline.apps.place import large_frames
-from pipeline.conditions.maps import Maps
 from pipeline.io import arrays, manifest, video
 from pipeline.params.file import load
+from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.web.play.model import TrainedModel
 from pipeline.web.play.server import Player, application
 from tests import gpu_cases

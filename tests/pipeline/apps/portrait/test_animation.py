@@ -13,10 +13,10 @@ from pipeline.apps.portrait.network import SIDE as SMALL
 from pipeline.apps.portrait.network import PortraitNetwork
 from pipeline.apps.portrait.references import PortraitReferences
 from pipeline.apps.portrait.whole_frame import in_whole_frame
-from pipeline.conditions.maps import Maps
-from pipeline.conditions.tensors import tensor_to_frames
 from pipeline.io import arrays
 from pipeline.preprocessing import face_shape
+from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.preprocessing.conditions.tensors import tensor_to_frames
 from tests.pipeline.apps.portrait.faces import SIDE, face, filmed, picture, write_clips
 
 

@@ -15,12 +15,12 @@ import vid2vid
 from pipeline import paths, weights
 from pipeline.__main__ import main
 from pipeline.apps.portrait.training_frames import _has_hand
-from pipeline.conditions.landmarks import Landmarks
-from pipeline.conditions.preprocessing import FaceCrop
 from pipeline.engine import runner
 from pipeline.errors import InputError
 from pipeline.io import arrays, manifest, video
 from pipeline.preprocessing.clips.fit import with_bars
+from pipeline.preprocessing.conditions.landmarks import Landmarks
+from pipeline.preprocessing.conditions.preprocessing import FaceCrop
 from pipeline.runtime import progress
 from pipeline.trained.face_crops import find_face_crops
 from pipeline.web import local_page

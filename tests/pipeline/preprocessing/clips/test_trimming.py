@@ -9,15 +9,15 @@ from PIL import Image
 
 from pipeline import paths
 from pipeline.apps.edit import new as new_edit
-from pipeline.conditions.edges import EdgeCondition
-from pipeline.conditions.maps import MapKind
-from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.context import StageContext
 from pipeline.io import arrays, manifest, video
 from pipeline.params.file import load
 from pipeline.preprocessing.clips import raw_files, trimming
 from pipeline.preprocessing.clips.clips import run_sequence
 from pipeline.preprocessing.clips.sources import find_sequences, open_sequence
+from pipeline.preprocessing.conditions.edges import EdgeCondition
+from pipeline.preprocessing.conditions.maps import MapKind
+from pipeline.preprocessing.conditions.preprocessing import Preprocessing
 from pipeline.project import new_from_footage
 from pipeline.trained import video_maps
 from pipeline.vision.boxes import Box

@@ -22,11 +22,11 @@ from starlette.routing import Mount, Route
 from starlette.staticfiles import StaticFiles
 
 from pipeline import params
-from pipeline.conditions import objects
-from pipeline.conditions.edges import EdgeCondition
-from pipeline.conditions.face import FaceCondition
-from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.io import video
+from pipeline.preprocessing.conditions import objects
+from pipeline.preprocessing.conditions.edges import EdgeCondition
+from pipeline.preprocessing.conditions.face import FaceCondition
+from pipeline.preprocessing.conditions.preprocessing import Preprocessing
 from pipeline.synthesis import saved_maps
 from pipeline.trained.examples import ExampleMaps
 from pipeline.trained.onnx.export import write

@@ -10,9 +10,9 @@ import uvicorn
 from starlette.testclient import TestClient
 
 from pipeline import paths
-from pipeline.conditions.edges import EdgeCondition
-from pipeline.conditions.maps import MapKind
 from pipeline.errors import InputError
+from pipeline.preprocessing.conditions.edges import EdgeCondition
+from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.project import export_model
 from pipeline.trained import examples, provenance
 from pipeline.trained.onnx import export

@@ -11,12 +11,12 @@ import cv2
 import numpy as np
 
 from pipeline import params
-from pipeline.conditions.condition import Condition, FileFormat
-from pipeline.conditions.transform import Transform
 from pipeline.errors import InputError, as_input_error
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 from pipeline.params.extra_maps import INPUT
+from pipeline.preprocessing.conditions.condition import Condition, FileFormat
+from pipeline.preprocessing.conditions.transform import Transform
 from pipeline.preprocessing.pose_map import NOTHING, DroppedBodyParts
 from pipeline.runtime.progress import notice
 

@@ -1,6 +1,6 @@
 import numpy as np
 
-from pipeline.conditions.body_fit import add_missing_legs, body_points, fit_shots
+from pipeline.preprocessing.conditions.body_fit import add_missing_legs, body_points, fit_shots
 from tests.support.poses import standing
 
 TRAINED = body_points(standing(28, feet=80, height=60)[:, 0])

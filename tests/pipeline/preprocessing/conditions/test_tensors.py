@@ -2,10 +2,11 @@ import numpy as np
 import pytest
 import torch
 
-from pipeline.conditions.face import FaceCondition
-from pipeline.conditions.maps import MapKind, Maps
-from pipeline.conditions.pose import PoseCondition
-from pipeline.conditions.tensors import (
+from pipeline.io import arrays, palettes
+from pipeline.preprocessing.conditions.face import FaceCondition
+from pipeline.preprocessing.conditions.maps import MapKind, Maps
+from pipeline.preprocessing.conditions.pose import PoseCondition
+from pipeline.preprocessing.conditions.tensors import (
     foreground_from_maps,
     frames_to_tensor,
     maps_as_tensors,
@@ -14,7 +15,6 @@ from pipeline.conditions.tensors import (
     tensor_to_frames,
     window_input,
 )
-from pipeline.io import arrays, palettes
 from pipeline.preprocessing.pose_map import POSITION_CHANNELS
 from tests.support.mapped_clips import maps_to_tensor
 

@@ -14,9 +14,6 @@ import numpy as np
 from jaxtyping import Bool, Float, Float32
 
 from pipeline import params, paths
-from pipeline.conditions.condition import Condition, FileFormat, TrainingStatistics
-from pipeline.conditions.preprocessing import Preprocessing
-from pipeline.conditions.transform import Transform
 from pipeline.errors import InputError
 from pipeline.io import arrays, manifest
 from pipeline.io.annotations import keypoint_files
@@ -24,6 +21,9 @@ from pipeline.io.images.pixels import Picture
 from pipeline.preprocessing import face_sketch
 from pipeline.preprocessing.clips.fit import fit
 from pipeline.preprocessing.clips.sources import SourceFrame
+from pipeline.preprocessing.conditions.condition import Condition, FileFormat, TrainingStatistics
+from pipeline.preprocessing.conditions.preprocessing import Preprocessing
+from pipeline.preprocessing.conditions.transform import Transform
 from pipeline.preprocessing.pose_map import DroppedBodyParts
 from pipeline.runtime.progress import track
 

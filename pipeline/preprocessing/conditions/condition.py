@@ -10,10 +10,10 @@ import numpy as np
 from jaxtyping import Bool
 
 from pipeline import params
-from pipeline.conditions.preprocessing import Preprocessing, for_new_video
-from pipeline.conditions.transform import Transform
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
+from pipeline.preprocessing.conditions.preprocessing import Preprocessing, for_new_video
+from pipeline.preprocessing.conditions.transform import Transform
 from pipeline.preprocessing.pose_map import DroppedBodyParts
 from pipeline.vision import visualize
 

@@ -11,13 +11,13 @@ from typing import Any
 import numpy as np
 
 from pipeline import paths
-from pipeline.conditions import KINDS
-from pipeline.conditions.condition import Condition
-from pipeline.conditions.extra import ExtraMapCondition
-from pipeline.conditions.labels import LabelCondition
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 from pipeline.io.palettes import Palette
+from pipeline.preprocessing.conditions import KINDS
+from pipeline.preprocessing.conditions.condition import Condition
+from pipeline.preprocessing.conditions.extra import ExtraMapCondition
+from pipeline.preprocessing.conditions.labels import LabelCondition
 from pipeline.preprocessing.pose_map import NOTHING, DroppedBodyParts
 
 ABSENT = {"palette": None, "instances": False, "edges": 0, "pose": 0}

@@ -1,14 +1,14 @@
 import numpy as np
 
 from pipeline import paths
-from pipeline.conditions.body_fit import body_points, find_fit
-from pipeline.conditions.pose import PoseCondition
-from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.io import arrays, manifest
 from pipeline.io.keypoints import BODY, POINTS
 from pipeline.params.file import load_or_released
 from pipeline.preprocessing import backends, pose_map
 from pipeline.preprocessing.backends.pose import Person, Poses
+from pipeline.preprocessing.conditions.body_fit import body_points, find_fit
+from pipeline.preprocessing.conditions.pose import PoseCondition
+from pipeline.preprocessing.conditions.preprocessing import Preprocessing
 from tests.support.poses import standing, write_pose
 
 SECTION = {"backend": "mediapipe", "options": {}, "people": 1, "batch_size": 1, "carry": 0, "missing": "cut"}

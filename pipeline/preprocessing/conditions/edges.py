@@ -5,12 +5,12 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from pipeline.conditions.condition import Condition, TrainingStatistics
-from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 from pipeline.preprocessing import backends
 from pipeline.preprocessing.clips.fit import fit_picture
+from pipeline.preprocessing.conditions.condition import Condition, TrainingStatistics
+from pipeline.preprocessing.conditions.preprocessing import Preprocessing
 
 
 @dataclass(frozen=True)

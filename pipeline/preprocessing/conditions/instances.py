@@ -10,9 +10,9 @@ import numpy as np
 from PIL import Image
 
 from pipeline import params
-from pipeline.conditions.condition import Condition, FileFormat
-from pipeline.conditions.preprocessing import for_new_video
 from pipeline.io.images.pixels import Picture
+from pipeline.preprocessing.conditions.condition import Condition, FileFormat
+from pipeline.preprocessing.conditions.preprocessing import for_new_video
 
 
 @dataclass(frozen=True)

@@ -3,14 +3,14 @@ import numpy as np
 import pytest
 
 from pipeline import paths
-from pipeline.conditions.face import FaceCondition
-from pipeline.conditions.maps import Maps
-from pipeline.conditions.preprocessing import FaceCrop, Preprocessing
 from pipeline.errors import InputError
 from pipeline.io import arrays, manifest, video
 from pipeline.params.file import load_or_released
 from pipeline.preprocessing import face_sketch
 from pipeline.preprocessing.backends.edges import face_sketch as landmarks
+from pipeline.preprocessing.conditions.face import FaceCondition
+from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.preprocessing.conditions.preprocessing import FaceCrop, Preprocessing
 
 RANDOM = np.random.default_rng(0)
 TRAINED, NEW = RANDOM.uniform(20, 60, (2, 68, 2))

@@ -3,8 +3,8 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from pipeline.conditions import objects
 from pipeline.io.palettes import Class
+from pipeline.preprocessing.conditions import objects
 from tests.support.mapped_clips import CAR, PALETTE, ROAD
 
 

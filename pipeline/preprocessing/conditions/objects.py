@@ -9,10 +9,10 @@ from typing import Literal
 
 import numpy as np
 
-from pipeline.conditions.maps import Maps
-from pipeline.conditions.whole_objects import ObjectInFrame, list_objects, select_distinct, select_whole
 from pipeline.io import arrays
 from pipeline.io.palettes import Palette
+from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.preprocessing.conditions.whole_objects import ObjectInFrame, list_objects, select_distinct, select_whole
 
 CLIPS = 24
 """At most this many training clips are searched for objects."""

@@ -12,12 +12,12 @@ import numpy as np
 from jaxtyping import Float32
 
 from pipeline import params, paths
-from pipeline.conditions.condition import Condition, TrainingStatistics
-from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.errors import InputError
 from pipeline.io import arrays, manifest
 from pipeline.io.images.pixels import Picture
 from pipeline.preprocessing import face_shape
+from pipeline.preprocessing.conditions.condition import Condition, TrainingStatistics
+from pipeline.preprocessing.conditions.preprocessing import Preprocessing
 from pipeline.preprocessing.pose_map import DroppedBodyParts
 
 SIDE = 384

@@ -14,15 +14,15 @@ import numpy as np
 from jaxtyping import Bool
 
 from pipeline import params, paths
-from pipeline.conditions.body_fit import BodyFit, add_missing_legs, body_points, find_fit, fit_shots
-from pipeline.conditions.condition import Condition, FileFormat, TrainingStatistics
-from pipeline.conditions.preprocessing import Preprocessing
 from pipeline.errors import InputError
 from pipeline.io import arrays, manifest
 from pipeline.io.annotations import keypoint_files
 from pipeline.io.images.pixels import Picture
 from pipeline.preprocessing import backends, pose_map
 from pipeline.preprocessing.clips.fit import fit_picture
+from pipeline.preprocessing.conditions.body_fit import BodyFit, add_missing_legs, body_points, find_fit, fit_shots
+from pipeline.preprocessing.conditions.condition import Condition, FileFormat, TrainingStatistics
+from pipeline.preprocessing.conditions.preprocessing import Preprocessing
 from pipeline.vision import visualize
 
 REMEMBERED = 60

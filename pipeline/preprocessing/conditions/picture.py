@@ -8,9 +8,9 @@ from dataclasses import dataclass
 import numpy as np
 
 from pipeline import params
-from pipeline.conditions import condition
-from pipeline.conditions.transform import Transform
 from pipeline.io.images.pixels import Picture
+from pipeline.preprocessing.conditions import condition
+from pipeline.preprocessing.conditions.transform import Transform
 
 
 @dataclass(frozen=True)

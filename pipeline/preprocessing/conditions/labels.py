@@ -6,10 +6,10 @@ from typing import Any
 import numpy as np
 from jaxtyping import Bool
 
-from pipeline.conditions.condition import Condition, FileFormat
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 from pipeline.io.palettes import Palette
+from pipeline.preprocessing.conditions.condition import Condition, FileFormat
 from pipeline.vision import visualize
 
 

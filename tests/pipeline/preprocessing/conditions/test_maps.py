@@ -5,13 +5,13 @@ import sys
 import numpy as np
 import pytest
 
-from pipeline.conditions.edges import EdgeCondition
-from pipeline.conditions.face import FaceCondition
-from pipeline.conditions.instances import InstanceCondition
-from pipeline.conditions.labels import LabelCondition
-from pipeline.conditions.maps import MapKind, Maps
-from pipeline.conditions.pose import PoseCondition
 from pipeline.io import arrays, palettes
+from pipeline.preprocessing.conditions.edges import EdgeCondition
+from pipeline.preprocessing.conditions.face import FaceCondition
+from pipeline.preprocessing.conditions.instances import InstanceCondition
+from pipeline.preprocessing.conditions.labels import LabelCondition
+from pipeline.preprocessing.conditions.maps import MapKind, Maps
+from pipeline.preprocessing.conditions.pose import PoseCondition
 
 PALETTE = palettes.load("camvid")
 
@@ -70,5 +70,5 @@ def test_a_missing_face_is_held(tmp_path):
 
 @pytest.mark.slow
 def test_conditions_are_imported_without_torch():
-    code = "import sys, pipeline.conditions.maps; sys.exit('torch' in sys.modules)"
+    code = "import sys, pipeline.preprocessing.conditions.maps; sys.exit('torch' in sys.modules)"
     assert subprocess.run([sys.executable, "-c", code]).returncode == 0

@@ -9,9 +9,9 @@ from torch import Tensor
 
 from models.maps import dilate, foreground_mask, instance_edges, one_hot
 from models.refiner import downscale, subsample
-from pipeline.conditions.extra import ExtraMapCondition
-from pipeline.conditions.maps import MapKind
 from pipeline.io.palettes import VOID
+from pipeline.preprocessing.conditions.extra import ExtraMapCondition
+from pipeline.preprocessing.conditions.maps import MapKind
 
 AROUND_BODY = 0.1
 """Pixels up to this distance from the lines of a pose are foreground. It is a fraction of the frame's height."""

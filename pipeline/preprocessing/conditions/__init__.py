@@ -4,14 +4,14 @@ That class says how the kind is stored, scaled for the networks, augmented, draw
 Only tensors.py imports torch, which takes seconds.
 """
 
-from pipeline.conditions.condition import Condition
-from pipeline.conditions.edges import EdgeCondition
-from pipeline.conditions.face import FaceCondition
-from pipeline.conditions.instances import InstanceCondition
-from pipeline.conditions.labels import LabelCondition
-from pipeline.conditions.landmarks import Landmarks
-from pipeline.conditions.picture import InputVideo
-from pipeline.conditions.pose import PoseCondition
+from pipeline.preprocessing.conditions.condition import Condition
+from pipeline.preprocessing.conditions.edges import EdgeCondition
+from pipeline.preprocessing.conditions.face import FaceCondition
+from pipeline.preprocessing.conditions.instances import InstanceCondition
+from pipeline.preprocessing.conditions.labels import LabelCondition
+from pipeline.preprocessing.conditions.landmarks import Landmarks
+from pipeline.preprocessing.conditions.picture import InputVideo
+from pipeline.preprocessing.conditions.pose import PoseCondition
 
 KINDS: tuple[type[Condition], ...] = (
     LabelCondition,
