@@ -22,10 +22,10 @@ from PIL import Image
 import vid2vid
 from benchmarks.measure import median_seconds, print_table
 from pipeline import sample_world
-from pipeline.dataset.export import command as export_dataset
-from pipeline.dataset.export.clips import clips_to_export
-from pipeline.dataset.finished import FinishedDataset
+from pipeline.commands import export_dataset
 from pipeline.io import arrays
+from pipeline.preprocessing.dataset.export.clips import clips_to_export
+from pipeline.preprocessing.dataset.finished import FinishedDataset
 
 FRAMES = 6
 """Frames in a window."""

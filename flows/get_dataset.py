@@ -16,12 +16,12 @@ from dvc.repo import Repo
 
 from flows.sync.unattended import without_credentials
 from pipeline import paths
-from pipeline.dataset.finished import REQUIRED, SPLITS, STAGES, FinishedDataset
 from pipeline.errors import InputError, is_machine_fault, one_line
 from pipeline.io import captions, dvc_lock, manifest, outputs
 from pipeline.io.store import walk_files
 from pipeline.params.file import check_name
 from pipeline.paths import ORIGIN
+from pipeline.preprocessing.dataset.finished import REQUIRED, SPLITS, STAGES, FinishedDataset
 from pipeline.runtime.progress import track
 
 DOWNLOADS = 8

@@ -8,7 +8,6 @@ from pathlib import Path
 from flows import driver, environment, recomputing, stage_locks
 from flows.logged_run import SUPERSEDED, RunEnding, logged
 from pipeline import paths
-from pipeline.dataset.page_address import quality_page_hint
 from pipeline.engine.dry_run import table
 from pipeline.engine.runner import StageSummary
 from pipeline.engine.stages import STAGES, require_stage
@@ -19,6 +18,7 @@ from pipeline.io import outputs
 from pipeline.older_releases.projects import warn_of_older_blur
 from pipeline.params import metrics
 from pipeline.params.file import Params, load
+from pipeline.preprocessing.dataset.page_address import quality_page_hint
 from pipeline.runtime import log, progress
 
 SAME_COMMAND = "the same command again"

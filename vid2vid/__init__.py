@@ -15,11 +15,11 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from pipeline.dataset.torch_dataset import open_dataset
     from pipeline.engine.named_models import load
     from pipeline.errors import InputError
     from pipeline.io.recording import read_video
     from pipeline.io.video.writing import write_video
+    from pipeline.preprocessing.dataset.torch_dataset import open_dataset
     from pipeline.trained.model import Model
 
 __all__ = ["InputError", "Model", "load", "open_dataset", "read_video", "write_video"]
@@ -28,7 +28,7 @@ _PLACES = {
     "InputError": "pipeline.errors:InputError",
     "Model": "pipeline.trained.model:Model",
     "load": "pipeline.engine.named_models:load",
-    "open_dataset": "pipeline.dataset.torch_dataset:open_dataset",
+    "open_dataset": "pipeline.preprocessing.dataset.torch_dataset:open_dataset",
     "read_video": "pipeline.io.recording:read_video",
     "write_video": "pipeline.io.video.writing:write_video",
 }

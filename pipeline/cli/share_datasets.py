@@ -31,7 +31,7 @@ def _add_export_dataset(commands: Commands) -> None:
     export = add_command(
         commands,
         "export-dataset",
-        "pipeline.dataset.export.command:run",
+        "pipeline.commands.export_dataset:run",
         "write frames and maps as files, for other trainers",
     )
     export.add_argument("dataset")

@@ -144,7 +144,7 @@ STAGES = {
         ),
         Stage(
             "quality",
-            function="pipeline.dataset.quality:run_clip",
+            function="pipeline.preprocessing.dataset.quality:run_clip",
             per="clip",
             inputs=("clips", ALL_MAPS, "optical_flow"),
             version=4,
@@ -166,7 +166,7 @@ STAGES = {
         ),
         Stage(
             "dataset",
-            function="pipeline.dataset.dataset:run_split",
+            function="pipeline.preprocessing.dataset.dataset:run_split",
             per="split",
             inputs=("clips", MAPS, "optical_flow"),
             settings={"p": params.Dataset},

@@ -16,12 +16,12 @@ from jaxtyping import Bool, UInt8
 
 from pipeline import params
 from pipeline.context import StageContext
-from pipeline.dataset import clip_preview
-from pipeline.dataset.quality_metrics import changed_labels
 from pipeline.io import arrays, manifest, outputs, palettes
 from pipeline.io.arrays import CONFIDENT
 from pipeline.io.manifest import Row
 from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.preprocessing.dataset import clip_preview
+from pipeline.preprocessing.dataset.quality_metrics import changed_labels
 from pipeline.preprocessing.pose_map import pictures, pose_map
 from pipeline.report import lookalikes, page
 from pipeline.runtime.progress import track
@@ -49,7 +49,7 @@ Pictures = dict[str, UInt8[np.ndarray, "h w 3"]]
 
 @dataclass(frozen=True)
 class Flaw:
-    """A kind of error in the maps. pipeline/dataset/quality.py computes the values."""
+    """A kind of error in the maps. pipeline/preprocessing/dataset/quality.py computes the values."""
 
     key: str
     """Its name in the files and in `quality_page.limits`."""
@@ -177,7 +177,7 @@ def rank_clips(clips: list[Row], quality: Path, limits: dict[str, float | None])
     """Returns one row for each clip, the worst first.
 
     Each flaw has the columns <key>, <key>_worst, <key>_frame and <key>_what: the fields of `Finding` in
-    pipeline/dataset/quality.py. `flat_maps` names the maps that are nearly one level.
+    pipeline/preprocessing/dataset/quality.py. `flat_maps` names the maps that are nearly one level.
     `copy_of` and `copy_of_split` are the clip of another video or split that shows the same.
     `other_shot_at` is the frame of the sequence near which another shot may begin.
     """

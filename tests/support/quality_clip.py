@@ -5,9 +5,9 @@ from pathlib import Path
 import numpy as np
 
 from pipeline.context import StageContext
-from pipeline.dataset import quality
 from pipeline.io import arrays
 from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.preprocessing.dataset import quality
 
 HEIGHT, WIDTH, FRAMES = 40, 60, 8
 CAR = 7

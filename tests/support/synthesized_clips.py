@@ -8,8 +8,8 @@ import pandas as pd
 
 from pipeline import params, paths
 from pipeline.context import StageContext
-from pipeline.dataset import dataset
 from pipeline.io import arrays
+from pipeline.preprocessing.dataset import dataset
 from pipeline.vision import visualize
 from tests.support.mapped_clips import HEIGHT, WIDTH, MappedClips
 

@@ -10,8 +10,8 @@ from safetensors.torch import load_file
 
 from pipeline import params, paths
 from pipeline.context import StageContext, TrainingContext
-from pipeline.dataset import dataset
 from pipeline.io.split_table import read_index
+from pipeline.preprocessing.dataset import dataset
 from pipeline.training import train
 from pipeline.training.windows import Windows
 from tests.support.mapped_clips import TRAINING, MappedClips

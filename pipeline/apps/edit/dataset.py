@@ -7,8 +7,8 @@ import pandas as pd
 
 from pipeline import params
 from pipeline.context import StageContext
-from pipeline.dataset.dataset import included_clips, run_split
 from pipeline.io import manifest
+from pipeline.preprocessing.dataset.dataset import included_clips, run_split
 
 
 def run(split: str, clips: Path, p: params.Dataset, context: StageContext, **others: Any) -> None:

@@ -8,8 +8,7 @@ import pytest
 from ruamel.yaml import YAML
 
 from pipeline import paths
-from pipeline.dataset.export import command as export_dataset
-from pipeline.dataset.finished import FinishedDataset
+from pipeline.commands import export_dataset
 from pipeline.engine import raw_scan, runner, stage_outputs, store_admin
 from pipeline.engine.dry_run import DryRun
 from pipeline.engine.stages import STAGES
@@ -17,6 +16,7 @@ from pipeline.engine.targets import Target, with_upstream
 from pipeline.errors import InputError
 from pipeline.params import yaml_file
 from pipeline.params.file import load
+from pipeline.preprocessing.dataset.finished import FinishedDataset
 from pipeline.runtime.progress import notice
 from tests.conftest import IN_PROCESS, change_params
 from tests.support.dry_runs import change

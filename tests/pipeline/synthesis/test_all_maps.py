@@ -8,9 +8,9 @@ from PIL import Image
 
 from pipeline import params, paths
 from pipeline.context import StageContext, TrainingContext
-from pipeline.dataset import dataset
 from pipeline.evaluation import evaluate
 from pipeline.io import arrays, video
+from pipeline.preprocessing.dataset import dataset
 from pipeline.report import report
 from pipeline.synthesis import synthesize
 from pipeline.trained.generator import TrainedGenerator

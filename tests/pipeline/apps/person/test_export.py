@@ -1,9 +1,9 @@
 import numpy as np
 
 from pipeline.apps.person.figure.screen import SCREENS, Backdrop
-from pipeline.dataset.export.clips import ExportClip
 from pipeline.io import arrays
 from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.preprocessing.dataset.export.clips import ExportClip
 
 
 def test_other_trainers_get_the_real_background_also_beside_the_box(tmp_path):

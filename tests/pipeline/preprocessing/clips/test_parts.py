@@ -15,11 +15,11 @@ from hypothesis import strategies as st
 
 from pipeline import paths
 from pipeline.__main__ import main
-from pipeline.dataset import quality
 from pipeline.engine import raw_scan, runner
 from pipeline.engine.workers.dispatch import Observer
 from pipeline.io import arrays, manifest, video
 from pipeline.preprocessing.clips import clips, parts, trimming
+from pipeline.preprocessing.dataset import quality
 from pipeline.vision.boxes import Box
 from tests.conftest import IN_PROCESS, change_params
 from tests.support.shots import joined, scene

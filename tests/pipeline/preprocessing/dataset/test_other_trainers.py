@@ -18,11 +18,11 @@ from PIL import Image
 import vid2vid
 from pipeline import paths
 from pipeline.__main__ import main
-from pipeline.dataset.export import dwpose
 from pipeline.engine import raw_scan, runner
 from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.io.annotations import keypoint_files
+from pipeline.preprocessing.dataset.export import dwpose
 from tests.conftest import REPOSITORY
 from tests.support.documents import examples
 from tests.support.small_datasets import build, face, make, person, street  # noqa: F401

@@ -8,11 +8,11 @@ from typing import Any
 from ruamel.yaml import YAML
 
 from pipeline import params
-from pipeline.dataset.export.clips import Export, ExportClip
 from pipeline.io import manifest, palettes
 from pipeline.io.video import lossless
 from pipeline.preprocessing.clips.sources import paired
 from pipeline.preprocessing.conditions.extra import ExtraMapCondition
+from pipeline.preprocessing.dataset.export.clips import Export, ExportClip
 
 TABLE, PALETTE = "metadata.csv", "palette.yaml"
 COLUMNS = ["clip", "split", "sequence", "first_frame", "num_frames", "frames_per_second", "width", "height"]

@@ -4,14 +4,14 @@ from dataclasses import replace
 from pathlib import Path
 
 from pipeline import paths
-from pipeline.dataset.export import diffusion, exact, flat_controls, nvidia
-from pipeline.dataset.export.clips import Export, clips_to_export
-from pipeline.dataset.finished import DatasetVersion, FinishedDataset
-from pipeline.dataset.page_address import quality_page_hint
 from pipeline.errors import InputError, format_names
 from pipeline.io import captions, outputs
 from pipeline.params.file import load
 from pipeline.params.tasks import require_ability
+from pipeline.preprocessing.dataset.export import diffusion, exact, flat_controls, nvidia
+from pipeline.preprocessing.dataset.export.clips import Export, clips_to_export
+from pipeline.preprocessing.dataset.finished import DatasetVersion, FinishedDataset
+from pipeline.preprocessing.dataset.page_address import quality_page_hint
 
 
 @outputs.clean_up_on_signals()

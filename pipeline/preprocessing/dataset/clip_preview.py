@@ -9,12 +9,12 @@ import cv2
 import numpy as np
 from jaxtyping import UInt8
 
-from pipeline.dataset.export import flat_controls
-from pipeline.dataset.export.clips import ExportClip
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 from pipeline.io.video.writing import writing_video
 from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.preprocessing.dataset.export import flat_controls
+from pipeline.preprocessing.dataset.export.clips import ExportClip
 
 FILE = "preview.mp4"
 LONG_SIDE = 320

@@ -6,10 +6,10 @@ import pytest
 
 from pipeline import params, paths
 from pipeline.context import StageContext
-from pipeline.dataset import dataset
 from pipeline.errors import InputError
 from pipeline.io import arrays
 from pipeline.io.split_table import read_index
+from pipeline.preprocessing.dataset import dataset
 from tests.support.mapped_clips import MappedClips
 
 

@@ -5,11 +5,11 @@ from collections.abc import Iterator, Sequence
 import numpy as np
 
 from pipeline import params
-from pipeline.dataset.export.clips import ExportClip
 from pipeline.errors import format_names
 from pipeline.io.images.pixels import Picture
 from pipeline.preprocessing.conditions.condition import Condition
 from pipeline.preprocessing.conditions.extra import ExtraMapCondition
+from pipeline.preprocessing.dataset.export.clips import ExportClip
 
 SIMILAR_LEVELS = 16
 """Of 255. Smaller differences can hardly be seen."""

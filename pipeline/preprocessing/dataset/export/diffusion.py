@@ -7,10 +7,10 @@ from functools import partial
 from itertools import compress
 from pathlib import Path
 
-from pipeline.dataset.export.clips import Export, ExportClip, stored_settings
 from pipeline.errors import format_names
 from pipeline.io import arrays
 from pipeline.preprocessing.clips import repeats
+from pipeline.preprocessing.dataset.export.clips import Export, ExportClip, stored_settings
 
 TABLE = "metadata.jsonl"
 """From a CSV file, these programs would read an empty caption as NaN, and 007 as a number."""

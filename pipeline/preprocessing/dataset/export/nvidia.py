@@ -6,9 +6,9 @@ from math import ceil
 
 import numpy as np
 
-from pipeline.dataset.export.clips import Export, ExportClip
 from pipeline.errors import InputError, format_names
 from pipeline.io import palettes
+from pipeline.preprocessing.dataset.export.clips import Export, ExportClip
 from pipeline.runtime.frame_lists import consecutive_ranges
 
 PAST_FRAMES = 2

@@ -13,8 +13,6 @@ from typing import Any, TypeVar
 import numpy as np
 
 from pipeline import applications, params, paths
-from pipeline.dataset.export import dwpose
-from pipeline.dataset.finished import SPLITS, FinishedDataset
 from pipeline.errors import InputError, format_names
 from pipeline.io import arrays, captions
 from pipeline.io.video import lossless
@@ -23,6 +21,8 @@ from pipeline.io.video.writing import notice_odd_size
 from pipeline.preprocessing.conditions.condition import FileFormat
 from pipeline.preprocessing.conditions.extra import ExtraMapCondition
 from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.preprocessing.dataset.export import dwpose
+from pipeline.preprocessing.dataset.finished import SPLITS, FinishedDataset
 from pipeline.runtime.progress import track
 from pipeline.vision import visualize
 

@@ -7,8 +7,8 @@ from pathlib import Path
 import numpy as np
 from PIL import Image
 
-from pipeline.dataset.export import dwpose
 from pipeline.io.keypoints import COCO_BODY, expand_keypoints
+from pipeline.preprocessing.dataset.export import dwpose
 
 HEIGHT, WIDTH = 256, 512
 WHOLE_BODY = (*COCO_BODY, *range(19, 93), *range(95, 137))

@@ -12,9 +12,9 @@ import pandas as pd
 import torch
 from torch.utils.data import Dataset
 
-from pipeline.dataset.finished import DatasetVersion, FinishedDataset
 from pipeline.errors import InputError
 from pipeline.io.palettes import Palette
+from pipeline.preprocessing.dataset.finished import DatasetVersion, FinishedDataset
 from pipeline.runtime.progress import notice
 
 CAPTION = "caption"
