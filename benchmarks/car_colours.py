@@ -12,12 +12,12 @@ import pandas as pd
 
 from benchmarks.measure import print_table
 from pipeline import paths
+from pipeline.inference.appearances import Appearances
+from pipeline.inference.generate import generate
+from pipeline.inference.generator import TrainedGenerator
 from pipeline.io import arrays, manifest
 from pipeline.preprocessing.conditions.appearance_ids import appearance_ids
 from pipeline.preprocessing.conditions.maps import Maps
-from pipeline.trained.appearances import Appearances
-from pipeline.trained.generate import generate
-from pipeline.trained.generator import TrainedGenerator
 from pipeline.training.appearance import encode_instances
 
 MIN_PIXELS = 30

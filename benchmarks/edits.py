@@ -28,10 +28,10 @@ from pipeline.apps.edit.look.layer import Look
 from pipeline.apps.edit.look.network import LookNetwork
 from pipeline.apps.edit.scores import NEAR_KEYFRAME, flicker
 from pipeline.apps.vision.shots import Shot
+from pipeline.inference.generator import TrainedGenerator
 from pipeline.io.images.pixels import resized
 from pipeline.io.video import Video
 from pipeline.params.metrics import REAL, UNEDITED
-from pipeline.trained.generator import TrainedGenerator
 from pipeline.vision import visualize
 
 SIZE, FRAMES, KEYFRAMES = (960, 540), 100, (0, 50, 99)

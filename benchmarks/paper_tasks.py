@@ -18,6 +18,8 @@ from pipeline import paths, sample_world
 from pipeline.evaluation.evaluate import mean_colours
 from pipeline.evaluation.frame_metrics import gradient_energy
 from pipeline.evaluation.perceptual_distance import FrameFeatures, differences, distance
+from pipeline.inference.examples import CITY
+from pipeline.inference.generate import FrameMaps
 from pipeline.io import arrays, manifest
 from pipeline.io.images.pixels import Picture
 from pipeline.preprocessing.conditions.maps import Maps
@@ -25,8 +27,6 @@ from pipeline.runtime.progress import track
 from pipeline.sample_world import shading, street
 from pipeline.sample_world.raster import RasterFrame
 from pipeline.synthesis.demo_2k import FRAMES_PER_SECOND, HEIGHT, MODEL, WIDTH
-from pipeline.trained.examples import CITY
-from pipeline.trained.generate import FrameMaps
 from pipeline.vision import warping
 
 SEEDS = (149935, 131046, 79980)

@@ -22,6 +22,7 @@ import vid2vid
 from benchmarks.resolution import add_noise
 from pipeline import paths, sample_world
 from pipeline.engine.named_models import load
+from pipeline.inference import examples
 from pipeline.io import arrays, palettes
 from pipeline.io.palettes import colours
 from pipeline.io.split_table import read_index
@@ -29,7 +30,6 @@ from pipeline.io.video import Video
 from pipeline.preprocessing import pose_map
 from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.synthesis.pretrained import synthesize
-from pipeline.trained import examples
 from pipeline.vision import visualize
 from pipeline.vision.boxes import Box
 

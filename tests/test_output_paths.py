@@ -14,9 +14,9 @@ from markdown_it import MarkdownIt
 
 from pipeline import paths
 from pipeline.cli.main import build_parser, main
+from pipeline.inference.folder import ModelFolder
 from pipeline.io import outputs, palettes
 from pipeline.project import create
-from pipeline.trained.folder import ModelFolder
 from pipeline.training.diagnostics import TEST_LOSS
 from pipeline.web.label import pictures
 from tests.conftest import IN_PROCESS, REPOSITORY, change_params

@@ -23,12 +23,12 @@ from pipeline.engine.job_kinds import job_kind
 from pipeline.engine.plan import Job, plan
 from pipeline.engine.stages import STAGES
 from pipeline.engine.workers import worker
+from pipeline.inference import provenance
 from pipeline.io import arrays, captions
 from pipeline.io.images.pixels import decode_jpeg
 from pipeline.io.store import Store
 from pipeline.params.file import Params, load
 from pipeline.preprocessing.conditions import extra
-from pipeline.trained import provenance
 from tests.conftest import change_params
 from tests.support.stored_projects import (
     BASE,

@@ -7,7 +7,7 @@ from collections import Counter
 from pipeline.runtime import source_code
 
 TREES = {module: source_code.syntax_tree(module) for module in source_code.all_modules()}
-COPIED_TO_USERS = "pipeline.trained.onnx.run_model"
+COPIED_TO_USERS = "pipeline.inference.onnx.run_model"
 
 
 def nodes(*kinds):

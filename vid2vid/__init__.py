@@ -17,16 +17,16 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from pipeline.engine.named_models import load
     from pipeline.errors import InputError
+    from pipeline.inference.model import Model
     from pipeline.io.recording import read_video
     from pipeline.io.video.writing import write_video
     from pipeline.preprocessing.dataset.torch_dataset import open_dataset
-    from pipeline.trained.model import Model
 
 __all__ = ["InputError", "Model", "load", "open_dataset", "read_video", "write_video"]
 
 _PLACES = {
     "InputError": "pipeline.errors:InputError",
-    "Model": "pipeline.trained.model:Model",
+    "Model": "pipeline.inference.model:Model",
     "load": "pipeline.engine.named_models:load",
     "open_dataset": "pipeline.preprocessing.dataset.torch_dataset:open_dataset",
     "read_video": "pipeline.io.recording:read_video",

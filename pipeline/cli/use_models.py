@@ -125,7 +125,7 @@ def _add_export(commands: Commands) -> None:
 
 def _add_import(commands: Commands) -> None:
     published = add_command(
-        commands, "import", "pipeline.trained.nvidia_import:run", "use a published generator of NVIDIA/vid2vid"
+        commands, "import", "pipeline.commands.nvidia_import:run", "use a published generator of NVIDIA/vid2vid"
     )
     published.add_argument("folder", type=Path, help="folder with latest_net_G0.pth, and the files of finer scales")
     published.add_argument("out", type=Path, metavar="name", help="new folder for the model")

@@ -1,4 +1,4 @@
-"""Gathers the record of what made a model: see trained/provenance.py."""
+"""Gathers the record of what made a model: see inference/provenance.py."""
 
 import re
 import shutil
@@ -15,11 +15,11 @@ from pipeline.engine import file_hashes
 from pipeline.engine.job_kinds import Inputs, Upstream
 from pipeline.engine.keys import StageKeys
 from pipeline.engine.stages import STAGES
+from pipeline.inference import provenance
 from pipeline.preprocessing.clips import raw_files
 from pipeline.runtime import fingerprint, source_code
 from pipeline.runtime.graphs import reachable
 from pipeline.runtime.hashing import file_sha256, key_of
-from pipeline.trained import provenance
 
 ABSOLUTE_PATH = re.compile(r"(~([A-Za-z_][\w.-]*)?)?/")
 """Matches /, ~/ and ~USER/."""

@@ -7,10 +7,10 @@ from pathlib import Path
 
 from pipeline import paths
 from pipeline.errors import InputError
+from pipeline.inference.folder import ModelFolder, project_datasets
+from pipeline.inference.loading import open_folder
+from pipeline.inference.model import Model
 from pipeline.runtime import gpu_checks
-from pipeline.trained.folder import ModelFolder, project_datasets
-from pipeline.trained.loading import open_folder
-from pipeline.trained.model import Model
 
 
 def load(model: str | Path, device: str = "cpu") -> Model:

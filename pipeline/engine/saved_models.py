@@ -14,13 +14,13 @@ from pipeline.engine.plan import StagePlan, plan
 from pipeline.engine.stages import STAGES
 from pipeline.engine.training_keys import TrainingKeys
 from pipeline.errors import InputError, format_names
+from pipeline.inference import provenance
 from pipeline.io import outputs
 from pipeline.io.manifest import WHOLE
 from pipeline.io.store import Store
 from pipeline.params.file import load
 from pipeline.params.tasks import has_ability, require_ability
 from pipeline.runtime.progress import notice
-from pipeline.trained import provenance
 from pipeline.training.phase_cache import PhaseCache
 from pipeline.training.saved_steps import SavedStep, checkpoints_in, find_saved_steps, mark_unfinished, stopped_step
 
@@ -97,8 +97,8 @@ class SavedModels:
 
     def _complete(self, saved: SavedStep, step: int, folder: Path) -> int:
         """Adds what the training writes only at its end. Returns the step, which a running training may have raised."""
+        from pipeline.inference.generator import update_description
         from pipeline.io.split_table import read_index  # these import pandas and torch
-        from pipeline.trained.generator import update_description
         from pipeline.training import appearance, setup, validation
 
         assert self.planned

@@ -24,6 +24,8 @@ MOVED = {
     "pipeline.prefetch": "pipeline.runtime.prefetch",
     "pipeline.progress": "pipeline.runtime.progress",
     "pipeline.source_code": "pipeline.runtime.source_code",
+    "pipeline.trained": "pipeline.inference",
+    "pipeline.trained.nvidia_import": "pipeline.commands.nvidia_import",
     "pipeline.visualize": "pipeline.vision.visualize",
 }
 """Old name -> current name. The row of a package also covers its modules, unless they have their own rows."""

@@ -8,13 +8,13 @@ from pathlib import Path
 from pipeline import applications, paths
 from pipeline.engine import model_status, named_models
 from pipeline.errors import InputError
+from pipeline.inference import provenance
+from pipeline.inference.folder import CARD, ModelFolder
 from pipeline.io import outputs
 from pipeline.params.file import load
 from pipeline.report import model_card
 from pipeline.runtime.progress import notice
 from pipeline.synthesis import pretrained
-from pipeline.trained import provenance
-from pipeline.trained.folder import CARD, ModelFolder
 from pipeline.web.play import page
 from pipeline.web.play.model import TrainedModel, parse_size
 

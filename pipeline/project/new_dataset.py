@@ -12,6 +12,7 @@ from pipeline.engine import raw_scan
 from pipeline.engine.model_records import footage_hash
 from pipeline.engine.replacements import replacement_for
 from pipeline.errors import InputError, format_names, short_repr
+from pipeline.inference import provenance
 from pipeline.params import yaml_file
 from pipeline.params.file import Params, check_name, load, parse
 from pipeline.params.sources import raw_path
@@ -23,7 +24,6 @@ from pipeline.project import copied_entry, edit_params, machine
 from pipeline.runtime import gpu_checks
 from pipeline.runtime.hashing import file_sha256
 from pipeline.runtime.progress import notice
-from pipeline.trained import provenance
 from pipeline.weights import hub
 
 MAX_LEFT_OUT = 0.05

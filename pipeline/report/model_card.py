@@ -15,6 +15,10 @@ from PIL import Image
 
 from models.refiner import RefinedGenerator
 from pipeline import paths
+from pipeline.inference import examples, provenance
+from pipeline.inference.folder import CARD, CARD_PICTURE, ModelFolder
+from pipeline.inference.loading import open_folder
+from pipeline.inference.model import Model
 from pipeline.io import arrays, manifest
 from pipeline.io.images.pixels import fitting_size, resized
 from pipeline.io.split_table import read_index
@@ -23,10 +27,6 @@ from pipeline.params.metrics import METRICS
 from pipeline.preprocessing.conditions.extra import ExtraMapCondition
 from pipeline.preprocessing.conditions.landmarks import Landmarks
 from pipeline.preprocessing.conditions.maps import Maps
-from pipeline.trained import examples, provenance
-from pipeline.trained.folder import CARD, CARD_PICTURE, ModelFolder
-from pipeline.trained.loading import open_folder
-from pipeline.trained.model import Model
 from pipeline.vision import visualize
 
 TEMPLATE = Path(__file__).with_name("model_card.md.j2")

@@ -15,6 +15,7 @@ import pandas as pd
 
 from pipeline import params, paths
 from pipeline.context import StageContext
+from pipeline.inference import provenance
 from pipeline.io import arrays
 from pipeline.io.palettes import Class, Palette
 from pipeline.io.split_table import read_index
@@ -24,7 +25,6 @@ from pipeline.preprocessing.conditions.maps import MapKind, Maps
 from pipeline.preprocessing.segmenter.scores import label_scores
 from pipeline.report import page
 from pipeline.report.players import PlayerVideo, real_video_caption, write_videos
-from pipeline.trained import provenance
 from pipeline.training.curves import loss_curves
 from pipeline.vision import visualize
 

@@ -8,15 +8,15 @@ import numpy as np
 
 from pipeline import paths, sample_world
 from pipeline.errors import InputError
+from pipeline.inference import examples, loading
+from pipeline.inference.folder import ModelFolder
+from pipeline.inference.generate import FrameMaps
+from pipeline.inference.model import Model
 from pipeline.io.images.pixels import Picture
 from pipeline.io.video.writing import write_video
 from pipeline.params.file import load_or_released
 from pipeline.runtime.progress import track
 from pipeline.synthesis.standalone import prepare_torch
-from pipeline.trained import examples, loading
-from pipeline.trained.folder import ModelFolder
-from pipeline.trained.generate import FrameMaps
-from pipeline.trained.model import Model
 
 MODEL = "pretrained/street-2k"
 WIDTH, HEIGHT = 2048, 1024

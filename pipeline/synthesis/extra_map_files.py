@@ -10,6 +10,7 @@ from typing import Any
 import numpy as np
 
 from pipeline.errors import InputError
+from pipeline.inference.input_video import fit_input, read_values
 from pipeline.io import folders
 from pipeline.io.file_order import sort_by_number
 from pipeline.io.images.files import IMAGES
@@ -21,7 +22,6 @@ from pipeline.preprocessing.clips.given_maps.reading import MapFiles, Values
 from pipeline.preprocessing.conditions.extra import ExtraMapCondition
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.runtime.progress import notice
-from pipeline.trained.input_video import fit_input, read_values
 from pipeline.vision.boxes import Box
 
 

@@ -12,6 +12,14 @@ from jaxtyping import UInt8
 
 from pipeline import params, paths
 from pipeline.errors import InputError, format_names
+from pipeline.inference import examples, segments, video_maps
+from pipeline.inference.examples import ExampleMaps
+from pipeline.inference.folder import find_networks
+from pipeline.inference.generate import FrameMaps, generate_single_frames, require_large_enough, require_suitable
+from pipeline.inference.generator import TrainedImageGenerator
+from pipeline.inference.map_model import MapModel
+from pipeline.inference.model import Model
+from pipeline.inference.segments import InferenceState, MappedFrame, MapStream, WorkFolder
 from pipeline.io import arrays, manifest
 from pipeline.io.annotations.label_files import SAMPLE_SIZE
 from pipeline.io.annotations.street_palettes import STREETS, looks_like_street
@@ -27,14 +35,6 @@ from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime.progress import notice, track
 from pipeline.synthesis import extra_map_files, map_files
 from pipeline.synthesis.request import Request
-from pipeline.trained import examples, segments, video_maps
-from pipeline.trained.examples import ExampleMaps
-from pipeline.trained.folder import find_networks
-from pipeline.trained.generate import FrameMaps, generate_single_frames, require_large_enough, require_suitable
-from pipeline.trained.generator import TrainedImageGenerator
-from pipeline.trained.map_model import MapModel
-from pipeline.trained.model import Model
-from pipeline.trained.segments import InferenceState, MappedFrame, MapStream, WorkFolder
 
 FAR_SIZE = 1.5
 """Maps that are this many times as large or as small as those of the training get a warning."""

@@ -11,6 +11,10 @@ from torch import Tensor
 
 from pipeline import params, paths
 from pipeline.errors import InputError
+from pipeline.inference import video_maps
+from pipeline.inference.folder import ModelFolder
+from pipeline.inference.generate import append_predicted_maps, predict_frames, read_for_prediction, require_suitable
+from pipeline.inference.generator import TrainedGenerator
 from pipeline.io import arrays, outputs, video
 from pipeline.io.video.writing import FORMATS, write_video
 from pipeline.params.file import load
@@ -18,10 +22,6 @@ from pipeline.preprocessing.clips.clips import fit_to_clip
 from pipeline.preprocessing.clips.sources import SourceFrame
 from pipeline.preprocessing.conditions.tensors import tensor_to_frames
 from pipeline.synthesis.standalone import footage, prepare_torch
-from pipeline.trained import video_maps
-from pipeline.trained.folder import ModelFolder
-from pipeline.trained.generate import append_predicted_maps, predict_frames, read_for_prediction, require_suitable
-from pipeline.trained.generator import TrainedGenerator
 
 
 @outputs.clean_up_on_signals()

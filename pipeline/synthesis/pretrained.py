@@ -11,11 +11,8 @@ from safetensors.torch import load_file, save_file
 
 from pipeline.engine.named_models import find_model, load
 from pipeline.errors import InputError
-from pipeline.io import outputs
-from pipeline.runtime.hashing import file_sha256
-from pipeline.runtime.progress import notice
-from pipeline.trained import examples, provenance
-from pipeline.trained.folder import (
+from pipeline.inference import examples, provenance
+from pipeline.inference.folder import (
     CARD,
     CARD_PICTURE,
     FIRST_FRAMES,
@@ -25,7 +22,10 @@ from pipeline.trained.folder import (
     STATISTICS_FILE,
     ModelFolder,
 )
-from pipeline.trained.generator import TrainedGenerator, TrainedImageGenerator
+from pipeline.inference.generator import TrainedGenerator, TrainedImageGenerator
+from pipeline.io import outputs
+from pipeline.runtime.hashing import file_sha256
+from pipeline.runtime.progress import notice
 
 
 def synthesize(

@@ -6,12 +6,12 @@ from typing import NamedTuple
 
 from pipeline import params, paths
 from pipeline.errors import InputError
+from pipeline.inference.folder import FIRST_FRAMES, PREPROCESSING_FILE
+from pipeline.inference.model import Model
 from pipeline.io import folders, outputs, palettes
 from pipeline.io.video.writing import FORMATS
 from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime.hashing import file_sha256, key_of
-from pipeline.trained.folder import FIRST_FRAMES, PREPROCESSING_FILE
-from pipeline.trained.model import Model
 
 MARKER = "synthesized.json"
 """In a folder of results: what each was generated from."""

@@ -12,13 +12,13 @@ from importlib.metadata import version
 from pathlib import Path
 
 from pipeline.errors import BadFootage, InputError
+from pipeline.inference import segments
+from pipeline.inference.segments import InferenceState, WorkFolder
 from pipeline.io import arrays, outputs
 from pipeline.io.images.pixels import Picture
 from pipeline.io.video.writing import SegmentWriter, saving_images
 from pipeline.runtime.progress import Bar, notice, transient_bars
 from pipeline.synthesis.request import Request, Result
-from pipeline.trained import segments
-from pipeline.trained.segments import InferenceState, WorkFolder
 
 LOCK = "lock"
 

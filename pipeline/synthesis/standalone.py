@@ -13,6 +13,8 @@ import numpy as np
 from pipeline import params, paths
 from pipeline.engine.named_models import load
 from pipeline.errors import InputError, is_out_of_memory
+from pipeline.inference.map_model import MapModel
+from pipeline.inference.model import Model
 from pipeline.io import arrays, outputs
 from pipeline.io.recording import Recording
 from pipeline.io.video import Video, sound
@@ -24,8 +26,6 @@ from pipeline.runtime import allocator, determinism, gpu_checks
 from pipeline.runtime.progress import notice_all
 from pipeline.synthesis import input_maps, resuming, video_folder
 from pipeline.synthesis.request import Request, Result, model_key
-from pipeline.trained.map_model import MapModel
-from pipeline.trained.model import Model
 
 
 @outputs.clean_up_on_signals()

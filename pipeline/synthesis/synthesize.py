@@ -4,10 +4,10 @@ from pathlib import Path
 
 from pipeline import params, paths
 from pipeline.context import StageContext
+from pipeline.inference.loading import open_networks
+from pipeline.inference.model import StoredClip
 from pipeline.params.tasks import Task
 from pipeline.preprocessing.conditions.maps import Maps
-from pipeline.trained.loading import open_networks
-from pipeline.trained.model import StoredClip
 from pipeline.weights import load_once
 
 

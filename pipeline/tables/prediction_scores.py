@@ -14,13 +14,13 @@ from pipeline.errors import InputError
 from pipeline.evaluation.frame_metrics import psnr, squared_error
 from pipeline.evaluation.perceptual_distance import FrameFeatures, differences, distance
 from pipeline.evaluation.real_clips import RealClip
+from pipeline.inference.generate import append_empty_maps, append_predicted_maps, predict_frames, read_for_prediction
+from pipeline.inference.generator import TrainedGenerator
 from pipeline.io.palettes import VOID
 from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.preprocessing.conditions.tensors import tensor_to_frames
 from pipeline.preprocessing.segmenter.iou import confusion, mean_iou
 from pipeline.runtime import progress
-from pipeline.trained.generate import append_empty_maps, append_predicted_maps, predict_frames, read_for_prediction
-from pipeline.trained.generator import TrainedGenerator
 from pipeline.vision import visualize
 
 FRAMES = (1, 5, 10, 30)

@@ -13,11 +13,11 @@ import torch
 from jaxtyping import Float, Integer
 
 from models.feature_encoder import FeatureEncoder
+from pipeline.inference.generator import TrainedGenerator, update_description
 from pipeline.io import arrays
 from pipeline.preprocessing.conditions.appearance_ids import appearance_classes, appearance_ids
 from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.preprocessing.conditions.tensors import frames_to_tensor
-from pipeline.trained.generator import TrainedGenerator, update_description
 
 FRAMES = 4
 """Frames of each clip that the encoder sees."""

@@ -33,7 +33,7 @@ from models.perceptual import PerceptualNetwork
 from models.refiner import Refiner
 from models.video_generator import Generated, VideoGenerator
 from pipeline import params
-from pipeline.trained.generator import Network
+from pipeline.inference.generator import Network
 from pipeline.training.batch import StepInput, flatten_time, generated_frames
 from pipeline.training.discriminator_scores import (
     FACE,

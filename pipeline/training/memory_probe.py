@@ -10,11 +10,11 @@ import torch
 from models.video_generator import VideoGenerator
 from pipeline import params
 from pipeline.errors import InputError, exceeds_cuda_index, is_out_of_memory
+from pipeline.inference.generator import Network
 from pipeline.params.training import RefinerPhase
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.preprocessing.conditions.tensors import maps_as_tensors
 from pipeline.runtime import gpu_checks
-from pipeline.trained.generator import Network
 from pipeline.training import own_losses, setup
 from pipeline.training.batch import Batch, CarriedState, StepInput, carry_over
 from pipeline.training.devices import Devices

@@ -20,13 +20,13 @@ from torch import Tensor
 
 from models.video_generator import Generated
 from pipeline import params, paths
+from pipeline.inference.provenance import flat_settings
 from pipeline.io import outputs
 from pipeline.params.training import RefinerPhase
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.preprocessing.conditions.tensors import maps_to_picture, tensor_to_frames
 from pipeline.runtime import log, progress
 from pipeline.runtime.machine_variables import setting_name
-from pipeline.trained.provenance import flat_settings
 from pipeline.training import curves, diagnostics
 from pipeline.training.batch import Batch
 from pipeline.training.schedule import Schedule, TrainingStep

@@ -13,11 +13,11 @@ import pandas as pd
 
 from pipeline import params, paths
 from pipeline.errors import InputError
+from pipeline.inference.generator import Network, save_generator
 from pipeline.io.split_table import read_index
 from pipeline.preprocessing.conditions.maps import MapKind, Maps
 from pipeline.runtime import gpu_checks
 from pipeline.runtime.progress import notice
-from pipeline.trained.generator import Network, save_generator
 from pipeline.training import diagnostics, memory_probe, setup
 from pipeline.training.batch import Batch, batches
 from pipeline.training.devices import Devices

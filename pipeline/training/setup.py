@@ -17,12 +17,12 @@ from models.refiner import RefinedGenerator, Refiner
 from models.video_generator import VideoGenerator
 from pipeline import params
 from pipeline.errors import InputError
+from pipeline.inference.generator import Network, load_generator_weights, load_refiner_weights, save_generator
 from pipeline.io.torch_files import load_weights
 from pipeline.params.training import TORCHVISION_MOBILENET
 from pipeline.preprocessing.conditions.extra import ExtraMapCondition
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.runtime.progress import notice
-from pipeline.trained.generator import Network, load_generator_weights, load_refiner_weights, save_generator
 from pipeline.training import own_losses
 from pipeline.training.devices import Devices
 from pipeline.training.discriminator_scores import FACE, IMAGE, VIDEO

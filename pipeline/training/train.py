@@ -17,10 +17,10 @@ from models.video_generator import VideoGenerator
 from pipeline import params, paths
 from pipeline.context import TrainingContext
 from pipeline.errors import InputError, exceeds_cuda_index, is_out_of_memory
+from pipeline.inference.generator import Network, update_description
 from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime import gpu_checks, log
 from pipeline.runtime.stop_signals import delayed_signals
-from pipeline.trained.generator import Network, update_description
 from pipeline.training import appearance, diagnostics, loop, saved_steps
 from pipeline.training.batch import start_of_sequence
 from pipeline.training.losses import generate

@@ -17,8 +17,8 @@ from models.refiner import Refiner
 from models.video_generator import Generated
 from pipeline import params
 from pipeline.errors import InputError
+from pipeline.inference.generator import Network
 from pipeline.preprocessing.conditions.maps import MapKind
-from pipeline.trained.generator import Network
 from pipeline.training import diagnostics
 from pipeline.training.batch import StepInput, flatten_time
 from pipeline.training.devices import Devices

@@ -5,10 +5,10 @@ import torch
 
 from models.refiner import RefinedGenerator, Refiner, downscale, upscale
 from models.video_generator import State, VideoGenerator
+from pipeline.inference.step import step
 from pipeline.preprocessing.conditions.edges import EdgeCondition
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.preprocessing.conditions.pose import PoseCondition
-from pipeline.trained.step import step
 from pipeline.training.setup import initial_refiner
 from tests.support.settings import changed
 

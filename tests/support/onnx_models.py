@@ -5,9 +5,9 @@ from pathlib import Path
 import numpy as np
 
 from pipeline import paths
-from pipeline.trained.generate import generate, read_frame_maps
-from pipeline.trained.generator import TrainedGenerator
-from pipeline.trained.onnx import export
+from pipeline.inference.generate import generate, read_frame_maps
+from pipeline.inference.generator import TrainedGenerator
+from pipeline.inference.onnx import export
 from tests.support.mapped_clips import MappedClips
 from tests.support.untrained import save_untrained, save_untrained_with_looks
 

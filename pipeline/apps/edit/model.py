@@ -28,6 +28,9 @@ from pipeline.apps.edit.things.warnings import Warnings
 from pipeline.apps.vision.cut_outs import as_rgba
 from pipeline.apps.vision.shots import Shot
 from pipeline.errors import InputError
+from pipeline.inference.folder import PREPROCESSING_FILE
+from pipeline.inference.model import GivenMaps, Model, Options, StoredClip
+from pipeline.inference.video_maps import rereadable
 from pipeline.io import arrays
 from pipeline.io.images import composite_on_black
 from pipeline.io.images.pixels import Picture, with_hidden
@@ -38,9 +41,6 @@ from pipeline.preprocessing.conditions.preprocessing import Preprocessing
 from pipeline.runtime.frame_lists import format_frames
 from pipeline.runtime.prefetch import background_writer
 from pipeline.runtime.progress import notice, notice_all, track
-from pipeline.trained.folder import PREPROCESSING_FILE
-from pipeline.trained.model import GivenMaps, Model, Options, StoredClip
-from pipeline.trained.video_maps import rereadable
 
 
 class EditModel(Model):

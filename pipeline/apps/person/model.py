@@ -19,6 +19,10 @@ from pipeline.apps.person.choice import choose_references
 from pipeline.apps.person.figure import boxes, screen, skeleton
 from pipeline.apps.person.figure.screen import Backdrop
 from pipeline.apps.person.references import PersonReferences
+from pipeline.inference.folder import REFERENCES
+from pipeline.inference.map_model import MapModel
+from pipeline.inference.model import StoredClip
+from pipeline.inference.video_maps import read_cuts
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 from pipeline.preprocessing.clips.fit import with_bars
@@ -27,10 +31,6 @@ from pipeline.preprocessing.conditions.pose import fit_poses
 from pipeline.preprocessing.conditions.preprocessing import Preprocessing
 from pipeline.runtime.frame_lists import format_frames
 from pipeline.runtime.progress import notice
-from pipeline.trained.folder import REFERENCES
-from pipeline.trained.map_model import MapModel
-from pipeline.trained.model import StoredClip
-from pipeline.trained.video_maps import read_cuts
 
 
 class PosesInScene(Maps):

@@ -6,9 +6,9 @@ from typing import Any
 from pipeline import params, paths
 from pipeline.apps.person.references import PersonReferences
 from pipeline.context import TrainingContext
+from pipeline.inference.folder import REFERENCES
 from pipeline.io.split_table import read_index
 from pipeline.runtime import torchrun
-from pipeline.trained.folder import REFERENCES
 from pipeline.training import train
 from pipeline.training.validation import hold_out
 

@@ -18,13 +18,13 @@ from pipeline.apps.place import large_frames
 from pipeline.apps.place.detail.film import render_film
 from pipeline.apps.place.detail.guides import SmallPlaceFrame
 from pipeline.apps.place.detail.references import PlaceReferences
+from pipeline.inference.folder import REFERENCES
+from pipeline.inference.generate import FrameMaps
+from pipeline.inference.map_model import MapModel
+from pipeline.inference.model import GivenMaps, StoredClip
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.preprocessing.conditions.maps import Maps
-from pipeline.trained.folder import REFERENCES
-from pipeline.trained.generate import FrameMaps
-from pipeline.trained.map_model import MapModel
-from pipeline.trained.model import GivenMaps, StoredClip
 
 
 class MapsOfVideo(Maps):

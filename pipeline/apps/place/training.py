@@ -16,15 +16,15 @@ from pipeline.apps.place.detail.guides import SmallPlaceFrame
 from pipeline.apps.place.detail.references import PlaceReferences, TrainingFrame
 from pipeline.context import TrainingContext
 from pipeline.errors import InputError
+from pipeline.inference.folder import REFERENCES
+from pipeline.inference.generate import FrameMaps, generate, read_frame_maps
+from pipeline.inference.generator import TrainedGenerator
 from pipeline.io import arrays
 from pipeline.io.split_table import read_index
 from pipeline.params.preprocessing import MOST_REFERENCES
 from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime import torchrun
 from pipeline.runtime.progress import track
-from pipeline.trained.folder import REFERENCES
-from pipeline.trained.generate import FrameMaps, generate, read_frame_maps
-from pipeline.trained.generator import TrainedGenerator
 from pipeline.training import train
 from pipeline.training.validation import hold_out
 

@@ -10,14 +10,14 @@ from pipeline.apps.portrait.driving import Driving, measure_face
 from pipeline.apps.portrait.references import PortraitReferences
 from pipeline.apps.portrait.whole_frame import in_whole_frame
 from pipeline.errors import InputError
+from pipeline.inference.map_model import MapModel
+from pipeline.inference.model import GivenMaps, Options, StoredClip
+from pipeline.inference.segments import report_missing
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 from pipeline.preprocessing import face_shape
 from pipeline.preprocessing.clips import scene_cuts
 from pipeline.runtime.progress import notice, track
-from pipeline.trained.map_model import MapModel
-from pipeline.trained.model import GivenMaps, Options, StoredClip
-from pipeline.trained.segments import report_missing
 
 
 class PortraitModel(MapModel):

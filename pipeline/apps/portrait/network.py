@@ -17,7 +17,7 @@ from torch import Tensor
 
 from models.plain_unet import UNet
 from models.video_generator import Generated
-from pipeline.trained.generator import SingleFrameNetwork
+from pipeline.inference.generator import SingleFrameNetwork
 
 SIDE = 128
 """The size at which the network works."""

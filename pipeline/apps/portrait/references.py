@@ -14,11 +14,11 @@ from jaxtyping import Float, Float32, Int, UInt8
 from pipeline.apps.portrait.network import SIDE
 from pipeline.apps.portrait.training_frames import TrainingFrames
 from pipeline.errors import as_input_error
+from pipeline.inference.folder import REFERENCES
 from pipeline.io import arrays
 from pipeline.io.images.pixels import resized
 from pipeline.preprocessing import face_shape
 from pipeline.preprocessing.face_shape import ALL_LIPS, BROWS, EYES, STEADY, Points
-from pipeline.trained.folder import REFERENCES
 
 MOST_REFERENCES = 80
 """The largest number of references."""

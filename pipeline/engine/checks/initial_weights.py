@@ -31,7 +31,7 @@ def problems(dataset: str, all_params: Params, stages: Collection[str]) -> Itera
     import torch  # it takes seconds
 
     from models.video_generator import VideoGenerator
-    from pipeline.trained.generator import read_kind
+    from pipeline.inference.generator import read_kind
     from pipeline.training import setup
 
     # If the maps are not known yet, those of the initial model stand in, so that the rest is checked.

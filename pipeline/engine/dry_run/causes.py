@@ -19,10 +19,10 @@ from pipeline.engine.records import RunRecord
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target
 from pipeline.errors import format_names, with_unit
+from pipeline.inference import provenance
 from pipeline.io.manifest import Row
 from pipeline.params.file import Params
 from pipeline.runtime import source_code
-from pipeline.trained import provenance
 
 LOST = "a file of its output is lost or changed"
 NOT_PULLED = "its output is missing, but `dvc pull` may have it"

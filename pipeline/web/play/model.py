@@ -13,6 +13,10 @@ from models.refiner import RefinedGenerator
 from pipeline import params, paths, weights
 from pipeline.engine.named_models import load
 from pipeline.errors import InputError
+from pipeline.inference import examples
+from pipeline.inference.examples import ExampleMaps
+from pipeline.inference.onnx import export
+from pipeline.inference.onnx.step_module import StepByStep
 from pipeline.io import outputs
 from pipeline.params.file import load_or_released
 from pipeline.params.tasks import Ability, require_ability
@@ -24,10 +28,6 @@ from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.preprocessing.conditions.preprocessing import Preprocessing
 from pipeline.runtime import fingerprint, hashing
 from pipeline.runtime.progress import notice
-from pipeline.trained import examples
-from pipeline.trained.examples import ExampleMaps
-from pipeline.trained.onnx import export
-from pipeline.trained.onnx.step_module import StepByStep
 
 
 class TrainedModel:
@@ -143,7 +143,7 @@ class TrainedModel:
     def _key(self) -> str:
         code = {
             module: fingerprint.module_hash(module)
-            for module in fingerprint.reached_modules("pipeline.trained.onnx.export")
+            for module in fingerprint.reached_modules("pipeline.inference.onnx.export")
         }
         used = ("generator.json", "generator.safetensors", *([examples.FILE] if self.shared else []))
         files = {name: hashing.file_sha256(self.networks / name) for name in used}

@@ -10,9 +10,9 @@ from threading import Thread
 
 from pipeline import applications
 from pipeline.errors import InputError
+from pipeline.inference.onnx.run_model import Model
 from pipeline.io import outputs
 from pipeline.runtime import subprocesses
-from pipeline.trained.onnx.run_model import Model
 from pipeline.web import local_page
 from pipeline.web.play.model import TrainedModel, parse_size
 from pipeline.web.play.server import Player, application

@@ -16,10 +16,10 @@ from starlette.routing import Mount, Route
 from starlette.staticfiles import StaticFiles
 
 from pipeline.errors import InputError
+from pipeline.inference import model as trained
+from pipeline.inference.onnx.run_model import Model
 from pipeline.io.video.encoding import encoding
 from pipeline.preprocessing.conditions.condition import Camera
-from pipeline.trained import model as trained
-from pipeline.trained.onnx.run_model import Model
 from pipeline.web.local_page import guarded_application, reading_request
 
 FILM_CRF = 18

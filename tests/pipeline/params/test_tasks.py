@@ -5,9 +5,9 @@ from typing import get_args
 import pytest
 
 from pipeline.errors import InputError
+from pipeline.inference.folder import ModelFolder
 from pipeline.params.file import load
 from pipeline.params.tasks import REFUSALS, Task, require_ability
-from pipeline.trained.folder import ModelFolder
 from tests.conftest import REPOSITORY
 
 STORED = REPOSITORY / "tests/releases/0.2.0"

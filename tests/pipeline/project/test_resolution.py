@@ -12,10 +12,10 @@ import vid2vid
 from pipeline import paths, sample_world
 from pipeline.__main__ import main
 from pipeline.errors import InputError
+from pipeline.inference.onnx.run_model import Model
 from pipeline.params.file import load
 from pipeline.project import machine, resolution
 from pipeline.project.resolution import Resolution
-from pipeline.trained.onnx.run_model import Model
 from tests.conftest import PARAMS_TEXT, change_params
 from tests.support.pairs import colour, grey, new, run, save, save_splits
 

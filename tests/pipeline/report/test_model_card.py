@@ -12,9 +12,9 @@ from PIL import Image
 
 from pipeline import paths, weights
 from pipeline.errors import InputError
+from pipeline.inference import examples
+from pipeline.inference.folder import find_networks
 from pipeline.project import export_model
-from pipeline.trained import examples
-from pipeline.trained.folder import find_networks
 from pipeline.web.play.model import TrainedModel
 from tests.conftest import REPOSITORY
 from tests.support import local_hub

@@ -5,8 +5,8 @@ import pytest
 import vid2vid
 from pipeline import sample_world
 from pipeline.__main__ import main
+from pipeline.inference.examples import CITY, SEED
 from pipeline.io import palettes
-from pipeline.trained.examples import CITY, SEED
 
 
 def test_maps_alone_are_those_of_the_rendered_frames():

@@ -14,6 +14,7 @@ from PIL import Image
 import vid2vid
 from pipeline import paths
 from pipeline.__main__ import main
+from pipeline.inference import generate, segments
 from pipeline.io import video
 from pipeline.preprocessing import backends, instance_tracking
 from pipeline.preprocessing.backends.pose import Person, Poses
@@ -25,7 +26,6 @@ from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.preprocessing.conditions.pose import PoseCondition
 from pipeline.preprocessing.instance_masks import components
 from pipeline.runtime.progress import notice
-from pipeline.trained import generate, segments
 from tests.support.mapped_clips import CAR, PALETTE, ROAD
 from tests.support.poses import standing, write_pose
 from tests.support.untrained import add_untrained, save_untrained_image_generator, save_untrained_with_looks
@@ -95,7 +95,7 @@ def edges_with_first_frames(monkeypatch):
     edges = {"backend": "canny", "options": {"low": 30.0, "high": 60.0}}
     add_untrained(kind, edges=edges)
     save_untrained_image_generator(Path("single"), kind)
-    monkeypatch.setattr("pipeline.trained.folder.ModelFolder.first_frames", paths.networks(Path("single")))
+    monkeypatch.setattr("pipeline.inference.folder.ModelFolder.first_frames", paths.networks(Path("single")))
 
 
 def labels_with_votes_and_looks(monkeypatch):

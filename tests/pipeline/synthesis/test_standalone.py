@@ -8,6 +8,7 @@ import pytest
 from PIL import Image
 
 from pipeline import __main__, paths
+from pipeline.inference.appearances import Appearances
 from pipeline.io import palettes, video
 from pipeline.params.file import load
 from pipeline.preprocessing.clips import raw_files
@@ -15,7 +16,6 @@ from pipeline.preprocessing.conditions.face import FaceCondition
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.project import new_dataset
 from pipeline.synthesis.pretrained import synthesize
-from pipeline.trained.appearances import Appearances
 from tests.conftest import PARAMS_TEXT, change_params
 from tests.support.mapped_clips import CAR
 from tests.support.untrained import Street, frames_in, save_untrained, save_untrained_with_looks
@@ -149,7 +149,7 @@ def test_after_new_labels_the_message_says_to_train_again(street, monkeypatch, c
     labeller = paths.stage("mine", "segmentation_model") / "network.safetensors"
     labeller.parent.mkdir()
     labeller.touch()
-    monkeypatch.setattr("pipeline.trained.folder.read_palette", lambda _: palettes.load("voc"))
+    monkeypatch.setattr("pipeline.inference.folder.read_palette", lambda _: palettes.load("voc"))
     monkeypatch.setattr(sys, "argv", ["pipeline", *command])
     with pytest.raises(
         SystemExit, match="the labels of mine have changed since it was trained: run `vid2vid run mine`"

@@ -7,8 +7,8 @@ import pytest
 import torch
 
 from pipeline import paths
+from pipeline.inference.generator import TrainedGenerator, save_generator
 from pipeline.preprocessing.conditions.appearance_ids import appearance_classes
-from pipeline.trained.generator import TrainedGenerator, save_generator
 from pipeline.training import appearance, setup
 from pipeline.training.devices import Devices
 from tests.support.mapped_clips import CAR, ROAD, SKY

@@ -11,12 +11,12 @@ import torch
 from models.refiner import RefinedGenerator
 from pipeline import paths
 from pipeline.errors import InputError
+from pipeline.inference.generate import generate, generate_first_frames, read_frame_maps
+from pipeline.inference.generator import TrainedGenerator, TrainedImageGenerator
 from pipeline.io import arrays
 from pipeline.preprocessing.conditions.extra import ExtraMapCondition
 from pipeline.preprocessing.conditions.tensors import frames_to_tensor
 from pipeline.preprocessing.conditions.transform import Transform
-from pipeline.trained.generate import generate, generate_first_frames, read_frame_maps
-from pipeline.trained.generator import TrainedGenerator, TrainedImageGenerator
 from pipeline.training import memory_probe, parts, setup
 from pipeline.training.windows import Windows
 from tests.support.tiny_trainings import TINY, VALIDATION, Folder, section, weights

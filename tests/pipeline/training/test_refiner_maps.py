@@ -5,11 +5,11 @@ import pytest
 import torch
 
 from pipeline import paths
+from pipeline.inference import generate, step
+from pipeline.inference.generator import TrainedGenerator
 from pipeline.io import arrays
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.preprocessing.conditions.tensors import coarse_input, frames_to_tensor, maps_as_tensors, network_input
-from pipeline.trained import generate, step
-from pipeline.trained.generator import TrainedGenerator
 from pipeline.training import parts, setup
 from pipeline.training.refiner_windows import RefinerWindows
 from pipeline.training.windows import Windows

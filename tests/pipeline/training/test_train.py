@@ -13,7 +13,7 @@ from safetensors.torch import load_file
 
 from pipeline import params, paths
 from pipeline.errors import InputError
-from pipeline.trained.generator import TrainedImageGenerator, save_generator
+from pipeline.inference.generator import TrainedImageGenerator, save_generator
 from pipeline.training import setup, trainer
 from pipeline.training.devices import Devices
 from tests.support.quick_bfloat16 import QuickBfloat16

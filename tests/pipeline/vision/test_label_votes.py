@@ -4,10 +4,10 @@ import pytest
 
 from pipeline import params
 from pipeline.context import StageContext
+from pipeline.inference.video_maps import write_frames
 from pipeline.io import arrays, palettes
 from pipeline.preprocessing import backends, segmentation
 from pipeline.preprocessing.backends.segmentation import Labels
-from pipeline.trained.video_maps import write_frames
 from pipeline.vision.label_votes import steady_labels
 
 PALETTE = palettes.load("camvid")

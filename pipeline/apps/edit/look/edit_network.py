@@ -8,7 +8,7 @@ from torch import Tensor
 
 from models.plain_unet import UNet
 from models.video_generator import Generated
-from pipeline.trained.generator import SingleFrameNetwork
+from pipeline.inference.generator import SingleFrameNetwork
 
 GAIN = 0.3
 """The output is multiplied by it, so that the first steps change the picture only a little."""

@@ -111,7 +111,7 @@ def _set_source(dataset: str, settings: dict[str, Any]) -> None:
 def _load_trained_look(dataset: str, keyframes: Keyframes) -> Network | None:
     """Returns the network of the last training, if it has finished and has seen these keyframes."""
     from pipeline.apps.edit.model import EditModel  # slow to import
-    from pipeline.trained.folder import ModelFolder
+    from pipeline.inference.folder import ModelFolder
 
     all_params, store, clips = load(paths.PARAMS), Store(paths.store()), paths.stage(dataset, "clips")
     if not all(paths.manifest(paths.stage(dataset, stage)).is_file() for stage in ("clips", "dataset", "train")):

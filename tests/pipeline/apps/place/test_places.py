@@ -126,7 +126,7 @@ def test_an_export_needs_no_project_and_says_that_it_holds_photographs(clip, tmp
 
 
 def test_a_video_is_squeezed_as_the_clips_were(clip, tmp_path):
-    from pipeline.trained.video_maps import ScaledVideo, write_frames
+    from pipeline.inference.video_maps import ScaledVideo, write_frames
 
     model = vid2vid.load("place")
     scaled = ScaledVideo(

@@ -17,12 +17,12 @@ from pipeline.__main__ import main
 from pipeline.apps.portrait.training_frames import _has_hand
 from pipeline.engine import runner
 from pipeline.errors import InputError
+from pipeline.inference.face_crops import find_face_crops
 from pipeline.io import arrays, manifest, video
 from pipeline.preprocessing.clips.fit import with_bars
 from pipeline.preprocessing.conditions.landmarks import Landmarks
 from pipeline.preprocessing.conditions.preprocessing import FaceCrop
 from pipeline.runtime import progress
-from pipeline.trained.face_crops import find_face_crops
 from pipeline.web import local_page
 from tests.conftest import IN_PROCESS, change_params
 from tests.gpu_cases import in_order, run

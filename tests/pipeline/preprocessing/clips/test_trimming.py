@@ -10,6 +10,7 @@ from PIL import Image
 from pipeline import paths
 from pipeline.apps.edit import new as new_edit
 from pipeline.context import StageContext
+from pipeline.inference import video_maps
 from pipeline.io import arrays, manifest, video
 from pipeline.params.file import load
 from pipeline.preprocessing.clips import raw_files, trimming
@@ -19,7 +20,6 @@ from pipeline.preprocessing.conditions.edges import EdgeCondition
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.preprocessing.conditions.preprocessing import Preprocessing
 from pipeline.project import new_from_footage
-from pipeline.trained import video_maps
 from pipeline.vision.boxes import Box
 from tests.conftest import REPOSITORY
 

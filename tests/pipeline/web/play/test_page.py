@@ -22,15 +22,15 @@ from starlette.routing import Mount, Route
 from starlette.staticfiles import StaticFiles
 
 from pipeline import params
+from pipeline.inference.examples import ExampleMaps
+from pipeline.inference.onnx.export import write
+from pipeline.inference.onnx.run_model import Model, stored
 from pipeline.io import video
 from pipeline.preprocessing.conditions import objects
 from pipeline.preprocessing.conditions.edges import EdgeCondition
 from pipeline.preprocessing.conditions.face import FaceCondition
 from pipeline.preprocessing.conditions.preprocessing import Preprocessing
 from pipeline.synthesis import saved_maps
-from pipeline.trained.examples import ExampleMaps
-from pipeline.trained.onnx.export import write
-from pipeline.trained.onnx.run_model import Model, stored
 from pipeline.training.augmentation import without_edges
 from pipeline.web.play import page as web
 from pipeline.web.play.server import application

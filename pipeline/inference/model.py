@@ -14,14 +14,14 @@ import numpy as np
 
 from pipeline import params
 from pipeline.errors import InputError
+from pipeline.inference.folder import ModelFolder
 from pipeline.io.images.pixels import Picture
 from pipeline.io.recording import Recording, read_video
 from pipeline.params.tasks import Task, require_ability
 from pipeline.preprocessing.conditions.maps import MapKind, Maps
-from pipeline.trained.folder import ModelFolder
 
 if TYPE_CHECKING:
-    from pipeline.trained.generator import TrainedGenerator
+    from pipeline.inference.generator import TrainedGenerator
 
 GivenMaps = Iterable[Mapping[str, np.ndarray] | np.ndarray] | Mapping[str, Iterable[np.ndarray]]
 
@@ -63,7 +63,7 @@ class Model(ABC):
 
     @cached_property
     def generator(self) -> "TrainedGenerator":
-        from pipeline.trained.generator import TrainedGenerator  # imports torch
+        from pipeline.inference.generator import TrainedGenerator  # imports torch
 
         return TrainedGenerator(self.folder.networks, self.device)
 
@@ -145,7 +145,7 @@ class Model(ABC):
 
     def _convert_maps(self, video: GivenMaps) -> Iterator[dict[str, np.ndarray]]:
         """Converts the maps of users to the types that the stages store."""
-        from pipeline.trained.generate import require_large_enough  # imports torch
+        from pipeline.inference.generate import require_large_enough  # imports torch
 
         if isinstance(video, Mapping):  # turns a list of frames for each map into a dict of maps for each frame
             given_names = list(video)

@@ -12,6 +12,31 @@ import numpy as np
 from models.refiner import RefinedGenerator
 from pipeline import params
 from pipeline.errors import InputError
+from pipeline.inference import examples, input_video, segments, video_maps
+from pipeline.inference.folder import PREPROCESSING_FILE
+from pipeline.inference.generate import (
+    FrameMaps,
+    ShotState,
+    generate,
+    generate_first_frames,
+    generate_single_frames,
+    read_frame_maps,
+    require_large_enough,
+    require_suitable,
+    with_appearances,
+)
+from pipeline.inference.generator import TrainedImageGenerator
+from pipeline.inference.model import GivenMaps, Model, Options, StoredClip
+from pipeline.inference.segment_extraction import SegmentExtractor
+from pipeline.inference.segments import (
+    InferenceState,
+    MappedFrame,
+    MapStream,
+    WorkFolder,
+    report_missing,
+    split_at_cuts,
+    stream_stored,
+)
 from pipeline.io import arrays, folders
 from pipeline.io.file_order import sort_by_number
 from pipeline.io.images.files import filter_images
@@ -26,31 +51,6 @@ from pipeline.preprocessing.conditions.preprocessing import Preprocessing
 from pipeline.runtime import allocator
 from pipeline.runtime.prefetch import background_writer
 from pipeline.runtime.progress import notice, track
-from pipeline.trained import examples, input_video, segments, video_maps
-from pipeline.trained.folder import PREPROCESSING_FILE
-from pipeline.trained.generate import (
-    FrameMaps,
-    ShotState,
-    generate,
-    generate_first_frames,
-    generate_single_frames,
-    read_frame_maps,
-    require_large_enough,
-    require_suitable,
-    with_appearances,
-)
-from pipeline.trained.generator import TrainedImageGenerator
-from pipeline.trained.model import GivenMaps, Model, Options, StoredClip
-from pipeline.trained.segment_extraction import SegmentExtractor
-from pipeline.trained.segments import (
-    InferenceState,
-    MappedFrame,
-    MapStream,
-    WorkFolder,
-    report_missing,
-    split_at_cuts,
-    stream_stored,
-)
 from pipeline.weights import load_once
 
 LARGE_FRAME = 4_000_000

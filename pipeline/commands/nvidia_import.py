@@ -13,6 +13,7 @@ from torch import Tensor
 from models.nvidia_checkpoint import Weights, video_generator_weights
 from models.video_generator import VideoGenerator
 from pipeline.errors import InputError, as_input_error
+from pipeline.inference.generator import save_generator, with_more_channels
 from pipeline.io import outputs, palettes
 from pipeline.io.torch_files import read_weights
 from pipeline.preprocessing.conditions.face import FaceCondition
@@ -20,7 +21,6 @@ from pipeline.preprocessing.conditions.instances import InstanceCondition
 from pipeline.preprocessing.conditions.labels import LabelCondition
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.preprocessing.conditions.pose import PoseCondition
-from pipeline.trained.generator import save_generator, with_more_channels
 
 POSES = PoseCondition(layers=2)
 """The published networks see a surface and keypoints, but no positions."""

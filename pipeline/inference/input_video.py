@@ -8,6 +8,8 @@ import cv2
 import numpy as np
 
 from pipeline.errors import InputError
+from pipeline.inference.segments import InferenceState, MappedFrame, MapStream
+from pipeline.inference.video_maps import mark_cuts
 from pipeline.io.images.pixels import Picture
 from pipeline.io.recording import FrameFolder, Recording
 from pipeline.preprocessing.clips import transitions
@@ -16,8 +18,6 @@ from pipeline.preprocessing.clips.given_maps.reading import MapFiles, Values, as
 from pipeline.preprocessing.conditions.extra import ExtraMapCondition
 from pipeline.preprocessing.conditions.preprocessing import Preprocessing
 from pipeline.runtime.progress import notice
-from pipeline.trained.segments import InferenceState, MappedFrame, MapStream
-from pipeline.trained.video_maps import mark_cuts
 
 
 def open_input(

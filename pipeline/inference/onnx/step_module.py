@@ -13,9 +13,9 @@ from torch import Tensor, nn
 from models.refiner import RefinedGenerator
 from models.video_generator import State, VideoGenerator
 from pipeline.errors import InputError
-from pipeline.trained.appearances import from_table
-from pipeline.trained.generator import TrainedGenerator
-from pipeline.trained.step import next_window, step
+from pipeline.inference.appearances import from_table
+from pipeline.inference.generator import TrainedGenerator
+from pipeline.inference.step import next_window, step
 
 
 class StepModule(nn.Module):

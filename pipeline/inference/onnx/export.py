@@ -20,14 +20,14 @@ from typing import Any
 import numpy as np
 import torch
 
+from pipeline.inference.appearances import appearance_tables
+from pipeline.inference.examples import OBJECTS, ExampleMaps
+from pipeline.inference.generator import TrainedGenerator
+from pipeline.inference.onnx.graph import join_convolutions, with_exported_norms
+from pipeline.inference.onnx.quantization import quantize
+from pipeline.inference.onnx.step_module import StepModule
 from pipeline.preprocessing.conditions.extra import ExtraMapCondition
 from pipeline.runtime.progress import notice
-from pipeline.trained.appearances import appearance_tables
-from pipeline.trained.examples import OBJECTS, ExampleMaps
-from pipeline.trained.generator import TrainedGenerator
-from pipeline.trained.onnx.graph import join_convolutions, with_exported_norms
-from pipeline.trained.onnx.quantization import quantize
-from pipeline.trained.onnx.step_module import StepModule
 from pipeline.vision import visualize
 
 OPSET = 18

@@ -9,11 +9,11 @@ import numpy as np
 import pytest
 import torch
 
-from pipeline.trained.appearances import appearance_tables
-from pipeline.trained.examples import ExampleMaps
-from pipeline.trained.onnx import export
-from pipeline.trained.onnx.run_model import Model
-from pipeline.trained.onnx.step_module import StepByStep, StepModule
+from pipeline.inference.appearances import appearance_tables
+from pipeline.inference.examples import ExampleMaps
+from pipeline.inference.onnx import export
+from pipeline.inference.onnx.run_model import Model
+from pipeline.inference.onnx.step_module import StepByStep, StepModule
 from tests.support.onnx_models import FRAMES, Trained
 
 

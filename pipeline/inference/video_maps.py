@@ -74,7 +74,7 @@ class ScaledVideo:
         """None if they are detected while the frames are read."""
         self._crop: Callable[[int, Picture], Picture] | None = None
         if preprocessing.face_crop:
-            from pipeline.trained.face_crops import FaceCrops, find_face_crops  # slow to import
+            from pipeline.inference.face_crops import FaceCrops, find_face_crops  # slow to import
 
             find = partial(find_face_crops, frames, preprocessing.face_crop, face)
             crops = FaceCrops(**remember("face", lambda: vars(find())))

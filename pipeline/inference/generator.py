@@ -25,10 +25,10 @@ from models.slim import slim_weights
 from models.video_generator import VideoGenerator
 from pipeline import applications
 from pipeline.errors import InputError, as_input_error
+from pipeline.inference import channel_matching
 from pipeline.io import outputs
 from pipeline.preprocessing.conditions.maps import ChannelName, MapKind
 from pipeline.runtime.progress import notice
-from pipeline.trained import channel_matching
 
 MATCH_BY_NAME = "set train.initial_channels to by_name"
 

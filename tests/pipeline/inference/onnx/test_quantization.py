@@ -7,9 +7,9 @@ import cv2
 import onnx
 import pytest
 
-from pipeline.trained.onnx import quantization
-from pipeline.trained.onnx.run_model import Model, stored
-from pipeline.trained.onnx.step_module import StepByStep
+from pipeline.inference.onnx import quantization
+from pipeline.inference.onnx.run_model import Model, stored
+from pipeline.inference.onnx.step_module import StepByStep
 from pipeline.web.play.model import TrainedModel
 from tests.conftest import REPOSITORY
 

@@ -5,11 +5,11 @@ from safetensors.torch import load_file, save_file
 from models.image_generator import FrameByFrame
 from models.video_generator import VideoGenerator
 from pipeline.errors import InputError
+from pipeline.inference.generator import TrainedGenerator, TrainedImageGenerator, load_generator_weights, save_generator
 from pipeline.io import palettes
 from pipeline.preprocessing.conditions.instances import InstanceCondition
 from pipeline.preprocessing.conditions.labels import LabelCondition
 from pipeline.preprocessing.conditions.maps import MapKind
-from pipeline.trained.generator import TrainedGenerator, TrainedImageGenerator, load_generator_weights, save_generator
 
 KIND = MapKind(LabelCondition(palettes.load("camvid")), InstanceCondition())
 

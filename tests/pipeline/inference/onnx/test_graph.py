@@ -2,7 +2,7 @@ import numpy as np
 import onnx
 import onnxruntime
 
-from pipeline.trained.onnx.graph import join_convolutions
+from pipeline.inference.onnx.graph import join_convolutions
 
 GRAPH = """
 <ir_version: 9, opset_import: ["" : 18]>

@@ -11,6 +11,9 @@ from torch import Tensor
 
 from models.video_generator import Generated, State
 from pipeline.errors import InputError
+from pipeline.inference.appearances import Appearances
+from pipeline.inference.generator import TrainedGenerator, TrainedImageGenerator
+from pipeline.inference.step import Window, forward_input, next_window, step
 from pipeline.params.extra_maps import INPUT
 from pipeline.preprocessing.conditions.extra import ExtraMapCondition
 from pipeline.preprocessing.conditions.maps import Maps
@@ -21,9 +24,6 @@ from pipeline.preprocessing.conditions.tensors import (
     tensor_to_frames,
 )
 from pipeline.runtime.prefetch import read_ahead
-from pipeline.trained.appearances import Appearances
-from pipeline.trained.generator import TrainedGenerator, TrainedImageGenerator
-from pipeline.trained.step import Window, forward_input, next_window, step
 
 FrameMaps = dict[str, np.ndarray]
 """The maps of one frame by name, as the stages store them."""

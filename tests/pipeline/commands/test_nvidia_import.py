@@ -5,10 +5,10 @@ import pytest
 import torch
 import yaml
 
+from pipeline.commands import nvidia_import
 from pipeline.errors import InputError
+from pipeline.inference.generator import TrainedGenerator
 from pipeline.synthesis.pretrained import synthesize
-from pipeline.trained import nvidia_import
-from pipeline.trained.generator import TrainedGenerator
 from tests.models.conftest import parity, relative_error  # noqa: F401
 from tests.support.tiny_generators import reference_maps
 

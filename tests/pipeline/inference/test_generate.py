@@ -9,11 +9,11 @@ import torch
 from models.baselines.covst import Covst
 from pipeline import paths
 from pipeline.errors import InputError
+from pipeline.inference.generate import generate, generate_first_frames, read_frame_maps
+from pipeline.inference.generator import TrainedImageGenerator, save_generator
 from pipeline.preprocessing.conditions.face import FaceCondition
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.preprocessing.conditions.tensors import foreground_from_maps, frames_to_tensor, tensor_to_frames
-from pipeline.trained.generate import generate, generate_first_frames, read_frame_maps
-from pipeline.trained.generator import TrainedImageGenerator, save_generator
 from tests.support.mapped_clips import maps_to_tensor
 from tests.support.untrained import Street, enlarge_weights, save_untrained, save_untrained_image_generator
 

@@ -3,10 +3,10 @@
 from pathlib import Path
 
 from pipeline import applications
+from pipeline.inference.folder import ModelFolder
+from pipeline.inference.model import Model
 from pipeline.params.tasks import Task
 from pipeline.runtime.progress import notice
-from pipeline.trained.folder import ModelFolder
-from pipeline.trained.model import Model
 
 
 def open_folder(folder: ModelFolder, device: str = "cpu") -> Model:
@@ -28,6 +28,6 @@ def open_networks(networks: Path, task: Task, device: str) -> Model:
 def _create_model(folder: ModelFolder, task: Task, device: str) -> Model:
     if own := applications.load_hook(folder.application(task), "model"):
         return own(folder, task, device)
-    from pipeline.trained.map_model import MapModel  # imports torch, which takes seconds
+    from pipeline.inference.map_model import MapModel  # imports torch, which takes seconds
 
     return MapModel(folder, task, device)

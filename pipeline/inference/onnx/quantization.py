@@ -14,7 +14,7 @@ from types import SimpleNamespace
 import numpy as np
 import onnxruntime
 
-from pipeline.trained.onnx.run_model import Model, stored
+from pipeline.inference.onnx.run_model import Model, stored
 
 QUANTIZED = re.compile(r"encoder\.|\.layers\.")
 """Matches the names of the weights of encoders and residual blocks."""

@@ -15,6 +15,8 @@ import numpy as np
 import torch
 
 from pipeline.errors import InputError
+from pipeline.inference.generate import FrameMaps, ShotState, require_suitable, with_appearances
+from pipeline.inference.generator import TrainedGenerator
 from pipeline.io import arrays, torch_files
 from pipeline.preprocessing.backends.instances import DetectedObject
 from pipeline.preprocessing.conditions.maps import Maps
@@ -22,8 +24,6 @@ from pipeline.preprocessing.instance_tracking import InstanceTracker, LostObject
 from pipeline.preprocessing.pose_tracking import DetectedPerson, Detections
 from pipeline.runtime.frame_lists import format_frames
 from pipeline.runtime.progress import notice
-from pipeline.trained.generate import FrameMaps, ShotState, require_suitable, with_appearances
-from pipeline.trained.generator import TrainedGenerator
 from pipeline.vision.boxes import Box
 
 T = TypeVar("T")

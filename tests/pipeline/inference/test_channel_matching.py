@@ -6,6 +6,7 @@ import torch
 
 from models.video_generator import VideoGenerator
 from pipeline.errors import InputError
+from pipeline.inference.generator import load_generator_weights, save_generator
 from pipeline.io.palettes import Palette
 from pipeline.io.palettes.palette import Class
 from pipeline.preprocessing.conditions.edges import EdgeCondition
@@ -13,7 +14,6 @@ from pipeline.preprocessing.conditions.labels import LabelCondition
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.preprocessing.conditions.tensors import foreground_from_maps, network_input
 from pipeline.runtime.progress import notice
-from pipeline.trained.generator import load_generator_weights, save_generator
 from tests.support.untrained import SMALL, enlarge_weights
 
 FIRST = ["sky", "traffic light", "car"]

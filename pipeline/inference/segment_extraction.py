@@ -15,6 +15,11 @@ from typing import TypeVar
 import numpy as np
 
 from pipeline.context import StageContext
+from pipeline.inference import segments
+from pipeline.inference.generate import require_suitable
+from pipeline.inference.generator import TrainedGenerator
+from pipeline.inference.segments import InferenceState, MappedFrame, MapStream, WorkFolder
+from pipeline.inference.video_maps import ScaledVideo, find_maps, read_cuts, write_frames
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 from pipeline.preprocessing import pose_tracking
@@ -22,11 +27,6 @@ from pipeline.preprocessing.clips.scene_cuts import shot_ranges
 from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.preprocessing.conditions.preprocessing import Preprocessing
 from pipeline.runtime.progress import Bar, transient_bars
-from pipeline.trained import segments
-from pipeline.trained.generate import require_suitable
-from pipeline.trained.generator import TrainedGenerator
-from pipeline.trained.segments import InferenceState, MappedFrame, MapStream, WorkFolder
-from pipeline.trained.video_maps import ScaledVideo, find_maps, read_cuts, write_frames
 from pipeline.vision.frame_gaps import has_all_points
 
 T = TypeVar("T")
