@@ -16,12 +16,12 @@ import pandas as pd
 
 from benchmarks.measure import print_table
 from pipeline import sample_world
+from pipeline.commands.pretrained import synthesize
 from pipeline.evaluation.evaluate import mean_colours
 from pipeline.evaluation.frame_metrics import gradient_energy, warping_error
 from pipeline.evaluation.perceptual_distance import FrameFeatures, differences, distance
 from pipeline.inference.onnx.run_model import Model
 from pipeline.sample_world import RenderedFrame
-from pipeline.synthesis.pretrained import synthesize
 
 CITY = 2
 """The city on which pretrained/street was trained."""

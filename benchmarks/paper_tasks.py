@@ -15,6 +15,7 @@ import psutil  # type: ignore[import-untyped]
 import vid2vid
 from benchmarks.deployments import vid2vid as command
 from pipeline import paths, sample_world
+from pipeline.commands.demo_2k import FRAMES_PER_SECOND, HEIGHT, MODEL, WIDTH
 from pipeline.evaluation.evaluate import mean_colours
 from pipeline.evaluation.frame_metrics import gradient_energy
 from pipeline.evaluation.perceptual_distance import FrameFeatures, differences, distance
@@ -26,7 +27,6 @@ from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime.progress import track
 from pipeline.sample_world import shading, street
 from pipeline.sample_world.raster import RasterFrame
-from pipeline.synthesis.demo_2k import FRAMES_PER_SECOND, HEIGHT, MODEL, WIDTH
 from pipeline.vision import warping
 
 SEEDS = (149935, 131046, 79980)

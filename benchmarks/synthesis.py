@@ -4,7 +4,7 @@ import argparse
 
 from benchmarks.measure import median_seconds, print_table
 from pipeline import sample_world
-from pipeline.synthesis.pretrained import synthesize
+from pipeline.commands.pretrained import synthesize
 
 
 def main() -> None:

@@ -21,6 +21,7 @@ from torchvision.utils import flow_to_image
 import vid2vid
 from benchmarks.resolution import add_noise
 from pipeline import paths, sample_world
+from pipeline.commands.pretrained import synthesize
 from pipeline.engine.named_models import load
 from pipeline.inference import examples
 from pipeline.io import arrays, palettes
@@ -29,7 +30,6 @@ from pipeline.io.split_table import read_index
 from pipeline.io.video import Video
 from pipeline.preprocessing import pose_map
 from pipeline.preprocessing.conditions.maps import Maps
-from pipeline.synthesis.pretrained import synthesize
 from pipeline.vision import visualize
 from pipeline.vision.boxes import Box
 

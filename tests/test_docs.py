@@ -14,13 +14,13 @@ import pytest
 import vid2vid
 from docs import cli_table, settings_table, stages_table
 from pipeline.cli.main import build_parser
+from pipeline.commands.pretrained import synthesize
 from pipeline.engine.stages import STAGES
 from pipeline.io import arrays, palettes, video
 from pipeline.params import yaml_file
 from pipeline.preprocessing.conditions.instances import InstanceCondition
 from pipeline.preprocessing.conditions.labels import LabelCondition
 from pipeline.preprocessing.conditions.maps import MapKind
-from pipeline.synthesis.pretrained import synthesize
 from tests.conftest import REPOSITORY
 from tests.support.documents import DOCUMENTS, examples, save_model_of_edges_and_video
 from tests.support.untrained import save_untrained

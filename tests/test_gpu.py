@@ -13,8 +13,8 @@ import pytest
 import torch
 
 from pipeline import paths, sample_world
+from pipeline.commands.pretrained import synthesize
 from pipeline.engine.trial import command as trial
-from pipeline.synthesis.pretrained import synthesize
 from tests.gpu_cases import in_order, run
 
 pytestmark = [pytest.mark.gpu, pytest.mark.skipif(not torch.cuda.is_available(), reason="PyTorch finds no GPU")]

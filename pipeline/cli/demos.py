@@ -20,6 +20,6 @@ def add_commands(commands: Commands) -> None:
         dataset = "sample-street" if name == "demo" else name
         add_command(commands, name, "flows.run:run", help_text).set_defaults(dataset=dataset)
     help_text = "generate 2048x1024 video from the labels of a rendered street, with the bundled model"
-    large = add_command(commands, "demo-2k", "pipeline.synthesis.demo_2k:run", help_text)
+    large = add_command(commands, "demo-2k", "pipeline.commands.demo_2k:run", help_text)
     large.add_argument("--seconds", type=float, default=3.0, help="the length of the video; default: 3")
     large.add_argument("--device", choices=["cpu", "cuda"], help="default: machine.device in params.yaml")

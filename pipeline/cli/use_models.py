@@ -17,7 +17,7 @@ def add_commands(commands: Commands) -> None:
 
 def _add_synthesize(commands: Commands) -> None:
     video = add_command(
-        commands, "synthesize", "pipeline.synthesis.standalone:run", "generate a video with a trained model"
+        commands, "synthesize", "pipeline.commands.synthesize.command:run", "generate a video with a trained model"
     )
     video.add_argument(
         "--model",
@@ -94,9 +94,7 @@ def _add_play(commands: Commands) -> None:
 
 
 def _add_predict(commands: Commands) -> None:
-    predict = add_command(
-        commands, "predict", "pipeline.synthesis.predict_video:run", "predict the next frames of a video"
-    )
+    predict = add_command(commands, "predict", "pipeline.commands.predict:run", "predict the next frames of a video")
     predict.add_argument("--model", required=True, help="name of the dataset whose models to use")
     predict.add_argument("--video", dest="seen", type=Path, required=True, help="video to continue")
     predict.add_argument(
@@ -109,7 +107,7 @@ def _add_export(commands: Commands) -> None:
     export = add_command(
         commands,
         "export",
-        "pipeline.project.export_model:export",
+        "pipeline.commands.export_model:export",
         "copy a trained model, to share it or to run it elsewhere",
     )
     export.add_argument("model", help="NAME of a dataset, NAME@latest, NAME@STEP, or the folder of a model")

@@ -203,7 +203,7 @@ STAGES = {
         ),
         Stage(
             "synthesize",
-            function="pipeline.synthesis.synthesize:run_clip",
+            function="pipeline.inference.synthesize:run_clip",
             per="clip",
             inputs=("clips", MAPS, "train", "train_image_generator"),
             settings={"p": params.Synthesize},

@@ -17,6 +17,7 @@ from typing import Any
 import numpy as np
 
 from pipeline import params
+from pipeline.commands.synthesize.command import prepare_torch
 from pipeline.context import StageContext
 from pipeline.errors import InputError, did_you_mean, format_names, with_unit
 from pipeline.evaluation.real_clips import RealClip
@@ -33,7 +34,6 @@ from pipeline.report.pairing_check import PairingOptions, checked_pairing, count
 from pipeline.report.players import PlayerVideo, write_videos
 from pipeline.report.scored_files import ScoredVideo
 from pipeline.runtime.progress import notice, track
-from pipeline.synthesis.standalone import prepare_torch
 
 IMAGES_PER_SECOND = Fraction(15)
 """The page plays folders of images at this rate."""

@@ -14,6 +14,7 @@ from models.video_generator import VideoGenerator
 from pipeline import params, paths
 from pipeline.context import TrainingContext
 from pipeline.errors import InputError
+from pipeline.inference import synthesize
 from pipeline.inference.generator import Network
 from pipeline.io import outputs
 from pipeline.io.split_table import read_index
@@ -22,7 +23,6 @@ from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime import torchrun
 from pipeline.runtime.costs import logging_part
 from pipeline.runtime.progress import notice
-from pipeline.synthesis import synthesize
 from pipeline.training import train
 
 TRAINED_AGAIN = (

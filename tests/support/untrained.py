@@ -10,12 +10,12 @@ from models.image_generator import FrameByFrame
 from models.video_generator import VideoGenerator
 from pipeline import params, paths
 from pipeline.context import StageContext
+from pipeline.inference import synthesize
 from pipeline.inference.generator import TrainedGenerator, save_generator, update_description
 from pipeline.io import arrays, manifest
 from pipeline.params.file import load
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.project import new_dataset
-from pipeline.synthesis import synthesize
 from tests.conftest import PARAMS_TEXT
 from tests.support.mapped_clips import CAR, MappedClips
 

@@ -6,9 +6,9 @@ import torch
 import yaml
 
 from pipeline.commands import nvidia_import
+from pipeline.commands.pretrained import synthesize
 from pipeline.errors import InputError
 from pipeline.inference.generator import TrainedGenerator
-from pipeline.synthesis.pretrained import synthesize
 from tests.models.conftest import parity, relative_error  # noqa: F401
 from tests.support.tiny_generators import reference_maps
 

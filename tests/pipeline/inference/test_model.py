@@ -13,6 +13,7 @@ import pytest
 import vid2vid
 from pipeline import paths
 from pipeline.__main__ import main
+from pipeline.commands.pretrained import export
 from pipeline.errors import InputError
 from pipeline.io import arrays, video
 from pipeline.params.file import load
@@ -24,7 +25,6 @@ from pipeline.preprocessing.conditions.face import FaceCondition
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.preprocessing.conditions.pose import PoseCondition
 from pipeline.preprocessing.segmenter.network import Segmenter
-from pipeline.synthesis.pretrained import export
 from tests.conftest import PARAMS_TEXT, REPOSITORY, SHARED
 from tests.support.mapped_clips import PALETTE, MappedClips
 from tests.support.poses import standing, write_pose

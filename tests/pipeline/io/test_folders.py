@@ -1,9 +1,9 @@
 import pytest
 
+from pipeline.commands.synthesize.map_files import sorted_files
 from pipeline.errors import InputError
 from pipeline.io import folders
 from pipeline.io.video import find_videos
-from pipeline.synthesis.map_files import sorted_files
 
 
 @pytest.fixture

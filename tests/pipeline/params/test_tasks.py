@@ -35,5 +35,5 @@ def test_refusal_names_the_model():
 
 @pytest.mark.slow
 def test_the_stage_synthesize_leaves_torch_to_the_model():
-    program = "import sys, pipeline.synthesis.synthesize; assert 'torch' not in sys.modules"
+    program = "import sys, pipeline.inference.synthesize; assert 'torch' not in sys.modules"
     subprocess.run([sys.executable, "-c", program], cwd=REPOSITORY, check=True)

@@ -11,10 +11,10 @@ from huggingface_hub import ModelCard
 from PIL import Image
 
 from pipeline import paths, weights
+from pipeline.commands import export_model
 from pipeline.errors import InputError
 from pipeline.inference import examples
 from pipeline.inference.folder import find_networks
-from pipeline.project import export_model
 from pipeline.web.play.model import TrainedModel
 from tests.conftest import REPOSITORY
 from tests.support import local_hub

@@ -8,6 +8,7 @@ import pytest
 import vid2vid
 from flows import driver
 from pipeline import paths
+from pipeline.commands import pretrained
 from pipeline.engine import raw_scan, runner
 from pipeline.engine.targets import Target, with_upstream
 from pipeline.errors import InputError
@@ -15,7 +16,6 @@ from pipeline.io import arrays
 from pipeline.params.file import load
 from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.project import new_dataset
-from pipeline.synthesis import pretrained
 from pipeline.training import train
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
 from tests.support.settings import changed

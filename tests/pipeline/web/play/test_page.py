@@ -22,6 +22,7 @@ from starlette.routing import Mount, Route
 from starlette.staticfiles import StaticFiles
 
 from pipeline import params
+from pipeline.commands.synthesize import saved_maps
 from pipeline.inference.examples import ExampleMaps
 from pipeline.inference.onnx.export import write
 from pipeline.inference.onnx.run_model import Model, stored
@@ -30,7 +31,6 @@ from pipeline.preprocessing.conditions import objects
 from pipeline.preprocessing.conditions.edges import EdgeCondition
 from pipeline.preprocessing.conditions.face import FaceCondition
 from pipeline.preprocessing.conditions.preprocessing import Preprocessing
-from pipeline.synthesis import saved_maps
 from pipeline.training.augmentation import without_edges
 from pipeline.web.play import page as web
 from pipeline.web.play.server import application

@@ -8,14 +8,14 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path, PurePosixPath
 
+from pipeline.commands.synthesize import resuming
+from pipeline.commands.synthesize.request import MARKER, Request
 from pipeline.errors import InputError, format_names, prefix_name, with_unit
 from pipeline.io import folders, outputs
 from pipeline.io.images.files import OTHER_PHOTOS, filter_images
 from pipeline.io.video.files import filter_videos, notice_left_out
 from pipeline.preprocessing.clips.given_maps.array_files import FLOAT_IMAGES
 from pipeline.runtime.progress import notice
-from pipeline.synthesis import resuming
-from pipeline.synthesis.request import MARKER, Request
 
 LEAST_FRAMES = 5
 """Fewer images in a folder are taken for photos."""

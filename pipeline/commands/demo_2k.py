@@ -7,6 +7,7 @@ from pathlib import Path
 import numpy as np
 
 from pipeline import paths, sample_world
+from pipeline.commands.synthesize.command import prepare_torch
 from pipeline.errors import InputError
 from pipeline.inference import examples, loading
 from pipeline.inference.folder import ModelFolder
@@ -16,7 +17,6 @@ from pipeline.io.images.pixels import Picture
 from pipeline.io.video.writing import write_video
 from pipeline.params.file import load_or_released
 from pipeline.runtime.progress import track
-from pipeline.synthesis.standalone import prepare_torch
 
 MODEL = "pretrained/street-2k"
 WIDTH, HEIGHT = 2048, 1024

@@ -11,6 +11,8 @@ import numpy as np
 from jaxtyping import UInt8
 
 from pipeline import params, paths
+from pipeline.commands.synthesize import extra_map_files, map_files
+from pipeline.commands.synthesize.request import Request
 from pipeline.errors import InputError, format_names
 from pipeline.inference import examples, segments, video_maps
 from pipeline.inference.examples import ExampleMaps
@@ -33,8 +35,6 @@ from pipeline.preprocessing.clips.sources import image_files
 from pipeline.preprocessing.conditions.extra import ExtraMapCondition
 from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime.progress import notice, track
-from pipeline.synthesis import extra_map_files, map_files
-from pipeline.synthesis.request import Request
 
 FAR_SIZE = 1.5
 """Maps that are this many times as large or as small as those of the training get a warning."""

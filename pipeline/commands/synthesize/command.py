@@ -11,6 +11,8 @@ from typing import Any
 import numpy as np
 
 from pipeline import params, paths
+from pipeline.commands.synthesize import input_maps, resuming, video_folder
+from pipeline.commands.synthesize.request import Request, Result, model_key
 from pipeline.engine.named_models import load
 from pipeline.errors import InputError, is_out_of_memory
 from pipeline.inference.map_model import MapModel
@@ -24,8 +26,6 @@ from pipeline.params.tasks import has_ability, require_ability
 from pipeline.preprocessing.clips import raw_files
 from pipeline.runtime import allocator, determinism, gpu_checks
 from pipeline.runtime.progress import notice_all
-from pipeline.synthesis import input_maps, resuming, video_folder
-from pipeline.synthesis.request import Request, Result, model_key
 
 
 @outputs.clean_up_on_signals()

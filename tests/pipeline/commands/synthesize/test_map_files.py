@@ -7,6 +7,7 @@ import numpy as np
 import pytest
 from PIL import Image
 
+from pipeline.commands.synthesize import map_files
 from pipeline.errors import InputError
 from pipeline.io import palettes
 from pipeline.preprocessing import face_sketch
@@ -14,7 +15,6 @@ from pipeline.preprocessing.conditions.edges import EdgeCondition
 from pipeline.preprocessing.conditions.instances import InstanceCondition
 from pipeline.preprocessing.conditions.labels import LabelCondition
 from pipeline.preprocessing.conditions.maps import MapKind, Maps
-from pipeline.synthesis import map_files
 from tests.support import streets
 from tests.support.mapped_clips import CAR, PALETTE
 from tests.support.raw_folder import write_openpose

@@ -6,6 +6,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from pipeline import applications, paths
+from pipeline.commands import pretrained
 from pipeline.engine import model_status, named_models
 from pipeline.errors import InputError
 from pipeline.inference import provenance
@@ -14,7 +15,6 @@ from pipeline.io import outputs
 from pipeline.params.file import load
 from pipeline.report import model_card
 from pipeline.runtime.progress import notice
-from pipeline.synthesis import pretrained
 from pipeline.web.play import page
 from pipeline.web.play.model import TrainedModel, parse_size
 

@@ -2,8 +2,8 @@ import numpy as np
 import pytest
 
 from pipeline import paths
+from pipeline.commands.pretrained import export, synthesize
 from pipeline.errors import InputError
-from pipeline.synthesis.pretrained import export, synthesize
 from tests.support.untrained import Street, frames_in
 
 

@@ -21,6 +21,7 @@ from typing import Any
 import numpy as np
 
 from pipeline import params
+from pipeline.commands.synthesize import extra_map_files, saved_maps
 from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.io import arrays, palettes
@@ -42,7 +43,6 @@ from pipeline.preprocessing.conditions.instances import InstanceCondition
 from pipeline.preprocessing.conditions.maps import MapKind, Maps
 from pipeline.preprocessing.instance_tracking import InstanceTracker
 from pipeline.runtime.progress import notice
-from pipeline.synthesis import extra_map_files, saved_maps
 from pipeline.training.augmentation import borders
 from pipeline.vision.boxes import Box
 

@@ -10,6 +10,7 @@ from jaxtyping import Float, UInt8
 from torch import Tensor
 
 from pipeline import params, paths
+from pipeline.commands.synthesize.command import footage, prepare_torch
 from pipeline.errors import InputError
 from pipeline.inference import video_maps
 from pipeline.inference.folder import ModelFolder
@@ -21,7 +22,6 @@ from pipeline.params.file import load
 from pipeline.preprocessing.clips.clips import fit_to_clip
 from pipeline.preprocessing.clips.sources import SourceFrame
 from pipeline.preprocessing.conditions.tensors import tensor_to_frames
-from pipeline.synthesis.standalone import footage, prepare_torch
 
 
 @outputs.clean_up_on_signals()

@@ -11,6 +11,7 @@ from contextlib import contextmanager
 from importlib.metadata import version
 from pathlib import Path
 
+from pipeline.commands.synthesize.request import Request, Result
 from pipeline.errors import BadFootage, InputError
 from pipeline.inference import segments
 from pipeline.inference.segments import InferenceState, WorkFolder
@@ -18,7 +19,6 @@ from pipeline.io import arrays, outputs
 from pipeline.io.images.pixels import Picture
 from pipeline.io.video.writing import SegmentWriter, saving_images
 from pipeline.runtime.progress import Bar, notice, transient_bars
-from pipeline.synthesis.request import Request, Result
 
 LOCK = "lock"
 

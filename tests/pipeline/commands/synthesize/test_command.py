@@ -8,6 +8,7 @@ import pytest
 from PIL import Image
 
 from pipeline import __main__, paths
+from pipeline.commands.pretrained import synthesize
 from pipeline.inference.appearances import Appearances
 from pipeline.io import palettes, video
 from pipeline.params.file import load
@@ -15,7 +16,6 @@ from pipeline.preprocessing.clips import raw_files
 from pipeline.preprocessing.conditions.face import FaceCondition
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.project import new_dataset
-from pipeline.synthesis.pretrained import synthesize
 from tests.conftest import PARAMS_TEXT, change_params
 from tests.support.mapped_clips import CAR
 from tests.support.untrained import Street, frames_in, save_untrained, save_untrained_with_looks
