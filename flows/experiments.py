@@ -15,11 +15,11 @@ from pipeline import params, paths
 from pipeline.engine import model_status, records
 from pipeline.engine.model_records import portable_settings
 from pipeline.errors import InputError
+from pipeline.evaluation.report import comparison
 from pipeline.inference import provenance
 from pipeline.io import arrays, dvc_lock, outputs
 from pipeline.params.file import load, parse
 from pipeline.params.tasks import require_ability
-from pipeline.report import comparison
 
 UNCOMPARED = ("quality_page", "report", "tables")
 

@@ -23,7 +23,9 @@ def _add_compare(commands: Commands) -> None:
 
 
 def _add_score(commands: Commands) -> None:
-    score = add_command(commands, "score", "pipeline.report.score_videos:run", "compare videos with the real ones")
+    score = add_command(
+        commands, "score", "pipeline.commands.score.score_videos:run", "compare videos with the real ones"
+    )
     score.add_argument("real", type=Path, help="a video, an animation or a folder of images, or a folder of these")
     score.add_argument("fake", type=Path, help="the same with generated frames; videos are paired by their names")
     score.add_argument(
@@ -57,7 +59,7 @@ def _add_score(commands: Commands) -> None:
 
 
 def _add_grid(commands: Commands) -> None:
-    grid = add_command(commands, "grid", "pipeline.report.grid:run", "show videos side by side, in one video or GIF")
+    grid = add_command(commands, "grid", "pipeline.commands.grid:run", "show videos side by side, in one video or GIF")
     grid.add_argument("videos", type=Path, nargs="+", metavar="VIDEO")
     grid.add_argument("--columns", type=int, default=2, help="videos in each row; default: 2")
     grid.add_argument("--out", type=Path, required=True, help=".mp4, .gif or .webp file to write")
@@ -67,7 +69,10 @@ def _add_study(commands: Commands) -> None:
     study = commands.add_parser("study", description="ask people which of two methods looks more real")
     actions = study.add_subparsers(required=True, metavar="ACTION")
     make = add_command(
-        actions, "make", "pipeline.report.study:make", "write a web page that shows videos of both methods side by side"
+        actions,
+        "make",
+        "pipeline.commands.study:make",
+        "write a web page that shows videos of both methods side by side",
     )
     make.add_argument(
         "folders",
@@ -83,7 +88,7 @@ def _add_study(commands: Commands) -> None:
         metavar="URL",
         help="also write files for Amazon Mechanical Turk; URL: where you will upload the page",
     )
-    read = add_command(actions, "read", "pipeline.report.study:show", "show which method people prefer")
+    read = add_command(actions, "read", "pipeline.commands.study:show", "show which method people prefer")
     read.add_argument(
         "files", type=Path, nargs="+", metavar="FILE", help="pairs.csv of the study, and the files with answers"
     )

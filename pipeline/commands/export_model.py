@@ -6,14 +6,13 @@ from contextlib import suppress
 from pathlib import Path
 
 from pipeline import applications, paths
-from pipeline.commands import pretrained
+from pipeline.commands import model_card, pretrained
 from pipeline.engine import model_status, named_models
 from pipeline.errors import InputError
 from pipeline.inference import provenance
 from pipeline.inference.folder import CARD, ModelFolder
 from pipeline.io import outputs
 from pipeline.params.file import load
-from pipeline.report import model_card
 from pipeline.runtime.progress import notice
 from pipeline.web.play import page
 from pipeline.web.play.model import TrainedModel, parse_size

@@ -152,7 +152,7 @@ STAGES = {
         ),
         Stage(
             "quality_page",
-            function="pipeline.report.quality_page:run",
+            function="pipeline.evaluation.report.quality_page:run",
             per="dataset",
             inputs=("clips", MAPS, "optical_flow", "quality"),
             settings={"p": params.QualityPage},
@@ -231,7 +231,7 @@ STAGES = {
         ),
         Stage(
             "report",
-            function="pipeline.report.report:run",
+            function="pipeline.evaluation.report.report:run",
             per="dataset",
             inputs=("clips", MAPS, "dataset", "train", "synthesize", "evaluate"),
             settings={"p": params.Report, "training": params.Train},

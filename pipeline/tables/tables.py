@@ -13,12 +13,12 @@ from pipeline import params, paths
 from pipeline.context import StageContext
 from pipeline.evaluation.map_scores import true_labels
 from pipeline.evaluation.real_clips import RealClip, real_clips
+from pipeline.evaluation.report import page
+from pipeline.evaluation.report.players import PlayerVideo, real_video_caption, write_videos
 from pipeline.evaluation.scoring import drop_unsuitable_metrics, score
 from pipeline.io import manifest
 from pipeline.params.metrics import METRICS, REAL
 from pipeline.preprocessing.conditions.maps import Maps
-from pipeline.report import page
-from pipeline.report.players import PlayerVideo, real_video_caption, write_videos
 from pipeline.tables import prediction_scores
 from pipeline.tables.methods import METHODS, Method
 

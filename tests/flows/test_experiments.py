@@ -11,9 +11,9 @@ from tensorboard.backend.event_processing.event_accumulator import EventAccumula
 from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.engine import runner
+from pipeline.evaluation.report.comparison import TableRow, as_lines
 from pipeline.params.file import load
 from pipeline.project import create
-from pipeline.report.comparison import TableRow, as_lines
 from tests.conftest import IN_PROCESS, change_params
 from tests.support.experiments import (
     LOSS,

@@ -9,11 +9,11 @@ from PIL import Image
 from pipeline import params, paths
 from pipeline.context import StageContext, TrainingContext
 from pipeline.evaluation import evaluate
+from pipeline.evaluation.report import report
 from pipeline.inference import synthesize
 from pipeline.inference.generator import TrainedGenerator
 from pipeline.io import arrays, video
 from pipeline.preprocessing.dataset import dataset
-from pipeline.report import report
 from pipeline.training import train
 from tests.support.mapped_clips import TRAINING, MappedClips
 from tests.support.reports import Page

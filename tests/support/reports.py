@@ -7,8 +7,8 @@ from urllib.parse import unquote
 
 from pipeline import params
 from pipeline.context import StageContext
+from pipeline.evaluation.report import report
 from pipeline.params.metrics import METRICS, OPTIONAL
-from pipeline.report import report
 from tests.support.mapped_clips import TRAINING
 from tests.support.synthesized_clips import SynthesizedClips
 

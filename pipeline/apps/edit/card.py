@@ -2,8 +2,8 @@
 
 from pathlib import Path
 
+from pipeline.commands.model_card import licence_id
 from pipeline.io import outputs
-from pipeline.report.model_card import licence_id
 
 
 def write(dataset: str, folder: Path, licence: str | None) -> None:

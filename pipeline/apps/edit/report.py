@@ -17,12 +17,12 @@ from pipeline.apps.edit.result import EditResult
 from pipeline.apps.edit.things import warnings
 from pipeline.apps.vision.shots import LOST
 from pipeline.context import StageContext
+from pipeline.evaluation.report import page
+from pipeline.evaluation.report.report import score_values, training_values
 from pipeline.io.images.pixels import Picture, fitting_size, resized
 from pipeline.io.split_table import read_index
 from pipeline.io.video import Video
 from pipeline.io.video.writing import describe_picture_losses, writing_video
-from pipeline.report import page
-from pipeline.report.report import score_values, training_values
 from pipeline.runtime.frame_lists import format_frames
 from pipeline.runtime.prefetch import background_writer
 from pipeline.vision.masks import Mask

@@ -5,9 +5,9 @@ from pathlib import Path
 from typing import Any
 
 from pipeline.apps.person.figure.screen import PERSON_FILE, Backdrop, real_frames
+from pipeline.evaluation.report import report
+from pipeline.evaluation.report.players import PlayerVideo
 from pipeline.preprocessing.clips.fit import with_bars
-from pipeline.report import report
-from pipeline.report.players import PlayerVideo
 
 
 def run(synthesize: Path, **others: Any) -> None:

@@ -5,8 +5,8 @@ from pathlib import Path
 from typing import Any
 
 from pipeline.apps.place import large_frames
-from pipeline.report import report
-from pipeline.report.players import PlayerVideo
+from pipeline.evaluation.report import report
+from pipeline.evaluation.report.players import PlayerVideo
 
 
 def run(**others: Any) -> None:

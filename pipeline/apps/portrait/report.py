@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from pipeline.report import report
+from pipeline.evaluation.report import report
 
 
 def run(**others: Any) -> None:

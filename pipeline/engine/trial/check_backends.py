@@ -9,6 +9,7 @@ from pipeline import applications, params, paths
 from pipeline.engine.checks import disk_space
 from pipeline.engine.stages import STAGES
 from pipeline.engine.trial.trial import Trial, workspace
+from pipeline.evaluation.report.trial_page import Findings, StageResult
 from pipeline.io import manifest
 from pipeline.params.file import Params
 from pipeline.params.tasks import require_ability
@@ -18,7 +19,6 @@ from pipeline.preprocessing.clips.camera_moves import animate_if_still
 from pipeline.preprocessing.clips.clip_count import PlannedSequence
 from pipeline.preprocessing.clips.clips import fit_to_clip
 from pipeline.preprocessing.clips.sources import Footage, SourceSequence, open_sequence
-from pipeline.report.trial_page import Findings, StageResult
 from pipeline.runtime.costs import CostEstimate
 from pipeline.runtime.progress import notice
 

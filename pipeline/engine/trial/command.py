@@ -14,13 +14,13 @@ from pipeline.engine.trial.sample import GROWTH, samples
 from pipeline.engine.trial.trial import Trial, workspace
 from pipeline.engine.unused_stages import is_unused
 from pipeline.errors import InputError, prefix_name
+from pipeline.evaluation.report.trial_page import Findings, StageResult
 from pipeline.io import manifest
 from pipeline.params.file import Params, load
 from pipeline.params.tasks import has_ability
 from pipeline.preprocessing.clips import raw_files
 from pipeline.preprocessing.clips.clip_count import PlannedSequence, plan_sequences
 from pipeline.preprocessing.clips.sources import find_sequences
-from pipeline.report.trial_page import Findings, StageResult
 from pipeline.runtime.costs import CostEstimate
 from pipeline.runtime.progress import notice, notice_all
 

@@ -22,6 +22,8 @@ from pipeline.engine.unused_stages import is_unused
 from pipeline.engine.workers import pool
 from pipeline.engine.workers.subjobs import FEW_PIXELS
 from pipeline.errors import InputError
+from pipeline.evaluation.report import trial_page
+from pipeline.evaluation.report.trial_page import Findings, StageResult
 from pipeline.io import arrays, captions, manifest, outputs
 from pipeline.io.store import Store
 from pipeline.params.file import Params
@@ -29,8 +31,6 @@ from pipeline.preprocessing.backends import uses_segmentation_model
 from pipeline.preprocessing.clips.clip_count import PlannedSequence
 from pipeline.preprocessing.clips.sources import SourceSequence
 from pipeline.preprocessing.known_answers import verdicts
-from pipeline.report import trial_page
-from pipeline.report.trial_page import Findings, StageResult
 from pipeline.runtime.costs import CostEstimate, read_parts
 
 

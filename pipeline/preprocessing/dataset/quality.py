@@ -1,6 +1,6 @@
 """Measures how far a clip's maps can be trusted, and makes its preview. Higher values are worse.
 
-The results are attributes of quality.zip. FLAWS in pipeline/report/quality_page.py explains each.
+The results are attributes of quality.zip. FLAWS in pipeline/evaluation/report/quality_page.py explains each.
 """
 
 from collections import defaultdict

@@ -15,14 +15,14 @@ from skimage.metrics import structural_similarity
 
 from benchmarks.damaged_videos import DAMAGES
 from pipeline.__main__ import main
+from pipeline.commands.score import scored_files
+from pipeline.commands.score.frame_pairing import Pair, Pairing
+from pipeline.commands.score.pairing_check import PairingOptions, checked_pairing
+from pipeline.commands.score.scored_files import ScoredVideo
 from pipeline.errors import InputError
 from pipeline.evaluation.image_scores import AS_WANG_ET_AL
 from pipeline.evaluation.video_fid import frechet_distance
 from pipeline.io import video
-from pipeline.report import scored_files
-from pipeline.report.frame_pairing import Pair, Pairing
-from pipeline.report.pairing_check import PairingOptions, checked_pairing
-from pipeline.report.scored_files import ScoredVideo
 from pipeline.runtime.progress import notice
 
 PHOTO = cv2.resize(data.astronaut(), (192, 192), interpolation=cv2.INTER_AREA)
@@ -182,7 +182,7 @@ def test_sets_without_partners_get_fvd_and_no_other_score(project, capsys, monke
 
     monkeypatch.setattr("pipeline.evaluation.video_scores.load_once", lambda *_: mean_colour)
     monkeypatch.setattr("pipeline.evaluation.video_scores.path_of", Path)
-    monkeypatch.setattr("pipeline.report.score_videos.require_weights", lambda p: None)
+    monkeypatch.setattr("pipeline.commands.score.score_videos.require_weights", lambda p: None)
     sets = {"real": {"walk": 0, "ride": 40, "run": 80}, "fake": {"0": 20, "1": 110}}
     for folder, starts in sets.items():
         for name, start in starts.items():

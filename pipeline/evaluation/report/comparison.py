@@ -15,12 +15,12 @@ import numpy as np
 import pandas as pd
 
 from pipeline.evaluation import perceptual_distance
+from pipeline.evaluation.report import page
+from pipeline.evaluation.report.players import PlayerVideo, real_video_caption, write_videos
 from pipeline.io import arrays
 from pipeline.io.split_table import read_index
 from pipeline.io.tables import escape_formula
 from pipeline.params.metrics import METRICS, Metric
-from pipeline.report import page
-from pipeline.report.players import PlayerVideo, real_video_caption, write_videos
 from pipeline.runtime.progress import track
 from pipeline.training.curves import MAX_POINTS
 from pipeline.training.diagnostics import TEST_LOSS, TEST_WINDOWS

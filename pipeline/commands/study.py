@@ -17,9 +17,9 @@ import pandas as pd
 from scipy.stats import binomtest
 
 from pipeline.errors import InputError
+from pipeline.evaluation.report import page
 from pipeline.io import outputs, tables
 from pipeline.io.video import find_videos
-from pipeline.report import page
 
 MTURK_COLUMNS = {"WorkerId": "person", "Input.pair": "pair", "Answer.answer": "answer"}
 """Column in the results of Mechanical Turk -> column in the answers of the page."""
@@ -45,7 +45,7 @@ def make(folders: Sequence[Path], out: Path, seed: int, mturk: str | None) -> No
         pairs.map(tables.escape_formula).to_csv(new / "pairs.csv", index=False)
         page.write(
             new / "page",
-            "pipeline/report/study.html.j2",
+            "pipeline/commands/study.html.j2",
             {"name": "Study", "pairs": list(pairs["pair"]), "media": "media", "mturk": False},
         )
         if mturk:
@@ -81,7 +81,7 @@ def _write_task(folder: Path, pairs: pd.DataFrame, address: str) -> None:
     pairs[["pair"]].to_csv(folder / "tasks.csv", index=False)
     page.write(
         folder,
-        "pipeline/report/study.html.j2",
+        "pipeline/commands/study.html.j2",
         {"name": "Study", "pairs": ["${pair}"], "media": f"{address}/media", "mturk": True},
     )
 

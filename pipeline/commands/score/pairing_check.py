@@ -12,9 +12,9 @@ import cv2
 import numpy as np
 from jaxtyping import Float, Float32
 
+from pipeline.commands.score.frame_pairing import FITS, RULES, Fit, Numbers, Pair, Pairing, frames_at
 from pipeline.errors import InputError
 from pipeline.io.images.pixels import Picture
-from pipeline.report.frame_pairing import FITS, RULES, Fit, Numbers, Pair, Pairing, frames_at
 
 SIDE = 64
 """Frames are compared in grey, at SIDE x SIDE pixels."""

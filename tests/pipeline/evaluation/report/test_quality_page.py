@@ -11,9 +11,9 @@ from ruamel.yaml import YAML
 from pipeline import params, paths
 from pipeline.__main__ import main
 from pipeline.context import StageContext
+from pipeline.evaluation.report import lookalikes, quality_page
 from pipeline.io import arrays, video
 from pipeline.preprocessing.conditions.maps import Maps
-from pipeline.report import lookalikes, quality_page
 from tests.conftest import change_params
 from tests.support.mapped_clips import HEIGHT, WIDTH, MappedClips
 from tests.support.quality_clip import Clip

@@ -17,10 +17,16 @@ from typing import Any
 import numpy as np
 
 from pipeline import params
+from pipeline.commands.score import scored_files
+from pipeline.commands.score.frame_pairing import Fit, Pair, Pairing, frames_at
+from pipeline.commands.score.pairing_check import PairingOptions, checked_pairing, count_copies, describe_pairing
+from pipeline.commands.score.scored_files import ScoredVideo
 from pipeline.commands.synthesize.command import prepare_torch
 from pipeline.context import StageContext
 from pipeline.errors import InputError, did_you_mean, format_names, with_unit
 from pipeline.evaluation.real_clips import RealClip
+from pipeline.evaluation.report import page
+from pipeline.evaluation.report.players import PlayerVideo, write_videos
 from pipeline.evaluation.scoring import require_weights, score, score_sets
 from pipeline.evaluation.streamed_clips import StreamedClip, frame_reader
 from pipeline.io import arrays, outputs
@@ -28,11 +34,6 @@ from pipeline.params.file import load_or_released
 from pipeline.params.metrics import BY_KEY, FAKE, METHOD_LABELS, METRICS, OPTIONAL, REAL, format_table
 from pipeline.preprocessing import optical_flow
 from pipeline.preprocessing.clips.sources import short_name
-from pipeline.report import page, scored_files
-from pipeline.report.frame_pairing import Fit, Pair, Pairing, frames_at
-from pipeline.report.pairing_check import PairingOptions, checked_pairing, count_copies, describe_pairing
-from pipeline.report.players import PlayerVideo, write_videos
-from pipeline.report.scored_files import ScoredVideo
 from pipeline.runtime.progress import notice, track
 
 IMAGES_PER_SECOND = Fraction(15)
@@ -266,4 +267,4 @@ def _write_page(
         "scores": scores,
         "key": shlex.join(["vid2vid", "score", str(real), str(fake), *options]),
     }
-    page.write(out, "pipeline/report/score_videos.html.j2", values)
+    page.write(out, "pipeline/commands/score/score_videos.html.j2", values)

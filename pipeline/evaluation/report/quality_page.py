@@ -16,6 +16,7 @@ from jaxtyping import Bool, UInt8
 
 from pipeline import params
 from pipeline.context import StageContext
+from pipeline.evaluation.report import lookalikes, page
 from pipeline.io import arrays, manifest, outputs, palettes
 from pipeline.io.arrays import CONFIDENT
 from pipeline.io.manifest import Row
@@ -23,7 +24,6 @@ from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.preprocessing.dataset import clip_preview
 from pipeline.preprocessing.dataset.quality_metrics import changed_labels
 from pipeline.preprocessing.pose_map import pictures, pose_map
-from pipeline.report import lookalikes, page
 from pipeline.runtime.progress import track
 from pipeline.vision import visualize
 

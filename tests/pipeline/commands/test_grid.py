@@ -2,9 +2,9 @@ import numpy as np
 import pytest
 from PIL import Image, ImageSequence
 
+from pipeline.commands import grid
 from pipeline.errors import InputError
 from pipeline.io import video
-from pipeline.report import grid
 
 COLOURS = [(200, 0, 0), (0, 200, 0), (0, 0, 200), (90, 90, 90)]
 

@@ -15,6 +15,8 @@ import pandas as pd
 
 from pipeline import params, paths
 from pipeline.context import StageContext
+from pipeline.evaluation.report import page
+from pipeline.evaluation.report.players import PlayerVideo, real_video_caption, write_videos
 from pipeline.inference import provenance
 from pipeline.io import arrays
 from pipeline.io.palettes import Class, Palette
@@ -23,8 +25,6 @@ from pipeline.params.extra_maps import INPUT
 from pipeline.params.metrics import METHOD_LABELS, METRICS, REAL
 from pipeline.preprocessing.conditions.maps import MapKind, Maps
 from pipeline.preprocessing.segmenter.scores import label_scores
-from pipeline.report import page
-from pipeline.report.players import PlayerVideo, real_video_caption, write_videos
 from pipeline.training.curves import loss_curves
 from pipeline.vision import visualize
 

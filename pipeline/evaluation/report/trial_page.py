@@ -9,12 +9,12 @@ import cv2
 import numpy as np
 
 from pipeline import paths
+from pipeline.evaluation.report import page
 from pipeline.io import arrays, manifest, outputs
 from pipeline.io.images.pixels import Picture
 from pipeline.preprocessing import face_sketch
 from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.preprocessing.known_answers.verdicts import Verdict
-from pipeline.report import page
 from pipeline.runtime.costs import CostEstimate
 from pipeline.runtime.progress import as_bytes, format_duration
 from pipeline.vision import visualize

@@ -9,9 +9,9 @@ import pandas as pd
 import pytest
 
 from pipeline import __main__
+from pipeline.commands import study
 from pipeline.errors import InputError
 from pipeline.io import video
-from pipeline.report import study
 
 CLIPS = ("drive/1", "drive/2")
 ADDRESS = "https://example.org/study"

@@ -9,10 +9,10 @@ import numpy as np
 from jaxtyping import Integer
 from PIL import Image
 
+from pipeline.commands.score.scored_files import ScoredVideo, match_names
 from pipeline.errors import InputError
 from pipeline.io.images.pixels import Picture
 from pipeline.preprocessing.clips.fit import fit_picture
-from pipeline.report.scored_files import ScoredVideo, match_names
 
 Fit = Literal["crop", "squeeze", "middle", "corner"]
 FITS: dict[Fit, str] = {
