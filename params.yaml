@@ -171,7 +171,7 @@ report:
   crf: 20
 
 tables:                  # `make tables DATASET=NAME` trains each method once with each seed
-  methods: [vid2vid, pix2pix_hd, covst, no_warping]   # all: pipeline/tables/methods.py
+  methods: [vid2vid, pix2pix_hd, covst, no_warping]   # all: pipeline/evaluation/baselines/methods.py
   seeds: [1]
   long_frames: 600       # longer test clips have their own table
 

@@ -16,6 +16,7 @@ import torch.nn.functional as F
 from benchmarks.training_step import training_step
 from pipeline import params
 from pipeline.evaluation import perceptual_distance, video_fid
+from pipeline.evaluation.baselines.methods import METHODS
 from pipeline.inference.generate import generate, generate_single_frames
 from pipeline.io import palettes
 from pipeline.params.preprocessing import HUB_EFFICIENTNET
@@ -30,7 +31,6 @@ from pipeline.preprocessing.conditions.pose import PoseCondition
 from pipeline.preprocessing.segmenter import outlines
 from pipeline.preprocessing.segmenter.gradient_training import OPTIMIZERS
 from pipeline.preprocessing.segmenter.network import FineSegmenter, Segmenter
-from pipeline.tables.methods import METHODS
 from pipeline.training import setup
 from pipeline.training.devices import Devices
 from pipeline.weights import resnet50

@@ -244,7 +244,7 @@ STAGES = {
         ),
         Stage(
             "methods",
-            function="pipeline.tables.methods:run",
+            function="pipeline.evaluation.baselines.methods:run",
             per="method",
             inputs=("clips", MAPS, "optical_flow", "dataset"),
             settings={"p": params.Train, "videos": params.Synthesize},
@@ -259,7 +259,7 @@ STAGES = {
         ),
         Stage(
             "tables",
-            function="pipeline.tables.tables:run",
+            function="pipeline.evaluation.baselines.tables:run",
             per="dataset",
             inputs=("clips", MAPS, "optical_flow", "segmentation_model", "dataset", "methods"),
             settings={"p": params.Evaluate, "settings": params.Tables, "shown": params.Report},

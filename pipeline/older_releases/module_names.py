@@ -39,6 +39,7 @@ MOVED = {
     "pipeline.synthesis.pretrained": "pipeline.commands.pretrained",
     "pipeline.synthesis.standalone": "pipeline.commands.synthesize.command",
     "pipeline.synthesis.synthesize": "pipeline.inference.synthesize",
+    "pipeline.tables": "pipeline.evaluation.baselines",
     "pipeline.trained": "pipeline.inference",
     "pipeline.trained.nvidia_import": "pipeline.commands.nvidia_import",
     "pipeline.visualize": "pipeline.vision.visualize",

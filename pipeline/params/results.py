@@ -76,7 +76,7 @@ MethodName = Literal[
     "mcnet",
     "predicted_maps",
 ]
-"""pipeline/tables/methods.py explains them."""
+"""pipeline/evaluation/baselines/methods.py explains them."""
 
 
 def continues_frames(method: str) -> bool:

@@ -11,6 +11,8 @@ import pandas as pd
 
 from pipeline import params, paths
 from pipeline.context import StageContext
+from pipeline.evaluation.baselines import prediction_scores
+from pipeline.evaluation.baselines.methods import METHODS, Method
 from pipeline.evaluation.map_scores import true_labels
 from pipeline.evaluation.real_clips import RealClip, real_clips
 from pipeline.evaluation.report import page
@@ -19,8 +21,6 @@ from pipeline.evaluation.scoring import drop_unsuitable_metrics, score
 from pipeline.io import manifest
 from pipeline.params.metrics import METRICS, REAL
 from pipeline.preprocessing.conditions.maps import Maps
-from pipeline.tables import prediction_scores
-from pipeline.tables.methods import METHODS, Method
 
 
 def run(

@@ -5,9 +5,9 @@ from PIL import Image
 from models.baselines.map_predictor import MapPredictor
 from models.baselines.prednet import PredNet
 from pipeline import paths
+from pipeline.evaluation.baselines import prediction_scores
 from pipeline.evaluation.real_clips import RealClip
 from pipeline.inference.generator import save_generator
-from pipeline.tables import prediction_scores
 from tests.support.mapped_clips import MappedClips
 from tests.support.untrained import save_untrained
 

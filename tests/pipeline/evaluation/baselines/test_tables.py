@@ -6,11 +6,11 @@ import pytest
 from pipeline import params, paths
 from pipeline.context import StageContext, TrainingContext
 from pipeline.errors import InputError
+from pipeline.evaluation.baselines import methods, tables
+from pipeline.evaluation.baselines.methods import METHODS
 from pipeline.io import manifest
 from pipeline.params.file import load
 from pipeline.preprocessing.conditions.maps import Maps
-from pipeline.tables import methods, tables
-from pipeline.tables.methods import METHODS
 from tests.conftest import REPOSITORY
 from tests.support.reports import Page
 from tests.support.synthesized_clips import EVALUATION, SynthesizedClips
