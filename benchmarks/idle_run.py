@@ -14,8 +14,8 @@ from ruamel.yaml import YAML
 from benchmarks.full_size import python
 from benchmarks.measure import median_seconds, print_table
 from pipeline import paths
+from pipeline.engine.cache.training_keys import keys_for
 from pipeline.engine.stages import STAGES
-from pipeline.engine.training_keys import keys_for
 from pipeline.io.store import Store
 from pipeline.params.file import load
 from pipeline.preprocessing.clips.sources.cityscapes import SNIPPET, TRAIN, VAL

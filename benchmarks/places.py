@@ -24,7 +24,7 @@ from pipeline.apps.place import training as place_references
 from pipeline.apps.place.detail.film import render_film
 from pipeline.apps.place.detail.guides import SmallPlaceFrame, enlarged
 from pipeline.apps.place.detail.references import PlaceReferences
-from pipeline.engine.named_models import load
+from pipeline.engine.checkpoints.named_models import load
 from pipeline.evaluation import motion_distance
 from pipeline.evaluation.frame_metrics import gradient_energy, own_flicker
 from pipeline.evaluation.perceptual_distance import FeatureCloud, Features, FrameFeatures, differences, distance

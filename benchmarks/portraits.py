@@ -10,7 +10,7 @@ from collections.abc import Callable
 from benchmarks.measure import median_seconds, print_table
 from pipeline import paths
 from pipeline.apps.portrait.model import PortraitModel
-from pipeline.engine.named_models import load
+from pipeline.engine.checkpoints.named_models import load
 from pipeline.io import manifest
 from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime import determinism

@@ -22,7 +22,7 @@ import vid2vid
 from benchmarks.resolution import add_noise
 from pipeline import paths, sample_world
 from pipeline.commands.pretrained import synthesize
-from pipeline.engine.named_models import load
+from pipeline.engine.checkpoints.named_models import load
 from pipeline.inference import examples
 from pipeline.io import arrays, palettes
 from pipeline.io.palettes import colours

@@ -13,7 +13,8 @@ from typing import TYPE_CHECKING
 from flows import stage as stage_command
 from flows.last_run import LastRun
 from pipeline import paths
-from pipeline.engine import file_hashes, raw_scan, stage_outputs
+from pipeline.engine import raw_scan
+from pipeline.engine.cache import file_hashes, stage_outputs
 from pipeline.engine.checks import preflight
 from pipeline.engine.declaration import Stage
 from pipeline.engine.dry_run import DryRun, StageForecast, causes, table

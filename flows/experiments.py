@@ -12,8 +12,9 @@ from dvc.api import DVCFileSystem
 
 from flows.get_dataset import as_input_errors
 from pipeline import params, paths
-from pipeline.engine import model_status, records
-from pipeline.engine.model_records import portable_settings
+from pipeline.engine.cache import records
+from pipeline.engine.checkpoints import model_status
+from pipeline.engine.checkpoints.model_records import portable_settings
 from pipeline.errors import InputError
 from pipeline.evaluation.report import comparison
 from pipeline.inference import provenance

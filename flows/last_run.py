@@ -10,7 +10,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from pipeline import params, paths
-from pipeline.engine.file_hashes import named_files
+from pipeline.engine.cache.file_hashes import named_files
 from pipeline.io import outputs
 from pipeline.params import yaml_file
 from pipeline.params.file import load

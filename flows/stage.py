@@ -172,7 +172,8 @@ def _is_kept_without_footage(target: Target, *, is_under_dvc: bool) -> bool:
 def _scan(dataset: str) -> int:
     """Lists what DVC cannot see by itself."""
     with allocator.fast_imports():
-        from pipeline.engine import file_hashes, raw_scan
+        from pipeline.engine import raw_scan
+        from pipeline.engine.cache import file_hashes
 
     raw_scan.scan(dataset)  # it also stores pulled results, before DVC removes any
     file_hashes.write(dataset, load(paths.PARAMS).entry(dataset))

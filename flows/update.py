@@ -4,7 +4,7 @@ from itertools import product
 
 from flows.dvc_records import Recorder
 from pipeline import params, paths
-from pipeline.engine import file_hashes
+from pipeline.engine.cache import file_hashes
 from pipeline.engine.dry_run import DryRun, StageForecast, table
 from pipeline.engine.stages import SCAN, STAGES
 from pipeline.engine.targets import Target, with_upstream

@@ -104,7 +104,9 @@ def test_edited_code_and_raised_versions_run_their_stage(project):
     ]:
         (project.root / file).write_text((project.root / file).read_text().replace(old, new))
         if is_released:
-            table = project.run("python", "-c", "from pipeline.engine.release_hashes import table; print(table())")
+            table = project.run(
+                "python", "-c", "from pipeline.engine.cache.release_hashes import table; print(table())"
+            )
             (project.root / "pipeline/runtime/released.csv").write_text(table)
         printed = project.run("dvc", "repro", "optical_flow@smoke")
         assert counts(printed, "optical_flow") == (3, 0)

@@ -10,7 +10,8 @@ import zarr
 
 from flows import environment
 from pipeline import paths
-from pipeline.engine import runner, stage_outputs, store_admin
+from pipeline.engine import runner
+from pipeline.engine.cache import stage_outputs, store_admin
 from pipeline.engine.checks import disk_space
 from pipeline.engine.workers import subjobs
 from pipeline.errors import InputError

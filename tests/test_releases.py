@@ -18,7 +18,8 @@ from safetensors.numpy import load_file
 import vid2vid
 from flows.run import run
 from pipeline import paths
-from pipeline.engine import raw_scan, stage_outputs
+from pipeline.engine import raw_scan
+from pipeline.engine.cache import stage_outputs
 from pipeline.engine.job_kinds import job_kind
 from pipeline.engine.plan import Job, plan
 from pipeline.engine.stages import STAGES

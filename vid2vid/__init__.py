@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
-    from pipeline.engine.named_models import load
+    from pipeline.engine.checkpoints.named_models import load
     from pipeline.errors import InputError
     from pipeline.inference.model import Model
     from pipeline.io.recording import read_video
@@ -27,7 +27,7 @@ __all__ = ["InputError", "Model", "load", "open_dataset", "read_video", "write_v
 _PLACES = {
     "InputError": "pipeline.errors:InputError",
     "Model": "pipeline.inference.model:Model",
-    "load": "pipeline.engine.named_models:load",
+    "load": "pipeline.engine.checkpoints.named_models:load",
     "open_dataset": "pipeline.preprocessing.dataset.torch_dataset:open_dataset",
     "read_video": "pipeline.io.recording:read_video",
     "write_video": "pipeline.io.video.writing:write_video",

@@ -12,7 +12,7 @@ from flows.sync import git, transfer
 from flows.sync.unattended import SyncError
 from pipeline import params, paths
 from pipeline.engine import run_log
-from pipeline.engine.file_hashes import named_files
+from pipeline.engine.cache.file_hashes import named_files
 from pipeline.engine.stages import STAGES, TRAININGS
 from pipeline.engine.targets import Target, with_upstream
 from pipeline.errors import InputError, format_names

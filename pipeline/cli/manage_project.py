@@ -65,7 +65,7 @@ def _add_stage(commands: Commands) -> None:
 
 
 def store(action: str, unfinished: bool) -> None:
-    from pipeline.engine import store_admin
+    from pipeline.engine.cache import store_admin
     from pipeline.params.file import load
 
     if unfinished and action != "prune":

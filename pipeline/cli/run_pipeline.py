@@ -106,7 +106,7 @@ def _add_label(commands: Commands) -> None:
 
 
 def describe(dataset: str) -> None:
-    from pipeline.engine import saved_models
+    from pipeline.engine.checkpoints import saved_models
     from pipeline.params.file import load
     from pipeline.preprocessing.clips import clip_table
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from pipeline import applications, paths
 from pipeline.commands import model_card, pretrained
-from pipeline.engine import model_status, named_models
+from pipeline.engine.checkpoints import model_status, named_models
 from pipeline.errors import InputError
 from pipeline.inference import provenance
 from pipeline.inference.folder import CARD, ModelFolder

@@ -9,7 +9,7 @@ import numpy as np
 from jaxtyping import Integer, UInt8
 from safetensors.torch import load_file, save_file
 
-from pipeline.engine.named_models import find_model, load
+from pipeline.engine.checkpoints.named_models import find_model, load
 from pipeline.errors import InputError
 from pipeline.inference import examples, provenance
 from pipeline.inference.folder import (

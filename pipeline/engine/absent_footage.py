@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from pipeline import applications, params, paths
-from pipeline.engine import stage_outputs
+from pipeline.engine.cache import stage_outputs
 from pipeline.engine.declaration import Stage
 from pipeline.engine.stages import STAGES
 from pipeline.errors import format_names

@@ -9,14 +9,14 @@ from typing import Any
 from pipeline import params, paths
 from pipeline.context import StageContext
 from pipeline.engine import raw_scan
+from pipeline.engine.cache.keys import StageKeys
+from pipeline.engine.cache.training_keys import TrainingKeys, keys_for
+from pipeline.engine.checkpoints.model_records import ModelRecord
 from pipeline.engine.checks import parallel_training, sequence_checks
 from pipeline.engine.declaration import Stage
 from pipeline.engine.job_kinds import Inputs, Upstream, job_kind
-from pipeline.engine.keys import StageKeys
-from pipeline.engine.model_records import ModelRecord
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import input_folders
-from pipeline.engine.training_keys import TrainingKeys, keys_for
 from pipeline.errors import InputError
 from pipeline.io import manifest
 from pipeline.io.store import Store

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from pipeline import params, paths
 from pipeline.engine import absent_footage, extra_maps
-from pipeline.engine.stage_outputs import adopt_outputs
+from pipeline.engine.cache.stage_outputs import adopt_outputs
 from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError, did_you_mean, format_names
 from pipeline.io.images.files import IMAGES

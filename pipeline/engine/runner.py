@@ -11,16 +11,17 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from pipeline import paths
-from pipeline.engine import resuming, run_log
+from pipeline.engine import run_log
+from pipeline.engine.cache.publish import AllLeftOut, publish
+from pipeline.engine.cache.records import RunRecord
+from pipeline.engine.cache.stage_outputs import require_complete
+from pipeline.engine.cache.training_keys import TrainingKeys
+from pipeline.engine.checkpoints import resuming
 from pipeline.engine.checks import preflight, raw_changes, sequence_checks
 from pipeline.engine.dry_run import causes
 from pipeline.engine.plan import Job, StagePlan, plan
-from pipeline.engine.publish import AllLeftOut, publish
-from pipeline.engine.records import RunRecord
-from pipeline.engine.stage_outputs import require_complete
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target
-from pipeline.engine.training_keys import TrainingKeys
 from pipeline.engine.unused_stages import is_unused, skip_if_unused
 from pipeline.engine.workers import dispatch
 from pipeline.engine.workers.dispatch import Observer

@@ -1,4 +1,4 @@
-"""The record of what made a model: made_by.json beside its weights. engine/model_records.py writes it."""
+"""The record of what made a model: made_by.json beside its weights. engine/checkpoints/model_records.py writes it."""
 
 import json
 from collections.abc import Mapping

@@ -1,11 +1,11 @@
 """Stores finished results, so that nothing is computed twice. Several processes and machines can share a store.
 
-.store/<2 hex>/<key>/   read-only files of a result; the key is a hash of everything it depends on (see engine/keys.py)
+.store/<2 hex>/<key>/   read-only files of a result; the key is a hash of everything it depends on (see engine/cache/keys.py)
 .store/<2 hex>/<key>/.sizes.json  the size of each of these files, which shows whether the result is still complete
 .store/work/<key>/      checkpoints of an unfinished result
 .store/phases/<key>/    the last state of each phase of a training (see training/phase_cache.py)
 .store/planned/<stage>@<dataset>/  manifest of a stage that has not finished
-.store/records/         what the output of each stage was made from (see engine/records.py)
+.store/records/         what the output of each stage was made from (see engine/cache/records.py)
 .store/tmp/             results that are being written
 .store/locks/           lock files, which keep runs from disturbing each other
 .store/scans/           what is known of raw files, such as their hashes (see raw_files.py)

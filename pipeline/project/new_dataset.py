@@ -9,7 +9,7 @@ from ruamel.yaml.comments import CommentedMap
 
 from pipeline import params, paths
 from pipeline.engine import raw_scan
-from pipeline.engine.model_records import footage_hash
+from pipeline.engine.checkpoints.model_records import footage_hash
 from pipeline.engine.replacements import replacement_for
 from pipeline.errors import InputError, format_names, short_repr
 from pipeline.inference import provenance

@@ -11,9 +11,9 @@ from typing import Any
 from ruamel.yaml import YAML
 
 from pipeline import params, paths
-from pipeline.engine import file_hashes
+from pipeline.engine.cache import file_hashes
+from pipeline.engine.cache.keys import machine_in_key
 from pipeline.engine.declaration import ALL_MAPS, Need, Stage
-from pipeline.engine.keys import machine_in_key
 from pipeline.engine.stages import SCAN, STAGES
 from pipeline.older_releases.dvc_yaml import project_has_stage
 from pipeline.preprocessing import backends

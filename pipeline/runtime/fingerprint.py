@@ -34,7 +34,7 @@ DATA_ENDINGS = (".css", ".csv", ".j2", ".js", ".yaml")
 NOT_INSTALLED = "not installed"
 
 RELEASED = Path(__file__).with_name("released.csv")
-"""The columns are module, hash, and the VERSION of a back-end. engine/release_hashes.py writes it."""
+"""The columns are module, hash, and the VERSION of a back-end. engine/cache/release_hashes.py writes it."""
 
 
 COMPUTING = {
@@ -135,4 +135,4 @@ def _version(name: str) -> str:
 
 
 if __name__ == "__main__":
-    runpy.run_module("pipeline.engine.release_hashes", run_name="__main__")
+    runpy.run_module("pipeline.engine.cache.release_hashes", run_name="__main__")

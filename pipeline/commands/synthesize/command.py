@@ -13,7 +13,7 @@ import numpy as np
 from pipeline import params, paths
 from pipeline.commands.synthesize import input_maps, resuming, video_folder
 from pipeline.commands.synthesize.request import Request, Result, model_key
-from pipeline.engine.named_models import load
+from pipeline.engine.checkpoints.named_models import load
 from pipeline.errors import InputError, is_out_of_memory
 from pipeline.inference.map_model import MapModel
 from pipeline.inference.model import Model

@@ -10,12 +10,12 @@ from typing import Any
 from pydantic import ValidationError
 
 from pipeline import params, paths
-from pipeline.engine import stage_outputs
+from pipeline.engine.cache import stage_outputs
+from pipeline.engine.cache.keys import StageKeys
+from pipeline.engine.cache.records import RunRecord
+from pipeline.engine.checkpoints.model_records import count_training_videos
 from pipeline.engine.declaration import Stage
 from pipeline.engine.job_kinds import Inputs
-from pipeline.engine.keys import StageKeys
-from pipeline.engine.model_records import count_training_videos
-from pipeline.engine.records import RunRecord
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target
 from pipeline.errors import format_names, with_unit

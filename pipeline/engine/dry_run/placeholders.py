@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from pipeline import params, paths
-from pipeline.engine import stage_outputs
+from pipeline.engine.cache import stage_outputs
 from pipeline.engine.checks import sequence_checks
 from pipeline.engine.job_kinds import SequenceJobs
 from pipeline.errors import InputError

@@ -8,15 +8,16 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from pipeline import applications, paths
-from pipeline.engine import absent_footage, stage_outputs
+from pipeline.engine import absent_footage
+from pipeline.engine.cache import stage_outputs
+from pipeline.engine.cache.keys import StageKeys
+from pipeline.engine.cache.records import RunRecord
+from pipeline.engine.cache.training_keys import keys_for
 from pipeline.engine.dry_run import causes, placeholders
 from pipeline.engine.job_kinds import Inputs, SequenceJobs, Upstream
-from pipeline.engine.keys import StageKeys
 from pipeline.engine.plan import StagePlan
-from pipeline.engine.records import RunRecord
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target, input_folders
-from pipeline.engine.training_keys import keys_for
 from pipeline.engine.unused_stages import is_unused
 from pipeline.errors import InputError
 from pipeline.io import dvc_lock, manifest

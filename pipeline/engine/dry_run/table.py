@@ -1,12 +1,12 @@
 """Formats the result of a dry run: a line for each stage, and why it runs again."""
 
 from pipeline import applications, params
-from pipeline.engine import resuming
+from pipeline.engine.cache.training_keys import TrainingKeys
+from pipeline.engine.checkpoints import resuming
 from pipeline.engine.dry_run.placeholders import PLACEHOLDER
 from pipeline.engine.dry_run.steps import StageForecast
 from pipeline.engine.job_kinds import job_kind
 from pipeline.engine.stages import STAGES
-from pipeline.engine.training_keys import TrainingKeys
 from pipeline.errors import format_names, one_line, with_unit
 
 MOST_CAUSES = 5

@@ -8,13 +8,13 @@ from typing import Any
 
 from pipeline import params, paths
 from pipeline.context import TrainingContext
+from pipeline.engine.cache.publish import publish
+from pipeline.engine.cache.training_keys import keys_for
 from pipeline.engine.checks import disk_space, preflight
 from pipeline.engine.job_kinds import Upstream
 from pipeline.engine.plan import Job, StagePlan
-from pipeline.engine.publish import publish
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target, input_folders
-from pipeline.engine.training_keys import keys_for
 from pipeline.engine.trial import advice, extrapolation, stand_ins, verification
 from pipeline.engine.trial.extrapolation import JobFailed
 from pipeline.engine.trial.workload import FrameCounts

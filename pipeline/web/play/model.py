@@ -11,7 +11,7 @@ import numpy as np
 
 from models.refiner import RefinedGenerator
 from pipeline import params, paths, weights
-from pipeline.engine.named_models import load
+from pipeline.engine.checkpoints.named_models import load
 from pipeline.errors import InputError
 from pipeline.inference import examples
 from pipeline.inference.examples import ExampleMaps

@@ -35,7 +35,9 @@ def shared(project, monkeypatch) -> Path:
     pd.DataFrame([{"clip": "drive", "start": 0, "num_frames": 4}]).to_parquet(clips.folder("dataset") / "test.parquet")
     (clips.folder("evaluate") / "metrics.json").write_text(json.dumps(SCORES))
     shutil.copy(REPOSITORY / "params.yaml", paths.PARAMS)
-    monkeypatch.setattr("pipeline.engine.model_status.has_own_results", lambda dataset: True)  # no stage has made them
+    monkeypatch.setattr(
+        "pipeline.engine.checkpoints.model_status.has_own_results", lambda dataset: True
+    )  # no stage has made them
     export_model.export("smoke", Path("shared"), onnx=False, size=None, licence="cc-by-4.0")
     return Path("shared")
 

@@ -7,7 +7,8 @@ from unittest.mock import Mock
 import pytest
 
 from pipeline import paths
-from pipeline.engine import raw_scan, runner, stage_outputs, store_admin
+from pipeline.engine import raw_scan, runner
+from pipeline.engine.cache import stage_outputs, store_admin
 from pipeline.engine.workers.dispatch import Observer
 from pipeline.errors import InputError
 from pipeline.io import manifest, video

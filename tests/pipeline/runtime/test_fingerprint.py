@@ -1,7 +1,7 @@
 import grimp
 import pytest
 
-from pipeline.engine import release_hashes
+from pipeline.engine.cache import release_hashes
 from pipeline.engine.stages import STAGES
 from pipeline.runtime import fingerprint, source_code
 from pipeline.runtime.fingerprint import edited_modules, library_versions, reached_modules

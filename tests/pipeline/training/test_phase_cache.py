@@ -5,7 +5,7 @@ import sys
 import pytest
 
 from pipeline import paths
-from pipeline.engine import store_admin
+from pipeline.engine.cache import store_admin
 from pipeline.io.store import Store
 from pipeline.runtime.progress import notice
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params

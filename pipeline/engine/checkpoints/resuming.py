@@ -4,8 +4,8 @@ import shutil
 from contextlib import suppress
 
 from pipeline import params, paths
+from pipeline.engine.cache.training_keys import TrainingKeys
 from pipeline.engine.job_kinds import Inputs
-from pipeline.engine.training_keys import TrainingKeys
 from pipeline.io.store import InUse
 from pipeline.runtime.progress import notice
 from pipeline.training.phase_cache import OTHER_MACHINE, PhaseCache, saved_step

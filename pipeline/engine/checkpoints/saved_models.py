@@ -10,9 +10,9 @@ from dataclasses import replace
 from pathlib import Path
 
 from pipeline import paths
+from pipeline.engine.cache.training_keys import TrainingKeys
 from pipeline.engine.plan import StagePlan, plan
 from pipeline.engine.stages import STAGES
-from pipeline.engine.training_keys import TrainingKeys
 from pipeline.errors import InputError, format_names
 from pipeline.inference import provenance
 from pipeline.io import outputs

@@ -33,7 +33,7 @@ def find_model(model: str | Path) -> ModelFolder:
     dataset, _, step = str(model).partition("@")
     if not step or dataset not in project_datasets(required=False) or Path(model).exists():
         return ModelFolder.find(model)
-    from pipeline.engine.saved_models import write_model  # other models need no planning
+    from pipeline.engine.checkpoints.saved_models import write_model  # other models need no planning
 
     folder = paths.store() / "tmp" / uuid.uuid4().hex
     saved = ModelFolder.of_dataset(dataset, folder, write_model(dataset, step, folder))

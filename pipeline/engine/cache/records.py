@@ -6,10 +6,10 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from pipeline import params, paths
-from pipeline.engine import file_hashes, stage_outputs
+from pipeline.engine.cache import file_hashes, stage_outputs
+from pipeline.engine.cache.keys import StageKeys
 from pipeline.engine.declaration import Stage
 from pipeline.engine.job_kinds import Inputs
-from pipeline.engine.keys import StageKeys
 from pipeline.engine.plan import StagePlan
 from pipeline.engine.stages import STAGES
 from pipeline.io import outputs

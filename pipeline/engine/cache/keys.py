@@ -13,7 +13,8 @@ from itertools import chain, product
 from typing import Any, NamedTuple
 
 from pipeline import applications, params, paths, weights
-from pipeline.engine import needed_weights, stage_outputs
+from pipeline.engine import needed_weights
+from pipeline.engine.cache import stage_outputs
 from pipeline.engine.declaration import Need, Stage
 from pipeline.engine.job_kinds import Inputs
 from pipeline.io.store import Store

@@ -8,7 +8,8 @@ import time
 import pytest
 
 from pipeline import paths
-from pipeline.engine import raw_scan, runner, store_admin
+from pipeline.engine import raw_scan, runner
+from pipeline.engine.cache import store_admin
 from pipeline.errors import InputError
 from pipeline.io import manifest
 from pipeline.io.store import ALL_RESULTS, SIZES, Store

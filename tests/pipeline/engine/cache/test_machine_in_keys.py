@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from pipeline import applications, params
-from pipeline.engine.keys import machine_in_key, root_modules
+from pipeline.engine.cache.keys import machine_in_key, root_modules
 from pipeline.engine.plan import job_maker
 from pipeline.engine.stages import STAGES
 from pipeline.io.store import Store
@@ -66,7 +66,7 @@ def test_the_declarations_match_the_imports_of_torch():
 
 @pytest.mark.slow
 def test_device_and_threads_count_where_they_did(tmp_path, monkeypatch):
-    monkeypatch.setattr("pipeline.engine.keys.MOST_THREADS", 1)
+    monkeypatch.setattr("pipeline.engine.cache.keys.MOST_THREADS", 1)
     with Path(__file__).with_name("machine_in_keys.csv").open() as file:
         recorded = {(row["case"], row["stage"]): row["counts"] for row in csv.DictReader(file)}
     found, all_params = {}, changed({})

@@ -12,9 +12,9 @@ import pytest
 from PIL import Image
 
 from pipeline import weights
+from pipeline.engine.cache.training_keys import keys_for
 from pipeline.engine.job_kinds import SequenceJobs, Upstream
 from pipeline.engine.stages import STAGES
-from pipeline.engine.training_keys import keys_for
 from pipeline.engine.unused_stages import is_unused
 from pipeline.io.store import Store
 from pipeline.io.video import write_mp4

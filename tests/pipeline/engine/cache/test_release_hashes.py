@@ -3,7 +3,7 @@
 import pytest
 
 from pipeline import params, paths
-from pipeline.engine import release_hashes
+from pipeline.engine.cache import release_hashes
 from pipeline.engine.plan import job_maker
 from pipeline.engine.stages import STAGES
 from pipeline.io.store import Store

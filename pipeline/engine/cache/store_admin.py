@@ -5,7 +5,7 @@ import shutil
 from pathlib import Path
 
 from pipeline import paths
-from pipeline.engine.stage_outputs import keys_in
+from pipeline.engine.cache.stage_outputs import keys_in
 from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError
 from pipeline.io.store import ALL_RESULTS, Store

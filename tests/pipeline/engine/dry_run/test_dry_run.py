@@ -10,7 +10,8 @@ import pytest
 from flows import driver
 from flows.run import run
 from pipeline import paths
-from pipeline.engine import raw_scan, runner, store_admin
+from pipeline.engine import raw_scan, runner
+from pipeline.engine.cache import store_admin
 from pipeline.engine.targets import Target
 from pipeline.errors import InputError
 from pipeline.io import video

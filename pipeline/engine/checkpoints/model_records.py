@@ -11,9 +11,9 @@ from typing import Any
 from pydantic import ConfigDict, TypeAdapter
 
 from pipeline import params
-from pipeline.engine import file_hashes
+from pipeline.engine.cache import file_hashes
+from pipeline.engine.cache.keys import StageKeys
 from pipeline.engine.job_kinds import Inputs, Upstream
-from pipeline.engine.keys import StageKeys
 from pipeline.engine.stages import STAGES
 from pipeline.inference import provenance
 from pipeline.preprocessing.clips import raw_files

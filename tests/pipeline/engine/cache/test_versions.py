@@ -9,7 +9,8 @@ from ruamel.yaml import YAML
 
 from pipeline import paths
 from pipeline.commands import export_dataset
-from pipeline.engine import raw_scan, runner, stage_outputs, store_admin
+from pipeline.engine import raw_scan, runner
+from pipeline.engine.cache import stage_outputs, store_admin
 from pipeline.engine.dry_run import DryRun
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target, with_upstream
