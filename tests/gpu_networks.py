@@ -33,7 +33,7 @@ from pipeline.preprocessing.segmenter.gradient_training import OPTIMIZERS
 from pipeline.preprocessing.segmenter.network import FineSegmenter, Segmenter
 from pipeline.training import setup
 from pipeline.training.devices import Devices
-from pipeline.weights import resnet50
+from pipeline.weights.networks import resnet50
 
 PAPER = "cityscapes", "cityscapes-fast", "apolloscape", "faceforensics", "dance"
 WITHOUT_FILE = {"path_of": mock.DEFAULT, "load_weights": mock.DEFAULT, "load_once": lambda load, *rest: load(*rest)}

@@ -56,6 +56,12 @@ MOVED = {
     "pipeline.trained": "pipeline.inference",
     "pipeline.trained.nvidia_import": "pipeline.commands.nvidia_import",
     "pipeline.visualize": "pipeline.vision.visualize",
+    "pipeline.weights.dinov2": "pipeline.weights.networks.dinov2",
+    "pipeline.weights.hed": "pipeline.weights.networks.hed",
+    "pipeline.weights.imagenet": "pipeline.weights.networks.imagenet",
+    "pipeline.weights.inverted_residuals": "pipeline.weights.networks.inverted_residuals",
+    "pipeline.weights.mediapipe": "pipeline.weights.networks.mediapipe",
+    "pipeline.weights.resnet50": "pipeline.weights.networks.resnet50",
 }
 """Old name -> current name. The row of a package also covers its modules, unless they have their own rows."""
 

@@ -29,7 +29,8 @@ from pipeline.training.discriminator_scores import FACE, IMAGE, VIDEO
 from pipeline.training.muon import Muon
 from pipeline.training.trainer import Trainer
 from pipeline.training.training_state import read_training_state
-from pipeline.weights import imagenet, path_of
+from pipeline.weights import path_of
+from pipeline.weights.networks import imagenet
 
 MAX_FIRST_STEP_SHARE = 0.02
 """Largest share of a moving average that may come from the first step, without a notice."""

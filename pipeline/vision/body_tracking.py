@@ -9,7 +9,7 @@ from jaxtyping import Float32, UInt8
 from pipeline.io.keypoints import FACE, LEFT_HAND, RIGHT_HAND, expand_keypoints
 from pipeline.vision import face_mesh
 from pipeline.vision.face_tracking import FaceBox
-from pipeline.weights.mediapipe import Detector, Square, network
+from pipeline.weights.networks.mediapipe import Detector, Square, network
 
 DETECTOR = Detector("person_detector", layers=((28, 2), (14, 2), (7, 6)), min_score=0.3)
 

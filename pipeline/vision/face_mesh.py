@@ -6,7 +6,7 @@ import numpy as np
 from jaxtyping import Float32, UInt8
 
 from pipeline.vision.face_tracking import FaceBox
-from pipeline.weights.mediapipe import Square, network
+from pipeline.weights.networks.mediapipe import Square, network
 
 LANDMARKS = [
     *(127, 234, 93, 132, 58, 136, 149, 148, 152, 377, 378, 365, 288, 361, 323, 454, 356),  # jaw

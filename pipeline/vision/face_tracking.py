@@ -12,7 +12,7 @@ from pipeline.errors import InputError
 from pipeline.vision import tracking
 from pipeline.vision.boxes import Box
 from pipeline.vision.frame_gaps import fill_gaps, has_all_points, smooth_over_time
-from pipeline.weights.mediapipe import Detector
+from pipeline.weights.networks.mediapipe import Detector
 
 DETECTOR = Detector("face_detector", layers=((48, 1),), min_score=0.6)
 """Finds faces that are at least a fortieth as wide as the frame."""

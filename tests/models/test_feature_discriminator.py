@@ -7,7 +7,7 @@ import torch.nn.functional as F
 from models.feature_discriminator import FrameDiscriminator, MotionDiscriminator
 from models.losses import GAN_LOSSES, discriminator_terms
 from models.perceptual import mobilenet_v2
-from pipeline.weights import imagenet
+from pipeline.weights.networks import imagenet
 
 FRAMES = 6
 

@@ -15,7 +15,7 @@ from pipeline.io.images.pixels import Picture, resized
 from pipeline.preprocessing import face_shape
 from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime.progress import notice, track
-from pipeline.weights.mediapipe import Square, network
+from pipeline.weights.networks.mediapipe import Square, network
 
 HANDS_EVERY = 4
 """Hands are looked for in every fourth frame. The frames around one with a hand are left out, too."""

@@ -18,7 +18,7 @@ from torch import Tensor
 
 from pipeline.preprocessing.segmenter.outlines import Outlines
 from pipeline.preprocessing.segmenter.patches import PatchFeatures, label_shares, scale_to_patches
-from pipeline.weights import dinov2
+from pipeline.weights.networks import dinov2
 
 FIRST_CLUSTERS = 48
 """The number of clusters before some are joined."""

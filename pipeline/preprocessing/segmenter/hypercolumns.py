@@ -12,7 +12,7 @@ from torch import Tensor, nn
 from torch.nn import functional as F
 
 from pipeline.preprocessing.segmenter import patches
-from pipeline.weights import imagenet
+from pipeline.weights.networks import imagenet
 
 WINDOW = 5
 """The side of the square of colours, in pixels."""

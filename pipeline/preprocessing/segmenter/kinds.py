@@ -17,7 +17,7 @@ from pipeline.preprocessing.segmenter.clusters import patch_coverage
 from pipeline.preprocessing.segmenter.outlines import Outlines
 from pipeline.preprocessing.segmenter.patches import label_shares
 from pipeline.preprocessing.segmenter.scene_regions import SceneLabels
-from pipeline.weights import dinov2
+from pipeline.weights.networks import dinov2
 
 ALIKE = 0.8
 """Cosine similarity of features.

@@ -23,7 +23,7 @@ from pipeline.preprocessing.segmenter import between_frames, deeplabv3, hypercol
 from pipeline.preprocessing.segmenter.metadata import METADATA_KEY, read_metadata
 from pipeline.preprocessing.segmenter.pretrained_network import PretrainedNetwork
 from pipeline.vision.label_scaling import limit_frame, upscale_labels
-from pipeline.weights import imagenet
+from pipeline.weights.networks import imagenet
 
 MEAN = (123.675, 116.28, 103.53)
 """The mean of the colours of ImageNet (RGB, 0..255). The networks get frames that are normalised with it."""

@@ -14,7 +14,7 @@ from torch import Tensor, nn
 from torch.nn import functional as F
 
 from pipeline.errors import InputError
-from pipeline.weights import dinov2
+from pipeline.weights.networks import dinov2
 
 PATCHES = 600
 """About this many patches cover a frame, whatever its size.

@@ -20,7 +20,7 @@ from pipeline.io.palettes import VOID
 from pipeline.preprocessing.segmenter.clusters import AugmentedView, cluster_patches, patch_coverage
 from pipeline.preprocessing.segmenter.outlines import Outlines
 from pipeline.preprocessing.segmenter.patches import fit_classifier, label_shares, sharpen
-from pipeline.weights import dinov2
+from pipeline.weights.networks import dinov2
 
 LARGE = 0.03
 """Objects that cover this share of a frame change the features of the patches around them."""

@@ -12,7 +12,7 @@ from torch.nn import functional as F
 
 from pipeline.preprocessing.segmenter.network import normalise_frames
 from pipeline.preprocessing.segmenter.patches import CELLS, PatchFeatures, fit_classifier, label_shares, sharpen
-from pipeline.weights import dinov2
+from pipeline.weights.networks import dinov2
 
 REACH = 0.25
 """How different patches may look that a stroke still changes.

@@ -12,7 +12,7 @@ from pipeline.preprocessing.segmenter import fine_model, gradient_training, hype
 from pipeline.preprocessing.segmenter.iou import confusion, mean_iou
 from pipeline.preprocessing.segmenter.labelled_frames import labelled_frames
 from pipeline.preprocessing.segmenter.network import Segmenter
-from pipeline.weights import imagenet
+from pipeline.weights.networks import imagenet
 from tests.support.labelled_bands import PALETTE, bands, write_clips
 
 FROM_HUB = {"backbone_weights": "efficientnet_lite0.ra_in1k"}

@@ -22,7 +22,7 @@ from pipeline.runtime.prefetch import read_ahead
 from pipeline.runtime.progress import notice, track
 from pipeline.vision.masks import Area
 from pipeline.vision.warping import Homography, apply_homography
-from pipeline.weights.mediapipe import Square, network
+from pipeline.weights.networks.mediapipe import Square, network
 
 SHAKE_EVERY = 2
 """The camera shake is measured in every second frame."""

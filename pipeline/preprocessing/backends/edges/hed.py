@@ -6,7 +6,7 @@ from jaxtyping import Float32, UInt8
 
 from pipeline.params import Fraction
 from pipeline.preprocessing.backends.edges import Draw
-from pipeline.weights.hed import LARGEST, Hed
+from pipeline.weights.networks.hed import LARGEST, Hed
 
 MACHINE_IN_KEY = True
 WEIGHTS = ("hed-bsds500",)

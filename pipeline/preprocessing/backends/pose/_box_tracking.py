@@ -17,7 +17,7 @@ from scipy.special import expit
 
 from pipeline.preprocessing.backends.pose import Person
 from pipeline.vision.body_tracking import BODY_MARGIN, CIRCLE, DETECTOR, HEAD, HIPS, MIN_SCORE, all_keypoints
-from pipeline.weights.mediapipe import Square, network
+from pipeline.weights.networks.mediapipe import Square, network
 
 Frame = UInt8[np.ndarray, "h w 3"]
 Corners = Float[np.ndarray, "4"]

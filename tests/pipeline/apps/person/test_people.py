@@ -25,7 +25,7 @@ from pipeline.project import check_data
 from pipeline.vision.body_tracking import People
 from pipeline.web import local_page
 from pipeline.web.play import play
-from pipeline.weights.mediapipe import Network
+from pipeline.weights.networks.mediapipe import Network
 from tests.conftest import IN_PROCESS, change_params
 from tests.gpu_cases import in_order, run
 

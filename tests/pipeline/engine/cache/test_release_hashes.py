@@ -37,7 +37,7 @@ def test_changed_code_of_an_unchecked_back_end_needs_an_answer(tmp_path, monkeyp
     (file := tmp_path / "released.csv").write_text(before)
     monkeypatch.setattr(fingerprint, "RELEASED", file)
     monkeypatch.setattr(
-        fingerprint, "edited_modules", lambda modules: dict.fromkeys({"pipeline.weights.hed"} & modules, "new")
+        fingerprint, "edited_modules", lambda modules: dict.fromkeys({"pipeline.weights.networks.hed"} & modules, "new")
     )
     with pytest.raises(SystemExit, match='SAME="edges_hed"'):
         release_hashes.main()

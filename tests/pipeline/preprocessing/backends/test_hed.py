@@ -3,7 +3,7 @@ import numpy as np
 import pytest
 
 from pipeline.preprocessing.backends.edges import hed
-from pipeline.weights.hed import Hed
+from pipeline.weights.networks.hed import Hed
 
 PICTURE = cv2.circle(np.full((96, 96, 3), (40, 90, 40), np.uint8), (48, 48), 25, (220, 60, 50), -1)
 FROM_OUTLINE = np.abs(np.hypot(*(np.mgrid[:96, :96] - 48)) - 25)

@@ -8,7 +8,7 @@ from pipeline.io.palettes import VOID
 from pipeline.preprocessing.segmenter import kinds
 from pipeline.preprocessing.segmenter.outlines import Outlines, Segment
 from pipeline.preprocessing.segmenter.scene_regions import SceneLabels
-from pipeline.weights import dinov2
+from pipeline.weights.networks import dinov2
 
 OBJECTS = np.array([[0, 0, 1, 1], [2, 2, 3, 3]]).repeat(2, axis=0)
 """A wall, a table, a cup and a person."""

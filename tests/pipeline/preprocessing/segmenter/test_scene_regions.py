@@ -7,7 +7,7 @@ import torch
 from pipeline.io.palettes import VOID
 from pipeline.preprocessing.segmenter import clusters, scene_regions
 from pipeline.preprocessing.segmenter.outlines import Outlines, Segment
-from pipeline.weights import dinov2
+from pipeline.weights.networks import dinov2
 
 FRAMES, ROWS, COLUMNS = 6, 12, 16
 COLOURS = np.array([[90, 140, 220], [110, 110, 110], [40, 120, 40]], np.uint8)  # sky, road, trees

@@ -1,6 +1,6 @@
 import os
 
-from pipeline.weights.mediapipe import _hide_stderr_lines
+from pipeline.weights.networks.mediapipe import _hide_stderr_lines
 
 
 def test_only_lines_that_begin_like_this_are_hidden(capfd):

@@ -12,7 +12,8 @@ from pipeline.errors import as_input_error
 from pipeline.io.torch_files import read_weights
 from pipeline.params.preprocessing import GOOGLE_EFFICIENTNET
 from pipeline.params.training import TORCHVISION_MOBILENET
-from pipeline.weights import inverted_residuals, load_once, path_of
+from pipeline.weights import load_once, path_of
+from pipeline.weights.networks import inverted_residuals
 
 MOBILENET_V2_BLOCKS = 18
 """Including the stem."""

@@ -3,7 +3,7 @@ import torch
 from safetensors.torch import load_file
 
 from pipeline import weights
-from pipeline.weights import dinov2
+from pipeline.weights.networks import dinov2
 
 
 @pytest.mark.slow

@@ -10,8 +10,8 @@ from pipeline import weights
 from pipeline.errors import InputError
 from pipeline.params.preprocessing import HUB_EFFICIENTNET
 from pipeline.params.training import HUB_MOBILENET
-from pipeline.weights import imagenet
-from pipeline.weights.inverted_residuals import centred
+from pipeline.weights.networks import imagenet
+from pipeline.weights.networks.inverted_residuals import centred
 
 CAT = 285
 """The class `Egyptian cat` of ImageNet."""
