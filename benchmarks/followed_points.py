@@ -15,14 +15,14 @@ from jaxtyping import Float
 
 from benchmarks.measure import print_table
 from pipeline import params, paths
-from pipeline.apps.person.figure import boxes
-from pipeline.apps.person.figure.screen import Backdrop
 from pipeline.inference.folder import ModelFolder
 from pipeline.inference.video_maps import find_maps
 from pipeline.io import arrays, manifest
 from pipeline.params.file import load
 from pipeline.preprocessing.conditions.body_fit import body_points
 from pipeline.preprocessing.conditions.maps import Maps
+from vid2vid_apps.person.figure import boxes
+from vid2vid_apps.person.figure.screen import Backdrop
 
 
 def main() -> None:

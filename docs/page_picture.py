@@ -10,10 +10,10 @@ from tempfile import TemporaryDirectory
 import numpy as np
 from PIL import Image, ImageDraw, ImageFont
 
-from benchmarks.edit_page import Editor, opened
+from benchmarks.vid2vid_apps.edit_page import Editor, opened
 from pipeline import paths
-from pipeline.apps.edit.demos import CLICK_ON_WOMAN, MARKED_FRAME
 from pipeline.io.video import Video
+from vid2vid_apps.edit.demos import CLICK_ON_WOMAN, MARKED_FRAME
 
 POINTER = np.array([(0, 0), (0, 24), (6, 19), (10, 28), (14, 26), (10, 18), (18, 18)])
 WALL = (92, 300), (362, 302), (360, 412), (90, 408)

@@ -1,4 +1,4 @@
-"""The hooks of the applications in pipeline/apps/: functions that replace the pipeline's own.
+"""The hooks of the applications in vid2vid_apps/: functions that replace the pipeline's own.
 
 The pipeline reaches an application only through this table.
 A hook with the name of a stage replaces the function of that stage.
@@ -72,7 +72,7 @@ HOOKS: dict[str | None, dict[str, str]] = {
         "report": "report:run",
     },
 }
-"""`module:function`, inside pipeline/apps/APPLICATION/."""
+"""`module:function`, inside vid2vid_apps/APPLICATION/."""
 
 OF_TASK = {"edit": "edit", "portrait": "portrait", "person": "person", "street": "place"}
 """By the value of `vid2vid new --task`. A new street is only a place if it gets `clips.full_size`."""
@@ -116,7 +116,7 @@ def traits(application: str | None) -> Traits:
 def hook_name(application: str | None, hook: str) -> str | None:
     """Returns `module:function`, or None if the application does this as the pipeline does."""
     name = HOOKS.get(application, {}).get(hook)
-    return f"pipeline.apps.{application}.{name}" if name else None
+    return f"vid2vid_apps.{application}.{name}" if name else None
 
 
 def hook_module(application: str | None, hook: str) -> str | None:

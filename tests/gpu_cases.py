@@ -16,8 +16,6 @@ from torchvision import models
 
 from models.i3d import i3d
 from pipeline import paths, sample_world, weights
-from pipeline.apps.edit import recipes
-from pipeline.apps.portrait.new import PORTRAIT_TRAINING
 from pipeline.engine import raw_scan, runner
 from pipeline.engine.stages import STAGES
 from pipeline.evaluation import video_scores
@@ -29,6 +27,8 @@ from pipeline.vision import visualize
 from tests.support.stand_ins import maskrcnn_of_cars
 from tests.support.tiny_transformers import save_tiny_captioner, save_tiny_model
 from tests.support.video_frames import pan
+from vid2vid_apps.edit import recipes
+from vid2vid_apps.portrait.new import PORTRAIT_TRAINING
 
 
 @dataclass(frozen=True)

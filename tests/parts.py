@@ -12,7 +12,7 @@ PARTS = {
     "flows": ("flows",),
     "dvc": ("test_journey.py", "test_teams.py", "test_sync.py", "test_tutorial.py", "test_get_dataset.py"),
     "gpu": ("test_gpu_path.py",),
-    "apps": ("pipeline/apps",),
+    "apps": ("vid2vid_apps",),
     "releases": ("test_releases.py", "test_install.py", "test_docker.py"),
     "pipeline": ("",),
 }

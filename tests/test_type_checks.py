@@ -3,10 +3,10 @@ import pytest
 from beartype import beartype
 from beartype.roar import BeartypeCallHintViolation
 
-from pipeline.apps.edit.grade import LUT
 from pipeline.evaluation.frame_metrics import squared_error
 from pipeline.runtime import hashing
 from tests import type_checks
+from vid2vid_apps.edit.grade import LUT
 
 
 def test_wrong_types_and_shapes_are_refused():

@@ -31,7 +31,7 @@ def test_a_new_project_gets_its_report_with_its_own_back_end(project, tmp_path_f
     for name in ("pipeline", "flows", "models", "params.yaml"):
         (shutil.copy if "." in name else shutil.copytree)(REPOSITORY / name, code / name)
     for name in applications.HOOKS:
-        shutil.rmtree(code / "pipeline/apps" / name)
+        shutil.rmtree(code / "vid2vid_apps" / name)
 
     def python(*arguments):
         subprocess.run(

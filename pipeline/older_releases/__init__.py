@@ -7,6 +7,6 @@ dvc_yaml.py      tells which stages an older dvc.yaml lacks
 checkpoints.py   adapts the checkpoint of an unfinished training
 
 This folder may import only io/ and what is below it. So what needs more stays with the code that it is a part of, such
-as `GivenMap._find_crop` and apps/person/figure/nearest_person.py. Its docstring or comment names the older release.
+as `GivenMap._find_crop` and vid2vid_apps/person/figure/nearest_person.py. Its docstring or comment names the older release.
 pipeline/io/weights.py is an earlier name that people's back-ends import.
 """

@@ -7,6 +7,18 @@ from importlib.util import find_spec
 from types import CodeType, ModuleType
 
 MOVED = {
+    "benchmarks.edit_page": "benchmarks.vid2vid_apps.edit_page",
+    "benchmarks.edit_save": "benchmarks.vid2vid_apps.edit_save",
+    "benchmarks.edit_time": "benchmarks.vid2vid_apps.edit_time",
+    "benchmarks.edits": "benchmarks.vid2vid_apps.edits",
+    "benchmarks.paint": "benchmarks.vid2vid_apps.paint",
+    "benchmarks.people": "benchmarks.vid2vid_apps.people",
+    "benchmarks.places": "benchmarks.vid2vid_apps.places",
+    "benchmarks.portraits": "benchmarks.vid2vid_apps.portraits",
+    "benchmarks.removal": "benchmarks.vid2vid_apps.removal",
+    "benchmarks.things": "benchmarks.vid2vid_apps.things",
+    "pipeline.apps": "vid2vid_apps",
+    "pipeline.apps.vision": "vid2vid_apps.shared",
     "pipeline.clips": "pipeline.preprocessing.clips",
     "pipeline.conditions": "pipeline.preprocessing.conditions",
     "pipeline.costs": "pipeline.runtime.costs",

@@ -15,7 +15,7 @@ T = TypeVar("T")
 
 ROOT = paths.CHECKOUT
 
-OWN_PACKAGES = ("pipeline", "models")
+OWN_PACKAGES = ("pipeline", "models", "vid2vid_apps")
 
 SETTINGS_READERS = {"pipeline.params", "pipeline.params.entry", "pipeline.params.file"}
 """They read the settings, whose values are in the key. The modules that define the settings of a stage do count."""

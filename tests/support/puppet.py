@@ -3,8 +3,8 @@
 import cv2
 import numpy as np
 
-from pipeline.apps.person.figure.skeleton import BONES, Skeleton
 from pipeline.io.keypoints import POINTS
+from vid2vid_apps.person.figure.skeleton import BONES, Skeleton
 
 HEIGHT, SHAPE = 200.0, (240, 180)
 FACE = np.kron(np.indices((4, 4)).sum(axis=0) % 2, np.ones((3, 3)))[..., None] * 255

@@ -1,6 +1,6 @@
 """The landmarks of a face alone, which a portrait sees as masks of its parts: uint8 `h w 6`.
 
-See pipeline/apps/portrait/.
+See vid2vid_apps/portrait/.
 """
 
 from collections.abc import Sequence

@@ -1,6 +1,6 @@
 """Pictures: the frames of ordinary video, as uint8 `h w 3`.
 
-A model that sees them learns an edit: see pipeline/apps/edit/.
+A model that sees them learns an edit: see vid2vid_apps/edit/.
 """
 
 from dataclasses import dataclass

@@ -50,6 +50,6 @@ def test_the_stages_of_an_edit_start_without_slow_libraries():
         STAGES[name].for_application("edit").module
         for name in ("clips", "dataset", "train", "synthesize", "evaluate", "report")
     ]
-    program = f"import sys, pipeline.engine.runner, pipeline.apps.edit.model, {', '.join(modules)}; print(*sys.modules)"
+    program = f"import sys, pipeline.engine.runner, vid2vid_apps.edit.model, {', '.join(modules)}; print(*sys.modules)"
     done = subprocess.run([sys.executable, "-c", program], cwd=REPOSITORY, capture_output=True, text=True, check=True)
     assert not {"scipy.ndimage", "torch", "zarr"} & set(done.stdout.split())

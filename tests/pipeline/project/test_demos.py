@@ -42,7 +42,7 @@ def test_the_data_set_is_added_once_with_the_chosen_part_of_the_video(project, m
 def test_the_street_takes_a_copy_that_the_user_gives(project, shared_data, monkeypatch):
     monkeypatch.setenv("V2V_WEIGHTS", str(project / "weights"))
     shutil.copy(REPOSITORY / "params.yaml", paths.PARAMS)
-    monkeypatch.setattr("pipeline.apps.place.new.run", lambda *arguments, **options: None)
+    monkeypatch.setattr("vid2vid_apps.place.new.run", lambda *arguments, **options: None)
     weights.add("demo-street", copy := shared_data / "clips/street/highway_960x540.mp4")
     demos.add_missing("demo-street")
     assert (paths.DATA / "demo-street.mp4").read_bytes() == copy.read_bytes()

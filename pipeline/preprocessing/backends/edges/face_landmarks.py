@@ -1,6 +1,6 @@
 """The landmarks that face_sketch finds, without sketches.
 
-A model of them is a portrait: see pipeline/apps/portrait/.
+A model of them is a portrait: see vid2vid_apps/portrait/.
 """
 
 from dataclasses import replace

@@ -62,7 +62,7 @@ class SequenceParameters(TypedDict, total=False):
     single_pass: bool
     """Flag: find cuts, bars and fades in one pass."""
 
-    # Only videos. The last four are for the application in apps/person/.
+    # Only videos. The last four are for the application in vid2vid_apps/person/.
     frame_range: list[int]
     """The first and the last frame to use. `source.last_frames` also sets it for folders of images."""
     cut_out: bool
@@ -124,7 +124,7 @@ class SequenceParameters(TypedDict, total=False):
     render: dict[str, Any]
     """The arguments of `sample_world.render`."""
 
-    # Only edits: see apps/edit/clips.py.
+    # Only edits: see vid2vid_apps/edit/clips.py.
     files: list[str]
     """The names of the files of the footage."""
     keys: list[str] | None

@@ -8,7 +8,6 @@ import pytest
 from PIL import Image
 
 from pipeline import paths
-from pipeline.apps.edit import new as new_edit
 from pipeline.context import StageContext
 from pipeline.inference import video_maps
 from pipeline.io import arrays, manifest, video
@@ -22,6 +21,7 @@ from pipeline.preprocessing.conditions.preprocessing import Preprocessing
 from pipeline.project import new_from_footage
 from pipeline.vision.boxes import Box
 from tests.conftest import REPOSITORY
+from vid2vid_apps.edit import new as new_edit
 
 
 def scene(count: int, height: int = 72, width: int = 96) -> np.ndarray:

@@ -1,9 +1,0 @@
-"""The stage `report` of a portrait."""
-
-from typing import Any
-
-from pipeline.evaluation.report import report
-
-
-def run(**others: Any) -> None:
-    report.run(**others, template="pipeline/apps/portrait/report.html.j2")

@@ -1,0 +1,271 @@
+"""The page of `vid2vid edit` in a real browser.
+
+A red square crosses a wall, which passes the camera by 2 pixels in each frame.
+"""
+
+from io import BytesIO
+from pathlib import Path
+
+import cv2
+import numpy as np
+import pytest
+from PIL import Image
+from playwright.sync_api import expect
+
+from pipeline import paths
+from pipeline.io import video
+from pipeline.params.file import load
+from pipeline.vision import visualize
+from tests.conftest import change_params
+from tests.support.scene import HEIGHT, WIDTH
+from tests.support.square import EMPTY, FILMED, LENGTH, MASKS
+from vid2vid_apps.edit.keyframes.files import read_drafts
+from vid2vid_apps.edit.page import command as edit_page
+
+pytestmark = pytest.mark.browser
+
+YELLOW = (255, 214, 10)
+"""The first colour of the brush."""
+expect.set_options(timeout=40_000)
+
+
+class Editor:
+    def __init__(self, page):
+        self.page = page
+
+    def place(self, x, y):
+        box = self.page.locator("#picture").bounding_box()
+        return box["x"] + (x + 0.5) / WIDTH * box["width"], box["y"] + (y + 0.5) / HEIGHT * box["height"]
+
+    def drag(self, *points):
+        self.page.mouse.move(*self.place(*points[0]))
+        self.page.mouse.down()
+        for point in points[1:]:
+            self.page.mouse.move(*self.place(*point), steps=3)
+        self.page.mouse.up()
+
+    def changing(self, action, *arguments):
+        """Returns when the page has the state after the change."""
+        with self.page.expect_response("**/changes/*", timeout=40_000) as answer:
+            action(*arguments)
+        assert answer.value.ok, answer.value.text()
+        self.until(f"model.state.revision >= {answer.value.json()['revision']}")
+
+    def until(self, condition):
+        self.page.wait_for_function(
+            f"({{ model }}) => {condition}", arg=self.page.evaluate_handle("import('./model.js')"), timeout=60_000
+        )
+
+    def seek(self, t):
+        self.page.fill("#frame", str(t))
+        self.page.keyboard.press("Enter")
+
+    def seen(self, t):
+        """Returns the pixels on the canvas, once this frame is finished."""
+        self.seek(t)
+        self.until("!model.state.unfinished.length")
+        expect(self.page.locator("#picture")).to_have_attribute("data-frame", str(t))
+        return self.pixels()
+
+    def pixels(self):
+        rgba = self.page.evaluate(
+            f"[...document.getElementById('picture').getContext('2d').getImageData(0, 0, {WIDTH}, {HEIGHT}).data]"
+        )
+        return np.array(rgba, np.uint8).reshape(HEIGHT, WIDTH, 4)[..., :3].copy()
+
+    def paint(self, *points):
+        self.page.keyboard.press("b")
+        self.page.fill("#size", "80")
+        self.changing(self.drag, *points)
+
+
+@pytest.fixture
+def editor(project, serve, chromium, tmp_path):
+    video.write_mp4(Path("shot.mp4"), FILMED, "10/1", 4)
+    dataset = edit_page.find_or_add("shot.mp4")
+    (tmp_path / "previews").mkdir()
+    page, errors = chromium.new_page(), []
+    page.on("pageerror", lambda error: errors.append(error))
+    address = serve(edit_page.application(dataset, tmp_path / "previews"))
+    page.on("request", lambda request: request.url.startswith((address, "blob:")) or errors.append(request.url))
+    page.goto(address)
+    expect(page.locator("#picture")).to_have_attribute("data-frame", "0")
+    yield Editor(page)
+    page.close()
+    assert not errors
+
+
+def source():
+    return load(paths.PARAMS).entry("shot").source
+
+
+def is_yellow(pixel):
+    return np.abs(pixel.astype(int) - YELLOW).max() < 40
+
+
+def test_scrub_step_play_zoom_and_compare(editor):
+    page = editor.page
+    page.keyboard.press("End")
+    page.keyboard.press("ArrowLeft")
+    expect(page.locator("#picture")).to_have_attribute("data-frame", str(LENGTH - 2))
+    assert cv2.PSNR(editor.pixels(), FILMED[-2]) > 30
+    timeline = page.locator("#timeline").bounding_box()
+    page.mouse.click(timeline["x"] + timeline["width"] * 3.5 / LENGTH, timeline["y"] + 10)
+    expect(page.locator("#frame")).to_have_value("3")
+    page.keyboard.press(" ")
+    editor.until("model.t === 5")
+    page.keyboard.press(" ")
+    width = page.locator("#picture").bounding_box()["width"]
+    page.keyboard.press("+")
+    assert page.locator("#picture").bounding_box()["width"] == pytest.approx(1.5 * width, abs=1)
+    page.keyboard.press("0")
+
+    editor.seek(2)
+    editor.paint((120, 18), (130, 18))
+    assert is_yellow(editor.seen(2)[18, 125])
+    page.keyboard.down("c")
+    expect(page.locator("#picture")).to_have_attribute("data-frame", "2")
+    assert cv2.PSNR(editor.pixels(), FILMED[2]) > 30
+    page.keyboard.up("c")
+
+
+def test_paint_follows_and_is_limited_erased_and_undone(editor):
+    page = editor.page
+    editor.seek(2)
+    editor.paint((100, 18), (130, 18))
+    assert is_yellow(editor.seen(7)[18, 92]) and not is_yellow(editor.seen(7)[18, 129])
+
+    page.locator("#layers li").click()
+    editor.seek(5)
+    editor.changing(page.keyboard.press, "o")
+    assert source().places[0].frames == [0, 5] and not is_yellow(editor.seen(7)[18, 92])
+    page.get_by_label("First frame").press("Control+a")
+    page.keyboard.type("1")
+    editor.changing(page.keyboard.press, "Enter")
+    assert source().places[0].frames == [1, 5]
+    editor.changing(page.keyboard.press, "Control+z")
+    editor.changing(page.keyboard.press, "Control+z")
+    assert source().places == []
+
+    editor.seek(7)
+    page.keyboard.press("e")
+    editor.changing(editor.drag, (90, 10), (90, 26))
+    assert not is_yellow(editor.seen(2)[18, 100]) and is_yellow(editor.seen(2)[18, 125])
+    page.reload()
+    editor.changing(page.get_by_label("Delete Paint").click)
+    assert list(paths.keyframes("shot").iterdir()) == []
+    editor.changing(page.keyboard.press, "Control+z")
+    page.locator("#layers > *").first.click(position={"x": 60, "y": 10})
+    editor.changing(page.keyboard.press, "Delete")
+    assert list(paths.keyframes("shot").iterdir()) == []
+
+
+def test_a_logo_is_placed_by_its_corners_in_a_picked_colour(editor, tmp_path):
+    page = editor.page
+    Image.new("RGB", (64, 32), YELLOW).save(tmp_path / "logo.png")
+    page.set_input_files("#picture-file", tmp_path / "logo.png")
+    expect(page.locator("#place")).to_be_visible()
+    editor.drag((80, 48), (120, 20))  # it has 32x16 pixels
+    editor.drag((136, 28), (150, 38))
+    editor.changing(page.keyboard.press, "Enter")
+    alpha = np.asarray(Image.open(paths.keyframes("shot") / "frame_0000.strokes.png"))[..., 3]
+    np.testing.assert_allclose(cv2.boundingRect((alpha > 127).astype(np.uint8)), (104, 12, 46, 26), atol=2)
+    assert is_yellow(editor.seen(5)[20, 100])
+
+    page.locator("#layers li").click()
+    editor.seek(5)
+    editor.changing(page.get_by_role("button", name="Move it").click)
+    expect(page.locator("#place")).to_be_visible()
+    editor.drag((120, 20), (60, 20))
+    page.fill("#opacity", "0.6")
+    editor.changing(page.click, "#place")
+    alpha = np.asarray(Image.open(paths.keyframes("shot") / "frame_0000.strokes.png"))[..., 3]
+    np.testing.assert_allclose(cv2.boundingRect((alpha > 76).astype(np.uint8)), (44, 12, 46, 26), atol=2)
+    assert alpha.max() == 153
+
+    page.keyboard.press("b")
+    page.click("#pick")
+    page.mouse.click(*editor.place(30, 80))
+    assert bytes.fromhex(page.input_value("#colour")[1:]) == editor.pixels()[80, 30].tobytes()
+
+
+def test_a_clicked_thing_is_removed_corrected_and_saved(editor):
+    page = editor.page
+    editor.seek(3)
+    editor.changing(page.mouse.click, *editor.place(70, 55))
+    mask = np.asarray(Image.open(paths.things("shot") / "thing-1/frame_0003.png")) > 127
+    assert (mask & (MASKS[3] > 0)).sum() > 0.9 * (mask | (MASKS[3] > 0)).sum()
+    editor.changing(page.get_by_role("button", name="Remove").click)
+    assert cv2.PSNR(editor.seen(6), EMPTY[6]) > 30 > cv2.PSNR(FILMED[6], EMPTY[6]) + 5
+
+    assert source().things["thing-1"].shadow
+    editor.changing(page.get_by_label("With its shadow").click)
+    assert not source().things["thing-1"].shadow
+    editor.until("!model.state.unfinished.length")
+
+    page.get_by_label("Brush that adds").click()
+    editor.changing(editor.drag, (100, 72), (110, 72))
+    mended = np.asarray(Image.open(paths.things("shot") / "thing-1/frame_0006.png"))
+    assert min(mended[72, 105], mended[55, 105]) > 127
+
+    editor.changing(page.get_by_role("button", name="Cut out").click)
+    assert source().things["thing-1"].steady
+    editor.until("!model.state.unfinished.length")
+    tracks = {*paths.store().glob("*/*/track.npz")}
+    page.keyboard.press("Control+s")
+    with page.expect_download(timeout=180_000) as download:
+        page.get_by_text("Download shot-edited.mov").click(timeout=180_000)
+    assert video.Video(download.value.path()).format.has_alpha
+    assert tracks and {*paths.store().glob("*/*/track.npz")} == tracks
+
+
+def test_a_thing_is_renamed_and_weakly_blurred(editor):
+    page = editor.page
+    page.get_by_label("Brush that adds").click()
+    editor.changing(editor.drag, (30, 50), (40, 50))
+    editor.changing(page.get_by_label("Do not track").click)
+    editor.changing(page.get_by_role("button", name="Blur").click)
+    page.get_by_label("Name").press("Control+a")
+    page.keyboard.type("Bob Pike")  # B, P, I and others are also shortcuts
+    editor.changing(page.keyboard.press, "Enter")
+    expect(page.locator("#layers [aria-current=true] b")).to_have_text("Bob Pike")
+    editor.changing(page.get_by_label("Strength").fill, "0.5")
+    expect(page.locator("#layers")).to_contain_text("too weak to hide a face")
+    assert source().things["Bob Pike"].key_fields() == {"do": "blur", "still": True, "strength": 0.5}
+
+
+def test_keyframes_of_other_programs_are_taken_up_and_never_lost(editor):
+    page, file = editor.page, paths.keyframes("shot") / "frame_0000.png"
+    editor.paint((120, 18), (130, 18))
+    assert is_yellow(editor.seen(0)[18, 125])  # an unfinished frame is not written
+    page.get_by_role("button", name="Other app").click()
+    editor.changing(page.click, "#write-key")
+    expect(page.locator("#key-path")).to_have_value(str(file.absolute()))
+    written = np.asarray(Image.open(file))
+    assert not is_yellow(written[18, 125]) and len(read_drafts(file.parent)) == 1
+
+    visualize.save(file, cv2.add(written, (0, 40, 40, 0)))
+    expect(page.locator("#layers")).to_contain_text("a grade")
+    assert cv2.PSNR(editor.seen(5)[30:], cv2.add(FILMED[5], (0, 40, 40, 0))[30:]) > 29 and is_yellow(
+        editor.seen(5)[18, 115]
+    )
+
+    graded, look = file.read_bytes(), BytesIO()
+    Image.fromarray(cv2.applyColorMap(written, cv2.COLORMAP_JET)[:, ::-1]).save(look, "png")
+    dropped = page.evaluate_handle(
+        "bytes => { const data = new DataTransfer(); "
+        "data.items.add(new File([new Uint8Array(bytes)], 'frame_0.png')); return data; }",
+        [*look.getvalue()],
+    )
+    editor.changing(lambda: page.dispatch_event("body", "drop", {"dataTransfer": dropped}))
+    assert [copy.read_bytes() for copy in (file.parent / ".replaced").glob("*.png")] == [graded]
+    expect(page.locator("#training")).to_contain_text("minutes")
+    assert not paths.stage("shot", "train").exists()
+
+    change_params(
+        paths.PARAMS,
+        {"datasets": {"shot": {"train": {"steps": 2, "generator": {"width": 8}, "augmentation": {"crop": [32, 32]}}}}},
+    )
+    page.click("#train")
+    expect(page.locator("#training")).to_be_hidden(timeout=180_000)
+    assert cv2.PSNR(editor.seen(1), FILMED[1]) < 20

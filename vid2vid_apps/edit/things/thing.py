@@ -1,0 +1,137 @@
+"""A thing is a name, masks of one or more frames, and what is done with it."""
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property, reduce
+from typing import Any
+
+import cv2
+import numpy as np
+
+from pipeline import params
+from pipeline.io.images.pixels import Picture, resized
+from pipeline.runtime.progress import track
+from pipeline.vision.masks import Mask
+from vid2vid_apps.edit.layers import ALWAYS
+from vid2vid_apps.shared.shots import Shot
+from vid2vid_apps.shared.tracking.mask_track import MaskTrack
+from vid2vid_apps.shared.tracking.steady_matte import SteadyMattes
+
+
+@dataclass(frozen=True)
+class MarkedThing:
+    name: str
+    settings: params.Thing
+    masks: Mapping[int, Mask]
+    """By their frame."""
+    frames: range = ALWAYS
+    """Where something is done with it."""
+
+    def restrict_to_shot(self, shot: range) -> "MarkedThing":
+        """Returns the thing with only the masks of this shot.
+
+        Without any masks, the thing is not in the shot. A still mask also holds across cuts.
+        """
+        masks = {t: mask for t, mask in self.masks.items() if t in shot}
+        if self.settings.still and self.masks and not masks:
+            nearest_frame = min(self.masks, key=lambda t: min(abs(t - shot[0]), abs(t - shot[-1])))
+            masks = {shot.start: self.masks[nearest_frame]}
+        return replace(self, masks=masks)
+
+    def moved(self, offset: int, size: tuple[int, ...]) -> "MarkedThing":
+        """Returns the thing in a copy of its footage that has another start and size."""
+        masks = {t + offset: resized(mask, size) for t, mask in self.masks.items()}
+        return replace(self, masks=masks, frames=range(self.frames.start + offset, self.frames.stop + offset))
+
+
+class FollowedThing:
+    """A thing in one shot, with its mask in each frame."""
+
+    def __init__(self, thing: MarkedThing, shot: Shot) -> None:
+        self.name, self.settings, self.frames, self.shot = thing.name, thing.settings, thing.frames, shot
+        self.masks = thing.restrict_to_shot(shot.frames).masks
+        """The masks that were given. Without any, the thing is not in this shot."""
+        self._steady = SteadyMattes(shot)
+
+    def mask(self, t: int) -> Mask:
+        """Returns 255 inside the thing, and 0 outside."""
+        if t in self.masks:
+            return cv2.threshold(self.masks[t], 127, 255, cv2.THRESH_BINARY)[1]
+        mask_track = self._track_at(t)
+        return self._empty_mask if mask_track is None else mask_track.mask(t)
+
+    def matte(self, t: int, rgb: Picture) -> Mask:
+        """Returns the mask with soft edges. `rgb` is frame t."""
+        return self._steady.at(t, self._single_matte) if self._is_steadied(t) else self._single_matte(t, rgb)
+
+    def _is_steadied(self, t: int) -> bool:
+        """Returns whether the matte of frame t is smoothed over time. Masks that were given stay as they are."""
+        has_edge = self.settings.do in ("cut_out", "colour") and bool(self.masks)
+        return self.settings.steady and has_edge and not self.settings.still and t not in self.masks
+
+    def _single_matte(self, t: int, rgb: Picture) -> Mask:
+        mask_track = self._track_at(t)
+        return self.mask(t) if mask_track is None else mask_track.matte(t, rgb)
+
+    def coverage(self, t: int) -> float:
+        mask_track = self._track_at(t)
+        return 1.0 if mask_track is None or t not in self.frames else mask_track.coverage(t)
+
+    @cached_property
+    def largest_area(self) -> float:
+        """The area of its largest given mask, in pixels."""
+        return float(max(map(cv2.countNonZero, self.masks.values()), default=0))
+
+    def _track_at(self, t: int) -> MaskTrack | None:
+        """Returns a track that has frame t, if there is one.
+
+        The first call follows the thing through the whole shot.
+        """
+        return self._track if self.masks else None
+
+    @cached_property
+    def _track(self) -> MaskTrack:
+        mask_track = MaskTrack(self.masks, self.shot, still=self.settings.still)
+        for _ in track(mask_track.follow(), self.shot.title(f"tracking {self.name}"), len(self.shot.frames)):
+            pass
+        return mask_track
+
+    @cached_property
+    def _empty_mask(self) -> Mask:
+        image = next(iter(self.masks.values())) if self.masks else self.shot.frame(self.shot.frames.start)
+        return np.zeros(image.shape[:2], np.uint8)
+
+
+def joint_mask(things: Sequence[FollowedThing], t: int) -> Mask:
+    return reduce(cv2.max, (thing.mask(t) for thing in things))
+
+
+def to_json(things: Sequence[MarkedThing]) -> list[dict[str, Any]]:
+    """Returns all but the pixels, as JSON values."""
+    return [
+        {
+            "name": thing.name,
+            "settings": thing.settings.key_fields(),
+            "masks": [*thing.masks],
+            "frames": [thing.frames.start, thing.frames.stop],
+        }
+        for thing in things
+    ]
+
+
+def masks_of(things: Sequence[MarkedThing]) -> list[Mask]:
+    return [mask for thing in things for mask in thing.masks.values()]
+
+
+def from_json(descriptions: Sequence[dict[str, Any]], masks: Iterable[Mask]) -> list[MarkedThing]:
+    """Undoes `to_json` and `masks_of`."""
+    masks = iter(masks)
+    return [
+        MarkedThing(
+            entry["name"],
+            params.Thing.model_validate(entry["settings"]),
+            {t: next(masks) for t in entry["masks"]},
+            range(*entry["frames"]),
+        )
+        for entry in descriptions
+    ]
