@@ -1,5 +1,5 @@
 """Runs stages on one large clip in the current folder, and prints their costs as JSON. full_size.py runs it with each
-checkout's code.
+checkout's code, so it imports modules by their old names.
 """
 
 import json

@@ -39,7 +39,7 @@ from torch.utils.checkpoint import _recomputation_hook, checkpoint
 from tests import cuda_limits
 
 REPOSITORY = Path(__file__).parents[1]
-SOURCE = tuple(f"{REPOSITORY / folder}/" for folder in ("pipeline", "models"))
+SOURCE = tuple(f"{REPOSITORY / folder}/" for folder in ("pipeline", "models", "vid2vid_apps"))
 READ_A_VALUE = torch.ops.aten._local_scalar_dense.default
 ASK_FOR_DEVICE = torch.ops.prim.device.default
 FILL_RANDOMLY = torch.ops.aten.uniform_.default, torch.ops.aten.normal_.default

@@ -65,7 +65,7 @@ def test_links_lead_to_headings(document):
 @cache
 def source_files() -> dict[str, str]:
     """Returns the text of each file of code or settings, by its path."""
-    folders = ("pipeline", "flows", "models", "vid2vid", "benchmarks", "tests", "docs", "docker", ".ci")
+    folders = ("pipeline", "flows", "models", "vid2vid", "vid2vid_apps", "benchmarks", "tests", "docs", "docker", ".ci")
     files = [*REPOSITORY.glob("*"), *(file for folder in folders for file in (REPOSITORY / folder).rglob("*"))]
     return {
         file.as_posix(): file.read_text(encoding="utf-8")

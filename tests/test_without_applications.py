@@ -30,8 +30,7 @@ def test_a_new_project_gets_its_report_with_its_own_back_end(project, tmp_path_f
     code = tmp_path_factory.mktemp("code")
     for name in ("pipeline", "flows", "models", "params.yaml"):
         (shutil.copy if "." in name else shutil.copytree)(REPOSITORY / name, code / name)
-    for name in applications.HOOKS:
-        shutil.rmtree(code / "vid2vid_apps" / name)
+    (code / "vid2vid_apps.py").write_text("raise ImportError")  # hides the installed package
 
     def python(*arguments):
         subprocess.run(

@@ -1,4 +1,4 @@
-"""Checks the types and shapes of arguments and results in all functions of `models` and `pipeline`, while tests run.
+"""Checks the types and shapes of arguments and results in the models, pipeline and applications, while tests run.
 
 jaxtyping's decorator prepares two checks for each function when it is defined, and checks the arguments twice in each
 call. Most functions get a faster decorator here. It prepares one check, at the first call.
@@ -41,7 +41,7 @@ def install() -> None:
     # the hook uses these names
     jaxtyping.jaxtyped = lambda typechecker: partial(_checked, typechecker=typechecker)
     _import_hook._JaxtypingLoader = _Loader
-    install_import_hook(["models", "pipeline"], BEARTYPE)
+    install_import_hook(["models", "pipeline", "vid2vid_apps"], BEARTYPE)
 
 
 def _checked(function: Any, typechecker: Callable) -> Any:

@@ -45,7 +45,7 @@ def write_table(path: Path, rows: Sequence[Mapping[str, Any]], columns: Sequence
 
 
 def read(folder: Path) -> list[Row]:
-    """Returns rows with the columns clip and key. The stage `clips` has more: see pipeline/preprocessing/clips/clips.py."""
+    """Returns rows with the columns clip and key. The stage `clips` has more: see preprocessing/clips/clips.py."""
     path = paths.manifest(folder)
     if not path.is_file():
         raise InputError(f"{path} is missing: the stage {folder.name} has not run; `dvc repro` runs stages in order")

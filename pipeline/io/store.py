@@ -1,6 +1,6 @@
 """Stores finished results, so that nothing is computed twice. Several processes and machines can share a store.
 
-.store/<2 hex>/<key>/   read-only files of a result; the key is a hash of everything it depends on (see engine/cache/keys.py)
+.store/<2 hex>/<key>/   read-only files of a result; engine/cache/keys.py computes the key
 .store/<2 hex>/<key>/.sizes.json  the size of each of these files, which shows whether the result is still complete
 .store/work/<key>/      checkpoints of an unfinished result
 .store/phases/<key>/    the last state of each phase of a training (see training/phase_cache.py)

@@ -181,7 +181,7 @@ class Backend(Section):
     """Settings of a stage that can use different libraries."""
 
     backend: str
-    """Name of a file in pipeline/preprocessing/backends/STAGE/, without .py; or the path of a custom backend, with .py."""
+    """Name of a file in pipeline/preprocessing/backends/STAGE/, without .py; or the path of a custom .py backend."""
     options: dict[str, Any]
     """Keyword arguments of `build` in the file of the backend."""
 

@@ -52,7 +52,7 @@ class AddedObject:
 
 
 def crop_objects(objects: dict[str, np.ndarray]) -> list[CutOut]:
-    """Crops each frame to its object. `objects` has frames with one object in each: see preprocessing/conditions/objects.py."""
+    """Crops each frame to its object. `objects` has frames with one object in each: see conditions/objects.py."""
     boxes = [find_objects((instance > 0).view(np.uint8))[0] for instance in objects.get("instance", ())]
     return [{name: frames[t][box] for name, frames in objects.items()} for t, box in enumerate(boxes)]
 

@@ -66,7 +66,7 @@ def finished(tmp_path_factory):
     """A clone with the data set `smoke`, and a project beside it with `smoke` and `own`. All have run."""
     root = tmp_path_factory.mktemp("drivers")
     clone, outside = Folders(root / "clone", root / "clone"), Folders(root / "clone", root / "project")
-    for name in ("pipeline", "flows", "models"):
+    for name in ("pipeline", "flows", "models", "vid2vid_apps"):
         shutil.copytree(REPOSITORY / name, clone.code / name)
     for name in ("params.yaml", "dvc.yaml", ".dvcignore"):
         shutil.copy(REPOSITORY / name, clone.code)

@@ -1,4 +1,4 @@
-"""Writes released.csv, and so declares that the code gives the results of its versions: see pipeline/runtime/fingerprint.py.
+"""Writes released.csv, and so declares that the code gives the results of its versions: see runtime/fingerprint.py.
 
 The stored projects in tests/releases/ check that for the stages and for some back-ends.
 If the code of another back-end has changed, but not its VERSION, this asks whether its results are the same.

@@ -1,4 +1,4 @@
-"""`source.stills`: each labelled image of a folder is a sequence of its own, which preprocessing/clips/camera_moves.py animates."""
+"""`source.stills`: each labelled image of a folder is a sequence of its own, which clips/camera_moves.py animates."""
 
 import hashlib
 from collections.abc import Iterator

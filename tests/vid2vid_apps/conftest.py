@@ -1,0 +1,1 @@
+from tests.support.torch_settings import torch_settings  # noqa: F401
