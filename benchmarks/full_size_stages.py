@@ -14,14 +14,14 @@ from unittest import mock
 
 import cv2
 import pandas as pd
+from pipeline.conditions.maps import Maps
+from pipeline.extraction import backends, instances, optical_flow
+from pipeline.extraction.backends.optical_flow import opencv_dis
 
 from pipeline import params, paths
-from pipeline.conditions.maps import Maps
 from pipeline.context import StageContext
 from pipeline.evaluation import evaluate
 from pipeline.evaluation.perceptual_distance import FrameFeatures
-from pipeline.extraction import backends, instances, optical_flow
-from pipeline.extraction.backends.optical_flow import opencv_dis
 from pipeline.io import arrays, palettes
 from pipeline.params.file import load
 from pipeline.runtime import determinism

@@ -1,4 +1,1 @@
-"""What is built on the pipeline.
-
-No application imports another, and the pipeline imports none: see pipeline/applications.py.
-"""
+"""Four applications that are built on the pipeline, which loads them only through pipeline/applications.py."""

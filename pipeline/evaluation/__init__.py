@@ -1,1 +1,1 @@
-"""Step 6: scores synthesized video against the real one. scoring.py calls the function of each score."""
+"""Step 4: compares generated videos with real ones, and reports the metrics. Begin with evaluate.py."""

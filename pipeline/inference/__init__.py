@@ -1,1 +1,4 @@
-"""A trained model: its files, how it finds maps in a video, and how it turns them into frames. Begin with model.py."""
+"""Step 3: loads a trained model, and generates video frame by frame.
+
+Begin with model.py; the stage `synthesize`, the commands and the ONNX export all share step.py.
+"""

@@ -1,9 +1,7 @@
-"""Types and meaning of everything in params.yaml. The values are in that file alone.
+"""The types, meanings and defaults of all settings in params.yaml. Begin with entry.py.
 
-Only a setting that is newer than the first release has a default here, for older files: see `Section.key_fields`.
-Begin with entry.py, which lists the sections of a data set. file.py reads params.yaml.
-
-Import each name from the file that defines it, without an alias: pipeline/runtime/fingerprint.py finds its file by the name.
+Only settings that are newer than the first release have a default here: see `Section.key_fields`. Import each name from
+the file that defines it, without an alias, because runtime/source_code.py finds that file by the name.
 """
 
 from pipeline.params.captions import Captions

@@ -1,1 +1,4 @@
-"""Step 2: clips -> labels, instances, optical flow, poses and edges."""
+"""Step 1: turns raw video into a dataset of clips, conditioning maps and optical flow.
+
+Each stage has a file of its name, and the networks that it can run are in backends/.
+"""

@@ -1,9 +1,4 @@
-"""Sets up the process in which a stage runs. These files import torch only when it is needed: that takes seconds.
+"""What every process needs: logging, progress bars, signals, torchrun, and hashes of files and code.
 
-torchrun.py       starts the processes that train together
-subprocesses.py   starts and ends child processes
-stop_signals.py   lets a training save its state before a signal ends it
-determinism.py    makes torch compute reproducibly
-gpu_checks.py     checks that the GPUs can be used
-allocator.py      tunes malloc and the garbage collector
+Modules here import torch only inside functions, because that takes seconds.
 """

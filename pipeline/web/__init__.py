@@ -1,4 +1,1 @@
-"""The web pages of `vid2vid edit`, `play` and `label`.
-
-They share local_page.py, guard.py, and the scripts for drawing in static/.
-"""
+"""The pages of `vid2vid play` and `label`, and the server code and scripts that they share with `vid2vid edit`."""

@@ -1,1 +1,1 @@
-"""Step 5: maps and a trained generator -> video."""
+"""`vid2vid synthesize`: runs inference on a video, a folder of videos or map files. Begin with command.py."""

@@ -1,4 +1,1 @@
-"""Compares vid2vid with other methods, as the paper does -> reports/<data set>.tables/.
-
-It runs only when asked: `make tables DATASET=NAME`.
-"""
+"""The stages `methods` and `tables`, which train and evaluate the paper's baselines for `make tables`."""

@@ -1,1 +1,1 @@
-"""Step 7: shows results as web pages in reports/. The commands `score`, `grid` and `study` are here, too."""
+"""The HTML pages in reports/, and the templates that they share. Begin with report.py."""

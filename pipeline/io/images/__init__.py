@@ -1,11 +1,4 @@
-"""Reads image files with Pillow.
-
-files.py      which files are images
-headers.py    the size, depth and pages of an image
-reading.py    its pixels, as a viewer shows them: with colour_profiles.py, and deep.py for 16 bits and DPX
-stored.py     an image with all its bits, for edits
-pixels.py     scaling, rounding and encoding of pictures in memory
-"""
+"""Reads image files as a viewer shows them, and scales and encodes images in memory. Begin with reading.py."""
 
 from pipeline.io.images.headers import (
     has_profile,

@@ -1,7 +1,6 @@
-"""What a model sees. Each kind of input is one file with a subclass of `Condition`; maps.py combines them.
+"""How each kind of conditioning map is stored, encoded for the networks, augmented, drawn and exported.
 
-That class says how the kind is stored, scaled for the networks, augmented, drawn and exported.
-Only tensors.py imports torch, which takes seconds.
+Each kind is a subclass of `Condition`; only tensors.py may import torch, which takes seconds.
 """
 
 from pipeline.preprocessing.conditions.condition import Condition

@@ -1,1 +1,1 @@
-"""Step 3: clips and maps -> a checked data set, and what the networks see of it."""
+"""The stages `dataset` and `quality`, which check and list the clips, and the readers of a finished dataset."""

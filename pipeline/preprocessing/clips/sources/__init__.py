@@ -5,15 +5,7 @@ Each `source.kind` has a module of its name, with these functions:
 find_sequences(source, files) -> list[SourceSequence]   finds the sequences from the names of the files
 open_sequence(sequence, root) -> Footage                reads the frames of a sequence one by one
 
-It names the weights that it needs in `WEIGHTS`, as a back-end does. The other files serve several sources:
-
-dispatch.py              calls the module of a source
-source_sequence.py       what `find_sequences` returns; with sequence_parameters.py and sequence_names.py
-source_footage.py        what `open_sequence` returns
-image_files.py           reads images and their ground truth
-pairing.py               finds the frame of a label image
-masks.py, shapes.py      labels as a mask for each class, and as outlines
-stills.py                folders of images that are not a video
+It names the weights that it needs in `WEIGHTS`, as a backend does.
 """
 
 from pipeline.io.video.files import VIDEOS
