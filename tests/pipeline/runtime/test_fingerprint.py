@@ -2,6 +2,7 @@ import grimp
 import pytest
 
 from pipeline.engine.cache import release_hashes
+from pipeline.engine.cache.keys import root_modules
 from pipeline.engine.stages import STAGES
 from pipeline.runtime import fingerprint, source_code
 from pipeline.runtime.fingerprint import edited_modules, library_versions, reached_modules
@@ -91,6 +92,13 @@ def test_only_edited_modules_are_listed(monkeypatch):
         lambda: {name: fingerprint.module_hash(name) for name in modules if name != "models.warp"},
     )
     assert edited_modules(modules) == {"models.warp": fingerprint.module_hash("models.warp")}
+
+
+def test_the_code_of_an_application_counts_only_in_its_own_stages():
+    grade = "vid2vid_apps.edit.grade"
+    assert grade in source_code.all_modules()
+    assert grade in reached_modules(*root_modules(STAGES["synthesize"], "edit"))
+    assert grade not in reached_modules(*root_modules(STAGES["synthesize"], None))
 
 
 def test_reached_with_cycles():

@@ -64,6 +64,13 @@ def test_the_declarations_match_the_imports_of_torch():
         assert machine_in_key(STAGES[stage], modules) == imports_torch, (stage, application, modules)
 
 
+def test_the_device_counts_for_a_custom_backend(project):
+    Path("mine.py").write_text("def build(): ...")
+    all_params = changed({"datasets.smoke.edges": {"backend": "mine.py"}})
+    plain, on_gpu, with_threads = keys("edges", all_params.entry("smoke"), all_params, Store(project))
+    assert plain == with_threads != on_gpu
+
+
 @pytest.mark.slow
 def test_device_and_threads_count_where_they_did(tmp_path, monkeypatch):
     monkeypatch.setattr("pipeline.engine.cache.keys.MOST_THREADS", 1)
