@@ -1,4 +1,7 @@
-"""`vid2vid get-dataset`: copies one version of a data set from the DVC remote of its project, without any model."""
+"""`vid2vid get-dataset`: copies one version of a data set from the DVC remote of its project, without any model.
+
+`dvc import data/NAME` would also fetch the model, and fails on stages that have not run.
+"""
 
 import json
 import logging

@@ -2,6 +2,8 @@
 
 The distance is the difference of both flows, as a share of their lengths together. It is 0 if everything moves as in
 the real video, and 1 at most: in a still picture, or if everything moves the other way.
+
+Comparing the changes of features instead would rank a still image above a good video, whose fine details differ.
 """
 
 import cv2

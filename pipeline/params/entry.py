@@ -299,7 +299,7 @@ def _problems_of_training(e: Entry) -> Iterator[str]:
         yield "train.appearance needs instances, but instances.backend is null"
     if p.face_discriminator and not e.pose.backend:
         yield "train.face_discriminator needs poses, but pose.backend is null"
-    if augmentation.flip and e.pose.backend:
+    if augmentation.flip and e.pose.backend:  # DensePose's U and V would have to change with left and right
         yield "train.augmentation.flip must be 0 for poses, which cannot be mirrored"
     if augmentation.drop_parts and not e.pose.backend:
         yield "train.augmentation.drop_parts needs poses, but pose.backend is null"

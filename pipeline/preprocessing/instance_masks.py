@@ -1,6 +1,7 @@
 """Combines the masks of a detector with the labels into the objects of a frame.
 
-The labels show which pixels belong to objects. The masks separate objects that touch:
+The labels show which pixels belong to objects, or an object would have two outlines.
+The masks separate objects that touch:
 
 1. Masks take pixels in the order of their scores. No pixel is taken twice.
 2. A mask only takes labels that its class may have. A car may be labelled truck, but not road.

@@ -1,4 +1,7 @@
-"""The style of a city: weather, light, the width of its streets, and the textures of all objects in it."""
+"""The style of a city: weather, light, the width of its streets, and the textures of all objects in it.
+
+All streets of a city share this style, so the maps determine the image. Otherwise, the best prediction would be grey.
+"""
 
 from dataclasses import dataclass
 from functools import lru_cache

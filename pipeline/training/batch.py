@@ -246,7 +246,10 @@ def batches(windows: Windows, numbers: Sequence[int], devices: Devices) -> Itera
 
 
 def num_threads(batch_size: int) -> int:
-    """Returns the number of threads that read the next batches: this process's share of the cores."""
+    """Returns the number of threads that read the next batches: this process's share of the cores.
+
+    Training on a CPU uses none: they would take a core from one of PyTorch's threads, and the others would wait.
+    """
     share = len(os.sched_getaffinity(0)) // torchrun.this_process().local_world_size
     return max(1, min(share, MAX_SEQUENCES // batch_size))
 

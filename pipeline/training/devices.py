@@ -53,7 +53,8 @@ class Devices:
     def average_gradients(self, parameters: Iterable[Tensor]) -> None:
         """From now on, averages each gradient of these parameters over all processes.
 
-        This happens while the backward pass still computes other gradients.
+        This happens while the backward pass still computes other gradients. DistributedDataParallel does not fit: it
+        expects one forward pass per backward pass, but the generator is called once for each frame.
         """
         if self._accelerator:
             for parameter in parameters:

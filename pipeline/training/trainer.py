@@ -211,7 +211,10 @@ class Trainer:
 
 
 def _should_reset(optimizer: str, step: TrainingStep, p: params.Train) -> bool:
-    """Returns whether the optimizer with this name forgets its state before the step."""
+    """Returns whether the optimizer with this name forgets its state before the step.
+
+    Adam scales gradients by their recent size, so its steps would be too large when a phase adds loss terms.
+    """
     before = step.phase_before
     if step.done > 0:
         return False

@@ -2,6 +2,8 @@
 
 Optical flow follows the point. A frame's vote counts less the more the point's colour differs there. So a small, fast
 object keeps its label although the flow has lost it.
+
+The votes need optical flow in both directions, whereas the stage `optical_flow` stores only backward flow.
 """
 
 from collections import deque

@@ -1,6 +1,6 @@
 """Bends references to a pose, and joins them to one person.
 
-Each reference is bent as a whole: a pixel moves with the bones that are nearest.
+Each reference is bent as a whole, because cut-out limbs would leave holes. A pixel moves with the nearest bones.
 Then the pixel is carried back, with the bones that are nearest in the reference.
 If it lands elsewhere, it belongs to another limb, and would give a third leg. Another reference is used there.
 The same holds where a part had to be bent far, and is unlike the soft person.

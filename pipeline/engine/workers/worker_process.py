@@ -1,4 +1,8 @@
-"""A process that computes one job after the other. It is replaced if it is killed, fails unexpectedly or hangs."""
+"""A process that computes one job after the other. It is replaced if it is killed, fails unexpectedly or hangs.
+
+Each worker has its own ProcessPoolExecutor, so that it gets its own GPU, and is watched by heartbeats. Other pools
+limit the total time of a task, which would kill long videos.
+"""
 
 import os
 import signal

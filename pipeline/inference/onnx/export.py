@@ -7,6 +7,8 @@ things_label.bin, ...   maps of objects to add, one in each frame
 still.png               a real frame of the training
 run_model.py            runs the model with numpy and onnxruntime alone
 index.html, ...         runs the model in the browser
+
+The weights stay in float32, so that the frames are exact, and the same file runs on a CPU and with WebGPU.
 """
 
 import copy

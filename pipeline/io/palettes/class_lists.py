@@ -5,6 +5,9 @@ class_names.txt    labelme: a name on each line, which begin with id 0. Its labe
 colors.txt         Virtual KITTI 2: a line `NAME RED GREEN BLUE` for each class. The name may also come last.
 *.csv              a table: see class_tables.py
 *.json             VSPW: the id of each name
+
+`vid2vid new` saves the palette in the project. There, users can mark the countable classes, and no release changes its
+cache keys.
 """
 
 import json

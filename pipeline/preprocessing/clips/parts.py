@@ -1,4 +1,8 @@
-"""Divides a long video into parts, so that all workers can share it, and a kill loses little."""
+"""Divides a long video into parts, so that all workers can share it, and a kill loses little.
+
+Parts are subjobs, not sequences: bars, shots and test frames belong to the whole video. Cache keys and clip names
+therefore do not depend on the parts.
+"""
 
 from itertools import pairwise
 

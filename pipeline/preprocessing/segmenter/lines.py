@@ -1,4 +1,7 @@
-"""Finds light lines, such as road markings, poles and window frames. They are too thin for the patches of DINOv2."""
+"""Finds light lines, such as road markings, poles and window frames. They are too thin for the patches of DINOv2.
+
+An edge map does not show that a line is light, so with edges alone, markings are generated hollow.
+"""
 
 from dataclasses import replace
 from math import sqrt

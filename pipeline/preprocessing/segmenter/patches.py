@@ -2,6 +2,8 @@
 
 Each patch of the frame is divided into cells, which get a score for each class.
 `sharpen` then lets the outlines follow the picture.
+
+A layer that is fitted to many frames hardly flickers, unlike clusters of the features in each frame.
 """
 
 from collections.abc import Sequence

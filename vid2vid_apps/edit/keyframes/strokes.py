@@ -1,6 +1,8 @@
 """Strokes: a transparent layer over a frame, such as frame_0010.strokes.png.
 
 Strokes are always paint, and lie over the keyframe of that frame.
+
+They have their own file, so a keyframe from another program stays unchanged.
 """
 
 from collections.abc import Sequence

@@ -5,6 +5,8 @@ It follows equation 4 of the paper, with a real keyframe:
 
 The residual is what the network misses in a keyframe.
 Its fine part has the size of the footage, and so keeps all detail of the keyframe.
+
+The footage itself is never resampled, so wrong flow can misplace the edit, but cannot distort the footage.
 """
 
 from dataclasses import dataclass

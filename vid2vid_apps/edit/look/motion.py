@@ -1,6 +1,8 @@
 """Follows the pixels of a keyframe through the frames around it by optical flow, and says how far that can be trusted.
 
 Everything here works on small grey frames: see vision/warping.py.
+
+This flow is deleted after use: training on single keyframes needs none, and full-resolution flow is large and slow.
 """
 
 from collections.abc import Iterable, Iterator

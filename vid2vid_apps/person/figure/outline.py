@@ -1,6 +1,8 @@
 """SAM 2 finds the outline of a person in pictures of their box.
 
 SAM's logits are positive inside a mask. A bone distance is negative inside the bones, which have a thickness.
+
+Learning the outline instead would need the background as an input, and a loss against generating that background.
 """
 
 from collections.abc import Iterable, Iterator

@@ -58,7 +58,7 @@ class Selector:
     def corrected(self, mask: Mask, x: float, y: float) -> Mask:
         """Returns the mask after a click: one outside adds to it, and one inside takes away.
 
-        Only the piece at the click changes: corrections stay.
+        Only the piece at the click changes, so corrections stay, and earlier clicks need not be known.
         """
         pixel = _nearest_pixel(mask, x, y)
         if not mask.any():

@@ -73,7 +73,7 @@ function mapsNow(time = now.time) {
   return maps;
 }
 
-// One frame of the video, from the camera or from the map.
+// One frame of the video, from the camera or from the map. The model keeps the machine busy, so requests never overlap.
 async function next() {
   if (!now.camera) {
     const rgb = await model.frame(mapsNow(), now.video, now.look);
