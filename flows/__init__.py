@@ -1,1 +1,1 @@
-"""Everything that uses DVC, Prefect or git: `vid2vid run`, the deployments and the server. Begin with driver.py."""
+"""Runs the stages with DVC and Prefect: `vid2vid run`, the deployments and the server. Begin with driver.py."""

@@ -4,7 +4,7 @@ import sys
 from importlib import import_module
 from importlib.machinery import ModuleSpec, SourceFileLoader
 from importlib.util import find_spec
-from types import CodeType, ModuleType
+from types import ModuleType
 
 MOVED = {
     "benchmarks.edit_page": "benchmarks.vid2vid_apps.edit_page",
@@ -24,7 +24,7 @@ MOVED = {
     "pipeline.costs": "pipeline.runtime.costs",
     "pipeline.dataset": "pipeline.preprocessing.dataset",
     "pipeline.dataset.export.command": "pipeline.commands.export_dataset",
-    "pipeline.dataset.export.run": "pipeline.commands.export_dataset.run",
+    "pipeline.dataset.export.run": "pipeline.commands.export_dataset.run",  # a function that the package re-exported
     "pipeline.engine.file_hashes": "pipeline.engine.cache.file_hashes",
     "pipeline.engine.keys": "pipeline.engine.cache.keys",
     "pipeline.engine.model_records": "pipeline.engine.checkpoints.model_records",
@@ -97,8 +97,9 @@ class OldNameFinder:
         spec = find_spec(current) if current != name else None
         if spec is None or spec.origin is None:
             return None
-        is_package = spec.submodule_search_locations is not None
-        return ModuleSpec(name, _AliasLoader(current, spec.origin), origin=spec.origin, is_package=is_package)
+        alias = ModuleSpec(name, _AliasLoader(name, spec.origin), origin=spec.origin)
+        alias.submodule_search_locations = spec.submodule_search_locations
+        return alias
 
 
 class _AliasLoader(SourceFileLoader):
@@ -112,7 +113,4 @@ class _AliasLoader(SourceFileLoader):
 
         vars(module)["__getattr__"] = forward
         if not any(name.startswith(f"{old}.") for name in MOVED):
-            sys.modules[old] = import_module(self.name)
-
-    def get_code(self, fullname: str) -> CodeType | None:
-        return super().get_code(self.name)
+            sys.modules[old] = import_module(current_name(old))

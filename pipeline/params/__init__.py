@@ -1,9 +1,9 @@
-"""The types, meanings and defaults of all settings in params.yaml. Begin with entry.py.
+"""The types and meanings of all settings in params.yaml, whose sections entry.py lists.
 
-Only settings that are newer than the first release have a default here: see `Section.key_fields`. Import each name from
-the file that defines it, without an alias, because runtime/source_code.py finds that file by the name.
+Only settings that are newer than the first release have a default here: see `Section.key_fields`.
 """
 
+# Import each name from the file that defines it, without an alias: runtime/source_code.py finds that file by the name.
 from pipeline.params.captions import Captions
 from pipeline.params.edits import Carry, Edit, PaintLimit, Thing
 from pipeline.params.entry import MAPS, OPTIONAL_SECTIONS, SECTION_NAMES, SECTIONS, SHARED_SECTIONS, Entry, section_name

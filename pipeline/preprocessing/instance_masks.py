@@ -1,6 +1,6 @@
 """Combines the masks of a detector with the labels into the objects of a frame.
 
-The labels show which pixels belong to objects, or an object would have two outlines.
+Labels, not masks, decide which pixels belong to objects; otherwise, an object would have two outlines.
 The masks separate objects that touch:
 
 1. Masks take pixels in the order of their scores. No pixel is taken twice.

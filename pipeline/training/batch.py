@@ -234,6 +234,7 @@ def batches(windows: Windows, numbers: Sequence[int], devices: Devices) -> Itera
         with torch.cuda.device(devices.device):  # a new thread would use the first GPU
             return {name: x.pin_memory() for name, x in windows[number].items()}
 
+    # On a CPU, a reading thread would take a core from one of PyTorch's threads, and the others would wait for it.
     on_gpu = devices.device.type == "cuda"
     loaded = (
         map_in_threads(read, numbers, num_threads(windows.p.batch_size))
@@ -246,10 +247,7 @@ def batches(windows: Windows, numbers: Sequence[int], devices: Devices) -> Itera
 
 
 def num_threads(batch_size: int) -> int:
-    """Returns the number of threads that read the next batches: this process's share of the cores.
-
-    Training on a CPU uses none: they would take a core from one of PyTorch's threads, and the others would wait.
-    """
+    """Returns the number of threads that read the next batches: this process's share of the cores."""
     share = len(os.sched_getaffinity(0)) // torchrun.this_process().local_world_size
     return max(1, min(share, MAX_SEQUENCES // batch_size))
 

@@ -19,7 +19,7 @@ def fit(frame: SourceFrame, box: Box, width: int, height: int, full_size: Sequen
     """Crops a frame to `box`, scales it until it covers `width` x `height`, and cuts off the rest evenly on both sides.
 
     With `full_size`, the result shows what a frame of that width and height would show, squeezed if its shape differs.
-    A crop would leave the border of the footage without maps.
+    Cropping instead of squeezing would leave the border of the footage without maps.
     """
     scale = max(width / box.width, height / box.height)
     box, size = _crop_and_size(box, width, height, full_size)

@@ -1,5 +1,6 @@
 """Finds exact outlines in a picture.
 This takes seconds, so it is only done for a few frames, from which a faster model learns.
+Colours alone are not enough: a dark cyclist has no outline on a dark road.
 
 DETR finds cars, people and 78 other kinds of objects, each with a box.
 SAM 2 finds their outlines, and masks without a name, such as those of the sky or the road.

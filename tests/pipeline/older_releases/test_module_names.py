@@ -5,7 +5,7 @@ import pickle
 import re
 import subprocess
 import sys
-from importlib import import_module
+from importlib import import_module, resources
 from pathlib import Path
 
 import pytest
@@ -64,6 +64,10 @@ def test_functions_and_classes_keep_their_old_names(name):
     assert from_import(name).__name__ == name.rpartition(".")[2]
 
 
+def test_a_stand_in_has_the_data_files_of_its_package():
+    assert (resources.files("pipeline.report") / "page.css").is_file()
+
+
 def test_an_old_pickle_loads():
     assert pickle.loads(b"cpipeline.extraction.backends.segmentation\nLabels\n.") is Labels
 
@@ -83,7 +87,7 @@ def test_a_stand_in_imports_none_of_its_modules():
 @pytest.mark.slow
 def test_old_names_run_as_programs():
     assert "unknown option --wrong" in python("-m", "pipeline.fingerprint", "--wrong").stderr
-    assert python("-m", "benchmarks.edit_time", "--help").stdout.startswith("usage: edit_time.py")
+    assert "--remove MASK" in python("-m", "benchmarks.edit_time", "--help").stdout
 
 
 def test_the_code_hash_follows_old_names(monkeypatch):

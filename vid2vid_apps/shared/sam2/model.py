@@ -1,4 +1,8 @@
-"""SAM 2 as a whole (figure 3 of the paper). The caller keeps the memories and object pointers."""
+"""SAM 2 as a whole (figure 3 of the paper). The caller keeps the memories and object pointers.
+
+It matches Sam2VideoModel of transformers, but accepts any image size, runs faster on a CPU, and imports faster.
+Layers have the checkpoint's names. Feature maps have their channels last, and no batch axis.
+"""
 
 from collections.abc import Sequence
 from dataclasses import replace
