@@ -1,10 +1,12 @@
 """What pip installs with this package."""
 
-from importlib.metadata import PackageNotFoundError, requires
+from importlib.metadata import PackageNotFoundError, requires, version
 
+import pytest
 from packaging.requirements import Requirement
 from packaging.utils import canonicalize_name
 
+from pipeline.cli.main import build_parser
 from pipeline.runtime.graphs import reachable
 
 
@@ -15,6 +17,12 @@ def needed_by(package: str) -> list[str]:
     except PackageNotFoundError:  # uv leaves out a second OpenCV: see pyproject.toml
         return []
     return [canonicalize_name(one.name) for one in needed if not one.marker or one.marker.evaluate({"extra": ""})]
+
+
+def test_the_command_prints_the_installed_version(capsys):
+    with pytest.raises(SystemExit, match="0"):
+        build_parser().parse_args(["--version"])
+    assert capsys.readouterr().out == f"vid2vid {version('vid2vid-pipeline')}\n"
 
 
 def test_there_is_only_the_opencv_that_needs_no_screen():

@@ -4,7 +4,6 @@ import argparse
 import os
 import sys
 from functools import cache
-from importlib.metadata import version
 
 from pipeline.cli import compare_videos, demos, edit_videos, manage_project, run_pipeline, share_datasets, use_models
 from pipeline.errors import InputError, storage_problem
@@ -47,6 +46,14 @@ def main(arguments: list[str] | None = None) -> None:
         sys.exit(status)
 
 
+class _PrintVersion(argparse.Action):
+    def __call__(self, parser: argparse.ArgumentParser, *_: object, **__: object) -> None:
+        from importlib.metadata import version  # slow to import, and `--help` does not need it
+
+        print(parser.prog, version("vid2vid-pipeline"))
+        parser.exit()
+
+
 @cache
 def build_parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
@@ -55,7 +62,7 @@ def build_parser() -> argparse.ArgumentParser:
         description=DESCRIPTION,
         formatter_class=argparse.RawDescriptionHelpFormatter,
     )
-    parser.add_argument("--version", action="version", version=f"%(prog)s {version('vid2vid-pipeline')}")
+    parser.add_argument("--version", action=_PrintVersion, nargs=0, default=argparse.SUPPRESS, help="show the version")
     commands = parser.add_subparsers(required=True, metavar="COMMAND", prog="vid2vid", help=argparse.SUPPRESS)
     sections = []
     for group in GROUPS:
