@@ -94,7 +94,10 @@ class OldNameFinder:
     @staticmethod
     def find_spec(name: str, *_: object) -> ModuleSpec | None:
         current = current_name(name)
-        spec = find_spec(current) if current != name else None
+        try:
+            spec = find_spec(current) if current != name else None
+        except ModuleNotFoundError:  # for example, `benchmarks` is a package of the user
+            return None
         if spec is None or spec.origin is None:
             return None
         alias = ModuleSpec(name, _AliasLoader(name, spec.origin), origin=spec.origin)

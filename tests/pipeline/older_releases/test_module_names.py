@@ -78,6 +78,14 @@ def test_a_missing_module_is_reported_as_it_was_written(name):
         import_module(name)
 
 
+def test_a_package_of_the_user_is_not_redirected(tmp_path):
+    (tmp_path / "benchmarks").mkdir()
+    (tmp_path / "benchmarks/__init__.py").touch()
+    (tmp_path / "benchmarks/people.py").write_text("print('mine')")
+    program = "import sys, pipeline; sys.path.insert(0, sys.argv[1]); import benchmarks.people"
+    assert python("-c", program, str(tmp_path)).stdout == "mine\n"
+
+
 def test_a_stand_in_imports_none_of_its_modules():
     imported = python("-c", "import sys, pipeline.apps, pipeline.trained, pipeline.report; print(*sys.modules)").stdout
     assert "pipeline.report" in imported.split()
