@@ -15,7 +15,7 @@ statistics    what its exported model remembers of the training clips
 export        the frames of a clip for other trainers
 card          writes the card of its exported model
 page          what `vid2vid play` shows
-edit, keys    the commands of these names
+edit, keys    `vid2vid edit` and `vid2vid keys`
 """
 
 from collections.abc import Callable, Mapping, Sequence

@@ -3,8 +3,8 @@
 These are its inputs, settings and weights, and the version of the stage, which rises when a release changes results.
 A back-end adds its own version, or the content of its file if it is the user's. Edited code adds its hash.
 
-If a stage or its backend declares so, the device and the number of threads count, too. But they are settings of the
-machine, not of a dataset. So a result that was finished with others is kept, and an unfinished training run resumes.
+A stage or backend can declare that the device and the thread count enter its key. Both are machine settings, so a
+result that was computed with other values is still reused, and an unfinished training run resumes.
 """
 
 from collections.abc import Iterable, Iterator

@@ -6,8 +6,8 @@ colors.txt         Virtual KITTI 2: a line `NAME RED GREEN BLUE` for each class.
 *.csv              a table: see class_tables.py
 *.json             VSPW: the id of each name
 
-`vid2vid new` saves the palette in the project. There, users can mark the countable classes, and no release changes its
-cache keys.
+`vid2vid new` saves the palette in the project, so that users can mark the countable classes, and an update cannot
+change the cache keys that depend on the palette.
 """
 
 import json

@@ -73,7 +73,8 @@ function mapsNow(time = now.time) {
   return maps;
 }
 
-// One frame of the video, from the camera or from the map. The model keeps the machine busy, so requests never overlap.
+// One frame of the video, from the camera or from the map.
+// Frames are requested one at a time: the model keeps the machine busy, so a second request would only wait.
 async function next() {
   if (!now.camera) {
     const rgb = await model.frame(mapsNow(), now.video, now.look);
