@@ -43,7 +43,8 @@ class Stored:
 
     def comparable_stages(self) -> list[str]:
         """Also returns `synthesize` for edits: its version 2 has only changed strokes, which none of them has."""
-        return list(dict.fromkeys([*self.unchanged_stages(), *["synthesize"] * (self.application == "edit")]))
+        stages = dict.fromkeys([*self.unchanged_stages(), *["synthesize"] * (self.application == "edit")])
+        return [stage for stage in stages if (self, stage) != (STREETS, "segmentation_model")]  # it is not stored
 
     def __str__(self) -> str:
         return f"{self.release}-{self.name}"
@@ -82,6 +83,7 @@ STORED = [
     FINE,
     REFINED,
     UPSCALER,
+    *(Stored("0.11.0", name) for name in ("stills", "face", "looks")),
 ]
 
 
