@@ -38,8 +38,8 @@ from pipeline.inference.segments import (
     stream_stored,
 )
 from pipeline.io import arrays, folders
-from pipeline.io.file_order import sort_by_number
-from pipeline.io.images.files import filter_images
+from pipeline.io.file_order import sort_by_number, sort_folders
+from pipeline.io.images.files import filter_images, group_by_folder
 from pipeline.io.images.pixels import Picture
 from pipeline.io.video.encoding import encoding
 from pipeline.preprocessing.clips.given_maps.array_files import FLOAT_IMAGES
@@ -88,7 +88,8 @@ class MapModel(Model):
         preprocessing = self.folder.preprocessing(self.kind)
         if path.is_dir() and preprocessing and preprocessing.video_is_map:
             names = folders.list_files(path)
-            floats = sort_by_number([name for name in names if name.lower().endswith(FLOAT_IMAGES)])
+            groups = group_by_folder([name for name in names if name.lower().endswith(FLOAT_IMAGES)], ".", FLOAT_IMAGES)
+            floats = [name for folder in sort_folders(groups) for name in sort_by_number(groups[folder])]
             if floats and not filter_images(names):
                 (options,) = preprocessing.extra_map_options.values()
                 return MapFiles([path / name for name in floats], options.get("layer"))

@@ -38,6 +38,11 @@ def sort_by_number(files: Iterable[str]) -> list[str]:
     return [by_name[n] for n in sorted(range(len(keys)), key=keys.__getitem__)]
 
 
+def sort_folders(folders: Iterable[str]) -> list[str]:
+    """Sorts by the value of the numbers in the whole path: day1/part2 comes before day1/part10."""
+    return sorted(sorted(folders), key=lambda folder: _sort_key(re.split(r"(\d+)", folder)))
+
+
 def find_interleaved_pair(files: list[str]) -> tuple[str, str] | None:
     """Returns two images that differ only in the text after their numbers, if there are many such.
 

@@ -29,13 +29,26 @@ EarlierFiles = Callable[[Path], Iterable[str | Path] | None]
 
 
 def require_file(option: str, out: Path, endings: tuple[str, ...], inputs: Iterable[Path]) -> None:
-    """Raises InputError if `out` has another ending, is in no folder, or is one of the `inputs`, which can be links."""
+    """Raises InputError if `out` has another ending, is in no folder, or is one of the `inputs`."""
     if out.is_dir() or not out.parent.is_dir():
         raise InputError(f"{option}: {out} must be a file in an existing folder")
     if out.suffix.lower() not in endings:
         raise InputError(f"{option}: {out} must end in {' or '.join(endings)}")
-    if out.exists() and (replaced := next((file for file in inputs if file.exists() and file.samefile(out)), None)):
-        raise InputError(f"{option}: {out} would replace {replaced}, which is needed; choose another name")
+    require_unread(option, [out], inputs)
+
+
+def require_unread(option: str, outs: Iterable[Path], inputs: Iterable[Path]) -> None:
+    """Raises InputError if an output, or a file in an output folder, is one of the `inputs`, also through a link."""
+    files = (file for out in outs for file in (out.rglob("*") if out.is_dir() else [out]))
+    replaced = {_inode(file): file for file in files if file.exists()}
+    for file in inputs if replaced else ():
+        if file.exists() and (out := replaced.get(_inode(file))):
+            raise InputError(f"{option}: {out} would replace {file}, which is needed; choose another name")
+
+
+def _inode(file: Path) -> tuple[int, int]:
+    state = file.stat()
+    return state.st_dev, state.st_ino
 
 
 def require_new_folder(option: str, out: Path) -> None:

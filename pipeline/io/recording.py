@@ -7,7 +7,7 @@ from pathlib import Path, PurePosixPath
 
 from pipeline.errors import InputError
 from pipeline.io import folders, images
-from pipeline.io.file_order import sort_by_number
+from pipeline.io.file_order import sort_by_number, sort_folders
 from pipeline.io.images.files import group_by_folder
 from pipeline.io.images.pixels import Picture
 from pipeline.io.images.stored import StoredImage
@@ -94,13 +94,14 @@ def open_recording(root: Path, files: Sequence[str], *, accurate: bool = True) -
     return FrameFolder(root, files, accurate=accurate)
 
 
-def recording_files(names: list[str]) -> list[str]:
+def recording_files(names: list[str], *, natural_order: bool = True) -> list[str]:
     """Returns the images among these files in their order, or else the only video.
 
-    Subfolders count if there are no other images.
+    Subfolders count if there are no other images. `natural_order`: the setting of an edit's source.
     """
     groups = group_by_folder(names, ".")
-    used_folders = ["."] if "." in groups else sorted(groups)
+    subfolders = sort_folders(groups) if natural_order else sorted(groups)
+    used_folders = ["."] if "." in groups else subfolders
     pictures = [file for folder in used_folders for file in sort_by_number(groups[folder])]
     videos = [name for name in names if PurePosixPath(name).suffix.lower() in VIDEOS]
     if pictures:

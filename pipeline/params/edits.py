@@ -89,6 +89,8 @@ class Edit(Section):
     """Only for a folder of frames."""
     scene_threshold: PositiveFloat | None
     """Nothing is carried across a cut: see VideoFiles."""
+    natural_order: bool = False
+    """Sort subfolders of frames by their numbers, so that part2 comes before part10; false = sort them as text."""
     accurate_colours: bool = False
     """Round accurately when frames are converted to RGB. false = videos are read 1 to 2 levels too dark."""
     ignore_flashes: bool = False

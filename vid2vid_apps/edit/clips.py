@@ -13,6 +13,7 @@ In settings and stored files, keyframes are called `keys`, and the limits of pai
 
 from collections.abc import Callable
 from dataclasses import KW_ONLY, dataclass, field, replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -47,9 +48,10 @@ from vid2vid_apps.shared.shots import Shot, pixel_hash
 
 def find_sequences(source: params.Edit, files: list[str]) -> list[SourceSequence]:
     """Returns the footage as the only sequence, with the files of its keyframes, masks and truth."""
-    footage_files = recording_files([file for file in files if not file.startswith("/")])
+    in_order = partial(recording_files, natural_order=source.natural_order)
+    footage_files = in_order([file for file in files if not file.startswith("/")])
     keyframes = filter_images([file.removeprefix("/keys/") for file in files if file.startswith("/keys/")])
-    truth = recording_files([file.removeprefix("/truth/") for file in files if file.startswith("/truth/")])
+    truth = in_order([file.removeprefix("/truth/") for file in files if file.startswith("/truth/")])
     parameters = copy_settings(source, {"truth_keys", "frames_per_second", "scene_threshold"})
     parameters |= copy_settings(
         source, {"accurate_colours", "ignore_flashes", "carry", "carry_at", "places"}, omit_defaults=True

@@ -121,6 +121,7 @@ def _source_settings(
         "truth_keys": recipe.truth_keys,
         "frames_per_second": float(DEFAULT_RATE),
         "scene_threshold": SCENE_THRESHOLD,
+        "natural_order": True,
         "accurate_colours": True,
         "ignore_flashes": True,
         "carry": "auto" if keyframes else "look",
@@ -140,10 +141,11 @@ def _dataset_settings(
     }
 
 
-def open_footage(path: Path, *, accurate: bool = True) -> Recording:
+def open_footage(path: Path, *, accurate: bool = True, natural_order: bool = True) -> Recording:
     if not path.exists():
         raise InputError(f"{path}: no such folder or file")
-    if not (files := recording_files(raw_files.names(path))) or (path.is_file() and filter_images(files)):
+    files = recording_files(raw_files.names(path), natural_order=natural_order)
+    if not files or (path.is_file() and filter_images(files)):
         raise InputError(f"{path}: an edit needs one video, or a folder of images; for many pairs, use --task pairs")
     return open_recording(raw_files.root(path), files, accurate=accurate)
 

@@ -17,6 +17,7 @@ from pipeline.engine.checkpoints.named_models import load
 from pipeline.errors import InputError, is_out_of_memory
 from pipeline.inference.map_model import MapModel
 from pipeline.inference.model import Model
+from pipeline.inference.segments import WorkFolder
 from pipeline.io import arrays, outputs
 from pipeline.io.recording import Recording
 from pipeline.io.video import Video, sound
@@ -38,13 +39,20 @@ def run(**options: Any) -> None:
     entry = model.folder.entry
     _require_supported(model, request)
     crf = (entry.synthesize if entry else all_params.default_section(params.Synthesize)).crf
-    protected = footage(model.name, entry) if entry else []
+    inputs = partial(_input_files, model)
     request = replace(request, crf=crf, model_key=model_key(model, request.clip))
     if request.has_folder_output:
-        return video_folder.run(request, protected, partial(_synthesize, model))
-    request.require_outputs(protected)
+        return video_folder.run(request, inputs, partial(_synthesize, model))
+    request.require_outputs([*inputs([request])])
     video_folder.require_one_recording(request)
     _synthesize(model, request)
+
+
+def _input_files(model: Model, requests: list[Request]) -> Iterator[Path]:
+    if model.folder.entry:
+        yield from footage(model.name, model.folder.entry)
+    for request in requests:
+        yield from input_maps.input_files(model, request)
 
 
 def _require_supported(model: Model, request: Request) -> None:
@@ -82,19 +90,24 @@ def _synthesize(model: Model, request: Request, on_finish: Callable[[], None] = 
             _run_application(model, request, original)
             return on_finish()
         rate = input_maps.frame_rate(model, request, video)  # a mistake must not discard an interrupted run
+        if request.maps and outputs.work_folder(request.out).exists():  # nor must a wrong folder of maps
+            with arrays.temporary_folder() as scratch:
+                input_maps.open_stream(model, request, None, WorkFolder(scratch))
         with resuming.open_work(request) as work:
             stream = input_maps.open_stream(model, request, video, work)
             first_frames = partial(input_maps.first_frames, model, request)
             generate = partial(model.generate_segments, stream, first_frames=first_frames)
             for result in request.results():
                 writer = SegmentWriter(result.video, original, rate, request.crf)
-                resuming.write(result, generate, writer=writer, work=work, num_frames=stream.num_frames)
+                resuming.write(
+                    result, generate, request=request, writer=writer, work=work, num_frames=stream.num_frames
+                )
             on_finish()
 
 
 def _run_application(model: Model, request: Request, original: Recording | None) -> None:
     """Applications need the whole video at once, and do not resume."""
-    request.require_new_image_folders()
+    request.require_free_image_folders()
     write = partial(_write_whole, model=model, request=request, original=original)
     if original is not None and not has_ability(model.task, "stored_maps"):
         options = model.options(request.seed, request.face, request.whole_frame)
@@ -117,7 +130,7 @@ def _write_whole(
     rate = input_maps.frame_rate(model, request, original)
     writing = partial(writing_video, like=original, crf=request.crf, shows_original=is_edit, edited=is_edit)
     with (
-        outputs.writing_folder(result.images) if result.images else nullcontext() as folder,
+        outputs.writing_folder(result.images, request.replaced_images) if result.images else nullcontext() as folder,
         writing(result.video, frames_per_second=rate, generated=model.folder.is_trained()) as append,
     ):
         for rgb in saving_images(folder, frames, original, is_edit=is_edit) if folder else frames:

@@ -30,11 +30,11 @@ def open_maps(kind: ExtraMapCondition, given: Path, *, is_alone: bool, options: 
     return MapFiles(_find(given, kind.name, is_alone=is_alone), options.get("layer"))
 
 
-def find_video(given: Path, kinds: MapKind) -> Path | None:
-    """Returns the first video among the given maps."""
+def find_videos(given: Path, kinds: MapKind) -> list[Path]:
+    """Returns the videos among the given maps."""
     extra = [kind.name for kind in kinds if isinstance(kind, ExtraMapCondition)]
     files = (_find(given, name, is_alone=bool(kinds.only))[0] for name in extra)
-    return next((file for file in files if file.name.lower().endswith(VIDEOS)), None)
+    return [file for file in files if file.name.lower().endswith(VIDEOS)]
 
 
 def _find(given: Path, name: str, *, is_alone: bool) -> list[Path]:

@@ -1,6 +1,7 @@
 """The maps and first frames that the options of `vid2vid synthesize` name."""
 
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from fractions import Fraction
 from functools import partial
 from itertools import islice
@@ -22,12 +23,14 @@ from pipeline.inference.generator import TrainedImageGenerator
 from pipeline.inference.map_model import MapModel
 from pipeline.inference.model import Model
 from pipeline.inference.segments import InferenceState, MappedFrame, MapStream, WorkFolder
-from pipeline.io import arrays, manifest
+from pipeline.io import arrays, folders, manifest
 from pipeline.io.annotations.label_files import SAMPLE_SIZE
 from pipeline.io.annotations.street_palettes import STREETS, looks_like_street
 from pipeline.io.images.files import IMAGES
 from pipeline.io.recording import DEFAULT_RATE
 from pipeline.io.video import Video
+from pipeline.io.video.encoding import is_own_result
+from pipeline.io.video.writing import FORMATS
 from pipeline.params.file import load_or_released
 from pipeline.preprocessing.clips import clip_table, scene_cuts, transitions
 from pipeline.preprocessing.clips.changes import LONGEST
@@ -38,6 +41,25 @@ from pipeline.runtime.progress import notice, track
 
 FAR_SIZE = 1.5
 """Maps that are this many times as large or as small as those of the training get a warning."""
+
+
+def input_files(model: Model, request: Request) -> Iterator[Path]:
+    """Yields the files that the request may read, and any original video beside them."""
+    yield from model.folder.networks.glob("*.safetensors")
+    for given in filter(None, (request.video, request.maps, request.first_frames, request.image_generator)):
+        path = given.expanduser()
+        yield path
+        files = [path / name for name in folders.list_files(path)] if path.is_dir() else []
+        yield from (file for file in files if not (file.suffix.lower() in FORMATS and is_own_result(file)))
+    # An earlier result can also be the input.
+    if request.video and request.video.expanduser().is_dir():
+        with suppress(InputError):  # it is reported when this video is generated
+            if isinstance(video := model.read(request.video.expanduser()), Video):
+                yield video.path
+    if request.maps:
+        yield from extra_map_files.find_videos(request.maps, model.kind)
+    if request.clip:
+        yield from (paths.stage(model.name, "clips") / request.clip).glob("*")
 
 
 def open_stream(model: MapModel, request: Request, video: Iterable[np.ndarray] | None, work: WorkFolder) -> MapStream:
@@ -184,8 +206,8 @@ def frame_rate(model: Model, request: Request, video: Iterable[np.ndarray] | Non
     if clip:
         return float(Fraction(clip.attributes["frames_per_second"]))
     assert request.maps
-    if file := extra_map_files.find_video(request.maps, model.kind):
-        return float(Video(file).frames_per_second)
+    if videos := extra_map_files.find_videos(request.maps, model.kind):
+        return float(Video(videos[0]).frames_per_second)
     if not request.maps.is_file():
         raise InputError("--frames-per-second is needed for a folder of maps")
     return map_files.STILL_RATE

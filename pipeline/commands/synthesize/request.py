@@ -1,6 +1,10 @@
 """The options of `vid2vid synthesize`, the files that they name, and the key that tells two runs apart."""
 
+import os
+import re
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass
+from itertools import count
 from pathlib import Path
 from typing import NamedTuple
 
@@ -15,6 +19,7 @@ from pipeline.runtime.hashing import file_sha256, key_of
 
 MARKER = "synthesized.json"
 """In a folder of results: what each was generated from."""
+PARTIAL = ".partial-"
 LOGS = (".log", ".out", ".err")
 """The output of the command may be redirected to such a file beside the frames."""
 MODEL_FILES = ("*.safetensors", "*.npz", "*generator.json", PREPROCESSING_FILE)
@@ -24,6 +29,15 @@ class Result(NamedTuple):
     video: Path
     images: Path | None
     seed: int
+
+    def new_partial(self) -> "Result":
+        """Returns unused names for the finished part of this result, such as street.partial-1.mp4."""
+        for number in count(1):
+            video = self.video.with_stem(f"{self.video.stem}{PARTIAL}{number}")
+            images = Path(f"{self.images}{PARTIAL}{number}") if self.images else None
+            if not any(os.path.lexists(path) for path in (video, images) if path):
+                break
+        return Result(video, images, self.seed)
 
 
 @dataclass(frozen=True)
@@ -50,6 +64,8 @@ class Request:
     crf: int = 0
     model_key: str = ""
     """These two are set once the model is loaded."""
+    own_images: frozenset[str] = frozenset()
+    """The `images_key` of each folder of frames that an earlier run has written, and that this one may replace."""
 
     def __post_init__(self) -> None:
         has_bad_looks = self.looks is not None and self.looks < 1
@@ -89,22 +105,33 @@ class Request:
             for n in range(self.looks)
         ]
 
-    def require_outputs(self, protected: list[Path]) -> None:
-        """Raises InputError if a result cannot be written, or would replace the input or a `protected` file."""
+    def require_outputs(self, inputs: Sequence[Path] = ()) -> None:
+        """Raises InputError if a result cannot be written, or would replace one of the `inputs`."""
         for video, images, _ in self.results():
-            outputs.require_file("--out", video, FORMATS, [*filter(None, (self.video, self.maps)), *protected])
+            outputs.require_file("--out", video, FORMATS, inputs)
             if images and images.resolve() == video.resolve():
                 raise InputError(f"--out and --lossless are both {video}: choose another folder")
 
-    def require_new_image_folders(self) -> None:
+    def output_paths(self) -> list[Path]:
+        return [path for video, images, _ in self.results() for path in (video, images) if path]
+
+    def require_free_image_folders(self) -> None:
         for result in self.results():
             if result.images:
-                outputs.require_new_folder("--lossless", result.images)
+                self.replaced_images(result.images)
+
+    def replaced_images(self, folder: Path) -> list[str]:
+        """Returns the frames of an earlier run. Raises InputError if the folder exists with any other content."""
+        if self.own_images and images_key(folder) in self.own_images:
+            return folders.list_files(folder)
+        outputs.require_new_folder("--lossless", folder)
+        return []
 
     def key(self) -> str:
         """Returns a hash of all that the results depend on. Input files count by their size and modification time."""
-        written = [path.resolve() for video, images, _ in self.results() for path in (video, images) if path]
-        values = {name: value for name, value in vars(self).items() if name not in ("model", "out", "format", "device")}
+        written = [path.resolve() for path in self.output_paths()]
+        ignored = "model", "out", "format", "device", "own_images"
+        values = {name: value for name, value in vars(self).items() if name not in ignored}
         values["lossless"] = str(self.lossless.resolve()) if self.lossless else None
         values["palette"] = palettes.load(self.palette).as_attributes() if self.palette else None
         inputs = {name: _file_states(path, written) for name, path in values.items() if isinstance(path, Path)}
@@ -129,6 +156,21 @@ def model_key(model: Model, clip: str | None) -> str:
     return key_of({"files": [*map(file_sha256, files)], "settings": settings, "device": model.device})
 
 
+def images_key(folder: Path) -> str:
+    """Returns a hash of the names and sizes of the files in a folder, or an empty string if it is missing."""
+    if not folder.is_dir():
+        return ""
+    return key_of({name: (folder / name).lstat().st_size for name in folders.list_files(folder)})
+
+
+def is_result(file: Path, written: Collection[Path]) -> bool:
+    """Returns whether a file is one of the `written` paths, is inside one, or belongs to a partial result of one."""
+    if not written:
+        return False
+    whole = Path(re.sub(rf"{re.escape(PARTIAL)}\d+", "", str(file)))
+    return any(path in written for name in {file, whole} for path in (name, *name.parents))
+
+
 def _numbered(path: Path, number: int) -> Path:
     return path.with_stem(f"{path.stem}-{number}")
 
@@ -137,5 +179,5 @@ def _file_states(path: Path, written: list[Path]) -> list[tuple[str, int, int]]:
     path = path.expanduser().resolve()
     files = [path / name for name in folders.list_files(path)] if path.is_dir() else [path]
     files = [file for file in files if file.name != MARKER and file.suffix not in LOGS]
-    inputs = (file for file in files if file.is_file() and not any(map(file.is_relative_to, written)))
+    inputs = (file for file in files if file.is_file() and not is_result(file, written))
     return [(file.name, file.stat().st_size, file.stat().st_mtime_ns) for file in inputs]

@@ -10,12 +10,13 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from importlib.metadata import version
 from pathlib import Path
+from tempfile import TemporaryDirectory
 
 from pipeline.commands.synthesize.request import Request, Result
 from pipeline.errors import BadFootage, InputError
 from pipeline.inference import segments
 from pipeline.inference.segments import InferenceState, WorkFolder
-from pipeline.io import arrays, outputs
+from pipeline.io import arrays, folders, outputs
 from pipeline.io.images.pixels import Picture
 from pipeline.io.video.writing import SegmentWriter, saving_images
 from pipeline.runtime.progress import Bar, notice, transient_bars
@@ -32,7 +33,7 @@ def open_work(request: Request) -> Iterator[WorkFolder]:
     with _locked(work.path, request.out):
         try:
             if not work.has("run") or work.load("run")["key"] != key:
-                request.require_new_image_folders()
+                request.require_free_image_folders()
                 if _has_progress(work):
                     notice(
                         f"{request.out}: the interrupted run had another model, input or option, so this starts anew"
@@ -44,10 +45,10 @@ def open_work(request: Request) -> Iterator[WorkFolder]:
                 shutil.rmtree(leftover)
             yield work
         except BaseException as error:
-            if _has_progress(work) and not isinstance(error, BadFootage):
-                notice(f"{request.out} is unfinished: run the same command to resume from {work.path.name}/")
-            else:
+            if not _has_progress(work):
                 _clear(work)
+            elif not isinstance(error, BadFootage):
+                notice(f"{request.out} is unfinished: run the same command to resume from {work.path.name}/")
             raise
         _clear(work)
 
@@ -56,11 +57,15 @@ def write(
     result: Result,
     generate: Callable[[InferenceState], Iterator[Iterator[Picture]]],
     *,
+    request: Request,
     writer: SegmentWriter,
     work: WorkFolder,
     num_frames: int | None,
 ) -> None:
-    """Generates the missing segments of a result, and joins all."""
+    """Generates the missing segments of a result, and joins all.
+
+    After bad input, the finished segments are saved as a partial result, because a repaired input starts anew.
+    """
     name = f"seed-{result.seed}"
     state: InferenceState = work.load(name) if work.has(name) else InferenceState(result.seed)
     images = outputs.work_folder(result.images) if result.images else None
@@ -68,29 +73,64 @@ def write(
     def segment_file(start: int) -> Path:
         return work.path / f"{name}-frame-{start}{result.video.suffix}"
 
-    def segment_files() -> list[Path]:
-        return [segment_file(frames.start) for frames in segments.segment_ranges(0, state.num_frames)]
+    def segment_files(stop: int) -> list[Path]:
+        return [segment_file(frames.start) for frames in segments.segment_ranges(0, stop)]
 
     is_published = state.num_frames == num_frames and result.images is not None and result.images.is_dir()
     has_images = not images or images.is_dir() or is_published
-    if not (has_images and all(map(Path.is_file, segment_files()))):
+    if not (has_images and all(map(Path.is_file, segment_files(state.num_frames)))):
         state = InferenceState(result.seed)
     if state.num_frames:
         notice(f"{result.video}: resuming after frame {state.num_frames} of {num_frames}")
     elif images:
         shutil.rmtree(images, ignore_errors=True)
+    num_saved = state.num_frames
     with Bar("generating", num_frames, state.num_frames, unit=" frames") as bar, transient_bars():
-        for frames in generate(state):
-            if images:
-                frames = saving_images(images, frames, writer.original, is_edit=False, start=state.num_frames)
-            writer.write(segment_file(state.num_frames), _counted(frames, bar))
-            work.save(name, state)
+        try:
+            for frames in generate(state):
+                if images:
+                    frames = saving_images(images, frames, writer.original, is_edit=False, start=state.num_frames)
+                writer.write(segment_file(state.num_frames), _counted(frames, bar))
+                work.save(name, state)
+                num_saved = state.num_frames
+        except InputError as error:
+            if not num_saved:
+                raise
+            video = _save_partial(result, segment_files(num_saved), writer=writer, work=work)
+            raise type(error)(f"{error}; the first {num_saved} generated frames are in {video}") from None
         (work.path / result.video.name).touch()  # see `has_begun_joining`
-        writer.join(segment_files())
+        writer.join(segment_files(state.num_frames))
     if result.images and images and images.is_dir():
-        outputs.require_new_folder("--lossless", result.images)
-        outputs.move_finished(images, result.images.resolve())
+        _publish_images(images, result.images, request)
     print(f"{result.video} is ready.")
+
+
+def _publish_images(finished: Path, out: Path, request: Request) -> None:
+    if not request.replaced_images(out):
+        return outputs.move_finished(finished, out.resolve())
+    with outputs.writing_folder(out, request.replaced_images) as new:
+        _link_files(finished, new)  # an interruption removes `new`
+    with TemporaryDirectory(dir=finished.parent, prefix=outputs.UNFINISHED) as trash:
+        finished.rename(Path(trash, "frames"))  # a resumed run would take a half-deleted folder for complete
+
+
+def _link_files(source: Path, destination: Path) -> None:
+    for name in folders.list_files(source):
+        outputs.link_or_copy(source / name, destination / name)
+
+
+def _save_partial(result: Result, files: list[Path], *, writer: SegmentWriter, work: WorkFolder) -> Path:
+    """Joins these segments under another name, unless an earlier attempt has done so. Returns the video."""
+    name = f"partial-{files[-1].stem}"
+    if work.has(name) and (earlier := result.video.with_name(work.load(name))).is_file():
+        return earlier
+    partial = result.new_partial()
+    writer.join(files, partial=partial.video)
+    if result.images and partial.images:
+        with outputs.writing_folder(partial.images) as new:
+            _link_files(outputs.work_folder(result.images), new)
+    work.save(name, partial.video.name)
+    return partial.video
 
 
 def _counted(frames: Iterator[Picture], bar: Bar) -> Iterator[Picture]:

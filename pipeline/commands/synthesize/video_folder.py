@@ -1,18 +1,22 @@
 """`vid2vid synthesize --video FOLDER --out FOLDER`: a result for each video and each sequence of images."""
 
+import fcntl
 import json
 import os
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path, PurePosixPath
+from typing import Any
 
 from pipeline.commands.synthesize import resuming
-from pipeline.commands.synthesize.request import MARKER, Request
+from pipeline.commands.synthesize.request import MARKER, PARTIAL, Request, images_key, is_result
 from pipeline.errors import InputError, format_names, prefix_name, with_unit
 from pipeline.io import folders, outputs
 from pipeline.io.images.files import OTHER_PHOTOS, filter_images
+from pipeline.io.video.encoding import is_own_result
 from pipeline.io.video.files import filter_videos, notice_left_out
 from pipeline.preprocessing.clips.given_maps.array_files import FLOAT_IMAGES
 from pipeline.runtime.progress import notice
@@ -26,11 +30,13 @@ class ResultFolder:
 
     def __init__(self, path: Path) -> None:
         self.path = path
-        marker = outputs.read_marker(path / MARKER, ["results"])
-        if marker is None:
-            outputs.require_free(path, [Path(MARKER)])
-        self._results = marker["results"] if marker else {}
-        """By name: the key of its request, the path of its input relative to this folder, and its size in bytes."""
+        self.reload()
+
+    def reload(self) -> None:
+        """Reads the records, which another command may have changed."""
+        self._results = _read_records(self.path)
+        if not self._results:
+            outputs.require_free(self.path, [Path(MARKER)])
 
     def require_free(self, job: Request, key: str) -> None:
         """Raises InputError if the job would replace a foreign or edited file, or the result of another video."""
@@ -49,31 +55,72 @@ class ResultFolder:
         return has_images and all((old.get("key"), old.get("bytes")) == (key, new["bytes"]) for old, new in pairs)
 
     def record(self, job: Request, key: str) -> None:
-        self._results |= self._entries(job, key)
-        unfinished = outputs.work_folder(self.path / MARKER)
-        unfinished.write_text(json.dumps({"results": self._results}, indent=1))
-        outputs.move_finished(unfinished, self.path / MARKER)
+        with _locking(self.path):
+            self.reload()
+            self._results |= self._entries(job, key)
+            for images in filter(None, (result.images for result in job.results())):
+                self._results[self._name(images)] = {"input": self._name(job.name), "files": images_key(images)}
+            with outputs.replacing(self.path / MARKER) as unfinished:
+                unfinished.write_text(json.dumps({"results": self._results}, indent=1))
+
+    def own_images(self, job: Request) -> frozenset[str]:
+        """See `Request.own_images`."""
+        records = [self._results.get(self._name(result.images), {}) for result in job.results() if result.images]
+        return frozenset(record["files"] for record in records if record.get("input") == self._name(job.name))
+
+    def _name(self, path: str | Path) -> str:
+        return os.path.relpath(Path(path).resolve(), self.path.resolve())
 
     def _entries(self, job: Request, key: str) -> dict[str, dict[str, object]]:
-        source = os.path.relpath(Path(job.name).resolve(), self.path.resolve())
         sizes = {video: video.stat().st_size if video.is_file() else 0 for video, _, _ in job.results()}
         return {
-            video.relative_to(self.path).as_posix(): {"key": key, "input": source, "bytes": size}
+            video.relative_to(self.path).as_posix(): {"key": key, "input": self._name(job.name), "bytes": size}
             for video, size in sizes.items()
         }
 
 
-def run(request: Request, protected: list[Path], synthesize: Callable[[Request, Callable[[], None]], None]) -> None:
+@contextmanager
+def _locking(folder: Path) -> Iterator[None]:
+    descriptor = os.open(folder, os.O_RDONLY)
+    try:
+        with suppress(OSError):  # some network drives have no locks
+            fcntl.flock(descriptor, fcntl.LOCK_EX)
+        yield
+    finally:
+        os.close(descriptor)
+
+
+def _read_records(folder: Path) -> dict[str, Any]:
+    """Returns the record of each result. Its name and its `input` are paths relative to the folder.
+
+    A video has the `key` of its request and its size in `bytes`. A folder of frames has the hash of its `files`.
+    """
+    marker = outputs.read_marker(folder / MARKER, ["results"])
+    return marker["results"] if marker and isinstance(marker["results"], dict) else {}
+
+
+def run(
+    request: Request,
+    inputs: Callable[[list[Request]], Iterable[Path]],
+    synthesize: Callable[[Request, Callable[[], None]], None],
+) -> None:
     """Generates the missing results. Raises InputError at the end if some inputs have failed."""
     if request.out.exists() and not request.out.is_dir():
         raise InputError(f"--out: {request.out} is a file: choose a folder, or a name that ends in .mp4 or .mov")
     jobs = _plan_jobs(request)
     results = ResultFolder(request.out)
+    written = []
     for job in jobs:
-        results.require_free(job, job.key())
+        key = job.key()
+        results.require_free(job, key)
+        if not results.has(job, key):
+            written += job.output_paths()
+    outputs.require_unread("--out", written, inputs(jobs))
     problems, num_skipped = [], 0
     for number, job in enumerate(jobs, start=1):
         key = job.key()
+        if not results.has(job, key):
+            results.reload()
         if results.has(job, key):
             resuming.discard(job.out)
             num_skipped += 1
@@ -83,8 +130,8 @@ def run(request: Request, protected: list[Path], synthesize: Callable[[Request, 
         job.out.parent.mkdir(parents=True, exist_ok=True)
         try:
             results.require_free(job, key)  # again, because hours may have passed
-            job.require_outputs(protected)
-            synthesize(job, partial(results.record, job, key))
+            job.require_outputs()
+            synthesize(replace(job, own_images=results.own_images(job)), partial(results.record, job, key))
         except InputError as error:
             problems.append(prefix_name(job.name, str(error)))
             notice(f"warning: {problems[-1]}")
@@ -146,9 +193,19 @@ def _find_recordings(root: Path, written: list[Path | None]) -> dict[Path, str]:
 
 def _list_inputs(root: Path, written: list[Path]) -> tuple[list[str], list[str]]:
     """Returns the videos and the images in a folder, without the results of this command."""
-    names, real = folders.list_files(root), root.resolve()
-    own = [f"{path.relative_to(real)}/" for path in map(Path.resolve, written) if path.is_relative_to(real)]
-    own += [name.removesuffix(MARKER) for name in names if name.endswith(f"/{MARKER}")]
-    names = [name for name in names if not f"{name}/".startswith(tuple(own))]
+    real = root.resolve()
+    own = {path for path in map(Path.resolve, written) if real in path.parents}
+    unrecorded = _without_earlier_results(real, folders.list_files(root))
+    names = [name for name in unrecorded if not is_result(real / name, own)]
+    skipped = [name for name in sorted({*unrecorded} - {*names}) if real / name not in own]
+    notice_left_out(root, filter_videos(root, skipped), "the output folder is not searched for videos")
     others = [name for name in names if name.lower().endswith((*FLOAT_IMAGES, *OTHER_PHOTOS))]
     return filter_videos(root, names), filter_images(names) + others
+
+
+def _without_earlier_results(root: Path, names: list[str]) -> list[str]:
+    """Leaves out the files that a subfolder records as results, and partial results."""
+    marked = [(root / name).parent for name in names if name.endswith(f"/{MARKER}")]
+    results = {Path(os.path.normpath(folder / name)) for folder in marked for name in _read_records(folder)}
+    results |= {root / name for name in names if PARTIAL in Path(name).name and is_own_result(root / name)}
+    return [name for name in names if not is_result(root / name, results)]

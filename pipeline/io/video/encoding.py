@@ -1,7 +1,7 @@
 """Encodes frames as H.264 (.mp4) or ProRes (.mov). Equal frames always give equal files."""
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from fractions import Fraction
 from itertools import count
 from math import ceil
@@ -80,6 +80,7 @@ def encoding(
         if copied:
             stream = container.add_stream_from_template(copied, opaque=True)
             stream.time_base = tick
+            stream.codec_context.framerate = rate  # without it, ProRes gets no timecode
         else:
             stream = _add_stream(container, rate, crf, format)
             stream.options |= x264 or {}
@@ -120,6 +121,13 @@ def encoding(
             mux(stream.encode(None))
         if sound:
             sound.finish()
+
+
+def is_own_result(path: Path) -> bool:
+    """Returns whether the metadata of a video says that it was generated or edited with vid2vid."""
+    with suppress(av.FFmpegError), av.open(str(path.absolute()), metadata_errors="replace") as container:
+        return container.metadata.get("comment") in (GENERATED, EDITED)
+    return False
 
 
 def _from_rgb(rgb: UInt8[np.ndarray, "h w 3"], format: Format) -> Any:

@@ -122,9 +122,10 @@ class SegmentWriter:
                 notice_odd_size(self._path, rgb.shape)
                 encode(rgb)
 
-    def join(self, segments: list[Path]) -> None:
-        """Writes the final video, with the timestamps and the audio of the original."""
-        with outputs.replacing(self._path, within=segments[0].parent) as unfinished, ExitStack() as stack:
+    def join(self, segments: list[Path], *, partial: Path | None = None) -> None:
+        """Writes the final video, or else a `partial` one, with the timestamps and the audio of the original."""
+        within = None if partial else segments[0].parent
+        with outputs.replacing(partial or self._path, within=within) as unfinished, ExitStack() as stack:
             seconds, tracks = list[float](), None
             if isinstance(self.original, Video):
                 seconds, tracks = _times_and_sound(self.original, self._rate if self._has_new_rate else None, stack)
@@ -136,7 +137,7 @@ class SegmentWriter:
                     for packet in container.demux():
                         if packet.size:
                             append(packet)
-            if tracks:
+            if tracks and not partial:
                 tracks.write_until(inf)
 
 

@@ -12,11 +12,13 @@ import vid2vid
 from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.engine import raw_scan
-from pipeline.io import manifest, video
+from pipeline.io import folders, manifest, video
+from pipeline.params.file import load
 from tests.conftest import IN_PROCESS, change_params
 from tests.gpu_cases import in_order, run
 from tests.support.edit_results import result
 from tests.support.scene import painted, passing, save, wall
+from vid2vid_apps.edit.clips import find_sequences
 
 pytestmark = pytest.mark.slow
 
@@ -169,3 +171,15 @@ def test_bad_input_adds_no_data_set(project, arguments, problem):
     with pytest.raises(SystemExit, match=problem):
         new(*arguments)
     assert "shot:" not in paths.PARAMS.read_text() and not paths.keyframes("shot").exists()
+
+
+def test_only_a_new_edit_sorts_its_subfolders_by_number(project):
+    for number, rgb in zip((1, 2, 10), FIRST, strict=False):
+        Path(f"shot/part{number}").mkdir(parents=True)
+        Image.fromarray(rgb).save(f"shot/part{number}/0.png")
+    new("shot")
+    source = load(paths.PARAMS).entry("shot").source
+    stored = type(source)(**source.model_dump(exclude={"natural_order"}))
+    for settings, numbers in [(source, (1, 2, 10)), (stored, (1, 10, 2))]:
+        (sequence,) = find_sequences(settings, folders.list_files(Path("shot")))
+        assert sequence.files == tuple(f"part{number}/0.png" for number in numbers)

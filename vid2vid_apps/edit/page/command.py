@@ -82,7 +82,9 @@ def application(dataset: str, folder: Path) -> Starlette:
     source, machine = all_params.entry(dataset).source, all_params.machine
     if not isinstance(source, params.Edit) or not source.keys:
         raise InputError(f"{dataset} is not an edit with keyframes: to edit its footage, run `vid2vid edit VIDEO`")
-    recording = new_edit.open_footage(Path(source.path).expanduser(), accurate=source.accurate_colours)
+    recording = new_edit.open_footage(
+        Path(source.path).expanduser(), accurate=source.accurate_colours, natural_order=source.natural_order
+    )
     notice_all(describe_picture_losses(recording, is_prores=False))
     footage, train = CachedFootage(recording, machine.device), all_params.entry(dataset).train
     about = {

@@ -1,5 +1,6 @@
 """Segments show no seams, and an interrupted `synthesize` gives the result of an uninterrupted one."""
 
+import os
 import shutil
 import subprocess
 from contextlib import contextmanager
@@ -14,6 +15,7 @@ from PIL import Image
 import vid2vid
 from pipeline import paths
 from pipeline.__main__ import main
+from pipeline.commands.synthesize import resuming
 from pipeline.inference import generate, segments
 from pipeline.io import video
 from pipeline.preprocessing import backends, instance_tracking
@@ -28,7 +30,12 @@ from pipeline.preprocessing.instance_masks import components
 from pipeline.runtime.progress import notice
 from tests.support.mapped_clips import CAR, PALETTE, ROAD
 from tests.support.poses import standing, write_pose
-from tests.support.untrained import add_untrained, save_untrained_image_generator, save_untrained_with_looks
+from tests.support.untrained import (
+    add_untrained,
+    save_untrained,
+    save_untrained_image_generator,
+    save_untrained_with_looks,
+)
 from tests.support.video_frames import pan
 
 pytestmark = pytest.mark.slow
@@ -148,12 +155,12 @@ def packets(file):
         return [bytes(packet) for packet in container.demux(audio=0)]
 
 
-@pytest.mark.skipif(not shutil.which("ffmpeg"), reason="needs FFmpeg")
+@pytest.mark.skipif(not shutil.which("ffmpeg") and not os.environ.get("CI"), reason="needs FFmpeg")
 @pytest.mark.parametrize("ending", ["mp4", "mov"])
-def test_the_joined_video_has_the_timestamps_and_the_audio_of_its_input(ending):
+def test_the_joined_video_has_the_timestamps_the_timecode_and_the_audio_of_its_input(ending):
     pairs()
-    command = r"ffmpeg -v error -i in.mp4 -f lavfi -i sine=d=0.8 -vf select=mod(n+1\,5) -fps_mode vfr varying.mp4"
-    subprocess.run(command.split(), check=True)
+    command = r"ffmpeg -v error -i in.mp4 -f lavfi -i sine=d=0.8 -vf select=mod(n+1\,5) -fps_mode vfr"
+    subprocess.run([*command.split(), "-timecode", "01:02:03:04", "varying.mp4"], check=True)
     synthesize(f"--video varying.mp4 --out whole.{ending} --lossless frames")
     interrupt(f"--video varying.mp4 --out out.{ending}", at=6)
     synthesize(f"--video varying.mp4 --out out.{ending}")
@@ -163,6 +170,8 @@ def test_the_joined_video_has_the_timestamps_and_the_audio_of_its_input(ending):
     assert joined.seconds == pytest.approx(vid2vid.read_video("varying.mp4").seconds, abs=1e-4)
     assert joined.format == once.format and packets(f"out.{ending}") == packets("varying.mp4")
     assert np.abs(np.array([*joined], int) - [*once]).mean() < 8
+    with av.open(f"out.{ending}") as container:
+        assert container.streams.video[0].metadata["timecode"] == "01:02:03:04"
 
 
 @pytest.mark.parametrize("change", ["option", "input", "model"])
@@ -248,3 +257,132 @@ def test_each_recording_of_a_folder_gets_its_result_once(capsys):
     with pytest.raises(SystemExit, match="a.mp4 would be lost"):
         synthesize(f"{options} --seed 1")
     assert (results / "a.mp4").read_text() == "my own edit"
+
+
+def write_frames(folder, frames=FRAMES[:5]):
+    Path(folder).mkdir(parents=True, exist_ok=True)
+    for t, rgb in enumerate(frames):
+        Image.fromarray(rgb).save(f"{folder}/{t}.png")
+
+
+def write_videos(*names):
+    for name in names:
+        video.write_mp4(Path(name), FRAMES[:3], "25/1", 18)
+
+
+@pytest.mark.parametrize("out", ["take/input_video.mp4", "symbolic.mp4", "hard.mp4"])
+@pytest.mark.parametrize("option", ["--video", "--maps"])
+def test_a_video_in_an_input_folder_is_not_overwritten(option, out):
+    pairs()
+    original = Path("take/input_video.mp4")
+    video.write_mp4(original, FRAMES[:3], "25/1", 18, generated=True)
+    Path("symbolic.mp4").symlink_to(original)
+    Path("hard.mp4").hardlink_to(original)
+    before = original.read_bytes()
+    with pytest.raises(SystemExit, match=f"{out} would replace {original}"):
+        synthesize(f"{option} take --out {out}")
+    assert original.read_bytes() == before
+
+
+def test_beside_frames_only_an_earlier_result_is_overwritten():
+    pairs()
+    write_frames("take")
+    for _ in range(2):
+        synthesize("--video take --out take/take.mp4")
+    write_videos("take/take.mp4")
+    with pytest.raises(SystemExit, match="would replace take/take.mp4"):
+        synthesize("--video take --out take/take.mp4")
+
+
+def test_a_result_is_not_overwritten_if_another_input_links_to_it():
+    pairs()
+    write_videos("videos/a.mp4")
+    synthesize("--video videos --out results")
+    Path("videos/b.mp4").symlink_to("../results/a.mp4")
+    with pytest.raises(SystemExit, match="results/a.mp4 would replace videos/b.mp4"):
+        synthesize("--video videos --out results --seed 1")
+
+
+@pytest.mark.parametrize("damage", ["no image", "another size"])
+def test_a_damaged_last_frame_leaves_the_finished_segments_as_a_video(damage):
+    pairs()
+    write_frames("take", FRAMES)
+    Image.fromarray(FRAMES[0, :20]).save("take/21.png")
+    if damage == "no image":
+        Path("take/21.png").write_text("damaged")
+    Path("out.partial-1.mp4").write_text("mine")
+    options = "--video take --out out.mp4 --lossless frames"
+    for _ in range(2):
+        with pytest.raises(SystemExit, match=r"21.png: .* generated frames are in out.partial-2.mp4") as error:
+            synthesize(options)
+    assert not Path("out.mp4").exists() and Path("out.partial-1.mp4").read_text() == "mine"
+
+    Path("take/21.png").unlink()
+    synthesize(options)
+    for partial, whole in [("frames.partial-2", "frames"), ("out.partial-2.mp4", "out.mp4")]:
+        kept = [*vid2vid.read_video(partial)]
+        assert len(kept) >= 8 and np.array_equal(kept, [*vid2vid.read_video(whole)][: len(kept)])
+    assert f"the first {len(kept)} " in str(error.value) and not leftovers()
+
+
+def test_a_wrong_folder_of_maps_does_not_discard_an_interrupted_run(monkeypatch, capsys):
+    edges_with_first_frames(monkeypatch)
+    write_frames("maps/edges", FRAMES[:7])
+    options = "--out out.mp4 --frames-per-second 25"
+    interrupt(f"--maps maps {options}", at=3)
+    with pytest.raises(SystemExit, match="found no maps"):
+        synthesize(f"--maps data {options}")
+    synthesize(f"--maps maps {options}")
+    assert "resuming after frame 4" in capsys.readouterr().err
+
+
+def test_originals_beside_earlier_results_are_not_skipped(capsys):
+    pairs()
+    write_videos("videos/a.mp4", "videos/day/b.mp4", "videos/day/c.mp4")
+    synthesize("--video videos --out videos/day")
+    assert "day/b.mp4, day/c.mp4" in capsys.readouterr().err
+    synthesize("--video videos --out all")
+    assert sorted(map(str, Path("all").rglob("*.mp4"))) == ["all/a.mp4", "all/day/b.mp4", "all/day/c.mp4"]
+
+
+def test_two_commands_share_a_folder_of_results(monkeypatch, capsys):
+    pairs()
+    write_videos("videos/a.mp4", "videos/b.mp4")
+    write = resuming.write
+
+    def write_after_other_command(*arguments, **options):
+        monkeypatch.setattr(resuming, "write", write)
+        synthesize("--video videos/b.mp4 --out results")
+        write(*arguments, **options)
+
+    monkeypatch.setattr(resuming, "write", write_after_other_command)
+    synthesize("--video videos/a.mp4 --out results")
+    synthesize("--video videos --out results")
+    assert "0 generated, 2 up to date" in capsys.readouterr().out
+
+
+def test_a_retrained_model_replaces_its_lossless_frames_unless_they_were_edited():
+    pairs()
+    write_videos("videos/a.mp4")
+    options, frame = "--video videos --out results --lossless frames", Path("frames/a/000000.png")
+    synthesize(options)
+    before = frame.read_bytes()
+    save_untrained(paths.stage("mine", "train"), vid2vid.load("mine").kind, width=6)
+    interrupt(options, at=1)
+    assert frame.read_bytes() == before
+    synthesize(options)
+    assert frame.read_bytes() != before and not leftovers()
+    frame.write_text("my edit")
+    with pytest.raises(SystemExit, match="frames/a exists already"):
+        synthesize(f"{options} --seed 1")
+    assert frame.read_text() == "my edit"
+
+
+def test_subfolders_play_in_the_order_of_their_numbers():
+    pairs()
+    write_frames("flat", FRAMES[:3])
+    for t, folder in enumerate(["part1/rgb", "part2/rgb", "part10/rgb"]):
+        write_frames(f"parts/{folder}", FRAMES[t : t + 1])
+    for name in ("flat", "parts"):
+        synthesize(f"--video {name} --out {name}.mp4")
+    assert Path("parts.mp4").read_bytes() == Path("flat.mp4").read_bytes()
