@@ -19,7 +19,7 @@ from flows import driver, environment, stage_locks
 from flows.sync import synced_run, transfer, unattended
 from pipeline.__main__ import main
 from pipeline.io import dvc_lock, video
-from tests.conftest import IN_PROCESS, REPOSITORY, change_params
+from tests.conftest import AT_START, IN_PROCESS, REPOSITORY, change_params
 from tests.support.streets import frame
 from tests.support.teams import TINY, sh
 
@@ -87,7 +87,7 @@ def test_a_new_video_becomes_a_report_although_the_branch_moves(lab, capsys):
     start = upstream(lab)
     commit_settings(laptop, {"machine": {"workers_per_gpu": 3}})
     sh(gpu, "echo mine > notes.txt", "git add notes.txt")
-    on_gpu = f"V2V_MACHINE_DEVICE=cuda PYTHONPATH={REPOSITORY} {sys.executable} -m tests.gpu_path command"
+    on_gpu = f"V2V_MACHINE_DEVICE=cuda PYTHONPATH={REPOSITORY}:{AT_START} {sys.executable} -m tests.gpu_path command"
     printed = sh(gpu, f"{on_gpu} run m --sync")
     assert "without a pull" in printed and "to the branch results/m/" in printed
     assert f"on commit {start}" in printed and f"as commit {upstream(lab)}" in printed
@@ -230,6 +230,31 @@ def test_lfs_files_reach_a_colleague_through_the_branch_that_git_would_push_to(l
     assert sh(footage, "git status --short") == ""
 
 
+def test_a_stage_that_was_committed_without_a_push_reaches_the_other_clones(lab):
+    sh(lab / "footage", "vid2vid run m --stage optical_flow --recompute optical_flow")
+    sh(lab / "footage", "git commit -qam flow", "git push -q")
+    unpushed = lab / "footage/data/m/optical_flow/manifest.csv"
+    sync(lab / "footage", "--stage clips")
+    sync(lab / "laptop", "--stage optical_flow")
+    assert (lab / "laptop/data/m/optical_flow/manifest.csv").read_text() == unpushed.read_text()
+
+
+def test_a_new_branch_of_a_shallow_clone_can_sync(lab):
+    sh(lab, f"git clone -q --depth 1 file://{lab}/origin.git shallow")
+    sh(lab / "shallow", IDENTITY, "git switch -qc trial", "git push -qu origin trial")
+    add_video(lab, 1)
+    sync(lab / "shallow", "--stage clips")
+    assert "1.mp4" in sh(lab / "origin.git", "git show trial:data/m.files.csv")
+
+
+def test_a_branch_named_results_does_not_block_the_results(lab):
+    sh(lab / "origin.git", "git branch results", "git config receive.hideRefs refs/heads/main")  # protects main
+    add_video(lab, 1)
+    sync(lab / "footage", "--stage clips")
+    [results] = sh(lab / "origin.git", "git branch --list 'vid2vid-results/m/*'").split()
+    assert "1.mp4" in sh(lab / "origin.git", f"git show {results}:data/m.files.csv")
+
+
 @pytest.fixture
 def failing_server(monkeypatch):
     """Yields a URL with a password. The first part of a request's path is the status of the answer, or `stall`."""
@@ -258,6 +283,17 @@ def test_only_network_failures_are_retried_and_no_token_is_shown(lab, failing_se
         sync(lab / "gpu")
     warnings = [line for line in capsys.readouterr().err.splitlines() if "retrying" in line]
     assert len(warnings) == retries and "SECRET" not in str(warnings)
+
+
+def test_git_asks_the_script_of_a_worker_for_its_token(lab, failing_server, monkeypatch):
+    script = lab / "askpass"
+    script.write_text(f'#!/bin/sh\necho "$1" > {lab}/asked\necho token\n')
+    script.chmod(0o755)
+    monkeypatch.setenv("GIT_ASKPASS", str(script))
+    sh(lab / "gpu", f"git remote set-url origin {failing_server.replace(':SECRET', '')}/401/")
+    with pytest.raises(SystemExit, match="Authentication failed"):
+        sync(lab / "gpu")
+    assert (lab / "asked").read_text().startswith("Password for")
 
 
 def test_a_stalled_transfer_is_stopped_and_retried(lab, failing_server, monkeypatch):

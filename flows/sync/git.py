@@ -24,8 +24,8 @@ def _lookup(*arguments: str) -> str:
     return ""
 
 
-def _transfer(*arguments: str, problem: str = "") -> None:
-    with_retries(lambda: git(*arguments, problem=problem))
+def _transfer(*arguments: str, problem: str = "") -> str:
+    return with_retries(lambda: git(*arguments, problem=problem))
 
 
 @dataclass(frozen=True)
@@ -83,31 +83,40 @@ class Branch:
 
     def fetch(self) -> str:
         """Returns the newest upstream commit. Raises InputError for local commits, which a push would publish."""
-        _transfer("fetch", "-q", self.remote, problem=f"cannot fetch from {self.remote}: check its URL and credentials")
-        if git("rev-list", "@{upstream}..HEAD"):
+        tracking = f"refs/remotes/{self.upstream}"  # without a refspec, a shallow clone fetches only its first branch
+        problem = f"cannot fetch from {self.remote}: check its URL and credentials"
+        _transfer("fetch", "-q", self.remote, f"+{self.remote_ref}:{tracking}", problem=problem)
+        if git("rev-list", f"{tracking}..HEAD"):
             raise InputError(f"the branch {self.name} has commits that are not pushed: push them first")
-        return git("rev-parse", "@{upstream}")
+        return git("rev-parse", tracking)
 
     def push(self, commit: str, ref: str) -> None:
         if _lfs_files(git("diff", "--name-only", "--relative", f"{commit}^", commit).splitlines()):
             _transfer("lfs", "push", self.remote, commit)  # usually done by a hook
         _transfer("push", "-q", "--no-follow-tags", self.remote, f"{commit}:{ref}")
 
-    def fetch_results(self, dataset: str) -> list[str]:
+    def results_prefix(self, dataset: str) -> str:
+        """Returns results/NAME, or another prefix if git would refuse that because of a branch such as `results`."""
+        refs = f"{_transfer('ls-remote', '--heads', self.remote)} {git('for-each-ref')}".split()
+        places = "refs/heads", f"refs/remotes/{self.remote}"
+        is_taken = any(f"{place}/{name}" in refs for place in places for name in ("results", f"results/{dataset}"))
+        return f"vid2vid-results/{dataset}" if is_taken else f"results/{dataset}"
+
+    def fetch_results(self, prefix: str) -> list[str]:
         """Returns the commits of the remote's results branches, except branches that somebody has committed to."""
-        tracking = f"refs/remotes/{self.remote}/results/{dataset}"
-        refspec = f"+refs/heads/results/{dataset}/*:{tracking}/*"
+        tracking = f"refs/remotes/{self.remote}/{prefix}"
+        refspec = f"+refs/heads/{prefix}/*:{tracking}/*"
         _transfer("fetch", "-q", "--prune", "--no-tags", self.remote, refspec)
         lines = git("for-each-ref", "--format=%(objectname) %(refname)", tracking).splitlines()
-        return [commit for commit, ref in map(str.split, lines) if ref.endswith(results_branch(dataset, commit))]
+        return [commit for commit, ref in map(str.split, lines) if ref.endswith(results_branch(prefix, commit))]
 
     def delete_remote(self, name: str, commit: str) -> None:
         """Deletes a branch of the remote, if it still points to `commit`."""
         _transfer("push", "-q", "--no-follow-tags", f"--force-with-lease={name}:{commit}", "-d", self.remote, name)
 
 
-def results_branch(dataset: str, commit: str) -> str:
-    return f"results/{dataset}/{commit[:8]}"
+def results_branch(prefix: str, commit: str) -> str:
+    return f"{prefix}/{commit[:8]}"
 
 
 def head() -> str:

@@ -3,6 +3,7 @@
 import json
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from functools import cached_property
 from pathlib import Path
 from typing import Literal
 
@@ -198,7 +199,7 @@ class SyncedRun:
 
     def _push_results_branch(self, commit: str) -> str:
         """Returns the name of the branch. A repeated run reuses the branch that has the same files."""
-        for earlier in self._branch.fetch_results(self._targets[0].dataset):
+        for earlier in self._branch.fetch_results(self._results_prefix):
             if not git.differ(earlier, commit):
                 return self._results_branch(earlier)
         self._branch.push(commit, f"refs/heads/{self._results_branch(commit)}")
@@ -206,7 +207,7 @@ class SyncedRun:
 
     def _delete_merged_results(self) -> None:
         try:
-            for commit in filter(transfer.has_results_of, self._branch.fetch_results(self._targets[0].dataset)):
+            for commit in filter(transfer.has_results_of, self._branch.fetch_results(self._results_prefix)):
                 self._branch.delete_remote(self._results_branch(commit), commit)
                 log.say(f"Deleted the branch {self._results_branch(commit)}: {self._branch.upstream} has its results")
         except InputError as error:
@@ -215,8 +216,12 @@ class SyncedRun:
     def _commit(self, files: list[str]) -> str:
         return git.commit_files(files, f"Run {self._targets[0].dataset} up to the stage {self._targets[0].stage}")
 
+    @cached_property
+    def _results_prefix(self) -> str:
+        return self._branch.results_prefix(self._targets[0].dataset)
+
     def _results_branch(self, commit: str) -> str:
-        return git.results_branch(self._targets[0].dataset, commit)
+        return git.results_branch(self._results_prefix, commit)
 
     def _stages(self) -> list[Target]:
         """Returns none if the dataset is missing or has wrong settings, because the pull may fix that."""

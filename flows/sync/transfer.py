@@ -50,13 +50,21 @@ def pull(stages: list[Target]) -> None:
 
 
 def push(stages: list[Target], all_params: Params) -> None:
-    """Also pushes the stages that other runs have recorded since the last commit, because they share dvc.lock."""
+    """Pushes the stages, and others that a clone will pull because they share dvc.lock.
+
+    These are the stages that were recorded since the last commit, and the same datasets' stages that are cached here.
+    """
     _require_remote()
-    committed = _locked_stages("HEAD")
-    needed = (stage for stage, entry in _locked_stages().items() if stage in stages or entry != committed.get(stage))
-    _dvc(
-        "push", [_address(stage) for stage in needed if stage.dataset in all_params.datasets()], "check the DVC remote"
-    )
+    committed, locked = _locked_stages("HEAD"), _locked_stages()
+    datasets = {stage.dataset for stage in stages}
+    needed = {stage for stage, entry in locked.items() if stage in stages or entry != committed.get(stage)}
+    with as_input_errors("DVC's cache cannot be read"), Repo() as repo:
+        for stage, entry in locked.items():
+            hashes = (out["md5"] for out in entry.get("outs", []) if "md5" in out)
+            if stage.dataset in datasets and any(map(repo.cache.local.exists, hashes)):
+                needed.add(stage)
+    addresses = sorted(_address(stage) for stage in needed if stage.dataset in all_params.datasets())
+    _dvc("push", addresses, "check the DVC remote")
 
 
 def has_results_of(commit: str) -> bool:
@@ -128,7 +136,7 @@ def _address(target: Target) -> str:
 
 def _dvc(action: str, targets: list[str], advice: str) -> None:
     if targets:  # without any, DVC would take all files, and the footage with them
-        command = [sys.executable, "-m", "dvc", "--wait-for-lock", action, *targets]
+        command = [sys.executable, "-m", "flows.sync.dvc_cli", "--wait-for-lock", action, *targets]
         with waiting(f"`dvc {action}` is still transferring files"):
             output = with_retries(lambda: run_unattended(command, f"`dvc {action}` failed: {advice}"))
         lines = without_credentials(output).splitlines() or ["done"]

@@ -17,7 +17,8 @@ from pipeline.runtime import log
 
 T = TypeVar("T")
 
-NO_PROMPTS = {"GIT_TERMINAL_PROMPT": "0", "GIT_ASKPASS": "", "SSH_ASKPASS_REQUIRE": "never", "GCM_INTERACTIVE": "never"}
+NO_PROMPTS = {"GIT_TERMINAL_PROMPT": "0", "SSH_ASKPASS": "", "SSH_ASKPASS_REQUIRE": "never", "GCM_INTERACTIVE": "never"}
+"""GIT_ASKPASS and core.askPass stay in effect, because workers use them to supply a token."""
 MAX_ERROR_CHARACTERS = 600
 STALL_SECONDS = 900
 """A stalled connection would otherwise block all runs in the clone."""
