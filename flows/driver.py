@@ -30,7 +30,7 @@ from pipeline.params.file import Params, load
 from pipeline.preprocessing import backends
 from pipeline.project import demos, new_dataset, stage_files
 from pipeline.project.create import create_if_missing
-from pipeline.runtime import log
+from pipeline.runtime import allocator, log
 
 if TYPE_CHECKING:
     from flows.dvc_records import Recorder
@@ -76,7 +76,8 @@ class PreparedRun:
 
     @cached_property
     def _recorder(self) -> "Recorder":
-        from flows.dvc_records import Recorder  # a run with nothing to do must not wait for DVC's import
+        with allocator.fast_imports():
+            from flows.dvc_records import Recorder  # a run with nothing to do must not wait for DVC's import
 
         return Recorder()
 

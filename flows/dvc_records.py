@@ -2,6 +2,7 @@
 
 import logging
 import os
+import re
 import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext, suppress
@@ -31,6 +32,9 @@ REPOSITORY_LOCK, RWLOCK_GUARD = DVC_TMP / "lock", DVC_TMP / "rwlock.lock"
 OWN_LINKS = DVC_TMP / "vid2vid-links"
 """On a drive without file locks, each lock of DVC is a hard link to a file that contains its own path.
 Those of vid2vid are in this folder."""
+LOCK_HEADER = b"schema: '2.0'\nstages:\n"
+LOCK_ENTRY = re.compile(rb"^  ([\w@.-]+):\n(?:    .*\n)+", re.MULTILINE)
+YAML_ANCHOR = re.compile(rb"\s&\w")
 
 
 class Recorder:
@@ -82,7 +86,7 @@ class Recorder:
                 pass
 
     def write(self) -> None:
-        """Adds the recorded stages to dvc.lock. That takes as long for one as for many."""
+        """Adds the recorded stages to dvc.lock."""
         if not self._unwritten:
             return
         with self._locked():
@@ -91,12 +95,21 @@ class Recorder:
             self._unwritten.clear()
 
     def _add_to_lock_file(self, file: Path, stages: list[Any]) -> None:
-        """Changes a copy, because a kill would leave the file half written."""
+        """Changes a copy, because a kill would leave the file half written.
+
+        DVC would parse and format all entries again after each stage. So it formats only the new ones, if possible.
+        """
         copy = DVC_TMP / "dvc.lock"
         copy.unlink(missing_ok=True)
-        with suppress(FileNotFoundError):
-            shutil.copy(file, copy)
-        Lockfile(self._repo, str(copy.absolute())).dump_stages(stages)
+        lock_file = Lockfile(self._repo, str(copy.absolute()))
+        lock_file.dump_stages(stages)
+        if file.exists():
+            old, new = (_split_entries(path.read_bytes()) for path in (file, copy))
+            shutil.copy(file, copy)  # with its permissions
+            if old and new:
+                copy.write_bytes(LOCK_HEADER + b"".join((old | new).values()))
+            else:
+                lock_file.dump_stages(stages)
         shutil.move(copy, file)
         self._repo.scm_context.files_to_track.discard(str(copy))
         self._repo.scm_context.track_file(os.path.relpath(file))  # for DVC's setting core.autostage
@@ -134,6 +147,13 @@ class Recorder:
             OWN_LINKS.mkdir(exist_ok=True)
         links = str(OWN_LINKS.absolute())
         return make_lock(str(file.absolute()), tmp_dir=links, friendly=True, hardlink_lock=self._by_links, wait=True)
+
+
+def _split_entries(lock: bytes) -> dict[bytes, bytes]:
+    """Returns the text of each stage in a lock file, or nothing if it has anchors or another layout than DVC's."""
+    entries = {entry[1]: entry[0] for entry in LOCK_ENTRY.finditer(lock)}
+    is_complete = lock == LOCK_HEADER + b"".join(entries.values())
+    return entries if is_complete and not YAML_ANCHOR.search(lock) else {}
 
 
 @contextmanager

@@ -38,6 +38,12 @@ def fast_imports() -> Iterator[None]:
     finally:
         if len(sys.modules) > num_modules:  # frozen garbage is never freed, so this must not happen for each job
             gc.freeze()
-            atexit.register(gc.unfreeze)  # triton warns about objects that are left at the exit
+            atexit.register(_unfreeze_for_triton)
         if was_enabled:
             gc.enable()
+
+
+def _unfreeze_for_triton() -> None:
+    """Triton warns about objects that are left at the exit. Other processes save the time of collecting them."""
+    if "triton" in sys.modules:
+        gc.unfreeze()

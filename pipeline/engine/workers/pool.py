@@ -7,18 +7,20 @@ from contextlib import ExitStack, contextmanager
 from functools import partial
 from pathlib import Path
 from queue import SimpleQueue
-from threading import Event, Lock
+from threading import Event, Lock, Timer
 
 from pipeline import params
 from pipeline.engine.declaration import Stage
 from pipeline.engine.plan import Job
-from pipeline.engine.workers.worker import Outcome, compute, import_stages
+from pipeline.engine.workers.worker import Outcome, compute
 from pipeline.engine.workers.worker_process import Worker
 from pipeline.errors import InputError, prefix_name
 from pipeline.runtime import log, torchrun
 
 OnStart = Callable[[str], None]
 """Is called with the name of a job before each attempt."""
+HEAD_START_SECONDS = 2.0
+"""Importing torch takes longer than a short stage, so workers that have it work alone for this long."""
 
 
 class _Pool:
@@ -49,17 +51,17 @@ def keeping_workers() -> Iterator[None]:
 
 @contextmanager
 def warming_up(stages: list[Stage], machine: params.Machine) -> Iterator[None]:
-    """Starts up to two workers, which import these stages during the block. `keeping_workers` must follow.
+    """Starts up to two workers, which import stages during the block. `keeping_workers` must follow.
 
-    After an installation, Python compiles each module at its first import, which takes many seconds. The workers
-    import the stages in opposite orders, so they mostly compile different modules.
+    The second worker imports only the first stage that it can share, because it may never need torch.
     """
-    orders = [stages[::-1], stages] if any(stage.clip_by_clip for stage in stages) else [stages]
+    shared = [stage for stage in stages if stage.clip_by_clip]
     try:
-        if stages and machine.task_runner == "local":
-            for index, order in enumerate(orders[: machine.workers]):
-                _pool.idle.append(Worker(visible_gpu(index, machine), Path.cwd()))
-                _pool.idle[-1].submit(import_stages, order)
+        if machine.task_runner == "local":
+            for index, imported in enumerate(filter(None, [stages, shared[:1]][: machine.workers])):
+                worker = Worker(visible_gpu(index, machine), Path.cwd())
+                _pool.idle.append(worker)
+                worker.preload(imported)
         yield
     except BaseException:
         _close_idle_workers()
@@ -74,9 +76,14 @@ def _close_idle_workers() -> None:
 @contextmanager
 def borrowed_worker(gpu: str | None, libraries: Collection[str], *, is_reusable: bool) -> Iterator[Worker]:
     """Yields a worker of this project that sees this GPU, preferably one that has imported the `libraries`."""
+
+    def readiness(worker: Worker) -> tuple[bool, int]:
+        imported = worker.libraries.intersection(libraries)
+        return "torch" in imported, len(imported)
+
     with _pool.lock:
         suitable = [worker for worker in _pool.idle if (worker.gpu, worker.project) == (gpu, Path.cwd())]
-        worker = max(suitable, key=lambda worker: len(worker.libraries.intersection(libraries)), default=None)
+        worker = max(suitable, key=readiness, default=None)
         if worker:
             _pool.idle.remove(worker)
     worker = worker or Worker(gpu, Path.cwd())
@@ -115,9 +122,13 @@ def compute_all(
             idle.put(worker)
 
     with ExitStack() as workers:
-        for index in range(number):
-            gpu = None if jobs[0].processes > 1 else visible_gpu(index, machine)
-            idle.put(workers.enter_context(borrowed_worker(gpu, jobs[0].libraries, is_reusable=is_reusable)))
+        gpus = [None if jobs[0].processes > 1 else visible_gpu(index, machine) for index in range(number)]
+        borrow = partial(borrowed_worker, libraries=jobs[0].libraries, is_reusable=is_reusable)
+        team = [workers.enter_context(borrow(gpu)) for gpu in gpus]
+        for worker in team:
+            joining = Timer(_delay(worker, team, jobs[0]), idle.put, [worker])
+            joining.start()
+            workers.callback(joining.cancel)
         threads = ThreadPoolExecutor(number)
         try:
             for future in as_completed([threads.submit(compute_in_idle_worker, job) for job in jobs]):
@@ -127,6 +138,13 @@ def compute_all(
         finally:
             stopped.set()
             threads.shutdown(cancel_futures=True)
+
+
+def _delay(worker: Worker, team: list[Worker], job: Job) -> float:
+    """Returns the seconds after which the worker joins a stage."""
+    ready = [other for other in team if "torch" in other.libraries]
+    must_import = "torch" in job.libraries and worker not in ready
+    return HEAD_START_SECONDS if ready and must_import and not job.uses_gpu else 0.0
 
 
 def _can_reuse_worker(job: Job) -> bool:

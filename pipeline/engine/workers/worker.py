@@ -104,13 +104,14 @@ def call(job: Job, out: Path) -> None:
     _require_code_of_key(job)  # with the modules that it has imported meanwhile
 
 
-def import_stages(stages: list[Stage]) -> None:
-    """Imports the functions of these stages, so that their first jobs start at once."""
+def import_stages(stages: list[Stage]) -> bool:
+    """Imports these stages, so that their first jobs start at once. Returns whether they have imported torch."""
     with allocator.fast_imports():
         for stage in stages:
             stage.load()
         if "torch" in sys.modules and any(stage.trains_generator for stage in stages):
             import_module("torch._dynamo")  # the first optimizer would import it
+    return "torch" in sys.modules
 
 
 def _only_losses_of_key(job: Job) -> AbstractContextManager[None]:

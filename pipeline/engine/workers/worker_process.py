@@ -16,8 +16,9 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from pipeline import paths, weights
+from pipeline.engine.declaration import Stage
 from pipeline.engine.plan import Job
-from pipeline.engine.workers.worker import Outcome, compute
+from pipeline.engine.workers.worker import Outcome, compute, import_stages
 from pipeline.io import arrays
 from pipeline.runtime import allocator, costs, progress, source_code, subprocesses, torchrun
 
@@ -60,6 +61,15 @@ class Worker:
         self._executor = ProcessPoolExecutor(1, get_context("spawn"), initializer=_set_up, initargs=setup)
         with subprocesses.hiding_main_module():
             return self._executor.submit(_call, function, *arguments)
+
+    def preload(self, stages: list[Stage]) -> None:
+        """Imports these stages in the process, without waiting for it."""
+
+        def note_torch(imported: Future[bool]) -> None:
+            if not imported.exception() and imported.result():
+                self.libraries.add("torch")
+
+        self.submit(import_stages, stages).add_done_callback(note_torch)
 
     def compute(self, stall_seconds: int | None, is_stopped: Callable[[], bool], job: Job) -> Outcome:
         """Computes a job in the process. `is_stopped` tells whether nobody waits for it any longer."""
