@@ -8,7 +8,7 @@ export DO_NOT_TRACK = 1
 unexport PYTHONDONTWRITEBYTECODE  # without compiled files, each stage would compile its imports again
 
 .DEFAULT_GOAL := help
-.PHONY: help install demo demo-2k demo-street demo-edit demo-remove demo-portrait demo-face demo-person tables train-demo pretrained smoke camvid test test-fast test-slow test-without-browser test-with-browser test-browser test-gpu-when-idle check-hashes test-all check format server test-detectron2 check-networks gpu-check release-hashes dvc-yaml docs docs-pages
+.PHONY: help install demo demo-2k demo-street demo-edit demo-remove demo-portrait demo-face demo-person tables train-demo pretrained smoke smoke-real camvid test test-fast test-slow test-without-browser test-with-browser test-browser test-gpu-when-idle check-hashes test-all check format server test-detectron2 check-networks gpu-check release-hashes dvc-yaml docs docs-pages
 
 help:  ## list the targets
 	@grep -E '^[a-z0-9-]+:.*##' Makefile | sed -E 's/:.*## /\t/' | expand -t 18
@@ -94,6 +94,9 @@ pretrained: install  ## retrain the included models (pretrained/), in hours
 
 smoke: install  ## test the whole pipeline in a few minutes, with tiny networks
 	@vid2vid run smoke
+
+smoke-real: install  ## preprocess a second of a real face and a real person with `dvc repro`, and check the maps
+	@python -m tests.real_clips
 
 camvid: install  ## run the whole pipeline on CamVid: make camvid DATA=FOLDER (with images/ and labels/)
 	@test -n "$(DATA)" || { echo "error: DATA is missing: make camvid DATA=FOLDER (with images/ and labels/)"; exit 1; }

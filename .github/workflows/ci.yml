@@ -43,7 +43,7 @@ jobs:
       - run: make --keep-going ${{ matrix.target }}
   smoke:
     runs-on: ubuntu-latest
-    timeout-minutes: 15
+    timeout-minutes: 20
     defaults:
       run:
         shell: bash # with pipefail
@@ -77,3 +77,5 @@ jobs:
           name: smoke-report
           path: reports/smoke/
           if-no-files-found: error
+      - name: Preprocess real clips
+        run: make smoke-real

@@ -44,7 +44,7 @@ def add_missing(name: str) -> None:
     """Writes the video to data/NAME.mp4 and adds the data set to params.yaml, unless they are there."""
     demo, path = DEMOS[name], paths.DATA / f"{name}.mp4"
     if not path.is_file():
-        _write_footage(demo, path)
+        write_footage(demo, path)
     if name in load(paths.PARAMS).datasets():
         return
     if add := applications.load_hook(applications.OF_TASK.get(demo.task), "demo"):
@@ -55,7 +55,7 @@ def add_missing(name: str) -> None:
     new_from_footage.function_for_task(demo.task)(name, path, quick=True, **options)
 
 
-def _write_footage(demo: Demo, path: Path) -> None:
+def write_footage(demo: Demo, path: Path) -> None:
     path.parent.mkdir(exist_ok=True)
     if demo.frames is None:
         weights.fetch([demo.video])  # it is in no Python package, so `path_of` would not download it
