@@ -97,7 +97,7 @@ class Recorder:
     def _add_to_lock_file(self, file: Path, stages: list[Any]) -> None:
         """Changes a copy, because a kill would leave the file half written.
 
-        DVC would parse and format all entries again after each stage. So it formats only the new ones, if possible.
+        Parsing and formatting all entries is slow, so DVC formats only the new ones, which are merged as text.
         """
         copy = DVC_TMP / "dvc.lock"
         copy.unlink(missing_ok=True)

@@ -84,7 +84,7 @@ class Branch:
     def fetch(self) -> str:
         """Returns the newest upstream commit. Raises InputError for local commits, which a push would publish."""
         tracking = f"refs/remotes/{self.upstream}"  # without a refspec, a shallow clone fetches only its first branch
-        problem = f"cannot fetch from {self.remote}: check its URL and credentials"
+        problem = f"cannot fetch from {self.remote}: check its URL, your credentials, and that {self.upstream} exists"
         _transfer("fetch", "-q", self.remote, f"+{self.remote_ref}:{tracking}", problem=problem)
         if git("rev-list", f"{tracking}..HEAD"):
             raise InputError(f"the branch {self.name} has commits that are not pushed: push them first")

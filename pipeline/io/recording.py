@@ -97,7 +97,7 @@ def open_recording(root: Path, files: Sequence[str], *, accurate: bool = True) -
 def recording_files(names: list[str], *, natural_order: bool = True) -> list[str]:
     """Returns the images among these files in their order, or else the only video.
 
-    Subfolders count if there are no other images. `natural_order`: the setting of an edit's source.
+    Subfolders count if there are no other images. `natural_order`: sort part2 before part10.
     """
     groups = group_by_folder(names, ".")
     subfolders = sort_folders(groups) if natural_order else sorted(groups)

@@ -90,7 +90,7 @@ def _synthesize(model: Model, request: Request, on_finish: Callable[[], None] = 
             _run_application(model, request, original)
             return on_finish()
         rate = input_maps.frame_rate(model, request, video)  # a mistake must not discard an interrupted run
-        if request.maps and outputs.work_folder(request.out).exists():  # nor must a wrong folder of maps
+        if request.maps and outputs.work_folder(request.out).exists():  # validate before discarding work
             with arrays.temporary_folder() as scratch:
                 input_maps.open_stream(model, request, None, WorkFolder(scratch))
         with resuming.open_work(request) as work:

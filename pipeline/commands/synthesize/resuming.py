@@ -47,7 +47,9 @@ def open_work(request: Request) -> Iterator[WorkFolder]:
         except BaseException as error:
             if not _has_progress(work):
                 _clear(work)
-            elif not isinstance(error, BadFootage):
+            elif isinstance(error, BadFootage):
+                notice(f"{request.out} is unfinished: its work is kept in {work.path.name}/")
+            else:
                 notice(f"{request.out} is unfinished: run the same command to resume from {work.path.name}/")
             raise
         _clear(work)

@@ -20,7 +20,7 @@ from pipeline.runtime import log, torchrun
 OnStart = Callable[[str], None]
 """Is called with the name of a job before each attempt."""
 HEAD_START_SECONDS = 2.0
-"""Importing torch takes longer than a short stage, so workers that have it work alone for this long."""
+"""Workers that have not imported torch join a stage after this delay, because the import outlasts a short stage."""
 
 
 class _Pool:
@@ -53,7 +53,7 @@ def keeping_workers() -> Iterator[None]:
 def warming_up(stages: list[Stage], machine: params.Machine) -> Iterator[None]:
     """Starts up to two workers, which import stages during the block. `keeping_workers` must follow.
 
-    The second worker imports only the first stage that it can share, because it may never need torch.
+    The second worker imports only the first per-clip stage, because it may never need torch.
     """
     shared = [stage for stage in stages if stage.clip_by_clip]
     try:
