@@ -64,13 +64,20 @@ def change_params(path: Path, changes: dict[str, Any]) -> None:
         yaml.dump(values, file)
 
 
+def skip_outside_ci(reason: str) -> None:
+    """Skips a test that lacks a program. CI must have all programs, so there the test fails."""
+    (pytest.fail if os.environ.get("CI") == "true" else pytest.skip)(reason)
+
+
 type_checks.install()
 pytest.register_assert_rewrite("tests.support")
-pytest_plugins = ["tests.parts"]
+pytest_plugins = ["tests.parts", "tests.subprocesses", "tests.timings"]
 os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [os.environ.get("PYTHONPATH"), str(AT_START)]))
 
 
-def pytest_sessionstart() -> None:
+def pytest_sessionstart(session: pytest.Session) -> None:
+    if hasattr(session.config, "workerinput"):  # a worker has sent its results, and would free objects for seconds
+        atexit.register(os._exit, 0)
     gc.disable()  # imports leave little garbage, but it would be searched for again and again
 
 
@@ -152,8 +159,7 @@ def chromium() -> Iterator["Browser"]:
     # Some builds of Chromium cannot play H.264.
     program = shutil.which("google-chrome") or shutil.which("chromium") or shutil.which("chromium-browser")
     if program is None:
-        stop = pytest.fail if os.environ.get("CI") == "true" else pytest.skip
-        stop("Chromium is not installed, so web pages are not tested; on Debian: apt-get install chromium")
+        skip_outside_ci("Chromium is not installed, so web pages are not tested; on Debian: apt-get install chromium")
     from playwright.sync_api import sync_playwright
 
     with sync_playwright() as playwright:
@@ -166,7 +172,7 @@ def chromium() -> Iterator["Browser"]:
 def run_ffmpeg_lines():
     """Returns a function that runs the FFmpeg commands in a message, as a user would paste them."""
     if not shutil.which("ffmpeg"):
-        (pytest.fail if os.environ.get("CI") == "true" else pytest.skip)("FFmpeg is not installed")
+        skip_outside_ci("FFmpeg is not installed")
 
     def run(message):
         commands = [line for line in message.splitlines() if line.startswith("  ") and "ffmpeg " in line]

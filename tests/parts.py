@@ -20,8 +20,11 @@ PARTS = {
 BROWSER = "browser"
 """The part of all tests with this marker."""
 SLOW_MARKERS = ("slow", "server", BROWSER)
+ALL_SLOW = re.compile(rf"^pytestmark = \[?pytest.mark.({'|'.join(SLOW_MARKERS)})\b", re.MULTILINE)
 GROUPS = (
-    r"flows/test_(artifacts|deployments|server|handing_over|drivers.*deployment)",  # they share a Prefect server
+    # They share a Prefect server.
+    r"flows/test_(artifacts|deployments|drivers|handing_over|server|team_server.*schedules|work_pools)",
+    r"training/test_(training_ranks|refiner\.py)",  # they share a process with the imports of training
     r"test_gpu_path\.py::test_on_shapes",  # they share a process, and the rest of that file another
 )
 
@@ -44,8 +47,12 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
     """Skips the imports of other parts."""
     chosen = config.getoption("part")
-    is_test = collection_path.name.startswith("test_") and collection_path.is_relative_to(TESTS)
-    return True if is_test and chosen and not {BROWSER, part_of_file(collection_path)} & set(chosen) else None
+    is_test = collection_path.match("test_*.py") and collection_path.is_relative_to(TESTS)
+    if is_test and not chosen and config.getoption("markexpr").startswith("not slow and"):
+        return True if ALL_SLOW.search(collection_path.read_text()) else None
+    if not (is_test and chosen) or part_of_file(collection_path) in chosen:
+        return None
+    return None if BROWSER in chosen and f"mark.{BROWSER}" in collection_path.read_text() else True
 
 
 class ByGroup(LoadScopeScheduling):

@@ -2,6 +2,7 @@ import numpy as np
 import pytest
 from beartype import beartype
 from beartype.roar import BeartypeCallHintViolation
+from jaxtyping import UInt8
 
 from pipeline.evaluation.frame_metrics import squared_error
 from pipeline.runtime import hashing
@@ -34,3 +35,16 @@ def test_local_functions_share_a_check_but_not_their_variables():
     assert [adding(amount)(1) for amount in (1, 2)] == [2, 3]
     with pytest.raises(BeartypeCallHintViolation, match="return"):
         adding(0.5)(1)
+
+
+def test_a_call_that_has_passed_does_not_excuse_other_shapes():
+    lengths = iter([2, 2, 1])
+
+    def crop(values: UInt8[np.ndarray, " n"]) -> UInt8[np.ndarray, " n"]:
+        return values[: next(lengths)]
+
+    checked, values = type_checks._checked(crop, beartype), np.zeros(2, np.uint8)
+    assert len(checked(values)) == len(checked(values)) == 2
+    for wrong, place in [(values, "return"), (values[None], "parameter"), (values + 0.5, "parameter")]:
+        with pytest.raises(BeartypeCallHintViolation, match=place):
+            checked(wrong)

@@ -5,7 +5,7 @@ call. Most functions get a faster decorator here. It prepares one check, at the 
 """
 
 import inspect
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from dataclasses import is_dataclass
 from functools import cache, partial, wraps
 from importlib.machinery import SourceFileLoader
@@ -17,6 +17,7 @@ import jaxtyping
 from jaxtyping import _import_hook, install_import_hook, jaxtyped
 
 BEARTYPE = "beartype.beartype(conf=beartype.BeartypeConf(is_pep484_tower=True))"  # an int is a float
+MOST_REMEMBERED, LONGEST_DESCRIBED = 200, 16
 
 _checks: dict[tuple, Callable] = {}
 """By code and hints. A local function is defined again and again, but its check is prepared only once."""
@@ -58,16 +59,39 @@ def _checked(function: Any, typechecker: Callable) -> Any:
     function.__annotations__ = hints
     with_checks = cache(partial(_with_checks, function, typechecker))
     has_arrays = "jaxtyping" in repr(hints)
+    passed: dict[Any, set] = {}  # descriptions of arguments, each with those of its results
 
     @wraps(function)
     def call(*args: Any, **kwargs: Any) -> Any:
         __tracebackhide__ = True
         if not has_arrays:
             return with_checks()(*args, **kwargs)
+        arguments, check = (*map(_describe, args), _describe(kwargs) if kwargs else None), with_checks()
+        if check is not function and arguments in passed:
+            result = function(*args, **kwargs)
+            if _describe(result) in passed.get(arguments, ()):
+                return result
+            check = partial(check, __beartype_func=lambda *_, **__: result)
         with jaxtyped("context"):  # axes with the same name must have the same size
-            return with_checks()(*args, **kwargs)
+            checked = check(*args, **kwargs)
+        if max(len(passed), len(passed.get(arguments, ()))) > MOST_REMEMBERED:
+            passed.clear()
+        passed.setdefault(arguments, set()).add(_describe(checked))
+        return checked
 
     return call
+
+
+def _describe(value: Any) -> Any:
+    """Returns all that a check can see of a value. Checks of arrays are slow, so equal calls are checked once."""
+    kind = type(value)
+    if kind.__name__ in ("ndarray", "Tensor"):
+        return value.shape, value.dtype
+    if kind in (str, int, bool, range):  # they may be literals
+        return kind, value
+    if isinstance(value, tuple | list | dict) and len(value) <= LONGEST_DESCRIBED:
+        return kind, *map(_describe, value.items() if isinstance(value, dict) else value)
+    return object() if isinstance(value, Collection | type) else kind  # a new object equals no other description
 
 
 def _with_checks(function: Any, typechecker: Callable) -> Callable:

@@ -2,6 +2,8 @@
 
 TINY_STAGES   if set, a flow run has the stages of tiny_pipeline
 NO_LOCKS_IN   a folder whose files cannot be locked, as on some network drives
+PART_FRAMES   the length of the parts into which workers divide a video
+FORK_SERVER   see fork_server.py
 """
 
 import atexit
@@ -15,18 +17,33 @@ import sys
 gc.set_threshold(100_000)
 atexit.register(lambda: "triton" in sys.modules or gc.freeze())  # triton warns about objects that are left
 
-if "TINY_STAGES" in os.environ and "PREFECT__FLOW_RUN_ID" in os.environ:
-    import tests.flows.tiny_pipeline  # noqa: F401
 
-if folder := os.environ.get("NO_LOCKS_IN"):
+def apply_variables():
+    if "TINY_STAGES" in os.environ and "PREFECT__FLOW_RUN_ID" in os.environ:
+        import tests.flows.tiny_pipeline  # noqa: F401
+    if "PART_FRAMES" in os.environ and "--multiprocessing-fork" in sys.argv:
+        from pipeline.preprocessing.clips import parts
+
+        parts.PART_FRAMES = int(os.environ["PART_FRAMES"])
+    if "NO_LOCKS_IN" in os.environ:
+        fcntl.flock = flock_elsewhere
+
+
+def flock_elsewhere(file, operation, flock=fcntl.flock):
     import psutil
 
-    flock = fcntl.flock
+    descriptor = file if isinstance(file, int) else file.fileno()
+    files = psutil.Process(os.getpid()).open_files()
+    if any(one.fd == descriptor and one.path.startswith(f"{os.environ['NO_LOCKS_IN']}/") for one in files):
+        raise OSError(errno.ENOLCK, "No locks available")
+    flock(file, operation)
 
-    def flock_elsewhere(file, operation):
-        descriptor = file if isinstance(file, int) else file.fileno()
-        if any(one.fd == descriptor and one.path.startswith(f"{folder}/") for one in psutil.Process().open_files()):
-            raise OSError(errno.ENOLCK, "No locks available")
-        flock(file, operation)
 
-    fcntl.flock = flock_elsewhere
+if os.environ.get("FORK_SERVER"):
+    import fork_server
+
+    try:
+        fork_server.hand_over()
+    except OSError as error:  # Python would only print it, and continue without the rest of this file
+        sys.exit(f"the fork server has failed: {error}")
+apply_variables()
