@@ -25,7 +25,7 @@ from pipeline.engine.plan import Job, plan
 from pipeline.engine.stages import STAGES
 from pipeline.engine.workers import worker
 from pipeline.inference import provenance
-from pipeline.io import arrays, captions
+from pipeline.io import arrays, captions, manifest
 from pipeline.io.images.pixels import decode_jpeg
 from pipeline.io.store import Store
 from pipeline.params.file import Params, load
@@ -63,6 +63,8 @@ LAST_FLOW_LOSS = 15.0
 """The same for the training of `base`. On another processor, its one optical flow loss differs by 2.2 %."""
 ATTRIBUTES = ("first_frame", "box", "keys", "stays", "coverage")
 """Attributes of array files that are results. Most others say how the file was made."""
+NO_RESULTS = (provenance.FILE, "remarks.txt", "warnings.txt")
+"""Their wording may change without a new version."""
 
 
 def jobs(stage: str, stored: Stored, all_params: Params) -> list[Job]:
@@ -112,10 +114,20 @@ def test_results_are_those_of_the_same_version(project, stored, stage):
     if (stored, stage) == (BASE, "train"):
         slack = LAST_FLOW_LOSS
     written_by_runner = (paths.manifest(folder), folder / captions.FILE, *folder.glob(f"*/{extra.FILE}"))
-    for file in sorted(folder.rglob("*")):
-        if file.suffix in READERS and file not in written_by_runner and file.name != provenance.FILE:
-            assert file in computed, f"{file} is no longer written"
-            assert_close(READERS[file.suffix](computed[file]), READERS[file.suffix](file), file.as_posix(), slack=slack)
+    readable = (file for file in sorted(folder.rglob("*")) if file.suffix in READERS and file.name not in NO_RESULTS)
+    files = [file for file in readable if file not in written_by_runner]
+    for file in files:
+        assert file in computed, f"{file} is no longer written"
+        assert_close(READERS[file.suffix](computed[file]), READERS[file.suffix](file), file.as_posix(), slack=slack)
+    if not files:
+        assert folder / "index.html" in computed, "the release has stored nothing to compare"
+        assert_shows_test_clips(computed[folder / "index.html"], stored)
+
+
+def assert_shows_test_clips(page: Path, stored: Stored) -> None:
+    """Checks a page that was stored without its media."""
+    clips = manifest.clips(paths.stage(stored.name, "clips"), "test")
+    assert clips and all(row["clip"] in page.read_text() for row in clips)
 
 
 @pytest.mark.slow
@@ -223,6 +235,7 @@ READERS = {
     ".mp4": lambda path: np.array(list(vid2vid.read_video(path))),
     ".safetensors": read_weights,
     ".json": lambda path: json.loads(path.read_text()),
+    ".txt": Path.read_text,
     ".csv": lambda path: pd.read_csv(path).to_dict("list"),
     ".parquet": lambda path: pd.read_parquet(path).to_dict("list"),
 }

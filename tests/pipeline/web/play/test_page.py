@@ -34,9 +34,11 @@ from pipeline.preprocessing.conditions.preprocessing import Preprocessing
 from pipeline.training.augmentation import without_edges
 from pipeline.web.play import page as web
 from pipeline.web.play.server import application
+from tests.conftest import skip_outside_ci
 from tests.support.mapped_clips import CAR, HEIGHT, PALETTE, ROAD, SKY, WIDTH
 from tests.support.onnx_models import Trained
 from tests.support.play_page import READY, opened
+from tests.support.processes import MAX_SECONDS
 
 if TYPE_CHECKING:
     from playwright.sync_api import Page
@@ -424,6 +426,8 @@ def test_an_added_object_stays_behind_a_nearer_one_when_it_is_picked_up(chromium
     page.close()
 
 
+@pytest.mark.spawn
+@pytest.mark.timeout(MAX_SECONDS)
 def test_ctrl_c_during_the_conversion_prints_nothing_and_leaves_nothing(chromium, tmp_path):
     command, environment = (
         [sys.executable, "-m", "pipeline", "play", "--no-browser"],
@@ -448,7 +452,7 @@ def test_an_exported_folder_runs_in_the_browser_alone(chromium, street, serve, t
     folder = shutil.copytree(street, tmp_path / "folder")
     web.write(folder)
     if not (folder / "ort").is_dir():
-        pytest.skip("ONNX Runtime Web cannot be downloaded")
+        skip_outside_ci("ONNX Runtime Web cannot be downloaded")
     assert max(path.stat().st_size for path in folder.rglob("*")) < 25 * 2**20  # the limit of some hosts
     monkeypatch.setitem(mimetypes.types_map, ".mjs", "application/octet-stream")  # as many hosts send them
     files = Mount("/", StaticFiles(directory=folder, html=True))
