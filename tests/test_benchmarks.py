@@ -9,6 +9,7 @@ from unittest import mock
 import pytest
 
 from tests.conftest import REPOSITORY
+from tests.support.quick_bfloat16 import QuickBfloat16
 
 pytestmark = pytest.mark.slow
 
@@ -32,7 +33,8 @@ def printed_rows(*command: str) -> list[list[str]]:
     ],
 )
 def test_each_benchmark_prints_a_table(command: str, num_rows: int) -> None:
-    assert len(printed_rows(*f"benchmarks.{command}".split())) == num_rows
+    with QuickBfloat16():
+        assert len(printed_rows(*f"benchmarks.{command}".split())) == num_rows
 
 
 def test_the_included_model_is_much_better_than_the_mean_colour_of_each_class() -> None:

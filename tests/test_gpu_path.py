@@ -21,7 +21,8 @@ from tests import missing_packages
 from tests.conftest import REPOSITORY
 from tests.gpu_cases import CASES, NOT_COVERED
 
-pytestmark = pytest.mark.timeout(1500)  # these tests get only the processor time that the browser tests leave
+COMPUTING_SECONDS = 1500  # these tests get only the processor time that the browser tests leave
+pytestmark = pytest.mark.timeout(COMPUTING_SECONDS)
 
 LARGEST = 24
 """Gigabytes, as in docs/guide/training.md. CUDA and cuDNN need 10 to 20 % more."""
@@ -44,7 +45,7 @@ ON_SHAPES = ("limits", "small", "recipe", *REFINED, *LARGE)
 @cache
 def run_checks(checks: tuple[str, ...]) -> subprocess.CompletedProcess[str]:
     command = [sys.executable, "-m", "tests.gpu_path", *" + ".join(checks).split()]
-    return subprocess.run(command, cwd=REPOSITORY, text=True, capture_output=True)
+    return subprocess.run(command, cwd=REPOSITORY, text=True, capture_output=True, timeout=COMPUTING_SECONDS)
 
 
 def results(check: str) -> list[dict[str, Any]]:

@@ -8,26 +8,24 @@ import shutil
 import signal
 import subprocess
 import time
-from contextlib import chdir
 from pathlib import Path
-from unittest import mock
 
 import pytest
 import torch
 
-from benchmarks.deployments import prefect_server, run_deployment
 from pipeline.params import yaml_file
-from tests.conftest import AT_START, IN_PROCESS, change_params
+from tests.conftest import IN_PROCESS, change_params
 from tests.support.clone import Clone
+from tests.support.processes import wait_for
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
+pytestmark = pytest.mark.slow
 
 STEPS, METRIC = "datasets.smoke.train.steps", "vid2vid.psnr"
 
 
 @pytest.fixture(scope="module")
 def finished(tmp_path_factory: pytest.TempPathFactory) -> Clone:
-    """A clone in which all stages have run: first those of `preprocess/smoke`, on a real Prefect server.
+    """A clone in which all stages have run: first those up to `dataset`, with `vid2vid run`.
 
     Its path has a space.
     """
@@ -39,11 +37,8 @@ def finished(tmp_path_factory: pytest.TempPathFactory) -> Clone:
     for name, value in (("user.name", "Somebody"), ("user.email", "somebody@example.org")):
         clone.run("git", "config", name, value)
     clone.run("git", "commit", "-qam", "Keep only smoke")
-    variables = {**clone.variables, "PYTHONPATH": f"{clone.root}:{AT_START}"}
-    with chdir(clone.root), mock.patch.dict(os.environ, variables, clear=True):
-        with prefect_server() as api_url:
-            run_deployment("preprocess/smoke", api_url)
-        assert "Stage 'dataset@smoke' didn't change" in clone.run("dvc", "repro", "report@smoke")
+    clone.run("python", "-m", "pipeline", "run", "smoke", "--stage", "dataset")
+    assert "Stage 'dataset@smoke' didn't change" in clone.run("dvc", "repro", "report@smoke")
     return clone
 
 
@@ -113,20 +108,18 @@ def test_edited_code_and_raised_versions_run_their_stage(project):
     assert started(printed) == ["scan", "optical_flow"]
 
 
+@pytest.mark.spawn
 def test_a_killed_training_continues(project):
     change_params(project.root / "params.yaml", {"datasets": {"smoke": {"train": {"steps": 20}}}})
     work = project.root / ".store" / "work"
     command = subprocess.Popen(
         ["dvc", "repro", "train@smoke"], cwd=project.root, env=project.variables, start_new_session=True
     )
-    deadline = time.monotonic() + 300
-    while not (states := list(work.glob("*/state.pt"))):
-        assert time.monotonic() < deadline
-        time.sleep(0.1)
+    wait_for(lambda: any(work.glob("*/state.pt")))
     os.killpg(command.pid, signal.SIGKILL)
     command.wait()
     time.sleep(2)  # the stage notices that DVC is gone
-    step = torch.load(states[0], weights_only=True)["step"]
+    step = torch.load(next(work.glob("*/state.pt")), weights_only=True)["step"]
     assert 2 <= step < 22
     assert f"train: continues after step {step} of 22" in project.run("dvc", "repro", "train@smoke")
 

@@ -20,14 +20,15 @@ from pipeline.project import new_dataset
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
 from tests.support.tiny_datasets import TINY_TRAINING, run, save
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
+pytestmark = pytest.mark.slow
 
 SKY, ROAD = 0, 3  # in CamVid's palette
 SIZE = {"width": 64, "height": 32}
 
 
 @pytest.fixture(autouse=True)
-def settings(project: Path) -> None:
+def settings(project: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("pipeline.preprocessing.segmenter.gradient_training.STATISTICS_BATCHES", 3)
     paths.PARAMS.write_text(PARAMS_TEXT)
 
 
@@ -104,17 +105,19 @@ def write_snippet(part: str, city: str, first: int) -> None:
 
 def add_tiny_cityscapes() -> None:
     new_dataset.run("city", Path("raw").resolve(), like="cityscapes")
-    change_params(paths.PARAMS, {"datasets": {"city": {"evaluate": {"video_network": None}}}})
+    change_params(paths.PARAMS, {"datasets": {"city": {"evaluate": {"video_network": None, "pairs": 1}}}})
     model = {
         "architecture": "deeplabv3_mobilenet_v3_large",
         "backbone_weights": None,
         "crop": None,
         "steps": 4,
         "batch_size": 2,
+        "precision": "float32",
     }
     training = {**TINY_TRAINING, "weights": {"perceptual": 0.0, "reconstruction": 20.0}, "vgg_weights": None}
     training["generator"] = {**TINY_TRAINING["generator"], "scales": 1}
     training |= {
+        "precision": "float32",  # bfloat16 is slow on a CPU
         "image_discriminator": {"width": 4, "scales": 2},
         "video_discriminator": {"width": 4, "scales": 2, "strides": [1]},
     }

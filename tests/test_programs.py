@@ -15,6 +15,7 @@ import pytest
 
 from tests.support.documents import DOCUMENTS
 from tests.support.mapped_clips import TRAINING
+from tests.support.processes import MAX_SECONDS
 from tests.support.training_phases import train
 
 BIN = Path(sys.executable).parent
@@ -42,6 +43,7 @@ def test_a_documented_program_starts(program, tmp_path, monkeypatch):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("load_fast", ["auto", "false"], ids=["default loader", "Python loader"])
+@pytest.mark.timeout(MAX_SECONDS)
 def test_tensorboard_serves_the_curve_and_settings_of_a_resumed_training(tmp_path, monkeypatch, load_fast):
     train(tmp_path / "runs/mine", 1, 3, loss=0.5)
     with monkeypatch.context() as later:  # event files are read by name, which contains the time in seconds

@@ -3,15 +3,24 @@
 import ast
 import re
 from collections import Counter
+from functools import cache
 
 from pipeline.runtime import source_code
+from pipeline.runtime.source_code import syntax_tree
 
-TREES = {module: source_code.syntax_tree(module) for module in source_code.all_modules()}
+CHECKED = ast.ClassDef, ast.IfExp
 COPIED_TO_USERS = "pipeline.inference.onnx.run_model"
 
 
-def nodes(*kinds):
-    return [(module, node) for module, tree in TREES.items() for node in ast.walk(tree) if isinstance(node, kinds)]
+@cache
+def checked_nodes():
+    trees = ((module, syntax_tree(module)) for module in source_code.all_modules())
+    return [(module, node) for module, tree in trees for node in ast.walk(tree) if type(node) in CHECKED]
+
+
+def nodes(kind):
+    assert kind in CHECKED
+    return [(module, node) for module, node in checked_nodes() if isinstance(node, kind)]
 
 
 def test_a_class_name_occurs_once():
@@ -20,8 +29,10 @@ def test_a_class_name_occurs_once():
 
 
 def test_packages_define_no_functions():
-    packages = [module for module in TREES if source_code.module_file(module).name == "__init__.py"]
-    assert [name for name in packages if any(isinstance(node, ast.FunctionDef) for node in TREES[name].body)] == []
+    packages = [module for module in source_code.all_modules() if source_code.module_file(module).name == "__init__.py"]
+    assert [
+        name for name in packages if any(isinstance(node, ast.FunctionDef) for node in syntax_tree(name).body)
+    ] == []
 
 
 def test_conditional_expressions_are_not_nested():
@@ -37,6 +48,7 @@ def test_no_file_imports_from_a_test_module():
     imports = [
         f"{file}:{node.lineno}"
         for file in files
+        if re.search(r"(?<!def )\btest_", file.read_text())
         for node in ast.walk(ast.parse(file.read_bytes()))
         if isinstance(node, ast.Import | ast.ImportFrom) and re.search(r"\btest_", ast.unparse(node))
     ]

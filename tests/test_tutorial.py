@@ -46,7 +46,7 @@ def test_the_commands_print_what_the_tutorial_shows(tmp_path):
         server = subprocess.Popen([*command.split(), f"--port={port}"], cwd=project, env=variables, stdout=output)
         stack.enter_context(server)
         stack.callback(server.send_signal, signal.SIGTERM)
-        wait_for(lambda: "Ready" in log.read_text() or server.poll() is not None, 300, log.read_text)
+        wait_for(lambda: "Ready" in log.read_text() or server.poll() is not None, message=log.read_text)
         variables[environment.API_URL] = f"http://127.0.0.1:{port}/api"
 
     with ExitStack() as stack:

@@ -10,15 +10,7 @@ import pytest
 from flows import environment
 from pipeline import applications, paths
 from pipeline.io import arrays
-from tests.conftest import AT_START, IN_PROCESS, REPOSITORY, change_params
-
-ALL_STAGES = """
-from flows.driver import dry_run
-from pipeline.engine import runner, targets
-for step in dry_run([targets.Target("report", "smoke")]):
-    assert not runner.run(*step.target).failed
-"""
-"""One process imports torch only once."""
+from tests.conftest import AT_START, REPOSITORY, change_params
 
 
 def test_each_row_of_the_table_names_a_function():
@@ -26,6 +18,7 @@ def test_each_row_of_the_table_names_a_function():
 
 
 @pytest.mark.slow
+@pytest.mark.spawn
 def test_a_new_project_gets_its_report_with_its_own_back_end(project, tmp_path_factory):
     code = tmp_path_factory.mktemp("code")
     for name in ("pipeline", "flows", "models", "params.yaml"):
@@ -38,9 +31,8 @@ def test_a_new_project_gets_its_report_with_its_own_back_end(project, tmp_path_f
         )
 
     python("-m", "pipeline", "new", "--like", "smoke", "--name", "smoke")
-    change_params(paths.PARAMS, {"machine": IN_PROCESS, "datasets": {"smoke": {"edges": {"backend": "mine.py"}}}})
+    change_params(paths.PARAMS, {"machine": {"threads": 1}, "datasets": {"smoke": {"edges": {"backend": "mine.py"}}}})
     Path("mine.py").write_text("def build():\n    return lambda rgb: rgb[..., :1] * 0 + 1\n")
-    python("-c", ALL_STAGES)
     python("-m", "pipeline", "run", "smoke")
     assert arrays.reading(next(paths.stage("smoke", "edges").glob("*/edges.zip")))["edge"][0].max() == 1
     assert "This video was made from" in Path("reports/smoke/index.html").read_text()

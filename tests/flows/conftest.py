@@ -11,6 +11,7 @@ import pytest
 from prefect.settings import PREFECT_API_URL, PREFECT_LOGGING_TO_API_ENABLED, temporary_settings
 
 from flows import environment
+from tests.at_start import fork_server
 from tests.flows import tiny_project
 from tests.flows.tiny_project import Project
 from tests.support.clone import free_port
@@ -41,10 +42,11 @@ def server(template: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator
     """Prefect in this process uses the server, too. It ends with the tests of this folder."""
     home, port = tmp_path_factory.mktemp("served"), free_port()
     project = Project(Path(shutil.copytree(template, home / "a project")), {"PREFECT_HOME": str(home / "prefect")})
+    spawning = Project(project.root, {**project.variables, fork_server.ADDRESS: ""})  # tests kill its flow runs
     printed = home / "printed.txt"
     with printed.open("w") as output:
-        process = project.start("flows.server", "--port", str(port), output=output)
-    wait_for(lambda: printed.read_text().count("\n") >= 2 or process.poll() is not None, 300, printed.read_text)
+        process = spawning.start("flows.server", "--port", str(port), output=output)
+    wait_for(lambda: printed.read_text().count("\n") >= 2 or process.poll() is not None, message=printed.read_text)
     url = f"http://127.0.0.1:{port}"
     project.variables[environment.API_URL] = f"{url}/api"
     with temporary_settings({PREFECT_API_URL: f"{url}/api", PREFECT_LOGGING_TO_API_ENABLED: False}):

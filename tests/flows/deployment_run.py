@@ -15,9 +15,6 @@ from prefect.deployments import run_deployment
 from tests.flows.tiny_project import DATASET, Project
 from tests.support.processes import wait_for
 
-MAX_SECONDS = 600
-"""Enough on a very busy machine."""
-
 
 @dataclass(frozen=True)
 class Run:
@@ -30,7 +27,7 @@ class Run:
         return state
 
     def final_state(self) -> State[Any]:
-        wait_for(lambda: self.state().is_final(), MAX_SECONDS)
+        wait_for(lambda: self.state().is_final())
         return self.state()
 
     def stages(self) -> dict[str, FlowRun]:
@@ -91,5 +88,5 @@ def wait_for_slow_clip(project: Project) -> None:
     """Waits until the slow clip has begun and the result of the quick one is in the store."""
     quick = (project.root / "raw/quick.txt").read_text()
     results = (project.root / ".store").glob
-    wait_for((project.root / "slow").exists, MAX_SECONDS)
-    wait_for(lambda: any(text.read_text() == quick for text in results("??/*/quick/text")), MAX_SECONDS)
+    wait_for((project.root / "slow").exists)
+    wait_for(lambda: any(text.read_text() == quick for text in results("??/*/quick/text")))

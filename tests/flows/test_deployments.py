@@ -15,7 +15,7 @@ from prefect.states import Cancelling, Crashed
 
 from flows.deployments import preprocess
 from tests.flows.conftest import Server
-from tests.flows.deployment_run import MAX_SECONDS, Run, start, wait_for_slow_clip, write_slow_clip
+from tests.flows.deployment_run import Run, start, wait_for_slow_clip, write_slow_clip
 from tests.flows.tiny_project import DATASET, IN_CATALOG, STAGES, Project
 from tests.support.processes import assert_ended, wait_for
 
@@ -44,7 +44,7 @@ def kill_stage(run: Run) -> None:
                     process.kill()
         return run.state().is_final()
 
-    wait_for(kill_workers, MAX_SECONDS)
+    wait_for(kill_workers)
 
 
 ENDINGS = {
@@ -78,7 +78,7 @@ def ended(server: Server) -> dict[str, Ended]:
         try:
             run = start()
             wait_for_slow_clip(server.project)
-            wait_for(partial(shows_running_clips, run), MAX_SECONDS)
+            wait_for(partial(shows_running_clips, run))
             processes = run.processes()
             end(run)
             assert_ended(processes, 60)
@@ -147,7 +147,7 @@ def test_runs_for_the_same_data_set_wait_for_each_other(served: Project) -> None
     def logs() -> str:
         return str([run.logs() for run in runs])
 
-    wait_for(lambda: "is waiting for its files" in logs() and "waiting for an earlier run" in logs(), MAX_SECONDS)
+    wait_for(lambda: "is waiting for its files" in logs() and "waiting for an earlier run" in logs())
     assert [run.graph() for run in runs] == [{}, {}]
     (served.root / "go").touch()
     _, errors = repro.communicate()
@@ -159,7 +159,7 @@ def test_runs_for_the_same_data_set_wait_for_each_other(served: Project) -> None
 @pytest.mark.parametrize("name", ENDINGS)
 def test_the_ui_shows_how_a_run_and_its_stage_have_ended(ended: dict[str, Ended], name: str) -> None:
     run, states = ended[name].run, ENDINGS[name][1]
-    wait_for(lambda: (state_of(run), state_of(run.stages()[CLIPS])) == states, MAX_SECONDS)
+    wait_for(lambda: (state_of(run), state_of(run.stages()[CLIPS])) == states)
     if "CANCELLED" in states:
         stage = Run(run.stages()[CLIPS].id)
         assert {state_of(task) for task in (*run.tasks().values(), stage.tasks()["slow"])} == {"CANCELLED"}
@@ -195,6 +195,7 @@ def test_a_run_that_the_server_took_for_crashed_is_shown_as_running_again(served
 
 
 @pytest.mark.server
+@pytest.mark.spawn
 def test_sigterm_of_vid2vid_run_is_shown_as_cancelled(served: Project) -> None:
     write_slow_clip(served)
     process = served.start_run("clips")

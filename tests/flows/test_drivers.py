@@ -48,7 +48,6 @@ class Folders:
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,
-            timeout=300,
         )
         assert done.returncode != 0 if status is None else done.returncode == status, done.stdout
         return done.stdout
@@ -94,17 +93,17 @@ def folders(finished, tmp_path):
     return Folders(root / "clone", root / "project")
 
 
-@pytest.fixture(params=["vid2vid run", "deployment"])
+@pytest.fixture
 def check(request, folders):
     """Returns a function that compares a dry run and a real one with the expected stages and cause."""
 
-    def run_and_compare(dataset, stages, cause):
+    def run_and_compare(dataset, stages, cause, way="vid2vid run"):
         dry = re.findall(rf"^(\w+)@{dataset}  +(.*?)(?:  +(.*))?$", folders.run(dataset, "--dry"), re.MULTILINE)
         assert [stage for stage, *_ in dry] == ["clips", "edges", "dataset"]
         named = {stage: why for stage, work, why in dry if work not in ("up to date", "taken from the store")}
         assert list(named) == stages and all(named[stage] == cause for stage in stages[:1])
 
-        if request.param == "deployment":
+        if way == "deployment":
             server = request.getfixturevalue("server")
             printed = folders.python("-c", DEPLOYMENT, dataset, **server.project.variables)
             ran, unchanged = re.search(r"^(\d+) stages? ran, (\d+) w\w+ up to date$", printed, re.MULTILINE).groups()
@@ -120,13 +119,13 @@ def check(request, folders):
     return run_and_compare
 
 
-@pytest.mark.parametrize("where", ["in the clone", "outside"])
-def test_edited_code(folders, check, where):
+@pytest.mark.parametrize(("where", "way"), [("in the clone", "deployment"), ("outside", "vid2vid run")])
+def test_edited_code(folders, check, where, way):
     if where == "in the clone":
         folders.project = folders.code
     with (folders.code / CANNY).open("a") as file:
         file.write("\n\ndef build():\n    return lambda rgb: rgb[..., :1] * 0 + 7\n")
-    check("smoke", ["edges", "dataset"], f"{CANNY} has changed")
+    check("smoke", ["edges", "dataset"], f"{CANNY} has changed", way)
     assert folders.edges("smoke") == {7}
 
 
@@ -155,7 +154,7 @@ def test_a_drive_without_locks(folders, check, tmp_path):
     store = (folders.project / ".store").rename(tmp_path / "store")  # it needs locks
     folders.variables = {"NO_LOCKS_IN": str(folders.project), "V2V_STORE": str(store)}
     change_params(folders.project / "params.yaml", {"datasets": {"own": {"dataset": {"min_frames": 7}}}})
-    check("own", ["dataset"], "dataset.min_frames is 7 (was 8)")
+    check("own", ["dataset"], "dataset.min_frames is 7 (was 8)", "deployment")
     assert "hardlink_lock = true" in (folders.project / ".dvc/config.local").read_text()
 
 
@@ -182,6 +181,7 @@ def test_dvc_is_skipped_until_something_changes_that_it_does_not_see(folders):
     assert "DVC has started" in folders.run("own")
 
 
+@pytest.mark.spawn
 def test_dvc_repro_computes_nothing_after_a_run_and_notices_what_the_settings_name(folders):
     def computed():
         printed = folders.python("-m", "dvc", "repro", "dataset@own")

@@ -42,6 +42,7 @@ def test_a_loss_counts_only_where_it_is_named_and_has_a_weight(capsys):
         ({"options": {"powr": 2}}, r"gradients.py: build\(power: float = 1.0\) does not fit .* 'powr'"),
     ],
 )
+@pytest.mark.slow
 def test_a_wrong_loss_is_refused_by_a_dry_run(settings, error):
     change(losses={"gradients": LOSS["gradients"] | settings})
     with pytest.raises(SystemExit, match=error):

@@ -34,6 +34,7 @@ def test_finished_stages_are_recorded_although_a_later_one_fails(project: Projec
 
 
 @pytest.mark.slow
+@pytest.mark.spawn
 def test_the_workers_of_one_stage_compute_the_next(project: Project) -> None:
     project.raw(one="slow")
     process = project.start_run("optical_flow")
@@ -47,6 +48,7 @@ def test_the_workers_of_one_stage_compute_the_next(project: Project) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGKILL])
+@pytest.mark.spawn
 def test_the_workers_end_with_the_run_and_no_lock_stays(project: Project, number: int) -> None:
     project.raw(one="slow")
     process = project.start_run("clips")
@@ -163,6 +165,7 @@ def test_an_empty_lock_file_of_dvc_blocks_no_run_whose_first_stage_is_up_to_date
 
 
 @pytest.mark.slow
+@pytest.mark.spawn
 def test_an_interrupted_recomputation_goes_on_with_a_plain_run(project: Project) -> None:
     project.raw(one="slow")
     (project.root / "go").touch()

@@ -116,7 +116,7 @@ def test_prefect_is_started_again_if_it_dies(server: Server) -> None:
     (prefect,) = (child for child in server.process.children() if "--port" in child.cmdline())
     prefect.kill()
     assert_ended([prefect])
-    wait_for(lambda: environment.server_answers(f"{server.url}/api"), 300, server.printed.read_text)
+    wait_for(lambda: environment.server_answers(f"{server.url}/api"), message=server.printed.read_text)
     assert server.printed.read_text().count("Starting it again") == 1
     run = run_deployment(f"preprocess/{IN_CATALOG}", timeout=0)  # it ends at once
     assert "needs the folder of its files" in Run(run.id).final_state().message

@@ -12,7 +12,7 @@ from flows import environment
 from pipeline.engine.workers.worker import Outcome
 from tests.conftest import REPOSITORY
 from tests.flows.tiny_project import DATASET, Project
-from tests.support.processes import assert_ended
+from tests.support.processes import MAX_SECONDS, assert_ended
 
 
 @pytest.mark.slow
@@ -39,6 +39,7 @@ time.sleep(100)
 
 @pytest.mark.slow
 @pytest.mark.parametrize("after", ["", "; true"], ids=["shell-replaced", "shell-stays"])
+@pytest.mark.timeout(MAX_SECONDS)
 def test_a_stage_ends_with_dvc(after: str) -> None:
     command = ["sh", "-c", f"{shlex.join([sys.executable, '-c', STAGE])}{after}"]
     like_dvc = [sys.executable, "-c", f"import subprocess; subprocess.run({command!r})", "repro"]

@@ -75,14 +75,14 @@ def test_deployments_are_served_there_and_its_end_costs_only_the_display(project
     project.variables |= {"PREFECT_HOME": str(tmp_path / "home"), environment.API_URL: url}
     team = Project(tmp_path, {**project.variables, "PREFECT_SERVER_API_AUTH_STRING": "me:dummy"})
     server, printed = start(team, "prefect", "server", "start", "--host", "127.0.0.1", "--port", str(port))
-    wait_for(lambda: environment.server_answers(url), 300, printed)
+    wait_for(lambda: environment.server_answers(url), message=printed)
     serve = ["flows.server", "--existing", "--prefix", "my-", "--port", str(free_port())]
     refused = project.run(*serve)
     assert refused.returncode == 1 and refused.stderr.count("\n") == 1 and "PREFECT_API_AUTH_STRING" in refused.stderr
 
     (project.root / "prefect.toml").write_text('api.auth_string = "me:dummy"')
     serving, printed = start(project, *serve)
-    wait_for(lambda: f"preprocess/my-{DATASET}" in printed(), 300, printed)
+    wait_for(lambda: f"preprocess/my-{DATASET}" in printed(), message=printed)
     watched = project.run("prefect", "deployment", "run", f"preprocess/my-{DATASET}", "--watch")
     assert watched.returncode == 0 and project.manifest("dataset").is_file(), watched.stdout
     serving.send_signal(signal.SIGINT)
@@ -110,7 +110,7 @@ def test_schedules_survive_a_restart_and_start_runs(server, project, start):
     def serve():
         command = ["flows.server", "--existing", "--prefix", "nightly-", "--port", str(free_port())]
         serving, printed = start(project, *command, "--only", IN_CATALOG)
-        wait_for(lambda: "Ready" in printed(), 300, printed)
+        wait_for(lambda: "Ready" in printed(), message=printed)
         return serving
 
     serving = serve()

@@ -43,7 +43,7 @@ def torchrun(project: Project, stage: str) -> tuple[list[int], str]:
         DATASET,
     ]
     machines = [project.start("torch.distributed.run", *command) for _ in range(2)]
-    printed = "".join("".join(machine.communicate(timeout=300)) for machine in machines)
+    printed = "".join("".join(machine.communicate()) for machine in machines)
     return [machine.returncode for machine in machines], printed
 
 
@@ -55,6 +55,7 @@ def test_two_devices_of_one_machine_train_together(project: Project) -> None:
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGKILL])
+@pytest.mark.spawn
 def test_no_process_of_a_training_outlives_its_stage(project: Project, number: int) -> None:
     (project.root / "endless-training").touch()
     change_params(project.root / "params.yaml", {"machine": {"devices": 2}, "train": {"batch_size": 2}})

@@ -17,7 +17,7 @@ from ruamel.yaml import YAML
 
 from flows.run_deployments import CRASH_DETECTION
 from tests.conftest import REPOSITORY
-from tests.flows.deployment_run import MAX_SECONDS, Run, write_slow_clip
+from tests.flows.deployment_run import Run, write_slow_clip
 from tests.flows.tiny_project import DATASET, STAGES, Project
 from tests.support.processes import wait_for
 from tests.support.teams import sh
@@ -117,6 +117,7 @@ def test_deployments_trigger_each_other_and_a_failure_notifies_once(server, proj
 
 
 @pytest.mark.server
+@pytest.mark.spawn
 def test_a_synced_run_outlives_its_worker_and_is_superseded(server, project, client, tmp_path):
     project.variables = server.project.variables
     write_slow_clip(project)
@@ -137,7 +138,7 @@ def test_a_synced_run_outlives_its_worker_and_is_superseded(server, project, cli
     run = Run(client.create_flow_run_from_deployment(deployment).id)
     with project.start("prefect", "worker", "start", "--pool", "killed") as worker:
         try:
-            wait_for(lambda: (project.root / "slow").exists() or run.state().is_final(), MAX_SECONDS)
+            wait_for(lambda: (project.root / "slow").exists() or run.state().is_final())
         finally:
             worker.kill()
     new_footage = "echo 3 > raw/new.txt", "git add raw", "git commit -qm footage", "git push -q"

@@ -54,7 +54,7 @@ class Project:
 
     def run(self, *module: str) -> subprocess.CompletedProcess[str]:
         process = self.start(*module)
-        out, err = process.communicate(timeout=600)
+        out, err = process.communicate()
         return subprocess.CompletedProcess(module, process.returncode, out, err)
 
     def stage(self, name: str) -> subprocess.CompletedProcess[str]:

@@ -30,7 +30,6 @@ class Clone:
             text=True,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
-            timeout=1500,
         )
         assert (done.returncode == 0) is succeeds, done.stdout
         return done.stdout

@@ -127,3 +127,9 @@ def shape_predictor(path: Path, points: int = 68) -> Path:
     noise = np.random.default_rng(0).integers(0, 256, (64, 64, 3)).astype(np.uint8)
     dlib.train_shape_predictor([noise] * 2, [[shape]] * 2, options).save(str(path))
     return path
+
+
+@pytest.fixture
+def few_proposals(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Untrained detectors of torchvision find a hundred objects, whose masks and keypoints take seconds."""
+    monkeypatch.setattr(detection.rpn.RegionProposalNetwork, "post_nms_top_n", lambda _: 12)

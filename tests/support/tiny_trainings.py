@@ -15,6 +15,7 @@ from pipeline.preprocessing.dataset import dataset
 from pipeline.training import train
 from pipeline.training.windows import Windows
 from tests.support.mapped_clips import TRAINING, MappedClips
+from tests.support.training_runs import short_perceptual_network
 
 SMALL = {"width": 4, "layers": 2, "scales": 2}
 TINY: dict[str, Any] = {
@@ -86,7 +87,8 @@ class Folder:
         for folder in (out, work):
             folder.mkdir(exist_ok=True)
         context = TrainingContext(out, work=work, watch=self.root / f"{name}.watch", title=stage, phases=phases)
-        train.run(**self.stages, p=p, context=context, image=image)
+        with short_perceptual_network():
+            train.run(**self.stages, p=p, context=context, image=image)
         return out
 
     def work(self, name: str) -> Path:

@@ -11,8 +11,8 @@ import torch
 from torch.multiprocessing.spawn import ProcessContext, start_processes
 
 from tests.support.clone import free_port
+from tests.support.processes import wait_for
 from tests.support.tiny_trainings import PHASES, Folder
-from tests.support.training_runs import short_perceptual_network
 
 TWO = {
     **PHASES,
@@ -41,7 +41,7 @@ def double_precision() -> Iterator[None]:
 
 
 def train_alone(folder: Folder, name: str, **changes: Any) -> Path:
-    with double_precision(), short_perceptual_network():
+    with double_precision():
         return folder.train(name, **{**TWO, **changes})
 
 
@@ -65,8 +65,7 @@ def _train(rank: int, port: int, folder: Folder, name: str, changes: dict[str, A
 
 
 def join(processes: ProcessContext) -> None:
-    while not processes.join():
-        pass
+    wait_for(lambda: processes.join(timeout=1))
 
 
 def train_in_two(folder: Folder, name: str, **changes: Any) -> Path:

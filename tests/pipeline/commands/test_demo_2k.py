@@ -9,6 +9,7 @@ from pipeline.inference.examples import CITY, SEED
 from pipeline.io import palettes
 
 
+@pytest.mark.slow
 def test_maps_alone_are_those_of_the_rendered_frames():
     street = {"city": CITY, "seed": 5, "num_frames": 3, "width": 201, "height": 96}
     for maps, frame in zip(sample_world.render_maps(**street), sample_world.render(**street), strict=True):

@@ -35,6 +35,7 @@ def test_real_video_has_perfect_scores(scores):
     assert scores["copy_first_frame"]["own_flicker"] == 0 < scores["real"]["own_flicker"] < 0.001
 
 
+@pytest.mark.slow
 def test_slightly_noisy_frames_have_better_scores_than_trivial_methods(scores):
     for method in ("copy_first_frame", "mean_colour_per_label"):
         assert scores["vid2vid"]["resnet_distance"] < scores[method]["resnet_distance"]

@@ -72,9 +72,8 @@ def add(name, options, task="depth"):
     return load(paths.PARAMS).entry(name)
 
 
-@pytest.mark.parametrize(
-    "seed", [seed if seed < 10 else pytest.param(seed, marks=pytest.mark.slow) for seed in range(30)]
-)
+@pytest.mark.parametrize("seed", range(30))
+@pytest.mark.slow
 def test_each_printed_pattern_gives_the_files_of_its_row(seed, capsys):
     chance, (footage, depth) = random.Random(seed), LAYOUTS[seed % len(LAYOUTS)]
     expected = {}

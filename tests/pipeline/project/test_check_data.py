@@ -27,6 +27,7 @@ def test_first_ten_problems_are_listed(footage, capsys):  # noqa: F811
     assert "labels/seq00/x.png" in lines[0] and lines[10] == "and 2 more"
 
 
+@pytest.mark.slow
 def test_empty_and_unreadable_files_are_listed(footage, capsys):  # noqa: F811
     (footage / "frames/seq00/0.png").write_bytes(b"")
     (footage / "frames/seq01/0.png").write_bytes(b"no image")

@@ -1,11 +1,13 @@
 """The videos of the demos."""
 
 import shutil
+from unittest.mock import Mock
 
 import numpy as np
 import pytest
 
 from pipeline import paths, weights
+from pipeline.__main__ import main
 from pipeline.io import video
 from pipeline.params.file import load
 from pipeline.project import demos
@@ -46,3 +48,9 @@ def test_the_street_takes_a_copy_that_the_user_gives(project, shared_data, monke
     weights.add("demo-street", copy := shared_data / "clips/street/highway_960x540.mp4")
     demos.add_missing("demo-street")
     assert (paths.DATA / "demo-street.mp4").read_bytes() == copy.read_bytes()
+
+
+def test_the_command_demo_runs_the_rendered_streets(monkeypatch):
+    monkeypatch.setattr("flows.run.run", run := Mock(return_value=0))
+    main(["demo"])
+    run.assert_called_once_with(dataset="sample-street")

@@ -54,6 +54,7 @@ def test_each_frame_gets_its_input(layout, options):
     assert abs(stored["input_video"][:][..., 0] - np.array(grey(0)[10:], float)).mean() < 3
 
 
+@pytest.mark.slow
 def test_grey_targets_and_inverted_inputs_are_recognised(capsys):
     save_splits(thermal, grey)
     save("test_A/alone", thermal(2))
@@ -140,6 +141,7 @@ def convert_to_layered_exr(pattern):
         file.unlink()
 
 
+@pytest.mark.slow
 def test_check_finds_an_offset_in_the_chosen_exr_layer(capsys):
     frames = [np.roll(colour(0)[0], t, axis=1) for t in range(33)]
     save("A/s", frames[3:])
@@ -183,6 +185,7 @@ def use_converted():
         ("{0}/{0}_blur/000", "{0}/{0}_sharp/000", "--input raw/train/train_blur --target raw/train/train_sharp"),
     ],
 )
+@pytest.mark.slow
 def test_folders_keep_their_published_split(inputs, targets, options, capsys):
     for seed, split in enumerate(["train", "val"]):
         save(inputs.format(split), grey(seed))
@@ -192,6 +195,7 @@ def test_folders_keep_their_published_split(inputs, targets, options, capsys):
     assert "warning" not in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_the_lists_of_kaist_name_frames_without_their_camera(capsys):
     Path("raw/imageSets").mkdir(parents=True)
     for seed, (name, listing) in enumerate([("set00/V000", "train-all-02"), ("set06/V000", "test-all-20")]):
@@ -209,6 +213,7 @@ def save_kaist(*sets):
         save(f"set{number:02d}/V000/visible", colour(number))
 
 
+@pytest.mark.slow
 def test_kaist_without_lists_is_split_as_its_readme_says():
     save_kaist(5, 6)
     new("--task pairs --quick --input lwir --target visible")
@@ -216,6 +221,7 @@ def test_kaist_without_lists_is_split_as_its_readme_says():
     assert [*used_splits("mine").values()] == ["train", "test", "test"]
 
 
+@pytest.mark.slow
 def test_a_stored_kaist_dataset_keeps_its_split_and_gets_a_warning(capsys):
     save_kaist(0, 6)
     new("--task pairs --quick --input lwir --target visible")
@@ -240,6 +246,7 @@ def save_vimeo(inputs):
         file.rename(file.with_stem(f"im{int(file.stem) + 1}"))
 
 
+@pytest.mark.slow
 def test_only_the_listed_sequences_of_vimeo_need_an_input():
     save_vimeo(colour)
     new(VIMEO)
@@ -263,6 +270,7 @@ def test_the_septuplets_of_vimeo_train(inputs):
 
 
 @pytest.mark.parametrize(("name", "path"), [("s", "raw"), ("it's.mp4", "raw"), ("s.mp4", "raw/s.mp4")])
+@pytest.mark.slow
 def test_clean_footage_gets_commands_that_make_inputs(name, path, run_ffmpeg_lines, capsys):
     save(name, colour(0))
     with pytest.raises(SystemExit, match="only clean footage") as error:
@@ -283,6 +291,7 @@ def test_identical_inputs_and_targets_get_a_warning(name, capsys):
     assert "are identical (1 of 1" in capsys.readouterr().out
 
 
+@pytest.mark.slow
 def test_side_by_side_images_get_commands_that_split_them(run_ffmpeg_lines):
     for seed, split in enumerate(["train", "test"]):
         save(split, [np.hstack([255 - frame, frame]) for frame in colour(seed)])
@@ -300,6 +309,7 @@ def test_side_by_side_images_get_commands_that_split_them(run_ffmpeg_lines):
     ("name", "input_start", "target_start", "words"),
     [("it's 1.mp4", 8, 0, "8 frames later"), ("s", 0, 2, "2 frames earlier")],
 )
+@pytest.mark.slow
 def test_an_offset_in_time_gets_commands_that_remove_it(
     name, input_start, target_start, words, run_ffmpeg_lines, capsys
 ):
@@ -355,6 +365,7 @@ def test_a_zoom_on_a_highway_is_not_an_offset(shared_data, capsys):
 
 
 @pytest.mark.parametrize(("name", "inputs", "targets"), [("s.mp4", 22, 20), ("s.mp4", 20, 22), ("s", 20, 22)])
+@pytest.mark.slow
 def test_a_few_extra_frames_at_the_end_are_dropped(name, inputs, targets, capsys):
     save(f"A/{name}", grey(0, inputs))
     save(f"B/{name}", colour(0, targets))
@@ -367,6 +378,7 @@ def test_a_few_extra_frames_at_the_end_are_dropped(name, inputs, targets, capsys
     assert abs(stored["input_video"][:][..., 0] - np.array(grey(0)[10:], float)).mean() < 3
 
 
+@pytest.mark.slow
 def test_a_longer_target_that_is_added_later_names_the_setting(capsys):
     for seed, num_frames in enumerate([20, 22]):
         save(f"A/{seed}.mp4", grey(seed))
@@ -377,6 +389,7 @@ def test_a_longer_target_that_is_added_later_names_the_setting(capsys):
     assert "source.last_frames, with the value 19" in capsys.readouterr().out
 
 
+@pytest.mark.slow
 def test_stuck_pixels_do_not_widen_the_range():
     def with_stuck_pixel(seed):
         frames = 7000 + np.array(grey(seed), np.uint16)
@@ -390,6 +403,7 @@ def test_stuck_pixels_do_not_widen_the_range():
     assert (stored["low"] - 7000, stored["high"] - 7000) == (np.min(grey(0)), np.max(grey(0)))
 
 
+@pytest.mark.slow
 def test_narrow_16_bit_targets_get_commands_that_stretch_them(run_ffmpeg_lines):
     save_splits(colour, thermal)
     for side in "AB":  # a dropped frame must not shift the names

@@ -97,6 +97,7 @@ def test_the_usual_download_keeps_the_number_of_epochs(gpus, batch_size, monkeyp
     assert load(paths.PARAMS).entry("copy").train == entry.train
 
 
+@pytest.mark.slow
 def test_the_papers_archive_wins(capsys):
     write_usual_download(RAW)
     write_snippet(RAW, TRAIN, "ulm_000007", 0)
@@ -132,6 +133,7 @@ def test_the_fast_entry_sees_as_many_windows_on_more_gpus(capsys):
     assert "whose motion is simulated" in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_without_labels_new_names_the_archive_to_add(capsys):
     write_usual_download(RAW)
     shutil.rmtree(RAW / "gtFine")
@@ -150,6 +152,7 @@ def test_new_warns_of_what_check_finds_in_the_list_of_files(capsys):
     assert "_leftImg8bit.png: is empty" in printed and "this snippet has 29 frames instead of 30" in printed
 
 
+@pytest.mark.slow
 def test_a_stored_entry_with_the_usual_download_learns_of_the_setting(capsys):
     write_usual_download(RAW)
     new(capsys)

@@ -85,6 +85,7 @@ def test_classes_and_objects_reach_the_data_set():
     assert {id_: one["class"] for id_, one in stored.attributes["objects"].items()} == {"3": 11, "300": 13}
 
 
+@pytest.mark.slow
 def test_a_test_split_without_labels_is_left_out(capsys):
     for name in ("train/0000", "val/0002", "test/0000"):
         write(f"raw/images/{name}/{{:06d}}.png", sized(frame, KITTI), FEW)
@@ -179,6 +180,7 @@ def test_virtual_kitti_names_its_colours(archive):
     assert_read("Camera_0", colours, size=KITTI)
 
 
+@pytest.mark.slow
 def test_davis_has_masks_and_a_sequence_that_shows_a_train():
     Path("raw/ImageSets/480p").mkdir(parents=True)
     mask = sized(lambda t: np.uint8(255 * (t < 8)) * (kinds(t) == 5), HD)  # the object leaves
@@ -252,6 +254,7 @@ def test_the_ignored_regions_of_mots_have_no_label(frames):
     assert_read("0002", ["background", None, "background", "background", "pedestrian", "car"], [0, 0, 0, 0, 2003, 1000])
 
 
+@pytest.mark.slow
 def test_vspw_keeps_its_names_despite_an_unknown_id_and_a_colour_table(capsys):
     for video in ("1_a", "2_b"):
         write(f"raw/data/{video}/origin/{{:08d}}.jpg", frame)
@@ -324,6 +327,7 @@ def test_an_unrelated_json_file_may_have_any_encoding():
     assert new().source.labels is None
 
 
+@pytest.mark.slow
 def test_yolo_has_no_file_for_a_frame_without_objects():
     for split in ("train", "valid"):
         write(f"raw/{split}/images/frame_{{:06d}}.png", frame, FEW)
@@ -375,6 +379,7 @@ def test_folders_of_videos_give_the_split_and_copies_are_named(options, capsys):
     assert "x trains on Validation-b of the published split val" in capsys.readouterr().out
 
 
+@pytest.mark.slow
 def test_faceforensics_is_tested_on_val_as_in_the_paper():
     write_videos("train/original/a.mp4", "val/original/b.mp4", "test/original/c.mp4")
     new("--like faceforensics")

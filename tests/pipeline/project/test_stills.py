@@ -38,6 +38,7 @@ def stored(stage, clip, file=None):
     return arrays.reading(paths.stage("x", stage) / clip / f"{file or stage}.zip")
 
 
+@pytest.mark.slow
 def test_without_a_published_split_a_tenth_is_held_out():
     write_stills(".", 19)
     write(
@@ -57,6 +58,7 @@ def test_lists_split_single_images():
     assert splits() == {"train-photo0": "train", "train-photo4": "train", "val-photo1": "test", "val-photo9": "test"}
 
 
+@pytest.mark.slow
 def test_real_videos_are_the_test_set_and_published_test_stills_are_not_trained_on():
     write_stills("train", 2)
     write_stills("test", 2)
@@ -69,6 +71,7 @@ def test_real_videos_are_the_test_set_and_published_test_stills_are_not_trained_
 
 
 @pytest.mark.parametrize("are_stills", [True, False])
+@pytest.mark.slow
 def test_new_suggests_the_option_only_for_unrelated_images(are_stills, capsys):
     for t in range(24):
         write(RAW, {f"images/{t}.png": scene(str(t * are_stills), t), f"labels/{t}.png": LABEL})
@@ -76,6 +79,7 @@ def test_new_suggests_the_option_only_for_unrelated_images(are_stills, capsys):
     assert ("add --stills" in capsys.readouterr().err) == are_stills
 
 
+@pytest.mark.slow
 def test_camvid_trains_on_its_stills_and_tests_on_its_video():
     for split in ("train", "val", "test"):
         for t in range(8):

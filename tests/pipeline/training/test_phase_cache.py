@@ -1,5 +1,6 @@
 """Trainings that go on from the states of others must give the weights of one from the beginning."""
 
+import shutil
 import sys
 
 import pytest
@@ -10,8 +11,8 @@ from pipeline.io.store import Store
 from pipeline.runtime.progress import notice
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
 from tests.gpu_cases import in_order, run
-from tests.support.tiny_trainings import PHASES, VALIDATION, Folder
-from tests.support.training_runs import call_in_step, files, short_perceptual_network
+from tests.support.tiny_trainings import PHASES, VALIDATION
+from tests.support.training_runs import call_in_step, files
 
 pytestmark = pytest.mark.slow
 
@@ -19,22 +20,33 @@ FIRST = {**PHASES, "ema_decay": 0.5, "validation": VALIDATION, "checkpoints": {"
 """Its phases end with the steps 3, 5 and 9."""
 
 
-@pytest.fixture
-def train(tmp_path, capsys):
-    folder = Folder(tmp_path)
+@pytest.fixture(scope="module")
+def baseline(folder, tmp_path_factory):
+    """The networks of FIRST, trained from the beginning, and the folder of its states."""
+    phases = tmp_path_factory.mktemp("baseline") / "phases"
+    return files(paths.networks(folder.train("baseline of the phase cache", phases=phases, **FIRST))), phases
 
+
+@pytest.fixture
+def first(baseline, tmp_path):
+    """The networks of FIRST, whose states are now cached for `train`."""
+    shutil.copytree(baseline[1], tmp_path / "phases")
+    return baseline[0]
+
+
+@pytest.fixture
+def train(folder, tmp_path, capsys):
     def networks(name, cached=True, **changes):
         """Returns the files of the networks, and what the training has printed."""
         notice.cache_clear()
-        with short_perceptual_network():
-            out = folder.train(name, phases=tmp_path / "phases" if cached else None, **{**FIRST, **changes})
+        phases = tmp_path / "phases" if cached else None
+        out = folder.train(f"{tmp_path.name} {name}", phases=phases, **{**FIRST, **changes})
         return files(paths.networks(out)), capsys.readouterr().err
 
     return networks
 
 
-def test_a_changed_training_goes_on_from_the_last_unchanged_step(train):
-    first, _ = train("first")
+def test_a_changed_training_goes_on_from_the_last_unchanged_step(train, first):
     one_more = {"earlier_phases": [*PHASES["earlier_phases"], {"steps": 4}], "steps": 2}
     for name, changes, said in (
         ("longer", {"steps": 5}, "after step 7 of 10"),
@@ -54,24 +66,23 @@ def test_a_changed_training_goes_on_from_the_last_unchanged_step(train):
 @pytest.mark.parametrize(
     ("cached", "again"), [(True, "other key"), (False, "killed")], ids=["other logging", "older release"]
 )
-def test_an_interrupted_phase_loses_no_step(train, monkeypatch, cached, again):
+def test_an_interrupted_phase_loses_no_step(train, baseline, monkeypatch, cached, again):
     with monkeypatch.context() as patched, pytest.raises(SystemExit):
         call_in_step(7, sys.exit, patched)
         train("killed", cached)
     networks, printed = train(again, log_every=5)
-    assert "after step 6 of 9" in printed and networks == train("fresh", cached=False)[0]
+    assert "after step 6 of 9" in printed and networks == baseline[0]
 
 
 @pytest.mark.parametrize(("step", "saved_as"), [(5, "after step 5 of 5"), (8, "takes the checkpoint of step 8")])
-def test_a_saved_step_becomes_the_result_without_a_step(train, monkeypatch, step, saved_as):
-    whole, _ = train("whole")
+def test_a_saved_step_becomes_the_result_without_a_step(train, first, monkeypatch, step, saved_as):
     fresh, _ = train("fresh", cached=False, stop_at=step)
     monkeypatch.setattr("pipeline.training.trainer.Trainer.step", None)
     stopped, printed = train("stopped", stop_at=step)
     assert saved_as in printed and f'"step": {step}'.encode() in stopped["generator.json"]
-    assert stopped["generator.safetensors"] == fresh["generator.safetensors"] != whole["generator.safetensors"]
+    assert stopped["generator.safetensors"] == fresh["generator.safetensors"] != first["generator.safetensors"]
     assert max(name for name in stopped if "checkpoints" in name) <= f"checkpoints/{step:07d}/z"
-    assert train("again")[0] == whole, "the later states are still there"
+    assert train("again")[0] == first, "the later states are still there"
 
 
 def test_a_training_goes_on_after_its_stop_and_with_other_checkpoints(train):

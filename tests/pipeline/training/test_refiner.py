@@ -1,7 +1,9 @@
 """The refiner in the training loop, after a coarse generator."""
 
 import json
+import shutil
 import sys
+from itertools import permutations
 
 import numpy as np
 import pandas as pd
@@ -45,6 +47,17 @@ def quickly():
         yield
 
 
+@pytest.fixture(scope="module")
+def baseline(edges):
+    return edges.train("baseline", phases=edges.root / "phases", **SETTINGS)
+
+
+@pytest.fixture
+def phases(edges, baseline, tmp_path):
+    """A cache with the states of the baseline."""
+    return shutil.copytree(edges.root / "phases", tmp_path / "phases")
+
+
 def with_refiner(**changes):
     return SETTINGS | {"refiner": REFINER | changes}
 
@@ -64,6 +77,7 @@ def test_the_refiner_follows_the_other_phases_or_replaces_them():
         section(**with_refiner(weights={"perceptal": 1.0}))
 
 
+@pytest.mark.slow
 def test_crops_of_the_base_frames_are_what_the_refiner_sees_at_inference(edges, tmp_path):
     p = section(**with_refiner(crop=32, crops=1, batch_size=1, sequence_frames=11, steps=11))
     data = parts.TrainingData.read(**edges.stages, p=p.validation)
@@ -82,47 +96,48 @@ def test_crops_of_the_base_frames_are_what_the_refiner_sees_at_inference(edges, 
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("step", [4, 8])
-def test_an_interrupted_training_gives_exactly_the_same_result(edges, monkeypatch, step):
-    """It continues with the refiner's first step, or in the middle of a sequence."""
+def test_an_interrupted_training_gives_exactly_the_same_result(edges, monkeypatch):
+    """It continues with the refiner's first step, and then in the middle of a sequence."""
     settings = with_refiner(discriminators=True) | {"ema_decay": 0.5, "validation": VALIDATION, "save_every": 1}
-    whole = edges.train(f"whole {step}", **settings)
-    with monkeypatch.context() as patched, pytest.raises(SystemExit):
-        call_in_step(step, sys.exit, patched)
-        edges.train(f"killed {step}", **settings)
-    assert edges.saved_step(f"killed {step}") == step - 1
-    assert files(edges.train(f"killed {step}", **settings)) == files(whole)
+    whole = edges.train("whole", **settings)
+    for step in (4, 8):
+        with monkeypatch.context() as patched, pytest.raises(SystemExit):
+            call_in_step(step, sys.exit, patched)
+            edges.train("killed", **settings)
+        assert edges.saved_step("killed") == step - 1
+    assert files(edges.train("killed", **settings)) == files(whole)
     assert list(pd.read_csv(paths.training_validation(whole))["step"]) == [4, 6, 8, 10]
     assert not list(edges.root.glob(".*.base"))
 
 
 @pytest.mark.slow
-def test_another_refiner_keeps_the_phases_of_the_generator(edges, monkeypatch, tmp_path):
+def test_another_refiner_keeps_the_phases_of_the_generator(edges, baseline, phases, monkeypatch):
     changed = with_refiner(width=4, optimizer="adam", weights={"temporal_warp": 0.0})
-    first, expected = edges.train("first", phases=tmp_path, **SETTINGS), edges.train("uncached", **changed)
+    expected = edges.train("uncached", **changed)
     call_in_step(3, lambda: pytest.fail("the generator is trained again"), monkeypatch)
-    second = weights(edges.train("second", phases=tmp_path, **changed))
+    second = weights(edges.train("second", phases=phases, **changed))
     torch.testing.assert_close(second, weights(expected), rtol=0, atol=0)
-    assert all(torch.equal(weight, second[name]) for name, weight in weights(first).items() if "coarse." in name)
+    assert all(torch.equal(weight, second[name]) for name, weight in weights(baseline).items() if "coarse." in name)
 
 
 @pytest.mark.slow
-def test_discriminators_can_be_added_to_a_trained_refiner(edges, tmp_path):
-    edges.train("without", phases=tmp_path, **SETTINGS)
+def test_discriminators_can_be_added_to_a_trained_refiner(edges, phases):
     changed = with_refiner(discriminators=True)
-    cached, expected = edges.train("added", phases=tmp_path, **changed), edges.train("at once", **changed)
+    cached, expected = edges.train("added", phases=phases, **changed), edges.train("at once", **changed)
     torch.testing.assert_close(weights(cached), weights(expected), rtol=0, atol=0)
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("order", [1, -1], ids=["added", "removed"])
-def test_the_best_model_does_not_depend_on_an_earlier_run_with_other_refiner_steps(edges, tmp_path, order):
-    before, after = [with_refiner(single_frame_steps=0, steps=0), SETTINGS][::order]
-    edges.train(f"before {order}", phases=tmp_path, validation=VALIDATION, **before)
-    cached = edges.train(f"after {order}", phases=tmp_path, validation=VALIDATION, **after)
-    fresh = edges.train(f"fresh {order}", validation=VALIDATION, **after)
-    assert paths.training_validation(cached).read_text() == paths.training_validation(fresh).read_text()
-    torch.testing.assert_close(weights(cached), weights(fresh), rtol=0, atol=0)
+def test_the_best_model_does_not_depend_on_an_earlier_run_with_other_refiner_steps(edges, tmp_path):
+    def train(name, cache):
+        settings = SETTINGS if name == "refined" else with_refiner(single_frame_steps=0, steps=0)
+        return edges.train(f"{name} in {cache}", phases=tmp_path / cache, validation=VALIDATION, **settings)
+
+    fresh = {name: train(name, cache=name) for name in ("coarse", "refined")}
+    for before, after in permutations(fresh):
+        cached = train(after, cache=before)
+        assert paths.training_validation(cached).read_text() == paths.training_validation(fresh[after]).read_text()
+        torch.testing.assert_close(weights(cached), weights(fresh[after]), rtol=0, atol=0)
 
 
 @pytest.mark.slow
@@ -134,10 +149,11 @@ def test_another_input_scale_takes_no_step_and_reaches_every_saved_model(edges, 
 
 
 @pytest.mark.slow
-def test_the_frozen_generator_is_saved_once(edges, tmp_path):
-    edges.train("frozen", phases=tmp_path, **SETTINGS)
-    assert all(name.startswith("refiner/") for name in torch.load(paths.training_state(edges.work("frozen")))["parts"])
-    inodes = [file.stat().st_ino for file in tmp_path.rglob("finished.pt")]
+def test_the_frozen_generator_is_saved_once(edges, baseline):
+    assert all(
+        name.startswith("refiner/") for name in torch.load(paths.training_state(edges.work("baseline")))["parts"]
+    )
+    inodes = [file.stat().st_ino for file in (edges.root / "phases").rglob("finished.pt")]
     assert len(inodes) > 1 and len(set(inodes)) == 1
 
 
@@ -154,27 +170,25 @@ def test_unknown_depth_is_averaged_as_a_model_averages_it():
 
 
 @pytest.mark.slow
-def test_checkpoints_and_states_use_only_what_has_been_trained(edges, tmp_path):
-    out = edges.train("checkpoints", **SETTINGS)
-    saved = {step: paths.checkpoint(out, step) for step in (2, 4, 6)}
+def test_checkpoints_and_states_use_only_what_has_been_trained(edges, baseline, tmp_path):
+    saved = {step: paths.checkpoint(baseline, step) for step in (2, 4, 6)}
     refiners = [json.loads((folder / "generator.json").read_text())["refiner"] for folder in saved.values()]
     assert [refiner and refiner["each_alone"] for refiner in refiners] == [None, True, False]
     for step, folder in saved.items():
         stopped = edges.train(f"stop at {step}", **SETTINGS, stop_at=step)
         assert video_of(folder, edges).shape == (12, 32, 48, 3)
         assert np.array_equal(video_of(paths.networks(stopped), edges), video_of(folder, edges))
-    assert not TrainedGenerator(paths.networks(out), "cpu").network.refiner.each_alone
-    state = paths.training_state(edges.work("checkpoints"))
+    assert not TrainedGenerator(paths.networks(baseline), "cpu").network.refiner.each_alone
+    state = paths.training_state(edges.work("baseline"))
     assert setup.write_generator_of_state(state, section(**SETTINGS), edges.kind, tmp_path) == 10
-    assert np.array_equal(video_of(tmp_path, edges), video_of(paths.networks(out), edges))
+    assert np.array_equal(video_of(tmp_path, edges), video_of(paths.networks(baseline), edges))
 
 
 @pytest.mark.slow
-def test_fine_tuning_starts_from_both_networks(edges, capsys):
-    start = edges.train("start", **SETTINGS)
-    still = {"initial_weights": str(paths.networks(start)), "learning_rate": 1e-9}
+def test_fine_tuning_starts_from_both_networks(edges, baseline, capsys):
+    still = {"initial_weights": str(paths.networks(baseline)), "learning_rate": 1e-9}
     tuned = edges.train("tuned", **with_refiner(learning_rate=1e-9), **still)
-    torch.testing.assert_close(weights(tuned), weights(start))
+    torch.testing.assert_close(weights(tuned), weights(baseline))
     edges.train("wider", **with_refiner(width=12), **still)
     assert "another width or other input channels, so the refiner starts from random" in capsys.readouterr().err
     with pytest.raises(InputError, match="has train.refiner.coarse_side 16: choose a model with the same"):

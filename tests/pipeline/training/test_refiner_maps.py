@@ -43,6 +43,7 @@ def video_of(generator, folder, frames=range(12)):
     return np.array(list(generate.generate(generator, maps, "cpu")))
 
 
+@pytest.mark.slow
 def test_the_coarse_generator_gets_the_same_maps_in_training_and_at_inference(folder, tmp_path, monkeypatch):
     training = build(folder, tmp_path / "work")
     training.save_model(tmp_path, step=1)

@@ -18,7 +18,7 @@ from pipeline.training import setup, trainer
 from pipeline.training.devices import Devices
 from tests.support.quick_bfloat16 import QuickBfloat16
 from tests.support.tiny_trainings import PHASES, SMALL, TINY, VALIDATION, section, terms, weights
-from tests.support.training_runs import call_in_step, files, short_perceptual_network
+from tests.support.training_runs import call_in_step, files
 
 
 @pytest.fixture(autouse=True)
@@ -30,7 +30,6 @@ def deterministic():
 
 @pytest.mark.slow
 @pytest.mark.parametrize("optimizer", ["adam", "muon"])
-@short_perceptual_network()
 def test_an_interrupted_training_gives_exactly_the_same_result(folder, monkeypatch, optimizer):
     """It continues with step 7, in the middle of a sequence."""
     settings = {**PHASES, "batch_size": 2, "ema_decay": 0.5, "start_from_nothing": 0.5, "validation": VALIDATION}
@@ -147,7 +146,8 @@ def test_a_training_can_start_from_the_weights_of_another(folder, tmp_path):
 @pytest.mark.slow
 def test_the_loss_decreases(folder):
     with QuickBfloat16():
-        out = folder.train("long", steps=100, log_every=10, learning_rate=0.01, sequence_frames=2, precision="bfloat16")
+        rarely = {"log_every": 10, "save_every": 100, "preview_every": 100}
+        out = folder.train("long", steps=100, **rarely, learning_rate=0.01, sequence_frames=2, precision="bfloat16")
     losses = pd.read_csv(paths.losses(out))["reconstruction"]
     assert losses.iloc[-1] < 0.92 * losses.iloc[0]
 

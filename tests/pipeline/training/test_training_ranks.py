@@ -31,13 +31,18 @@ def assert_equal(ours: Path, theirs: Path, tolerance: float) -> None:
     pd.testing.assert_frame_equal(*tables, rtol=1e-5, atol=1e-8)
 
 
-def test_two_processes_give_the_result_of_one_and_can_resume_as_one(tmp_path: Path) -> None:
+@pytest.fixture(scope="module")
+def two(folder: Folder) -> Path:
+    return train_in_two(folder, "in two processes")
+
+
+def test_two_processes_give_the_result_of_one_and_can_resume_as_one(tmp_path: Path, two: Path) -> None:
     folder = Folder(tmp_path)
-    one, two = train_alone(folder, "one"), train_in_two(folder, "two")
+    one = train_alone(folder, "one")
     assert_equal(two, one, 1e-8)
 
     processes = start_two(folder, "stopped")
-    wait_for(paths.preview(folder.work("stopped"), 3).exists, 600)
+    wait_for(paths.preview(folder.work("stopped"), 3).exists)
     processes.processes[1].terminate()
     with pytest.raises(ProcessExitedException, match="SIGTERM"):
         join(processes)
@@ -65,8 +70,8 @@ def test_the_face_discriminator_is_trained_if_only_one_process_sees_a_face(tmp_p
     pd.testing.assert_frame_equal(two[names], one[names], rtol=1e-4)
 
 
-def test_two_processes_go_on_from_the_last_unchanged_phase(tmp_path: Path) -> None:
+def test_two_processes_go_on_from_the_last_unchanged_phase(tmp_path: Path, two: Path) -> None:
     folder, phases = Folder(tmp_path), tmp_path / "phases"
     train_in_two(folder, "shorter", phases=phases, steps=2)
-    assert_equal(train_in_two(folder, "longer", phases=phases), train_in_two(folder, "fresh"), 0)
+    assert_equal(train_in_two(folder, "longer", phases=phases), two, 0)
     assert "continues after step 6 of 9" in (tmp_path / "longer.log").read_text()

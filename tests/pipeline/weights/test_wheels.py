@@ -45,6 +45,7 @@ def set_table(project, monkeypatch, rows):
     monkeypatch.setattr("pipeline.weights.weights.TABLE", project / "weights.csv")
 
 
+@pytest.mark.slow
 def test_the_package_is_downloaded_once_when_two_need_it(index, capsys):
     with ThreadPoolExecutor(2) as pool:
         found = list(pool.map(weights.path_of, "ab"))

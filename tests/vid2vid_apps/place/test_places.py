@@ -25,8 +25,6 @@ from vid2vid_apps.place import large_frames
 
 pytestmark = pytest.mark.slow
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
-
 WIDTH, HEIGHT, FRAMES, TEST_FRAMES = 320, 168, 50, 10
 SMALL = {"width": 64, "height": 32}
 

@@ -73,6 +73,7 @@ def test_frames_are_those_that_the_training_sees(references):
     )
 
 
+@pytest.mark.slow
 def test_the_whole_frame_has_no_seam(references):
     brighter = cv2.add(references.whole[:, 20 : 20 + SIDE], (40, 40, 40, 0))
     (whole,) = in_whole_frame([brighter], references)

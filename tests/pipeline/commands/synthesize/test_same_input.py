@@ -18,7 +18,7 @@ from tests.support.tiny_transformers import save_tiny_model
 pytestmark = pytest.mark.slow
 
 REFINER = {"single_frame_steps": 1, "steps": 1, "crop": 32, "width": 4, "discriminators": False}
-GENERATOR = {"earlier_phases": [], "steps": 1, "generator": {"width": 4}}
+GENERATOR = {"earlier_phases": [], "steps": 1, "window_frames": 2, "discriminators": False, "generator": {"width": 4}}
 
 
 @pytest.fixture(autouse=True)

@@ -3,7 +3,6 @@ import fcntl
 import signal
 import subprocess
 import sys
-import time
 
 import pytest
 
@@ -15,6 +14,7 @@ from pipeline.io import manifest
 from pipeline.io.store import ALL_RESULTS, SIZES, Store
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
 from tests.support.labelled_footage import footage  # noqa: F401
+from tests.support.processes import wait_for
 
 
 def write(store: Store, key: str) -> None:
@@ -74,9 +74,8 @@ for n in range(1000):
 def test_killed_process_leaves_only_complete_results(tmp_path):
     store = Store(tmp_path)
     writer = subprocess.Popen([sys.executable, "-c", WRITER, str(tmp_path)])
-    while len(list(store.keys())) < 3:
-        assert writer.poll() is None
-        time.sleep(0.01)
+    wait_for(lambda: len(list(store.keys())) >= 3 or writer.poll() is not None)
+    assert writer.poll() is None
     writer.send_signal(signal.SIGKILL)
     writer.wait()
     assert {path.stat().st_size for key in store.keys() for path in (store.path(key) / "a", store.path(key) / "b")} == {

@@ -17,10 +17,11 @@ from pipeline.engine.checks import disk_space
 from pipeline.engine.trial import command
 from pipeline.errors import InputError
 from pipeline.io import video
+from pipeline.params import yaml_file
 from pipeline.preprocessing.clips.sources.cityscapes import ANNOTATED, SNIPPET, TRAIN, VAL
 from pipeline.project import new_dataset
 from pipeline.training.trainer import Trainer
-from tests.conftest import IN_PROCESS, PARAMS_TEXT, REPOSITORY, change_params
+from tests.conftest import AT_START, IN_PROCESS, PARAMS_TEXT, REPOSITORY, change_params
 from tests.support.streets import frame, label, write
 
 TINY = {
@@ -168,7 +169,9 @@ def trial_in_own_process(*arguments):
     """DVC and Prefect cannot be imported there."""
     code = "import sys; sys.modules.update(dvc=None, prefect=None); from pipeline.__main__ import main; main()"
     command = [sys.executable, "-c", code, "run", *arguments, "--trial"]
-    return subprocess.run(command, text=True, capture_output=True, env={**os.environ, "PYTHONPATH": str(REPOSITORY)})
+    return subprocess.run(
+        command, text=True, capture_output=True, env={**os.environ, "PYTHONPATH": f"{REPOSITORY}:{AT_START}"}
+    )
 
 
 @pytest.mark.slow
@@ -194,6 +197,7 @@ def test_narrow_cityscapes_passes_up_to_the_tables(project, monkeypatch):
     paths.PARAMS.write_text(PARAMS_TEXT)
     new_dataset.run("x", project / "raw", "cityscapes")
     torch.save(i3d().state_dict(), "i3d.pth")
+    phases = yaml_file.read(paths.PARAMS)["datasets"]["x"]["train"]["earlier_phases"]
     narrow = {
         "clips": {"width": 96, "height": 48},
         "segmentation_model": {
@@ -204,6 +208,7 @@ def test_narrow_cityscapes_passes_up_to_the_tables(project, monkeypatch):
         "instances": {"backend": "components", "options": {}, "min_pixels": 4},
         "optical_flow": {"backend": "opencv_dis", "options": {"preset": "fast"}},
         "train": {
+            "earlier_phases": [next(phase for phase in phases if phase["scales"] == scales) for scales in (1, 2, 3)],
             "generator": {"width": 4, "blocks": 1, "fine_blocks": 1, "downsamplings": 1},
             "image_discriminator": {"width": 2, "layers": 1},
             "video_discriminator": {"width": 2, "layers": 1},
@@ -219,6 +224,6 @@ def test_narrow_cityscapes_passes_up_to_the_tables(project, monkeypatch):
     findings = command.run("x", ["segmentation_scores", "tables"])
     assert findings.failures == []
     parts = {name: len(result.parts) for name, result in results_of(findings).items() if result.parts}
-    of_methods = {"vid2vid-0": 1, "pix2pix_hd-0": 15, "covst-0": 15}  # 13 phases, the checkpoint and the videos
-    assert parts == {"segmentation_model": 1, "train": 14, "train_image_generator": 5, **of_methods}
+    of_methods = {"vid2vid-0": 1, "pix2pix_hd-0": 6, "covst-0": 6}  # 4 phases, the checkpoint and the videos
+    assert parts == {"segmentation_model": 1, "train": 5, "train_image_generator": 5, **of_methods}
     assert findings.results[-1].name == "tables" and findings.results[-1].estimate.cost

@@ -17,8 +17,9 @@ from pipeline.io.store import Store
 from pipeline.runtime.hashing import file_sha256
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
 from tests.support.clone import free_port
+from tests.support.processes import MAX_SECONDS
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(MAX_SECONDS)]
 
 KILLS_A_DASK_WORKER = """
 import os, signal, time

@@ -8,11 +8,14 @@ import torch
 from flows import deployments
 from pipeline import paths
 from pipeline.engine import runner
+from pipeline.engine.stages import STAGES
+from pipeline.engine.workers import pool
 from pipeline.errors import InputError
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
 from tests.support.listed_gpu import pretend_gpu
+from tests.support.processes import MAX_SECONDS
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(MAX_SECONDS)]
 
 BACKEND = """
 import os, signal, time
@@ -61,12 +64,14 @@ def workers():
         ("os.kill(os.getpid(), signal.SIGSTOP)", "made no progress for 10 s"),
     ],
 )
+@pytest.mark.spawn
 def test_a_single_clip_is_tried_again_in_a_new_process(run_edges, capsys, action, said):
     summary = run_edges(f"if is_first: {action}", stall_seconds=10)
     assert (summary.computed, summary.failed, len(workers())) == (1, [], 2)
     assert said in capsys.readouterr().err
 
 
+@pytest.mark.spawn
 def test_a_second_failure_names_the_clip(run_edges):
     (failed,) = run_edges("os._exit(1)").failed
     assert "_000000: its worker process was killed" in str(failed) and len(workers()) == 2
@@ -98,3 +103,13 @@ def test_a_stage_with_workers_does_not_touch_the_gpu_itself(run_edges, monkeypat
     with pytest.raises(InputError, match="finds no GPU"):
         run_edges("pass", device="cuda")
     torch.ones.assert_not_called()
+
+
+@pytest.mark.parametrize(("head_start", "num_workers"), [(100.0, 1), (0.1, 2)])
+def test_a_worker_without_torch_joins_only_a_long_stage(run_edges, monkeypatch, head_start, num_workers):
+    monkeypatch.setattr(pool, "HEAD_START_SECONDS", head_start)
+    with pool.keeping_workers():
+        with pool.borrowed_worker(None, (), is_reusable=True) as first:
+            first.preload([STAGES["synthesize"]])
+        assert run_edges("time.sleep(0.05)", clips=2, workers=2).computed == 3
+    assert len(workers()) == num_workers

@@ -45,7 +45,8 @@ SLOW = pytest.mark.slow  # an export takes half a minute
 )
 def exported(tmp_path_factory, request) -> tuple[Path, Trained]:
     root = tmp_path_factory.mktemp("exported")
-    trained = Trained(root, {"labels"}, flow_from_maps=request.param, norm="instance" if request.param else "paper")
+    options = {"norm": "instance", "scales": 1} if request.param else {"norm": "paper", "scales": 2}
+    trained = Trained(root, {"labels"}, flow_from_maps=request.param, **options)
     export.write(trained.generator, ExampleMaps(trained.maps), root / "onnx", {"name": "street"})
     return root / "onnx", trained
 

@@ -17,6 +17,9 @@ from pipeline.io.palettes import Class, Palette
 from pipeline.preprocessing import backends, edges, instances, optical_flow, pose, segmentation
 from pipeline.preprocessing.segmenter.network import Segmenter
 from tests.support import stand_ins
+from tests.support.stand_ins import few_proposals  # noqa: F401
+
+pytestmark = pytest.mark.usefixtures("few_proposals")
 
 PALETTE = Palette("toy", (Class(0, "road", (9, 9, 9), False, False), Class(3, "car", (0, 0, 99), True, True)), ())
 LENGTH, SIZE = 3, (33, 47)

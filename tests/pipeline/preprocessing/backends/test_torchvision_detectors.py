@@ -14,8 +14,9 @@ from pipeline.io.keypoints import COCO_BODY
 from pipeline.preprocessing.backends.instances import torchvision_maskrcnn
 from pipeline.preprocessing.backends.pose import torchvision_keypoints
 from tests.support import stand_ins
+from tests.support.stand_ins import few_proposals  # noqa: F401
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("few_proposals")]
 RGB = np.random.default_rng(0).integers(0, 256, (1, 32, 48, 3)).astype(np.uint8)
 
 

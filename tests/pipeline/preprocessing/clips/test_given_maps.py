@@ -131,6 +131,7 @@ def test_a_map_that_nobody_has_asked_for_does_not_stop_the_run(capsys):
     assert "the depth maps are not used: raw/a_depth.mp4: has 9 frames" in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_a_video_of_10_bits_is_a_picture_of_the_depth():
     write("a", pan(5))
     ramp = np.tile(np.linspace(0, 255, 96).astype(np.uint8)[:, None], (48, 1, 3))

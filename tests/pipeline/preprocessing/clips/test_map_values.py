@@ -121,6 +121,7 @@ def test_exr_lists_its_layers_if_none_has_the_name_of_the_map():
         next(MapFiles([Path("0.exr")]).read([0], grey=False, name="albedo"))
 
 
+@pytest.mark.slow
 def test_new_and_the_stage_choose_among_exr_parts():
     as_images("raw/rgb", pan(5))
     Path("raw/passes").mkdir()
@@ -140,6 +141,7 @@ def test_new_and_the_stage_choose_among_exr_parts():
         assert (arrays.reading(file)[name][:] == level).all()
 
 
+@pytest.mark.slow
 def test_the_uv_pass_of_blender_gives_two_channels():
     as_images("raw/rgb", pan(5))
     Path("raw/passes").mkdir()
@@ -300,6 +302,7 @@ def test_a_relative_distance_is_reversed_and_a_frame_without_it_is_black():
     assert exported(inverse=True)[0][1, -1] == 0  # a distance of 0 is unknown
 
 
+@pytest.mark.slow
 def test_a_mask_of_ones_is_white():
     write("a", pan(5))
     np.save("raw/a_mask.npy", [(METRES > 5).astype(np.uint8)] * 5)

@@ -136,9 +136,10 @@ def test_only_unfinished_parts_are_repeated(project, monkeypatch, short_parts):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("task_runner", ["local", "dask"])
-def test_workers_share_a_long_video_and_a_damaged_one_is_left_out(project, task_runner):
+def test_workers_share_a_long_video_and_a_damaged_one_is_left_out(project, monkeypatch, task_runner):
+    monkeypatch.setenv("PART_FRAMES", "144")
     Path("raw").mkdir()
-    frames = [rgb[:32, :64] for seed in (2, 4) for rgb in scene(seed, 1000, 1)]
+    frames = [rgb[:32, :64] for seed in (2, 4) for rgb in scene(seed, 120, 1)]
     video.write_mp4(Path("raw/film.mp4"), frames, "16/1", crf=18)
     damaged = bytearray(Path("raw/film.mp4").read_bytes())
     damaged[-5000:-3000] = bytes(2000)
@@ -147,7 +148,7 @@ def test_workers_share_a_long_video_and_a_damaged_one_is_left_out(project, task_
     change_params(paths.PARAMS, {"datasets": {"film": {"clips": {"max_left_out": 0.5}}}})
     computed, _ = compute_clips()
     assert {f"film ({title}, part 2 of 2)" for title in ("finding shots", "writing clips")} <= set(computed)
-    assert {1000, 1980} <= {row["first_frame"] for row in manifest.clips(CLIPS)}
+    assert {120, 220} <= {row["first_frame"] for row in manifest.clips(CLIPS)}
     assert [row["clip"] for row in manifest.read_left_out(CLIPS)] == ["damaged"]
     assert not list(paths.store().glob("work/*"))
 

@@ -60,6 +60,7 @@ def test_a_training_can_start_from_a_classifier(tmp_path, architecture, classifi
     assert all(torch.equal(a, b) for a, b in zip(segmenter.network.backbone.state_dict().values(), wanted, strict=True))
 
 
+@pytest.mark.slow
 def test_a_training_can_start_from_a_deeplabv3_with_other_classes(tmp_path):
     coco = segmentation.deeplabv3_mobilenet_v3_large(
         weights=None, weights_backbone=None, num_classes=21, aux_loss=True

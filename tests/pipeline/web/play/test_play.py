@@ -48,6 +48,7 @@ def started(tmp_path, monkeypatch):
     return start
 
 
+@pytest.mark.slow
 def test_a_model_is_exported_once_and_again_after_a_training(tmp_path, monkeypatch, started):
     exports = []
     monkeypatch.setattr(export, "write_steps", lambda *_: exports.append("an export takes seconds") or [])
