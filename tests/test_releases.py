@@ -113,7 +113,7 @@ def test_results_are_those_of_the_same_version(project, stored, stage):
         slack = FOLLOWED_OUTLINE
     if (stored, stage) == (BASE, "train"):
         slack = LAST_FLOW_LOSS
-    written_by_runner = [paths.manifest(folder), folder / captions.FILE, folder / "extra_maps.txt"]
+    written_by_runner = [paths.manifest(folder), folder / captions.FILE, folder / paths.EXTRA_MAPS]
     written_by_runner += folder.glob(f"*/{extra.FILE}")
     readable = (file for file in sorted(folder.rglob("*")) if file.suffix in READERS and file.name not in NO_RESULTS)
     files = [file for file in readable if file not in written_by_runner]

@@ -137,7 +137,8 @@ def test_only_unfinished_parts_are_repeated(project, monkeypatch, short_parts):
 @pytest.mark.slow
 @pytest.mark.parametrize("task_runner", ["local", "dask"])
 def test_workers_share_a_long_video_and_a_damaged_one_is_left_out(project, monkeypatch, task_runner):
-    monkeypatch.setenv("PART_FRAMES", "144")
+    monkeypatch.setattr(parts, "PART_FRAMES", 144)
+    monkeypatch.setenv("PART_FRAMES", "144")  # for the workers
     Path("raw").mkdir()
     frames = [rgb[:32, :64] for seed in (2, 4) for rgb in scene(seed, 120, 1)]
     video.write_mp4(Path("raw/film.mp4"), frames, "16/1", crf=18)
