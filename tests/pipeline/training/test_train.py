@@ -5,6 +5,7 @@ import os
 import shutil
 import signal
 import sys
+from contextlib import nullcontext
 
 import pandas as pd
 import pytest
@@ -144,7 +145,8 @@ def test_a_training_can_start_from_the_weights_of_another(folder, tmp_path):
 
 
 @pytest.mark.slow
-def test_the_loss_decreases(folder):
+def test_the_loss_decreases(folder, monkeypatch):
+    monkeypatch.setattr("tests.support.tiny_trainings.short_perceptual_network", nullcontext)
     with QuickBfloat16():
         rarely = {"log_every": 10, "save_every": 100, "preview_every": 100}
         out = folder.train("long", steps=100, **rarely, learning_rate=0.01, sequence_frames=2, precision="bfloat16")
