@@ -64,3 +64,12 @@ def running_fork_server() -> Iterator[str]:
 def _spawn_if_marked(request: pytest.FixtureRequest) -> None:
     if request.node.get_closest_marker("spawn"):
         request.getfixturevalue("monkeypatch").setenv(fork_server.ADDRESS, "")
+
+
+@pytest.fixture(autouse=True)
+def _remove_variables_of_dask() -> Iterator[None]:
+    """A local Dask cluster leaves variables behind. With its hash seed, no later process would be forked."""
+    unset = {"PYTHONHASHSEED", "MALLOC_TRIM_THRESHOLD_"} - os.environ.keys()
+    yield
+    for name in unset:
+        os.environ.pop(name, None)

@@ -105,11 +105,12 @@ def test_a_stage_with_workers_does_not_touch_the_gpu_itself(run_edges, monkeypat
     torch.ones.assert_not_called()
 
 
+@pytest.mark.spawn  # every fork has torch
 @pytest.mark.parametrize(("head_start", "num_workers"), [(100.0, 1), (0.1, 2)])
 def test_a_worker_without_torch_joins_only_a_long_stage(run_edges, monkeypatch, head_start, num_workers):
     monkeypatch.setattr(pool, "HEAD_START_SECONDS", head_start)
     with pool.keeping_workers():
         with pool.borrowed_worker(None, (), is_reusable=True) as first:
-            first.preload([STAGES["synthesize"]])
+            first.preload([STAGES["train"]])
         assert run_edges("time.sleep(0.05)", clips=2, workers=2).computed == 3
     assert len(workers()) == num_workers
