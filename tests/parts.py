@@ -25,7 +25,9 @@ GROUPS = (
     # They share a Prefect server.
     r"flows/test_(artifacts|deployments|drivers|handing_over|server|team_server.*schedules|work_pools)",
     r"training/test_(training_ranks|refiner\.py)",  # they share a process with the imports of training
-    r"test_gpu_path\.py::test_on_shapes",  # they share a process, and the rest of that file another
+    # Each of these shares a process, and the rest of that file a third one.
+    r"test_gpu_path\.py::test_on_shapes_the_networks",
+    r"test_gpu_path\.py::test_on_shapes",
 )
 
 

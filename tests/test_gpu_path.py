@@ -39,7 +39,8 @@ REFINED = (
     "recipe person",
     "large cityscapes-fast segmentation_model segmentation 1 3 synthesize",
 )
-ON_SHAPES = ("limits", "small", "recipe", *REFINED, *LARGE)
+PROCESSES = (WITH_VALUES, ("limits", "small", "recipe", *REFINED), tuple(LARGE))
+"""Checks share a process, because its imports take ten seconds. See also GROUPS in parts.py."""
 
 
 @cache
@@ -49,8 +50,7 @@ def run_checks(checks: tuple[str, ...]) -> subprocess.CompletedProcess[str]:
 
 
 def results(check: str) -> list[dict[str, Any]]:
-    """The checks of each kind share a process, because its imports take ten seconds."""
-    checks = WITH_VALUES if check in WITH_VALUES else ON_SHAPES
+    checks = next(checks for checks in PROCESSES if check in checks)
     done = run_checks(checks)
     assert done.returncode == 0, done.stderr  # an operation got tensors of two devices
     return [json.loads(line) for line in done.stdout.split("\n\n")[checks.index(check)].splitlines()]
