@@ -88,7 +88,7 @@ class Edit(Section):
     frames_per_second: Rate
     """Only for a folder of frames."""
     scene_threshold: PositiveFloat | None
-    """Nothing is carried across a cut: see VideoFiles."""
+    """The threshold for cuts, as for the kind `videos`. No edit is propagated across a cut."""
     natural_order: bool = False
     """Sort subfolders of frames by their numbers, so that part2 comes before part10; false = sort them as text."""
     accurate_colours: bool = False

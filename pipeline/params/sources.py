@@ -170,7 +170,7 @@ class Frames(OwnFiles):
     frames_per_second: Rate
     """Frame rate after `take_every`."""
     scene_threshold: PositiveFloat | None
-    """Split sequences at cuts: see VideoFiles."""
+    """Split sequences at cuts. 3 works for most footage; a higher threshold finds fewer cuts. null = no cuts."""
     ignore_flashes: bool = False
     """Do not take a flash for a cut, nor the next image of an animation that holds each for several frames."""
     cut_bars: bool = False
@@ -187,7 +187,7 @@ class Frames(OwnFiles):
     """The numbers in file names count frames. They pair frames and labels, and no clip crosses a gap in them.
     Label images without a frame are left out, and so are frames without a label image, if `labels_cover` is `all`."""
     sequences: str | None = None
-    """The table of sequences and their splits that `vid2vid new` writes: see VideoFiles."""
+    """The table of sequences and their splits that `vid2vid new` writes, as for the kind `videos`."""
     divide_by_lists: bool = False
     """Lists such as val.txt divide the frames of a folder into the sequences FOLDER/train, FOLDER/val and
     FOLDER/test."""

@@ -33,19 +33,29 @@ class Weights(Section):
     """
 
     image_gan: NonNegativeFloat
+    """The generator's adversarial loss from the image discriminator."""
     image_feature_matching: NonNegativeFloat
-    """`gan` and `feature_matching` are terms of the generator's loss."""
+    """Distance between the image discriminator's features of real and generated frames. It trains the generator."""
     image_real: NonNegativeFloat
+    """The image discriminator's loss on real frames."""
     image_fake: NonNegativeFloat
-    """`real` and `fake` are the two terms of a discriminator's loss."""
+    """The image discriminator's loss on generated frames."""
     video_gan: NonNegativeFloat
+    """The generator's adversarial loss from the video discriminator."""
     video_feature_matching: NonNegativeFloat
+    """Distance between the video discriminator's features of real and generated frames. It trains the generator."""
     video_real: NonNegativeFloat
+    """The video discriminator's loss on real frames."""
     video_fake: NonNegativeFloat
+    """The video discriminator's loss on generated frames."""
     face_gan: NonNegativeFloat
+    """The generator's adversarial loss from the face discriminator."""
     face_feature_matching: NonNegativeFloat
+    """Distance between the face discriminator's features of real and generated frames. It trains the generator."""
     face_real: NonNegativeFloat
+    """The face discriminator's loss on real frames."""
     face_fake: NonNegativeFloat
+    """The face discriminator's loss on generated frames."""
     perceptual: NonNegativeFloat
     """Distance between features of a pretrained network: see `vgg_weights`."""
     reconstruction: NonNegativeFloat
