@@ -19,7 +19,7 @@ from pipeline.params.file import load
 from pipeline.params.preprocessing import HUB_EFFICIENTNET, WITH_EFFICIENTNET
 from pipeline.preprocessing import segmentation, segmentation_model
 from pipeline.preprocessing.segmenter.scores import label_scores
-from pipeline.project.task_maps import VOTES
+from pipeline.project.recipes import OVERLAYS
 from pipeline.runtime import determinism
 from pipeline.vision import warping
 
@@ -57,7 +57,7 @@ def rows(name: str) -> Iterator[list[str]]:
         TrainingContext(model, work=model, watch=model),
     )
     training = time.process_time() - start
-    for votes in (VOTES, 0):
+    for votes in (OVERLAYS["ground_truth"]["segmentation"]["votes"], 0):
         out = model / str(votes) / clip["clip"]
         out.mkdir(parents=True)
         p = entry.segmentation.model_copy(update={"backend": "trained", "votes": votes})

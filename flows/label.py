@@ -9,7 +9,7 @@ from pipeline.errors import InputError
 from pipeline.io import manifest
 from pipeline.params import yaml_file
 from pipeline.params.file import Params, load
-from pipeline.project.recipes import expected_time
+from pipeline.project.estimates import expected_time
 
 
 def run(dataset: str, port: int | None, browser: bool) -> int:

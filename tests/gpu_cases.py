@@ -22,7 +22,7 @@ from pipeline.evaluation import video_scores
 from pipeline.io import video
 from pipeline.params import yaml_file
 from pipeline.params.metrics import BY_KEY
-from pipeline.project import task_maps
+from pipeline.project.recipes import OVERLAYS
 from pipeline.vision import visualize
 from tests.support.stand_ins import maskrcnn_of_cars
 from tests.support.tiny_transformers import save_tiny_captioner, save_tiny_model
@@ -223,7 +223,7 @@ CASES = {
     ),
     "fine": Case(
         ["segmentation_model", "segmentation"],
-        {**TWO_FRAMES, "segmentation_model": {**task_maps.FINE_MODEL}, "segmentation": {"votes": 1}},
+        {**TWO_FRAMES, **OVERLAYS["ground_truth"], "segmentation": {"votes": 1}},
     ),
     "unlabelled": Case(
         ["segmentation_model"],

@@ -20,7 +20,7 @@ from playwright.sync_api import Page, sync_playwright
 
 from benchmarks.measure import print_table
 from pipeline.io.video import Video
-from pipeline.project.recipes import core_speed
+from pipeline.project.estimates import core_speed
 
 PATIENCE = 600_000
 """In milliseconds."""

@@ -16,13 +16,13 @@ from pipeline.preprocessing.clips import raw_files
 from pipeline.preprocessing.clips.sources import find_sequences
 from pipeline.project import (
     check_data,
+    estimates,
     for_diffusion,
     frame_bytes,
     machine,
     new_dataset,
     new_from_footage,
     new_from_pairs,
-    recipes,
 )
 from pipeline.project.choices import Choices
 from pipeline.runtime.progress import notice_all
@@ -138,5 +138,5 @@ def print_next_steps(name: str, choices: Choices, *, is_copy: bool = False) -> N
             print(f"Then: vid2vid export-dataset {name} FOLDER --for diffusion")
     except InputError as missing:
         print(f"Before it can run: {missing}\nThen: {command}")
-    if is_copy and recipes.is_worth_a_trial(entry, 0, all_params.machine):
+    if is_copy and estimates.is_worth_a_trial(entry, 0, all_params.machine):
         print(f"To rehearse the run first, and find faults, time and memory: vid2vid run {name} --trial")

@@ -11,7 +11,7 @@ from pipeline.errors import BadFootage, InputError, format_names
 from pipeline.preprocessing.clips import scene_cuts
 from pipeline.preprocessing.clips.clips import plan_clips
 from pipeline.preprocessing.clips.sources import Footage
-from pipeline.project.recipes import Recipe
+from pipeline.project.recipes import Budget
 
 CLIP_FRAMES = (range(40, 19, -1), range(19, 9, -1))
 """Possible lengths of training clips. The shorter ones are for footage without room for a longer one."""
@@ -27,7 +27,7 @@ SHORT = 5 * CLIP_FRAMES[0][-1]
 
 
 def choose_clips_and_test_frames(
-    footage: Mapping[str, Footage], recipe: Recipe, shared: params.Clips, length: int | None = None
+    footage: Mapping[str, Footage], budget: Budget, shared: params.Clips, length: int | None = None
 ) -> tuple[params.Clips, int]:
     """Returns the length of clips and the number of test frames that leave most frames for training.
 
@@ -37,7 +37,7 @@ def choose_clips_and_test_frames(
     best_alone = {
         name: fit
         for name, sequence in footage.items()
-        if (fit := _best_length_and_test_frames({name: sequence}, [name], recipe, shared, length))
+        if (fit := _best_length_and_test_frames({name: sequence}, [name], budget, shared, length))
     }
     if not best_alone and length:
         raise InputError(f"--clip-frames {length}: no sequence has room for such a clip and a test clip: choose fewer")
@@ -50,7 +50,7 @@ def choose_clips_and_test_frames(
     if median >= SHORT and len(with_long_clips) > len(usual) / 2:  # the others have many cuts
         usual = with_long_clips
     longest = max(usual, key=lambda name: footage[name].num_frames)
-    return _best_length_and_test_frames(footage, usual, recipe, shared, length) or best_alone[longest]
+    return _best_length_and_test_frames(footage, usual, budget, shared, length) or best_alone[longest]
 
 
 def _why_no_room(name: str, num_frames: int) -> str:
@@ -63,7 +63,7 @@ def _why_no_room(name: str, num_frames: int) -> str:
 
 
 def _best_length_and_test_frames(
-    footage: Mapping[str, Footage], usual: list[str], recipe: Recipe, shared: params.Clips, length: int | None
+    footage: Mapping[str, Footage], usual: list[str], budget: Budget, shared: params.Clips, length: int | None
 ) -> tuple[params.Clips, int] | None:
     """Returns the settings of the clips and the test frames that leave most frames for training.
 
@@ -77,7 +77,7 @@ def _best_length_and_test_frames(
         options: list[tuple[int, params.Clips, int]] = []  # the first is the number of training frames
         for frames in lengths:
             clips = shared.model_copy(update={"frames": frames, "stride": None})
-            test_frames = max(FEWEST if is_short else frames, min(num_frames // 5, recipe.test_frames // len(usual)))
+            test_frames = max(FEWEST if is_short else frames, min(num_frames // 5, budget.test_frames // len(usual)))
             missing = max(0, *(_frames_to_last_whole_clip(footage[name], frames) - test_frames for name in usual))
             test_frames += missing if is_short else ceil(missing / frames) * frames
             if test_frames <= num_frames // 2:
@@ -86,14 +86,14 @@ def _best_length_and_test_frames(
                     options.append((sum(counts), clips, test_frames))
         if options:
             _, clips, test_frames = max(options, key=lambda option: option[0])
-            return _with_stride_for_recipe(
-                clips, count_training_frames(footage, test_frames, clips), recipe
+            return _with_stride_for_budget(
+                clips, count_training_frames(footage, test_frames, clips), budget
             ), test_frames
     return None
 
 
 def choose_training_clips(
-    footage: Mapping[str, Footage], recipe: Recipe, shared: params.Clips, length: int | None = None
+    footage: Mapping[str, Footage], budget: Budget, shared: params.Clips, length: int | None = None
 ) -> params.Clips:
     """Returns the settings of the clips for sequences that are all for training.
 
@@ -119,12 +119,12 @@ def choose_training_clips(
     )
     if are_snippets:  # each is one clip, so a stride would skip nothing
         return clips
-    return _with_stride_for_recipe(clips, count_training_frames(footage, 0, clips), recipe)
+    return _with_stride_for_budget(clips, count_training_frames(footage, 0, clips), budget)
 
 
-def _with_stride_for_recipe(clips: params.Clips, num_frames: int, recipe: Recipe) -> params.Clips:
-    """Sets a stride that skips frames, if there are more than the recipe trains on."""
-    stride = ceil(clips.frames * num_frames / recipe.train_frames) if num_frames > recipe.train_frames else None
+def _with_stride_for_budget(clips: params.Clips, num_frames: int, budget: Budget) -> params.Clips:
+    """Sets a stride that skips frames, if there are more than the budget trains on."""
+    stride = ceil(clips.frames * num_frames / budget.train_frames) if num_frames > budget.train_frames else None
     return clips.model_copy(update={"stride": stride})
 
 

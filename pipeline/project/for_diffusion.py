@@ -4,14 +4,13 @@ import shlex
 from dataclasses import replace
 from itertools import chain
 from pathlib import Path
-from typing import Any
 
 from pipeline.errors import InputError, format_names
 from pipeline.params.preprocessing import is_turned
 from pipeline.project import new_from_footage
 from pipeline.project.choices import Choices
 from pipeline.project.new_from_footage import Draft
-from pipeline.project.raw_data.footage_source import FootageTask
+from pipeline.project.recipes import FootageTask
 
 SIZE = 832, 480
 FRAMES = 81
@@ -39,14 +38,7 @@ def run(
     if by_orientation:
         for sequence in turned:
             del draft.footage[sequence]
-    draft.sections["clips"] = {
-        "width": width,
-        "height": height,
-        "storage": "video",
-        "skip_short": True,
-        "same_orientation": by_orientation,
-    }
-    _keep_only_controls(draft.sections)
+    draft.change(clips={"width": width, "height": height, "same_orientation": by_orientation})
     new_from_footage.add(draft)
     if turned and by_orientation:
         other = "upright" if width > height else "wide"
@@ -65,15 +57,6 @@ def _choose_size(draft: Draft) -> tuple[int, int]:
     }
     upright = sum(count for name, count in frames.items() if is_turned(draft.sizes[name], SIZE))
     return SIZE[::-1] if upright > sum(frames.values()) / 2 else SIZE
-
-
-def _keep_only_controls(sections: dict[str, dict[str, Any]]) -> None:
-    """Instances have no control video, so only true ones are kept. No other map needs optical flow."""
-    if sections.get("instances", {}).get("backend") != "given":
-        sections["instances"] = {"backend": None}
-        sections["optical_flow"]["backend"] = None
-    if "pose" in sections:
-        sections["pose"]["skeleton"] = "dwpose"
 
 
 def _format_command(path: Path, options: list[tuple[str, object]]) -> str:

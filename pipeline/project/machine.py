@@ -82,7 +82,7 @@ def use_gpus(*, replace_single_gpu: bool = False, wanted: int | None = None) -> 
 
     def change(text: str) -> str:
         old = parse(text, paths.PARAMS).machine
-        if old.device == "cpu" or (replace_single_gpu and old.devices == 1):
+        if _may_choose_gpus(old, replace_single_gpu):
             for name, value in {"device": "cuda", "devices": gpus, "workers": max(old.workers, gpus)}.items():
                 if not is_overridden(name):
                     text = edit_params.put(text, "machine", name, value)
@@ -96,6 +96,32 @@ def use_gpus(*, replace_single_gpu: bool = False, wanted: int | None = None) -> 
     if wanted and (now.device, now.devices) != ("cuda", wanted):
         device, devices = setting_name("device"), setting_name("devices")
         notice(f"To train on {with_unit(wanted, 'GPU')}, set {device} to cuda and {devices} to {wanted}.")
+
+
+def training_gpus(*, replace_single_gpu: bool = False) -> int:
+    """Returns the number of GPUs that a new dataset will train on, after `use_gpus` with the same argument."""
+    present, chosen = count_gpus(), load(paths.PARAMS).machine
+    is_fixed = is_overridden("devices") or not _may_choose_gpus(chosen, replace_single_gpu)
+    return chosen.devices if present and is_fixed else present
+
+
+def _may_choose_gpus(machine: params.Machine, replace_single_gpu: bool) -> bool:
+    return machine.device == "cpu" or (replace_single_gpu and machine.devices == 1)
+
+
+def half_precision() -> str:
+    """Returns the 16-bit `train.precision` of a new dataset. Only bfloat16 also runs on a CPU."""
+    stays_on_cpu = is_overridden("device") and load(paths.PARAMS).machine.device == "cpu"
+    return gpu_checks.half_precision() if count_gpus() and not stays_on_cpu else "bfloat16"
+
+
+def round_up_batches(train: dict[str, Any], gpus: int) -> None:
+    """Makes the batch size of every phase a multiple of `gpus`.
+
+    A recipe is a budget of time, so its steps stay. The catalog's entries count epochs: see `fit_training`.
+    """
+    for phase in filter(None, [*train["earlier_phases"], train, train.get("refiner")]):
+        phase["batch_size"] = ceil(phase.get("batch_size", 1) / gpus) * gpus
 
 
 def fit_training(entry: dict[str, Any], example: params.Entry, gpus: int) -> None:

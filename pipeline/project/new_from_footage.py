@@ -16,7 +16,7 @@ from pipeline.errors import BadFootage, InputError
 from pipeline.io import captions
 from pipeline.io.file_order import frames_after_gaps
 from pipeline.params.captions import SMOLVLM2
-from pipeline.params.file import load
+from pipeline.params.file import load, merge
 from pipeline.params.sources import cuts_out, has_stills
 from pipeline.params.training import RefinerTraining
 from pipeline.preprocessing.clips import raw_files, repeats, scene_cuts
@@ -28,10 +28,8 @@ from pipeline.project import machine, new_dataset, recipes, resolution, summary,
 from pipeline.project.choices import Choices
 from pipeline.project.clip_length import FEWEST, STILL_FRAMES, choose_clips_and_test_frames, choose_training_clips
 from pipeline.project.raw_data import footage_sizes, footage_source, maps_beside, sequence_table
-from pipeline.project.raw_data.footage_source import FootageTask
-from pipeline.project.recipes import GOOD, ON_GPU, QUICK, Recipe
+from pipeline.project.recipes import BUDGETS, Budget, FootageTask, Sections, Tag
 from pipeline.project.resolution import Resolution
-from pipeline.runtime import gpu_checks
 from pipeline.runtime.progress import track
 
 GREY_LEVELS = 4
@@ -47,9 +45,11 @@ class Draft:
     footage: dict[str, Footage]
     size: tuple[int, int]
     """The usual width and height of the footage."""
-    recipe: Recipe
-    sections: dict[str, dict[str, Any]]
-    """Settings that differ from the defaults."""
+    budget: Budget
+    tags: set[Tag]
+    """They select the overlays of recipes.yaml."""
+    sections: Sections
+    """The settings that depend on the footage. They override the recipe."""
     left_out: dict[str, str]
     """What is wrong with each sequence that is not in `footage`."""
     sizes: dict[str, tuple[int, int]]
@@ -67,48 +67,51 @@ class Draft:
     def training_footage(self) -> dict[str, Footage]:
         return {name: footage for name, footage in self.footage.items() if name not in self.tested}
 
-    def set_generator(self, **settings: bool) -> None:
-        train = self.sections.setdefault("train", {})
-        train["generator"] = (self.recipe.train | train)["generator"] | settings
+    @property
+    def is_application(self) -> bool:
+        return "application" in self.tags
 
-    def add_refiner(self, **settings: Any) -> None:
-        """Adds the recipe's refiner, and the settings of other sections that suit large frames."""
-        refiner = {"coarse_side": self.resolution.coarse_side, **self.recipe.refiner, **settings}
-        refiner["crop"] = min(refiner["crop"], *self.resolution.size)
-        refiner = RefinerTraining(**refiner).model_dump()  # `dvc exp run -S` only changes settings that are listed
-        self.sections["train"] = self.sections.get("train", {}) | self.recipe.coarse | {"refiner": refiner}
-        if min(self.resolution.size) >= resolution.CHEAP_FLOW_SIDE:
-            self.sections["optical_flow"] = dict(resolution.CHEAP_FLOW)
+    def change(self, **sections: dict[str, Any]) -> None:
+        self.sections = merge(self.sections, sections)
+
+    def settings(self) -> Sections:
+        """Returns the recipe, with the settings that depend on the footage."""
+        settings = merge(recipes.settings_for(self.tags), self.sections)
+        if refiner := settings["train"].get("refiner"):
+            refiner["crop"] = min(refiner["crop"], *self.resolution.size)
+            # `dvc exp run -S` only changes settings that are listed
+            settings["train"]["refiner"] = RefinerTraining(**refiner).model_dump()
+        return settings
 
     def clips(self) -> tuple[params.Clips, int]:
         """Returns the settings of the clips, and `source.test_frames`."""
         defaults = load(paths.PARAMS).default_section(params.Clips)
         if self.choices.keeps_all:
             frames = (
-                self.choices.clip_frames or choose_training_clips(self.training_footage, self.recipe, defaults).frames
+                self.choices.clip_frames or choose_training_clips(self.training_footage, self.budget, defaults).frames
             )
             return defaults.model_copy(update={"frames": frames, "stride": None, "keep_rest": True}), 0
         length = self.choices.clip_frames
         if not self.tested:
-            clips, test_frames = choose_clips_and_test_frames(self.footage, self.recipe, defaults, length)
+            clips, test_frames = choose_clips_and_test_frames(self.footage, self.budget, defaults, length)
             limit = self._test_frame_limit(len(self.footage))
             is_long = limit and test_frames > limit
             return clips.model_copy(update={"max_test_frames": limit if is_long else None}), test_frames
         if has_stills(self.source):
             clips = defaults.model_copy(update={"frames": length or STILL_FRAMES, "stride": None})
         else:
-            clips = choose_training_clips(self.training_footage, self.recipe, defaults, length)
+            clips = choose_training_clips(self.training_footage, self.budget, defaults, length)
         limit = self._test_frame_limit(len(self.tested))
-        if self.recipe.is_quick:
-            limit = min(limit or QUICK.test_frames, QUICK.test_frames)
+        if self.budget.name == "quick":
+            limit = min(limit or self.budget.test_frames, self.budget.test_frames)
         is_long = limit and any(self.footage[name].num_frames > limit for name in self.tested)
         return clips.model_copy(update={"max_test_frames": limit if is_long else None}), 0
 
     def _test_frame_limit(self, num_sequences: int) -> int | None:
         """Returns how many frames of each sequence may be scored. Datasets without a refiner have no limit."""
-        if not (self.recipe.test_pixels and "refiner" in self.sections.get("train", {})):
+        if not (self.budget.test_pixels and "refiner" in self.tags):
             return None
-        return max(FEWEST, self.recipe.test_pixels // (self.resolution.pixels * num_sequences))
+        return max(FEWEST, self.budget.test_pixels // (self.resolution.pixels * num_sequences))
 
 
 def function_for_task(task: str) -> Callable[..., None]:
@@ -136,7 +139,7 @@ def make_draft(
     """
     all_params, path = load(paths.PARAMS), paths.as_setting(path)
     choices = choices or Choices()
-    recipe = _choose_recipe(quick=quick, gpus=choices.gpus)
+    budget = _choose_budget(quick=quick, gpus=choices.gpus)
     new_dataset.require_new(name, all_params)
     if not path.exists():
         raise InputError(f"{path}: no such folder or file")
@@ -146,7 +149,7 @@ def make_draft(
     choices = replace(choices, few_sequences=quick and not choices.keeps_all, keep_unlabelled=bool(weights_from))
     source, left_out = footage_source.find(name, path, files, task, all_params, choices)
     if isinstance(source, params.Frames) and source.stills:
-        source = source.model_copy(update={"stills": recipe.limit_stills(source.stills)})
+        source = source.model_copy(update={"stills": budget.limit_stills(source.stills)})
     pretrained = None
     if weights_from and weights_from != name:
         pretrained = task_maps.check_labeller(weights_from, task, source, all_params)
@@ -164,33 +167,47 @@ def make_draft(
         len(frames_after_gaps([*sequence.files])) for sequence in usable
     )  # the same scene goes on after a gap
     num_cuts = sum(len(opened.shots) for opened in footage.values()) - after_gaps
-    maps = task_maps.settings(task, name, source, name if pretrained else weights_from, num_cuts, all_params)
+    tags: set[Tag] = set()
+    sections: Sections = {"segmentation": {"weights_from": name}}
     if pretrained:
-        maps["segmentation_model"] = {"pretrained_weights": pretrained}
-        del maps["segmentation"]["options"]  # only the classes of this model
+        tags = {"labels", "pretrained_labels"}
+        sections["segmentation_model"] = {"pretrained_weights": pretrained}
+    elif task == "street":
+        tags, sections["segmentation"] = task_maps.choose_labels(name, source, weights_from, num_cuts, all_params)
     map_files = {} if has_stills(source) and not choices.maps else find_all_maps(source, usable, root, files)
     if given_maps := maps_beside.settings(map_files, usable, root, task, choices):
-        maps["extra_maps"] = maps.get("extra_maps", {}) | given_maps
+        sections["extra_maps"] = given_maps
     width, height = footage_sizes.usual_size([*sizes.values()])
     chosen = footage_source.with_face(source, all_params) if task == "face" else source
-    sizing = _choose_resolution(task, chosen, footage, size=(width, height), recipe=recipe, choices=choices)
-    if choices.keeps_all:
-        maps = task_maps.adapt_to_other_trainers(maps, choices.clip_frames)
-    else:
-        recipe = resolution.within_budget(recipe, sizing)
-        maps = task_maps.adapt_to_refiner(maps, sizing, all_params)
-    sections = {"clips": {"width": sizing.size[0], "height": sizing.size[1]}, **maps}
+    sizing = _choose_resolution(task, chosen, footage, size=(width, height), budget=budget, choices=choices)
+    if not choices.keeps_all:
+        budget = resolution.within_budget(budget, sizing)
+    tags |= {task, budget.name, *_clip_tags(choices, sizing)}
+    sections["clips"] = {"width": sizing.size[0], "height": sizing.size[1]}
     if choices.caption:
         sections["captions"] = {"backend": "transformers", "options": {"weights": SMOLVLM2}}
     captioned = captions.with_own_captions(source, {sequence.name: sequence.files[0] for sequence in usable}, files)
     tested &= footage.keys()
     size = width, height
-    draft = Draft(name, chosen, footage, size, recipe, sections, left_out, sizes, tested, choices, captioned, sizing)
-    if sizing.coarse_side:
-        draft.add_refiner(**recipe.refiner_for(task))
-    elif has_stills(source):
-        sections["train"]["weights"] = recipe.train["weights"] | recipes.WEIGHTS_FOR_STILLS
+    draft = Draft(
+        name, chosen, footage, size, budget, tags, sections, left_out, sizes, tested, choices, captioned, sizing
+    )
+    if "refiner" in tags:
+        draft.change(train={"refiner": {"coarse_side": sizing.coarse_side}})
+    if tags >= {"refiner", "labels"}:
+        draft.change(**task_maps.coarse_label_settings(draft.settings(), sizing, all_params))
     return draft
+
+
+def _clip_tags(choices: Choices, sizing: Resolution) -> set[Tag]:
+    conditions: dict[Tag, object] = {
+        "refiner": sizing.coarse_side,
+        "large_frames": min(sizing.size) >= resolution.LARGE_SIDE,
+        "other_trainer": choices.keeps_all,
+        "diffusion": choices.for_diffusion,
+        "short_clips": choices.clip_frames and choices.clip_frames < FEWEST,
+    }
+    return {tag for tag, holds in conditions.items() if holds}
 
 
 def _choose_resolution(
@@ -199,25 +216,25 @@ def _choose_resolution(
     footage: dict[str, Footage],
     *,
     size: tuple[int, int],
-    recipe: Recipe,
+    budget: Budget,
     choices: Choices,
 ) -> Resolution:
     """`size`: the usual width and height of the footage."""
     width, height = size
-    low = frame_size(1.0 if task == "face" else width / height, min(recipe.pixels, width * height))
+    low = frame_size(1.0 if task == "face" else width / height, min(budget.pixels, width * height))
     if choices.keeps_all:
         return Resolution(choices.size or (low if task == "face" else size), None)
     is_published = sequence_table.has_published_test(source.sequences)
-    wanted = choices.resolution or resolution.default_for(task, recipe, has_published_split=is_published)
+    wanted = choices.resolution or resolution.default_for(task, budget, has_published_split=is_published)
     if isinstance(source, params.FaceForensics) and wanted != resolution.LOW:
         size = resolution.face_crop_size([*footage.values()], source)
     return resolution.choose(wanted, size, low)
 
 
-def _choose_recipe(*, quick: bool, gpus: int | None) -> Recipe:
+def _choose_budget(*, quick: bool, gpus: int | None) -> Budget:
     if quick:
-        return QUICK
-    return ON_GPU if gpus or machine.count_gpus() > 0 else GOOD
+        return BUDGETS["quick"]
+    return BUDGETS["gpu" if gpus or machine.count_gpus() > 0 else "cpu"]
 
 
 def add(draft: Draft) -> None:
@@ -235,23 +252,24 @@ def add(draft: Draft) -> None:
     if Path(draft.source.path).is_dir():
         share = len(left_out) / (len(left_out) + len(used))
         clips = clips.model_copy(update={"max_left_out": min(1.0, round(share + new_dataset.MAX_LEFT_OUT, 2))})
-    if not draft.results:  # an application needs all frames that it has planned
+    if not draft.is_application:  # an application needs all frames that it has planned
         share = repeats.FOR_TRAINERS if draft.choices.keeps_all else repeats.FOR_ANIMATION
         clips = clips.model_copy(update={"max_repeated": share})
-    if not (draft.results or draft.choices.keeps_all or cuts_out(draft.source)) and _is_grey(draft.training_footage):
-        draft.set_generator(grey=True)
-    settings = {
-        **draft.sections,
-        "source": draft.source.as_settings() | {"test_frames": test_frames},
-        "clips": clips.model_dump(exclude_none=True, exclude_defaults=True) | draft.sections["clips"],
-        "train": draft.recipe.train | draft.sections.get("train", {}),
-    }
-    if draft.recipe.is_for_gpu and not draft.results:  # applications keep their recipes
-        settings["train"] = _fit_to_gpus(settings["train"], draft.choices.gpus)
+    may_be_grey = not (draft.is_application or draft.choices.keeps_all or cuts_out(draft.source))
+    if may_be_grey and _is_grey(draft.training_footage):
+        draft.change(train={"generator": {"grey": True}})
     if _needs_footage_size(draft):
-        settings["synthesize"] = settings.get("synthesize", {}) | {"footage_size": [*draft.size]}
+        draft.change(synthesize={"footage_size": [*draft.size]})
+    settings = draft.settings()
+    settings["source"] = draft.source.as_settings() | {"test_frames": test_frames}
+    settings["clips"] = clips.model_dump(exclude_none=True, exclude_defaults=True) | settings["clips"]
+    uses_gpus = draft.budget.name == "gpu" or draft.choices.gpus
+    if uses_gpus and not draft.is_application:
+        machine.round_up_batches(settings["train"], draft.choices.gpus or machine.training_gpus())
+        if draft.budget.name == "gpu":
+            settings["train"]["precision"] = machine.half_precision()
     new_dataset.add(draft.name, settings)
-    if draft.recipe.is_for_gpu:
+    if uses_gpus:
         machine.use_gpus(wanted=draft.choices.gpus)
     sizes = {name: draft.sizes[name] for name in used}
     about: dict[str, Any] = {"planned": planned, "sizes": sizes, "captioned": draft.captioned, "left_out": left_out}
@@ -260,17 +278,11 @@ def add(draft: Draft) -> None:
 
 def _needs_footage_size(draft: Draft) -> bool:
     """Returns whether the clips are cropped, or scaled by the decoder, which inference then has to repeat."""
-    if draft.results or isinstance(draft.source, params.FaceForensics) or min(draft.size) < resolution.SMALLEST_SIDE:
+    is_face = isinstance(draft.source, params.FaceForensics)
+    if draft.is_application or is_face or min(draft.size) < resolution.SMALLEST_SIDE:
         return False
     decoder_scales = isinstance(draft.source, params.Videos) and draft.source.single_pass
     return decoder_scales or cropped_share(draft.size, draft.resolution.size) > 0
-
-
-def _fit_to_gpus(train: dict[str, Any], wanted: int | None) -> dict[str, Any]:
-    """`wanted`: the value of --gpus. By default, the training uses the GPUs of the project, or of this machine."""
-    present, chosen = machine.count_gpus(), load(paths.PARAMS).machine
-    gpus = wanted or (chosen.devices if chosen.device == "cuda" else present)
-    return recipes.for_gpus(train, gpus, gpu_checks.half_precision() if present else "bfloat16")
 
 
 def _is_grey(footage: dict[str, Footage]) -> bool:

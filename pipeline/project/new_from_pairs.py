@@ -23,7 +23,6 @@ from pipeline.project import pair_checks
 from pipeline.project.choices import Choices
 from pipeline.project.new_from_footage import GREY_LEVELS, Draft, add, make_draft
 from pipeline.project.raw_data import pair_layouts
-from pipeline.project.recipes import GENERATING, RESTORING
 from pipeline.project.resolution import LOW
 from pipeline.runtime.progress import notice, notice_all, track
 
@@ -83,16 +82,19 @@ def _choose_networks(draft: Draft, first: "_FirstFrames | None", ratio: float) -
     """Chooses the refiner and its base frame. `ratio`: the size of the targets, relative to the inputs."""
     may_refine = draft.choices.resolution != LOW and not draft.choices.keeps_all
     scale = _input_scale(draft, ratio)
-    if first and first.white and first.resemble_each_other():
-        draft.sections["extra_maps"][INPUT]["range"] = [0.0, first.white]
+    if first and first.resemble_each_other():
+        draft.tags.add("restoring")
+        if first.white:
+            draft.sections["extra_maps"][INPUT]["range"] = [0.0, first.white]
     if may_refine and first and first.match():
-        draft.add_refiner(**RESTORING, **draft.recipe.refiner_alone, coarse_side=None, input_scale=scale)
+        draft.tags |= {"refiner", "refiner_alone", "restoring"}
+        draft.change(train={"refiner": {"coarse_side": None, "input_scale": scale}})
         return
     if draft.resolution.coarse_side:
-        draft.add_refiner(**RESTORING if first and first.resemble_each_other() else GENERATING, input_scale=scale)
+        draft.change(train={"refiner": {"input_scale": scale}})
     if first and first.suit_residual():
         notice("The input resembles the target, so the generator learns only the difference: train.generator.residual.")
-        draft.set_generator(residual=True)
+        draft.change(train={"generator": {"residual": True}})
     if not may_refine and ratio > 1 and min(draft.resolution.size) < min(draft.size) / ratio:
         notice("warning: the clips are smaller than the inputs, so the model cannot upscale: use --resolution source")
 

@@ -1,4 +1,4 @@
-"""`vid2vid new --resolution`: chooses the resolution of a new dataset, and the settings that train at it."""
+"""`vid2vid new --resolution`: chooses the resolution of a new dataset."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -8,20 +8,18 @@ from statistics import median_low
 
 from pipeline import params
 from pipeline.preprocessing.clips.sources import Footage
-from pipeline.project.recipes import Recipe
+from pipeline.project.recipes import Budget
 
 LOW = "low"
 SOURCE = "source"
 """The values of --resolution, besides a shorter side such as 720p."""
 
 LEAST_GAIN = 1.25
-"""Frames need a refiner if they are this many times as wide as those that the recipe's generator learns."""
+"""Frames need a refiner if they are this many times as wide as those that the generator learns."""
 SMALLEST_SIDE = 32
 """Smaller footage is upscaled, because the generator halves its frames three times."""
 
-CHEAP_FLOW = {"strides": [1], "scale": 0.25, "round_trip": False, "binary_confidence": True}
-"""The settings of `optical_flow` for large frames. They take a tenth of the time, and a quarter of the space."""
-CHEAP_FLOW_SIDE = 240
+LARGE_SIDE = 240
 """The shorter side from which frames count as large."""
 
 FACE_VIDEOS = 5
@@ -41,11 +39,11 @@ class Resolution:
         return self.size[0] * self.size[1]
 
 
-def default_for(task: str, recipe: Recipe, *, has_published_split: bool = False) -> str:
+def default_for(task: str, budget: Budget, *, has_published_split: bool = False) -> str:
     """A published test split shows other streets, for which the place application would have no pixels."""
-    if task == "street" and (recipe.is_for_gpu or has_published_split):
-        return recipe.resolution
-    return {"pairs": SOURCE, "edges": recipe.resolution, "face": "480p"}.get(task, LOW)
+    if task == "street" and (budget.name == "gpu" or has_published_split):
+        return budget.resolution
+    return {"pairs": SOURCE, "edges": budget.resolution, "face": "480p"}.get(task, LOW)
 
 
 def face_crop_size(footage: Sequence[Footage], source: params.FaceForensics) -> tuple[int, int]:
@@ -78,8 +76,8 @@ def choose(wanted: str, footage: tuple[int, int], low: tuple[int, int]) -> Resol
     return Resolution(size, round(min(size) / max(2, round(gain))))
 
 
-def within_budget(recipe: Recipe, resolution: Resolution) -> Recipe:
-    """Returns the recipe with fewer training frames, if large ones would exceed its budget of pixels."""
-    if recipe.train_pixels is None:
-        return recipe
-    return replace(recipe, train_frames=max(1, min(recipe.train_frames, recipe.train_pixels // resolution.pixels)))
+def within_budget(budget: Budget, resolution: Resolution) -> Budget:
+    """Returns the budget with fewer training frames, if large ones would exceed its limit of pixels."""
+    if budget.train_pixels is None:
+        return budget
+    return replace(budget, train_frames=max(1, min(budget.train_frames, budget.train_pixels // resolution.pixels)))

@@ -11,8 +11,8 @@ from pipeline.params.file import load
 from pipeline.params.preprocessing import has_similar_shape
 from pipeline.preprocessing.clips.clips import MOST_ENLARGED
 from pipeline.preprocessing.clips.sources import Footage
+from pipeline.project.estimates import expected_bytes, expected_caption_time, expected_time, is_worth_a_trial
 from pipeline.project.raw_data import sequence_table
-from pipeline.project.recipes import expected_bytes, expected_caption_time, expected_time, is_worth_a_trial
 
 MUCH_LOST = 1 / 3
 """A crop that loses more than this share of the picture gets a warning."""

@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from typing import Any
 
-from pipeline.project.recipes import describe_time_on_two_cores
+from pipeline.project.estimates import describe_time_on_two_cores
 
 
 @dataclass(frozen=True)

@@ -28,7 +28,7 @@ picture."""
 def run(name: str, path: Path, *, mask: Path | None = None, **options: Any) -> None:
     draft = make_draft(name, path, "person", **options)
     if source := _person_source(draft.source, [*draft.footage.values()], mask):
-        width, height = frame_size(ASPECT, int(min(BOX_PIXELS * draft.recipe.pixels, draft.size[1] ** 2 * ASPECT)))
+        width, height = frame_size(ASPECT, int(min(BOX_PIXELS * draft.budget.pixels, draft.size[1] ** 2 * ASPECT)))
         draft.source = source
         draft.footage = {
             item: trimming.keep_frame_range(footage, source.frame_range) for item, footage in draft.footage.items()
@@ -37,12 +37,12 @@ def run(name: str, path: Path, *, mask: Path | None = None, **options: Any) -> N
             notice(
                 f"A cut-out person takes no given maps, so {', '.join(maps)} is not used: --size keeps whole frames."
             )
-        del draft.sections["evaluate"]  # MediaPipe alone finds the poses of a cut-out person, and so scores them
+        draft.tags.add("application")
         draft.sections |= {
             "clips": {"width": width, "height": height},
             # a frame without the person is an empty screen, so it must get no pose
             "pose": {"backend": "given", "carry": 0},
-            "train": {"generator": {"warping": False}, "optimizer": "muon"},
+            "train": {"optimizer": "muon"},
         }
         draft.results = "made of real frames, which the model holds; the clips show a box around the person"
     elif mask:

@@ -6,7 +6,6 @@ from typing import Any
 
 from pipeline.io.images.pixels import fitting_size
 from pipeline.params.preprocessing import LARGEST_RESULT, MOST_REFERENCES, has_similar_shape
-from pipeline.params.sources import has_stills
 from pipeline.project.clip_length import count_training_frames
 from pipeline.project.new_from_footage import add, make_draft
 
@@ -21,8 +20,7 @@ def run(name: str, path: Path, **options: Any) -> None:
     clips, test_frames = draft.clips()
     large = tuple(clips.crop or draft.size)
     small = draft.sections["clips"]["width"], draft.sections["clips"]["height"]
-    has_labels = draft.sections["segmentation"].get("backend", "trained")
-    can_be_place = has_labels and not (draft.resolution.coarse_side or has_stills(draft.source))
+    can_be_place = "labels" in draft.tags and draft.tags.isdisjoint({"refiner", "stills"})
     if can_be_place and _is_much_larger(large, small) and has_similar_shape(large, small):
         width, height = fitting_size(large, LARGEST_RESULT)
         every = ceil(count_training_frames(draft.training_footage, test_frames, clips) / MOST_REFERENCES)
@@ -31,6 +29,7 @@ def run(name: str, path: Path, **options: Any) -> None:
             "reference_every": every,
             "large_test_frames": LARGE_TEST_FRAMES,
         }
+        draft.tags.add("application")
         draft.results = f"{width}x{height}, made of real pixels of the training frames, which the model holds"
     add(draft)
 

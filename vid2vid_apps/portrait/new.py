@@ -9,7 +9,7 @@ from pipeline.errors import InputError
 from pipeline.params.file import load
 from pipeline.preprocessing.clips import raw_files
 from pipeline.preprocessing.clips.sources import find_sequences, open_sequence
-from pipeline.project import new_dataset, recipes
+from pipeline.project import estimates, new_dataset, recipes
 from pipeline.project.clip_length import choose_clips_and_test_frames
 from pipeline.project.raw_data import footage_source
 
@@ -29,7 +29,7 @@ PORTRAIT_TRAINING: dict[str, Any] = {
     "save_every": 100,
     "preview_every": 250,
 }
-QUICK_PORTRAIT = recipes.Recipe(pixels=0, train_frames=600, test_frames=60, train=PORTRAIT_TRAINING)
+QUICK_PORTRAIT = recipes.Budget(pixels=0, train_frames=600, test_frames=60)
 GOOD_PORTRAIT = replace(QUICK_PORTRAIT, train_frames=3000)
 """The same training; from long footage, more frames are looked at. The size is that of the footage."""
 
@@ -48,10 +48,10 @@ def run(name: str, path: Path, *, quick: bool) -> None:
         )
     print("finding the face", flush=True)
     footage = open_sequence(sequences[0], raw_files.root(path))
-    recipe = QUICK_PORTRAIT if quick else GOOD_PORTRAIT
+    budget = QUICK_PORTRAIT if quick else GOOD_PORTRAIT
     assert footage.box
     clips, test_frames = choose_clips_and_test_frames(
-        {sequences[0].name: footage}, recipe, all_params.default_section(params.Clips)
+        {sequences[0].name: footage}, budget, all_params.default_section(params.Clips)
     )
     side = max(32, min(footage.box.width, LARGEST))
     settings = {
@@ -60,13 +60,13 @@ def run(name: str, path: Path, *, quick: bool) -> None:
         "segmentation": {"backend": None, "weights_from": name},
         **{stage: {"backend": None} for stage in ("instances", "optical_flow")},
         "edges": {"backend": "face_landmarks", "smooth": 0.7},  # more would hide blinks
-        "train": recipe.train,
+        "train": PORTRAIT_TRAINING,
     }
     new_dataset.add(name, settings)
     print(
         f"{paths.PARAMS} has {name} now:\n  footage   {footage.num_frames} frames; "
         f"the last {test_frames} are for testing"
     )
-    seconds = 140 + min(footage.num_frames, recipe.train_frames) * (0.1 + 0.2 * side**2 / 1e6)
-    print(f"  result    {side}x{side}\n  time      {recipes.describe_time_on_two_cores(seconds)}")
+    seconds = 140 + min(footage.num_frames, budget.train_frames) * (0.1 + 0.2 * side**2 / 1e6)
+    print(f"  result    {side}x{side}\n  time      {estimates.describe_time_on_two_cores(seconds)}")
     print("A portrait holds photographs of a real person: ask for their consent.")

@@ -4,7 +4,7 @@ import re
 from dataclasses import replace
 from itertools import islice
 from pathlib import Path
-from typing import Any, Literal, TypeVar
+from typing import Any, TypeVar
 
 import numpy as np
 from jaxtyping import UInt8
@@ -33,10 +33,11 @@ from pipeline.project.raw_data import (
 from pipeline.project.raw_data.folder_layout import LABELS, FolderLayout, first_with_name
 from pipeline.project.raw_data.known_datasets import KnownDataset
 from pipeline.project.raw_data.sequence_table import SequenceRow
+from pipeline.project.recipes import FootageTask
 from pipeline.runtime.progress import notice, track
 
 T = TypeVar("T", bound=params.Source)
-FootageTask = Literal["face", "person", "street", "edges", "depth", "pairs"]
+
 
 FEW_COLOURS = 32
 """A picture that looks like labels consists mostly of at most this many colours."""

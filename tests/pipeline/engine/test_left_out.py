@@ -16,7 +16,7 @@ from pipeline.io import images, manifest, video
 from pipeline.preprocessing.clips.sources import Footage
 from pipeline.project import new_from_footage
 from pipeline.project.clip_length import choose_clips_and_test_frames
-from pipeline.project.recipes import QUICK
+from pipeline.project.recipes import BUDGETS
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
 from tests.support.raw_videos import CLIPS, write_video
 
@@ -84,5 +84,5 @@ def test_a_file_that_the_machine_cannot_read_is_not_called_damaged(raw, monkeypa
 def test_an_unusual_video_does_not_shorten_the_clips_of_others(length, shots):
     usual = {name: Footage(iter(()), 150, "25/1") for name in "abc"}
     assert choose_clips_and_test_frames(
-        {**usual, "d": Footage(iter(()), length, "25/1", shots=shots)}, QUICK, CLIPS
-    ) == choose_clips_and_test_frames(usual, QUICK, CLIPS)
+        {**usual, "d": Footage(iter(()), length, "25/1", shots=shots)}, BUDGETS["quick"], CLIPS
+    ) == choose_clips_and_test_frames(usual, BUDGETS["quick"], CLIPS)

@@ -7,19 +7,20 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from pipeline import __main__, params, paths
+from pipeline import __main__, paths
 from pipeline.errors import InputError
 from pipeline.io import video
-from pipeline.params import yaml_file
 from pipeline.params.file import load
 from pipeline.preprocessing.clips.clips import plan_clips
 from pipeline.preprocessing.clips.sources import Footage
 from pipeline.project import new_from_footage
 from pipeline.project.clip_length import choose_clips_and_test_frames
 from pipeline.project.new_from_footage import frame_size
-from pipeline.project.recipes import GOOD, ON_GPU, QUICK
+from pipeline.project.recipes import BUDGETS
 from tests.conftest import REPOSITORY
 from tests.support.raw_videos import CLIPS, write_video
+
+QUICK, GOOD, ON_GPU = BUDGETS.values()
 
 
 @pytest.fixture
@@ -86,31 +87,6 @@ def test_clips_of_ordinary_footage_stay_the_same(lengths, shots, recipe, chosen)
     footage = {str(n): Footage(iter(()), length, "25/1", shots=shots) for n, length in enumerate(lengths)}
     clips, test_frames = choose_clips_and_test_frames(footage, recipe, CLIPS)
     assert (clips.frames, clips.stride, test_frames) == chosen
-
-
-@pytest.mark.slow
-def test_other_settings_of_ordinary_footage_stay_the_same(raw):
-    write_video(raw / "mine.mp4", 120)
-    new_from_footage.run("mine", raw / "mine.mp4", "edges", quick=True)
-    mine = yaml_file.read(paths.PARAMS)["datasets"]["mine"]
-    assert {name: section for name, section in mine.items() if section} == {
-        "source": {
-            "kind": "videos",
-            "path": "raw/mine.mp4",
-            "reading": params.READING,
-            "frames_per_second": None,
-            "scene_threshold": 3.0,
-            "splits": None,
-            "test_videos": [],
-            "test_frames": 24,
-        },
-        "clips": {"width": 128, "height": 72, "frames": 24, "max_repeated": 0.8},
-        "tables": {"from_train": True, "seeds": [0]},
-        "segmentation": {"backend": None, "weights_from": "mine"},
-        "instances": {"backend": None},
-        "edges": {"backend": "canny"},
-        "train": QUICK.train | {"initial_channels": "by_name", "checkpoints": {"every": 250, "keep": 4}},
-    }
 
 
 @pytest.mark.parametrize(

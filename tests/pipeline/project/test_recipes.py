@@ -5,6 +5,7 @@ import os
 from collections import defaultdict
 from itertools import product
 from pathlib import Path
+from typing import get_args
 
 import cv2
 import numpy as np
@@ -13,7 +14,8 @@ import pytest
 from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.params.file import load
-from pipeline.project import create, new_dataset
+from pipeline.project import create, new_dataset, recipes
+from pipeline.project.raw_data import footage_sizes, footage_source
 from tests.support.new_project import empty_project  # noqa: F401
 from tests.support.pairs import colour, save
 from tests.support.raw_folder import write
@@ -74,6 +76,38 @@ def format_snapshot(cases_by_setting):
             yield f"    {', '.join(budgets)}: {'all' if len(cases) == len(CASES) else ' '.join(cases)}"
 
 
+def compute_once(monkeypatch, module, name, key):
+    """Lets a function reuse its result for arguments with the same key, because reading footage is slow."""
+    function, results = getattr(module, name), {}
+
+    def cached(*arguments):
+        if key(*arguments) not in results:
+            results[key(*arguments)] = function(*arguments)
+        return results[key(*arguments)]
+
+    monkeypatch.setattr(module, name, cached)
+
+
+def source_key(name, path, files, task, all_params, choices):
+    return path, task, choices.stills, choices.clip_frames
+
+
+def test_overlays_name_only_known_tags():
+    used = {condition.removeprefix("not ") for name in recipes.OVERLAYS for condition in name.split(", ")}
+    assert used == set(get_args(recipes.Tag))
+
+
+def test_matching_overlays_are_merged_deeply_and_in_order():
+    overlays = {
+        "all": {"train": {"steps": 1, "weights": {"flow": 1, "mask": 1}, "earlier_phases": [1, 2]}},
+        "face, not quick": {"train": {"steps": 2}},
+        "face, quick": {"train": {"weights": {"mask": 3}, "earlier_phases": [3]}},
+    }
+    recipes.settings_for({"gpu"}, overlays)["train"].clear()  # callers may change the result
+    expected = {"steps": 1, "weights": {"flow": 1, "mask": 3}, "earlier_phases": [3]}
+    assert recipes.settings_for({"face", "quick"}, overlays) == {"train": expected}
+
+
 @pytest.mark.slow
 def test_each_combination_gets_the_recorded_settings(monkeypatch):
     monkeypatch.setattr("pipeline.project.add_dataset.print_next_steps", lambda *_, **__: None)
@@ -81,6 +115,8 @@ def test_each_combination_gets_the_recorded_settings(monkeypatch):
     monkeypatch.setattr("pipeline.project.resolution.face_crop_size", lambda *_: (648, 648))
     cut_out = {"cut_out": True, "real_pixels": True}
     monkeypatch.setattr("vid2vid_apps.person.new._person_source", lambda source, *_: source.model_copy(update=cut_out))
+    compute_once(monkeypatch, footage_source, "find", source_key)
+    compute_once(monkeypatch, footage_sizes, "open_sequences", lambda *arguments: repr(arguments))
     write_footage()
     paths.PARAMS.write_text(empty := create.new_params())
     source = load(paths.PARAMS).example("videos").source.as_settings()

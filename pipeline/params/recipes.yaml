@@ -1,0 +1,174 @@
+# The settings that `vid2vid new --task` writes: see "Change a recipe" in CONTRIBUTING.md.
+# Values that depend on the footage, such as its resolution, are chosen in pipeline/project/.
+
+# How much footage a dataset uses. `Budget` in pipeline/project/recipes.py explains the fields.
+budgets:
+  quick: {pixels: 25_000, resolution: 480p, train_frames: 600, test_frames: 60, test_stills: 15,
+          train_pixels: 100_000_000, test_pixels: 25_000_000}
+  cpu: {pixels: 65_000, resolution: 720p, train_frames: 3000, test_frames: 150, test_stills: 37,
+        train_pixels: 1_000_000_000}
+  gpu: {pixels: 260_000, resolution: 1080p, train_frames: 20_000, test_frames: 300}
+
+# The name of an overlay lists the tags that a dataset must have, or must not have; see `Tag` in recipes.py.
+# Matching overlays are merged from top to bottom. Mappings are merged at any depth; lists and values are replaced.
+overlays:
+
+  # 1. Budgets. Single frames come first, which is the fastest way to good images.
+  # Discriminators then sharpen them, and sequences come last.
+
+  all:
+    train:
+      discriminators_see: features
+      mobilenet_weights: mobilenetv2_100.ra_in1k
+      generator: {flow_from_maps: true}
+      weights: {image_gan: 0.5, temporal_warp: 10.0}
+      save_every: 100  # saving takes as long as a step on a single frame
+  quick:
+    train:
+      earlier_phases:
+        - {steps: 700, learning_rate: 0.003, window_frames: 1, sequence_frames: 1, batch_size: 1, discriminators: false}
+        - {steps: 200, learning_rate: 0.0015, window_frames: 1, sequence_frames: 1, batch_size: 1}
+      steps: 100
+  cpu:
+    train:
+      earlier_phases:
+        - {steps: 2200, learning_rate: 0.003, window_frames: 1, sequence_frames: 1, batch_size: 1, discriminators: false}
+        - {steps: 600, learning_rate: 0.0015, window_frames: 1, sequence_frames: 1, batch_size: 1}
+      steps: 300
+  gpu:
+    train:
+      earlier_phases:
+        - {steps: 15000, learning_rate: 0.002, window_frames: 1, sequence_frames: 1, batch_size: 2, discriminators: false}
+        - {steps: 5000, learning_rate: 0.001, window_frames: 1, sequence_frames: 1, batch_size: 2}
+      steps: 4100
+  gpu, not application:
+    train:
+      generator: {width: 64}
+
+  # 2. Tasks
+
+  not labels:
+    segmentation: {backend: null}
+    instances: {backend: null}
+  edges:
+    edges: {backend: canny}
+  face:
+    edges: {backend: face_sketch}
+  depth:
+    extra_maps:
+      depth: {backend: transformers, options: {smooth: true}}
+  pairs:
+    synthesize: {save_input: true}
+  person:
+    train:
+      generator: {warping: false, flow_from_maps: false}  # the background does not move
+    tables: {methods: [vid2vid, pix2pix_hd, covst]}
+  person, not application:
+    pose: {backend: detr_mediapipe}
+    train:
+      generator: {foreground: true}
+    evaluate: {pck_backend: detr_mediapipe}
+  street:
+    edges: {backend: canny}  # labels alone give blurred frames
+
+  # 3. The labels of a street
+
+  labels:
+    train: {optimizer: muon}
+  labels, not other_trainer:
+    train:  # objects that users draw may have no edges, and can stand anywhere
+      augmentation: {flip: 0.5, drop_edges: 0.3, add_things: 12, whole_things: true}
+  ground_truth:
+    segmentation_model: {architecture: fine_dinov2, backbone_weights: efficientnet_lite0.ra_in1k}
+    segmentation: {votes: 6}  # more take longer, and gain little on CamVid
+  dense_labels:
+    segmentation: {backend: given}  # the segmentation model labels only new videos
+  dense_labels, given_instances:
+    instances: {backend: given}
+  sparse_labels:
+    segmentation_model: {label_every: 1}
+    segmentation: {keep_given: true, fill_unlabelled: true}
+  clustered_labels:
+    segmentation_model: {architecture: dinov2, join_kinds: true}
+    segmentation: {batch_size: 16, options: {light_lines: true}}  # DINOv2 sees a third of the frames of a large batch
+  pretrained_labels:
+    segmentation: {batch_size: 16}
+
+  # 4. The refiner. It sharpens the generator's frames, so the generator trains without discriminators.
+
+  refiner:
+    train:
+      discriminators: false
+      optimizer: muon
+      refiner: {batch_size: 2}
+  refiner, quick:
+    train:
+      earlier_phases: [{steps: 700, learning_rate: 0.003, window_frames: 1, sequence_frames: 1, batch_size: 1}]
+      steps: 60
+      refiner: {single_frame_steps: 300, steps: 600, crop: 96, crops: 2}
+  refiner, cpu:
+    train:
+      earlier_phases: [{steps: 2200, learning_rate: 0.003, window_frames: 1, sequence_frames: 1, batch_size: 1}]
+      steps: 200
+      refiner: {single_frame_steps: 1000, steps: 3000, crop: 128, crops: 2}
+  refiner, gpu:
+    train:
+      earlier_phases: [{steps: 15000, learning_rate: 0.002, window_frames: 1, sequence_frames: 1, batch_size: 2}]
+      refiner: {single_frame_steps: 5000, steps: 20000, crop: 256, crops: 4, width: 64}
+  refiner, large_frames:  # this flow takes a tenth of the time, and a quarter of the space
+    optical_flow: {strides: [1], scale: 0.25, round_trip: false, binary_confidence: true}
+  refiner, not restoring:  # it must invent detail; a higher image_gan leaves a regular pattern in flat areas
+    train:
+      refiner: {discriminators: true, weights: {image_gan: 0.2, temporal_warp: 2.0}}
+  refiner, restoring:  # L1 alone gives the smallest error
+    train:
+      refiner: {discriminators: false, weights: {perceptual: 0.0, temporal_warp: 0.0}}
+  refiner, street:
+    train:
+      refiner: {focus: 0.6}
+  refiner, person:
+    train:
+      refiner: {focus: 0.5, downsamplings: 3, sequence_frames: 4}
+  refiner, face:
+    train:
+      refiner: {focus: 0.5, downsamplings: 3, sequence_frames: 4, weights: {image_gan: 0.05}}
+  # Eyes and glasses need many different crops, so faces get more single frames.
+  refiner, face, quick: {train: {refiner: {single_frame_steps: 800, steps: 400}}}
+  refiner, face, cpu: {train: {refiner: {single_frame_steps: 4000, steps: 2000}}}
+  refiner, face, gpu: {train: {refiner: {single_frame_steps: 26666, steps: 13333}}}
+  # Without a generator, the refiner gets all the training time.
+  refiner_alone, quick: {train: {refiner: {single_frame_steps: 600, steps: 2000}}}
+  refiner_alone, cpu: {train: {refiner: {single_frame_steps: 2000, steps: 8000}}}
+  refiner_alone, gpu: {train: {refiner: {single_frame_steps: 10000, steps: 40000}}}
+
+  # 5. Stills
+
+  stills:
+    segmentation: {prefer_given: true, keep_given: true}  # real videos beside the stills may lack labels
+  stills, given_instances:
+    instances: {prefer_given: true}
+  stills, not refiner:  # simulated motion is smoother than real motion, so the usual weight leaves more flicker
+    train:
+      weights: {temporal_warp: 20.0}
+
+  # 6. Datasets for other trainers. Clips keep their length, and nothing is computed only for our training.
+
+  other_trainer:
+    optical_flow: {strides: [1]}
+    train:
+      video_discriminator: {strides: [1]}
+  other_trainer, short_clips:  # the training settings must be valid, although they may never be used
+    train:
+      window_frames: 1
+      video_discriminator: {strides: []}
+  other_trainer, person:
+    pose: {missing: keep, people: all}
+  other_trainer, dense_labels:
+    segmentation_model: {architecture: null, backbone_weights: null}
+  diffusion:
+    clips: {storage: video, skip_short: true}
+  diffusion, person:
+    pose: {skeleton: dwpose}
+  diffusion, not given_instances:  # instances have no control video, and no other map needs optical flow
+    instances: {backend: null}
+    optical_flow: {backend: null}
