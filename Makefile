@@ -2,6 +2,8 @@
 
 GIVEN_PYTHON := $(PYTHON)
 PYTHON ?= python3
+# With the default shell, Make 3.81 of macOS starts simple commands itself, and ignores the PATH below.
+SHELL := /usr/bin/env bash
 export PATH := $(CURDIR)/.venv/bin:$(PATH)
 export DVC_NO_ANALYTICS = 1
 export DO_NOT_TRACK = 1
@@ -30,7 +32,15 @@ ifneq ($(WANTED_TORCH),$(INSTALLED_TORCH))
 REINSTALL := --reinstall-package torch --reinstall-package torchvision  # uv would accept 2.0+cpu for ==2.0
 endif
 
-INSTALL_UV = test -x .venv/uv/bin/uv || { "$(PYTHON)" -m venv .venv/uv && .venv/uv/bin/python -m pip install --quiet uv==0.13.9; }
+# DEVICE counts only on the command line, because other programs export that name, too.
+ON_DEVICE := $(if $(filter command,$(origin DEVICE)),--device "$(DEVICE)")
+
+# The pinned uv is preferred. Colab and a fresh Ubuntu lack ensurepip, which its installation needs.
+INSTALL_UV = if test -x .venv/uv/bin/uv; then true; \
+	elif "$(PYTHON)" -c "import ensurepip" 2>/dev/null; then \
+	  "$(PYTHON)" -m venv .venv/uv && .venv/uv/bin/python -m pip install --quiet uv==0.13.9; \
+	elif command -v uv >/dev/null; then mkdir -p .venv/uv/bin && ln -sf "$$(command -v uv)" .venv/uv/bin/uv; \
+	else echo "error: $(PYTHON) cannot create environments: install uv, or run: sudo apt install python3-venv" >&2; exit 1; fi
 
 install: .venv/installed  ## install Python 3.11 and all packages into .venv; TORCH=cpu leaves out those for GPUs, TORCH=cuda adds them again
 
@@ -54,37 +64,37 @@ endif
 	@vid2vid weights fetch --for sample-street
 	@touch $@
 
-demo: install  ## run the whole pipeline on rendered streets: reports/sample-street/index.html
-	@vid2vid demo
+demo: install  ## run the whole pipeline on rendered streets: reports/sample-street/index.html; DEVICE=cuda runs any demo on a GPU
+	@vid2vid demo $(ON_DEVICE)
 
 demo-2k: install  ## generate 2048x1024 video from labels, without training: reports/demo-2k/video.mp4
-	@vid2vid demo-2k
+	@vid2vid demo-2k $(ON_DEVICE)
 
 demo-street: install  ## make a highway from labels, at the size of its real video: reports/demo-street/index.html; VIDEO=FILE takes your copy
 	@test -z "$(VIDEO)" || vid2vid weights add demo-street "$(VIDEO)"
-	@vid2vid demo-street
+	@vid2vid demo-street $(ON_DEVICE)
 
 demo-edit: install  ## colour a grey video from three coloured frames, in minutes: reports/demo-edit/index.html
-	@vid2vid demo-edit
+	@vid2vid demo-edit $(ON_DEVICE)
 
 demo-remove: install  ## remove a walking woman from a video, with one mask: reports/demo-remove/index.html
-	@vid2vid demo-remove
+	@vid2vid demo-remove $(ON_DEVICE)
 
 demo-portrait: install  ## make a portrait, at the size of its real video, in minutes: reports/demo-portrait/index.html
-	@vid2vid demo-portrait
+	@vid2vid demo-portrait $(ON_DEVICE)
 
 demo-face: install  ## learn a face from a real video, in minutes: reports/demo-face/index.html
-	@vid2vid demo-face
+	@vid2vid demo-face $(ON_DEVICE)
 
 demo-person: install  ## learn a walking person from a real video, in minutes: reports/demo-person/index.html
-	@vid2vid demo-person
+	@vid2vid demo-person $(ON_DEVICE)
 
 tables: install  ## compare vid2vid with other methods, as the paper does: make tables DATASET=NAME
 	@test -n "$(DATASET)" || { echo "error: DATASET is missing: make tables DATASET=NAME"; exit 1; }
-	@vid2vid run "$(DATASET)" --stage tables
+	@vid2vid run "$(DATASET)" --stage tables $(ON_DEVICE)
 
 train-demo: install  ## like demo, but train from scratch, in ten minutes: reports/train-demo/index.html
-	@vid2vid run train-demo
+	@vid2vid run train-demo $(ON_DEVICE)
 
 pretrained: install  ## retrain the included models (pretrained/), in hours
 	@for name in street street-live street-2k; do \
@@ -93,14 +103,14 @@ pretrained: install  ## retrain the included models (pretrained/), in hours
 	done
 
 smoke: install  ## test the whole pipeline in a few minutes, with tiny networks
-	@vid2vid run smoke
+	@vid2vid run smoke $(ON_DEVICE)
 
 smoke-real: install  ## preprocess a second of a real face and a real person with `dvc repro`, and check the maps
 	@python -m tests.real_clips
 
 camvid: install  ## run the whole pipeline on CamVid: make camvid DATA=FOLDER (with images/ and labels/)
 	@test -n "$(DATA)" || { echo "error: DATA is missing: make camvid DATA=FOLDER (with images/ and labels/)"; exit 1; }
-	@vid2vid run camvid --path "$(DATA)"
+	@vid2vid run camvid --path "$(DATA)" $(ON_DEVICE)
 
 check: install  ## run ruff, mypy and import-linter
 	@status=0; for check in 'ruff check .' 'ruff format --check .' lint-imports 'python -m mypy'; do \
@@ -115,7 +125,7 @@ PYTEST := OMP_NUM_THREADS=1 OMP_WAIT_POLICY=PASSIVE python -m pytest -q
 SLOW := --durations 10 -n 2 --no-loadscope-reorder --max-worker-restart 0
 
 test-fast: install  ## run only the fast tests
-	$(PYTEST) -n 2 --dist worksteal -m "not slow and not browser and not server"
+	$(PYTEST) -n 2 --dist worksteal -m "not slow and not browser and not server and not gpu"
 
 test-slow: install  ## run the slow tests; PART=flows runs one part: see CONTRIBUTING.md
 ifeq ($(PART),)

@@ -16,6 +16,7 @@ import pytest
 from pipeline.runtime.hashing import file_sha256
 from tests.conftest import REPOSITORY
 
+MAKE = shutil.which("make")
 UV = Path(sys.prefix, "uv/bin/uv")
 pytestmark = [
     pytest.mark.slow,
@@ -57,9 +58,10 @@ def pin(versions: dict[str, str]) -> None:
     Path("requirements.txt").write_text("".join(lines))
 
 
-def script(name: str, command: str) -> None:
-    Path(".venv/bin", name).write_text(f"#!/bin/sh\n{command}\n")
-    Path(".venv/bin", name).chmod(0o755)
+def script(path: str, command: str) -> None:
+    Path(path).parent.mkdir(exist_ok=True)
+    Path(path).write_text(f"#!/bin/sh\n{command}\n")
+    Path(path).chmod(0o755)
 
 
 def installed() -> dict[str, str]:
@@ -82,16 +84,16 @@ def make(tmp_path, monkeypatch):
     subprocess.run([sys.executable, "-m", "venv", "--without-pip", ".venv"], check=True)
     Path(".venv/uv/bin").mkdir(parents=True)
     Path(".venv/uv/bin/uv").symlink_to(UV)
-    script("vid2vid", "true")
-    script("uname", "echo Linux")
+    script(".venv/bin/vid2vid", 'echo "ran $*"')
+    script("bin/uname", "echo Linux")
     with ThreadingHTTPServer(("127.0.0.1", 0), partial(SimpleHTTPRequestHandler, directory=tmp_path)) as server:
         Thread(target=server.serve_forever, args=[0.01], daemon=True).start()
         address = f"http://127.0.0.1:{server.server_port}"
         env = {"UV_DEFAULT_INDEX": f"{address}/pypi", "TORCH_INDEX": f"{address}/cpu"}
-        env |= {"PATH": f"{tmp_path}/.venv/bin:{os.environ['PATH']}", "UV_NO_CONFIG": "1", "UV_NO_CACHE": "1"}
+        env |= {"PATH": f"{tmp_path}/bin:{os.defpath}", "UV_NO_CONFIG": "1", "UV_NO_CACHE": "1"}
 
         def run(*arguments: str, fails: bool = False, **exported: str) -> str:
-            done = subprocess.run(["make", *arguments], env=env | exported, capture_output=True, text=True)
+            done = subprocess.run([MAKE, *arguments], env=env | exported, capture_output=True, text=True)
             assert bool(done.returncode) == fails, done.stderr
             return done.stdout + done.stderr
 
@@ -133,7 +135,7 @@ def test_other_packages_must_have_their_hash(make):
 
 
 def test_macos_takes_the_ordinary_builds(make):
-    script("uname", "echo Darwin")
+    script("bin/uname", "echo Darwin")
     make("install", "TORCH=cpu")
     assert installed()["torch"] == "2.0"
     assert "installing" not in make("install", "TORCH=cpu")
@@ -147,3 +149,17 @@ def test_a_wrong_value_gets_one_sentence(make):
 def test_a_version_that_is_exported_for_other_packages_is_ignored(make):
     make("install", TORCH="2.1.0")
     assert installed()["torch"] == CUDA["torch"]
+
+
+def test_a_demo_needs_no_activated_environment_and_takes_a_device(make):
+    assert "ran demo --device cuda\n" in make("demo", "DEVICE=cuda")
+    assert make("demo", DEVICE="0") == "ran demo\n"
+
+
+def test_a_python_without_ensurepip_needs_uv(make):
+    Path(".venv/uv/bin/uv").unlink()
+    if not shutil.which("uv", path=os.defpath):
+        assert "install uv, or run: sudo apt install python3-venv" in make("install", "PYTHON=false", fails=True)
+    Path("bin/uv").symlink_to(UV)
+    make("install", "PYTHON=false")
+    assert installed() == CUDA

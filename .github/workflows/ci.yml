@@ -41,6 +41,14 @@ jobs:
       - run: sudo apt-get update -qq && sudo apt-get install -y -qq --no-install-recommends ffmpeg git-lfs
       - run: make install TORCH=cpu
       - run: make --keep-going ${{ matrix.target }}
+  macos:
+    runs-on: macos-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+      - run: brew install ffmpeg git-lfs
+      - run: make test
+      - run: make smoke
   smoke:
     runs-on: ubuntu-latest
     timeout-minutes: 20

@@ -2,6 +2,7 @@ import hashlib
 import json
 import os
 import re
+import sys
 
 import pytest
 
@@ -96,6 +97,8 @@ def test_broken_links_and_invalid_names_raise(project):
         InputError, match=r"gone\.png: cannot be read \(No such file or directory\); remove it if it is a broken link"
     ):
         raw_files.run("mine", project / "raw")
+    if sys.platform == "darwin":
+        pytest.skip("APFS rejects names that are not UTF-8")
     link.rename(project / "raw" / os.fsdecode(b"caf\xe9.mp4"))
     with pytest.raises(InputError, match="the file name is not UTF-8 text: rename it"):
         raw_files.run("mine", project / "raw")
