@@ -28,7 +28,7 @@ from pipeline.io.store import Store
 from pipeline.older_releases.dvc_yaml import project_has_stage
 from pipeline.params.file import Params, load
 from pipeline.preprocessing import backends
-from pipeline.project import demos, new_dataset, stage_files
+from pipeline.project import add_dataset, demos, new_dataset, stage_files
 from pipeline.project.create import create_if_missing
 from pipeline.runtime import allocator, log
 
@@ -44,9 +44,11 @@ def add_missing(dataset: str, path: Path | None) -> None:
         if dataset in {*demos.DEMOS, *examples.datasets(), *examples.catalog()}:  # others exist only in a project
             create_if_missing()
     if dataset in demos.DEMOS:
-        demos.add_missing(dataset)
-    else:
-        new_dataset.add_missing(dataset, path)
+        return demos.add_missing(dataset)
+    all_params = load(paths.PARAMS)
+    if dataset in all_params.datasets() or dataset not in all_params.catalog():
+        return new_dataset.require_path(dataset, path)
+    add_dataset.add_from_catalog(dataset, path)
 
 
 def require_added(dataset: str, path: Path | None, option: str) -> None:

@@ -93,8 +93,8 @@ def _header(command: str) -> list[str]:
         f"Host: {socket.gethostname()}, in {Path.cwd()}",
         f"Devices: {', '.join(f'{name} {value}' for name, value in machine)}",
     ]
-    if variables := machine_variables.read():
-        lines[-1] += f"; overridden by {', '.join(variables)}"
+    if overridden := sorted(name for name, _ in machine if machine_variables.is_overridden(name)):
+        lines[-1] += f"; overridden by {', '.join(map(machine_variables.setting_name, overridden))}"
     if edited := fingerprint.edited_modules(source_code.all_modules()):
         lines[1] += f"; edited: {format_names(sorted(edited), most=20)}"
     if machine.device == "cuda":

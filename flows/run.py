@@ -20,6 +20,7 @@ from pipeline.params import metrics
 from pipeline.params.file import Params, load
 from pipeline.preprocessing.dataset.page_address import quality_page_hint
 from pipeline.runtime import log, progress
+from pipeline.runtime.machine_variables import using_device
 
 SAME_COMMAND = "the same command again"
 
@@ -33,6 +34,7 @@ def run(
     recompute: str | None = None,
     sync: bool = False,
     allow_training: bool = True,
+    device: str | None = None,
 ) -> int:
     """Runs a stage after all stages that it depends on, if they are out of date. Returns the exit status.
 
@@ -48,25 +50,30 @@ def run(
         if sync:
             progress.notice("--dry and --trial pull nothing, so they show the state of this clone")
     if dry:
-        all_params = recomputing.with_request(recompute, targets) if recompute else load(paths.PARAMS)
-        return _show_dry_run(targets, all_params, allow_training=allow_training)
+        with using_device(device):
+            all_params = recomputing.with_request(recompute, targets) if recompute else load(paths.PARAMS)
+            return _show_dry_run(targets, all_params, allow_training=allow_training)
     if trial:
         if recompute:
             raise InputError("--trial recomputes its sample anyway: leave out --recompute")
         from pipeline.engine.trial import command  # a run with nothing to do must not wait for its imports
 
-        return command.run(dataset, stages).show()
+        with using_device(device):
+            return command.run(dataset, stages).show()
     if sync and (recompute or path):
         raise InputError("--sync needs committed settings, but --recompute and --path change them: omit --sync")
     with logged(dataset) as ending:
-        if sync:
-            status = _run_synced(targets, ending, allow_training=allow_training)
-        else:
-            driver.add_missing(dataset, path)
+        if not sync:
+            driver.add_missing(dataset, path)  # what it writes must not depend on --device
+        to_continue = SAME_COMMAND
+        with using_device(device):
             if recompute:
                 recomputing.save_request(recompute, targets, allow_training=allow_training)
-            plain_run = f"`vid2vid run {dataset}{f' --stage {stage}' if stage else ''}`, without --recompute"
-            status = _run_up_to(targets, plain_run if recompute else SAME_COMMAND, allow_training=allow_training)
+                to_continue = f"`vid2vid run {dataset}{f' --stage {stage}' if stage else ''}`, without --recompute"
+            if sync:
+                status = _run_synced(targets, ending, allow_training=allow_training)
+            else:
+                status = _run_up_to(targets, to_continue, allow_training=allow_training)
         if status:
             ending.result = "Failed"
     return status

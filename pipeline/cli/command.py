@@ -38,3 +38,8 @@ def add_page_options(command: argparse.ArgumentParser) -> None:
     command.add_argument(
         "--no-browser", dest="browser", action="store_false", help="only print the address of the page"
     )
+
+
+def add_device_option(command: argparse.ArgumentParser) -> None:
+    help_text = "compute on this device, for this command only; default: machine.device in params.yaml"
+    command.add_argument("--device", choices=["cpu", "cuda"], help=help_text)

@@ -1,6 +1,6 @@
 """The commands that run an example."""
 
-from pipeline.cli.command import Commands, add_command
+from pipeline.cli.command import Commands, add_command, add_device_option
 
 TITLE = "Try an example"
 
@@ -18,8 +18,10 @@ DEMOS = {
 def add_commands(commands: Commands) -> None:
     for name, help_text in DEMOS.items():
         dataset = "sample-street" if name == "demo" else name
-        add_command(commands, name, "flows.run:run", help_text).set_defaults(dataset=dataset)
+        demo = add_command(commands, name, "flows.run:run", help_text)
+        demo.set_defaults(dataset=dataset)
+        add_device_option(demo)
     help_text = "generate 2048x1024 video from the labels of a rendered street, with the bundled model"
     large = add_command(commands, "demo-2k", "pipeline.commands.demo_2k:run", help_text)
     large.add_argument("--seconds", type=float, default=3.0, help="the length of the video; default: 3")
-    large.add_argument("--device", choices=["cpu", "cuda"], help="default: machine.device in params.yaml")
+    add_device_option(large)

@@ -82,12 +82,18 @@ def add_new(commands: Commands) -> None:
     new.add_argument(
         "--resolution",
         default="",
-        metavar="720p|source|low",
-        help="the shorter side of the generated video, but at most that of the footage; `low` is small and fast, "
-        "without a refiner; a street or person then gets a plain model instead of an application; "
+        metavar="480p|720p|source|low",
+        help="the shorter side of the generated video, in any number of pixels, but at most that of the footage; "
+        "`low` is small and fast, without a refiner; "
+        "with this option, a street or person gets a plain model instead of an application; "
         "the default depends on the task: see docs/guide/resolution.md",
     )
-    new.add_argument("--gpus", type=int, metavar="N", help="write the recipe for N GPUs, even if this machine has none")
+    new.add_argument(
+        "--gpus",
+        type=int,
+        metavar="N",
+        help="write the recipe for N GPUs, even if this machine has none; with --quick, train briefly on them",
+    )
     new.add_argument(
         "--weights-from",
         metavar="MODEL",

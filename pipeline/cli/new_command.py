@@ -69,9 +69,9 @@ def _check_recipe_options(args: Namespace, task: str | None) -> None:
         raise InputError("--resolution only works with --task street, person, face, edges, depth or pairs")
     if args.resolution and args.cut_out:
         raise InputError("--resolution generates whole frames, and --cut-out reuses real pixels: choose one")
-    if args.gpus is not None and (args.quick or task in WITHOUT_CHOICES) and args.like not in add_dataset.GPU_ENTRIES:
+    if args.gpus is not None and task in WITHOUT_CHOICES and args.like not in add_dataset.GPU_ENTRIES:
         raise InputError(
-            "--gpus only works with --task street, person, face, edges, depth or pairs, without --quick, "
+            "--gpus only works with --task street, person, face, edges, depth or pairs, "
             f"and with --like {', '.join(add_dataset.GPU_ENTRIES)}"
         )
 

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from pipeline import paths
-from pipeline.cli.command import Commands, add_command, add_page_options
+from pipeline.cli.command import Commands, add_command, add_device_option, add_page_options
 from pipeline.cli.new import add_new
 
 TITLE = "Run the pipeline"
@@ -44,6 +44,7 @@ def _add_run(commands: Commands) -> None:
         type=Path,
         help="folder of the raw files; needed once, to add a dataset of the catalog, such as cityscapes",
     )
+    add_device_option(run)
 
 
 def _add_server(commands: Commands) -> None:
@@ -70,7 +71,7 @@ def _add_check(commands: Commands) -> None:
         commands,
         "check",
         "pipeline.project.check_data:run",
-        "look for files and settings that the first stages would refuse",
+        "look for files and settings that the stages would refuse",
     )
     check.add_argument("dataset")
     check.add_argument(

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from pipeline.cli.command import PALETTE_HELP, Commands, add_command, add_page_options
+from pipeline.cli.command import PALETTE_HELP, Commands, add_command, add_device_option, add_page_options
 
 TITLE = "Use a model"
 
@@ -69,7 +69,7 @@ def _add_synthesize(commands: Commands) -> None:
         help="write N videos in which objects look different: OUT-1.mp4, OUT-2.mp4, ...",
     )
     video.add_argument("--seed", type=int, default=0, help="random seed for the appearance of objects; default: 0")
-    video.add_argument("--device", choices=["cpu", "cuda"], help="default: machine.device in params.yaml")
+    add_device_option(video)
 
 
 def _add_play(commands: Commands) -> None:

@@ -11,7 +11,7 @@ import threading
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
-from tempfile import TemporaryDirectory
+from tempfile import NamedTemporaryFile, TemporaryDirectory
 from types import FrameType
 from typing import Any
 
@@ -196,6 +196,19 @@ def link_or_copy(source: Path, destination: Path) -> None:
         if isinstance(error, FileExistsError | FileNotFoundError):
             raise
         shutil.copyfile(source, destination)
+
+
+def can_link(source: Path, destination: Path) -> bool:
+    """Returns whether files in the folder `source` can have hard links in the folder `destination`."""
+    try:
+        with (
+            NamedTemporaryFile(prefix=".", dir=source) as file,
+            TemporaryDirectory(prefix=".", dir=destination) as links,
+        ):
+            os.link(file.name, Path(links, "link"))
+    except OSError:
+        return False
+    return True
 
 
 def _flush(path: Path) -> None:

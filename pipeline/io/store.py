@@ -25,7 +25,7 @@ from pathlib import Path
 
 from pipeline import paths
 from pipeline.errors import InputError
-from pipeline.io.outputs import link_or_copy, move_finished
+from pipeline.io.outputs import can_link, link_or_copy, move_finished
 from pipeline.runtime.hashing import key_of
 
 ALL_RESULTS = "the store"
@@ -143,6 +143,11 @@ class Store:
         for file in walk_files(entry):
             if file.name != SIZES:
                 link_or_copy(file, destination / file.relative_to(entry))
+
+    def num_copies(self) -> int:
+        """Returns how often a result takes space. Only hard links let the store, data/ and DVC's cache share it."""
+        self.root.mkdir(parents=True, exist_ok=True)
+        return 1 + sum(not can_link(folder, Path.cwd()) for folder in (self.root, Path.cwd()))
 
     def remove(self, key: str) -> None:
         """Renames the folder before it deletes the files, so that a kill leaves no incomplete result."""

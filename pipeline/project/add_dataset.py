@@ -9,6 +9,7 @@ from pipeline.engine import absent_footage, raw_scan
 from pipeline.engine.checks import duplicates, file_roles, preflight, sequence_checks, split_leaks
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import all_up_to
+from pipeline.engine.workers import pool
 from pipeline.errors import InputError
 from pipeline.params.extra_maps import INPUT
 from pipeline.params.file import load
@@ -34,10 +35,7 @@ def copy_entry(
     name: str, path: Path | None, like: str, weights_from: str | None, palette: str, wanted_gpus: int | None = None
 ) -> None:
     """Adds a data set with the settings of the entry `like`. GPU_ENTRIES are adapted to the number of GPUs."""
-    gpus = machine.count_gpus() if like in GPU_ENTRIES else 0
-    chosen = load(paths.PARAMS).machine
-    if gpus and chosen.device == "cuda" and chosen.devices > 1:
-        gpus = chosen.devices
+    gpus = machine.training_gpus(replace_single_gpu=True) if like in GPU_ENTRIES else 0
     all_params = load(paths.PARAMS)
     if path and not path.expanduser().exists():
         raise InputError(f"{path}: no such folder or file")
@@ -51,6 +49,15 @@ def copy_entry(
     print(f"{paths.PARAMS} has {name} now.")
     if like in GPU_ENTRIES:
         _print_training_length(name)
+
+
+def add_from_catalog(name: str, path: Path | None) -> None:
+    """Adds an entry under its own name, for `run --path` and the deployments. Only GPU_ENTRIES change `machine`."""
+    if name not in GPU_ENTRIES or not path:
+        return new_dataset.run(name, path, like=name)
+    # Probing a GPU leaves a CUDA context, which would keep its memory during the run, or lock the workers out.
+    with pool.borrowed_worker(None, (), is_reusable=False) as worker:
+        worker.submit(copy_entry, name, path, name, None, "").result()
 
 
 def _require_footage(like: str, entry: params.Entry) -> None:

@@ -1,4 +1,4 @@
-"""The command `vid2vid check DATASET`: looks for files and settings that the first stages would refuse."""
+"""The command `vid2vid check DATASET`: looks for files and settings that the stages would refuse."""
 
 from collections.abc import Iterator
 from itertools import product

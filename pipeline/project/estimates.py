@@ -6,8 +6,9 @@ from time import process_time
 
 import numpy as np
 
-from pipeline import params
+from pipeline import params, paths
 from pipeline.errors import with_unit
+from pipeline.io.store import Store
 from pipeline.params.sources import has_real_person
 from pipeline.runtime.progress import format_duration
 
@@ -83,7 +84,7 @@ def expected_bytes(entry: params.Entry, num_frames: int, test_frames: int) -> fl
     flow = FLOW_BYTES * (1 if entry.optical_flow.scale < 1 else 2 * len(entry.optical_flow.strides))
     per_pixel = num_frames * (pictures * RGB_BYTES + flow) + test_frames * pictures * RGB_BYTES
     states = STATES_BYTES * (entry.train.generator.width / 16) ** 2
-    return entry.clips.width * entry.clips.height * per_pixel + states
+    return (entry.clips.width * entry.clips.height * per_pixel + states) * Store(paths.store()).num_copies()
 
 
 def expected_caption_time(num_clips: int, machine: params.Machine) -> str:

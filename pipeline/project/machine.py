@@ -16,7 +16,7 @@ from pipeline import params, paths
 from pipeline.errors import InputError, with_unit
 from pipeline.params.file import load, parse
 from pipeline.project import edit_params
-from pipeline.runtime import gpu_checks
+from pipeline.runtime import gpu_checks, nvidia_driver
 from pipeline.runtime.machine_variables import is_overridden, setting_name
 from pipeline.runtime.progress import notice
 
@@ -90,9 +90,12 @@ def use_gpus(*, replace_single_gpu: bool = False, wanted: int | None = None) -> 
 
     present = count_gpus()
     gpus = min(present, wanted or present)
+    before = load(paths.PARAMS).machine
     if gpus and not is_overridden("device"):  # other machines share params.yaml
         edit_params.edit(change)
     now = load(paths.PARAMS).machine
+    if now != before:
+        notice(f"All datasets of this project now use {with_unit(now.devices, 'GPU')}: see machine in {paths.PARAMS}.")
     if wanted and (now.device, now.devices) != ("cuda", wanted):
         device, devices = setting_name("device"), setting_name("devices")
         notice(f"To train on {with_unit(wanted, 'GPU')}, set {device} to cuda and {devices} to {wanted}.")
@@ -153,7 +156,10 @@ def count_gpus() -> int:
     try:
         gpu_checks.require_gpus(1)
     except InputError as problem:
-        if torch.cuda.is_available():
+        listed = nvidia_driver.first_gpu()
+        if listed and nvidia_driver.why_torch_does_not_match(listed):
+            nvidia_driver.suggest_unused_gpu("cpu")
+        elif listed or torch.cuda.is_available():
             notice(f"The GPU is not chosen, because {problem}")
         return 0
     return torch.cuda.device_count()

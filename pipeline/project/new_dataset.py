@@ -21,7 +21,6 @@ from pipeline.preprocessing import backends
 from pipeline.preprocessing.clips import raw_files, repeats
 from pipeline.preprocessing.clips.sources import find_sequences
 from pipeline.project import copied_entry, edit_params, machine
-from pipeline.runtime import gpu_checks
 from pipeline.runtime.hashing import file_sha256
 from pipeline.runtime.progress import notice
 from pipeline.weights import hub
@@ -64,8 +63,8 @@ def run(
     _replace_missing_backends(name, entry, all_params.entry(like))
     if gpus > 1 and in_catalog:
         machine.fit_training(entry, all_params.example(like), gpus)
-    if gpus and in_catalog and all_params.example(like).train.precision == "bfloat16" and machine.count_gpus():
-        entry["train"]["precision"] = gpu_checks.half_precision()
+    if gpus and in_catalog and all_params.example(like).train.precision == "bfloat16":
+        entry["train"]["precision"] = machine.half_precision()
     _insert(name, entry, is_copy=not in_catalog)
     if not weights_from and shares_labels:
         owner = entry["segmentation"]["weights_from"]
@@ -235,14 +234,12 @@ def _warn_of_differences(name: str, path: Path | None, model: Path, record: dict
             notice(f"warning: for the same weights, bit for bit, set machine.{setting} to {value}")
 
 
-def add_missing(dataset: str, path: Path | None) -> None:
-    """Adds a data set from the catalog, unless it has been added before.
+def require_path(dataset: str, path: Path | None) -> None:
+    """Raises InputError unless the dataset exists, with its footage in `path`.
 
-    A path that has no footage is replaced by one that has.
+    A stored path that has no footage is replaced by one that has.
     """
     all_params = load(paths.PARAMS)
-    if dataset in all_params.catalog() and dataset not in all_params.datasets():
-        return run(dataset, path, like=dataset)
     all_params.require(dataset)
     current = raw_path(all_params.entry(dataset).source)
     if not path or (current and current.resolve() == path.expanduser().resolve()):
@@ -262,6 +259,8 @@ def require_new(name: str, all_params: Params) -> None:
     check_name(name, f"--name {short_repr(name)}")
     if name in all_params.datasets():
         raise InputError(f"{paths.PARAMS} already has a dataset {name}: edit it there, or choose another name")
+    if other := next((other for other in all_params.datasets() if other.lower() == name.lower()), None):
+        raise InputError(f"{name} and {other} would share their folders on macOS: choose another name")
 
 
 def _insert(name: str, entry: CommentedMap, *, is_copy: bool = False) -> None:

@@ -21,13 +21,17 @@ class Cost:
 
 def cost_since(start: float) -> Cost:
     """Returns the seconds since `start`, a value of `time.perf_counter`, with the peak memory of this process."""
-    if sys.platform == "darwin":
-        memory = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
-    else:  # on Linux, a new process inherits ru_maxrss
-        memory = 1024 * int(Path("/proc/self/status").read_text().partition("VmHWM:")[2].split()[0])
     torch = sys.modules.get("torch")
     gpu_memory = torch.cuda.max_memory_allocated() if torch and torch.cuda.is_initialized() else 0
-    return Cost(time.perf_counter() - start, memory, gpu_memory)
+    return Cost(time.perf_counter() - start, _peak_memory(), gpu_memory)
+
+
+def _peak_memory() -> int:
+    """Returns bytes. VmHWM is preferred, because a new process inherits ru_maxrss, but macOS and gVisor lack it."""
+    with suppress(OSError, IndexError):
+        return 1024 * int(Path("/proc/self/status").read_text().partition("VmHWM:")[2].split()[0])
+    unit = 1 if sys.platform == "darwin" else 1024
+    return unit * resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
 
 
 def reset_peak_memory() -> None:

@@ -5,6 +5,7 @@ from concurrent.futures import ProcessPoolExecutor
 from multiprocessing import get_context
 
 from pipeline.errors import InputError
+from pipeline.runtime import nvidia_driver
 from pipeline.runtime.machine_variables import setting_name
 from pipeline.runtime.subprocesses import hiding_main_module
 
@@ -18,8 +19,9 @@ def require_gpus(number: int) -> None:
     import torch
 
     if not torch.cuda.is_available():
-        if torch.__version__.endswith("+cpu"):
-            raise InputError(f"this build of torch is for CPUs: run `make install TORCH=cuda`, or {_use_cpu()}")
+        listed = nvidia_driver.first_gpu()
+        if problem := listed and nvidia_driver.why_torch_does_not_match(listed):
+            raise InputError(f"{problem}, or {_use_cpu()}")
         raise InputError(f"torch finds no GPU with a working driver: {_use_cpu()}")
     if (available := torch.cuda.device_count()) < number:
         raise InputError(f"{setting_name('devices')} is {number}, but torch finds {available} GPUs")
@@ -60,11 +62,7 @@ def _why_unusable(gpu: int, error: str) -> str:
     if (major, minor) < (5, 0):
         advice = "no supported version of torch has any, so"
     elif (major, minor) < (7, 5):  # CUDA 13 has dropped these
-        index = "https://download.pytorch.org/whl/cu126"
-        advice = (
-            "install its build for CUDA 12.6 (pip install --force-reinstall 'torch<2.16' torchvision "
-            f"--index-url {index}), or"
-        )
+        advice = f"install its build for CUDA 12.6 with `{nvidia_driver.INSTALL_FOR_CUDA_12}`, or"
     else:
         advice = "install a build for a newer CUDA (https://pytorch.org/get-started/locally), or"
     card = f"{torch.cuda.get_device_name(gpu)} (compute capability {major}.{minor})"

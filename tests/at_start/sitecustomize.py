@@ -3,6 +3,7 @@
 TINY_STAGES   if set, a flow run has the stages of tiny_pipeline
 NO_LOCKS_IN   a folder whose files cannot be locked, as on some network drives
 PART_FRAMES   the length of the parts into which workers divide a video
+LISTED_T4S    the number of GPUs that a worker finds when it adds a dataset
 FORK_SERVER   see fork_server.py
 """
 
@@ -25,6 +26,10 @@ def apply_variables():
         from pipeline.preprocessing.clips import parts
 
         parts.PART_FRAMES = int(os.environ["PART_FRAMES"])
+    if "LISTED_T4S" in os.environ and "--multiprocessing-fork" in sys.argv:
+        from tests.support.listed_gpu import pretend_t4s
+
+        pretend_t4s(int(os.environ["LISTED_T4S"]))
     if "NO_LOCKS_IN" in os.environ:
         fcntl.flock = flock_elsewhere
 

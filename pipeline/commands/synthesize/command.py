@@ -25,7 +25,7 @@ from pipeline.io.video.writing import SegmentWriter, describe_picture_losses, sa
 from pipeline.params.file import load_or_released
 from pipeline.params.tasks import has_ability, require_ability
 from pipeline.preprocessing.clips import raw_files
-from pipeline.runtime import allocator, determinism, gpu_checks
+from pipeline.runtime import allocator, determinism, gpu_checks, nvidia_driver
 from pipeline.runtime.progress import notice_all
 
 
@@ -140,7 +140,9 @@ def _write_whole(
 
 def prepare_torch(machine: params.Machine, device: str | None) -> str:
     """Sets up torch as the stages do, so that the frames are the same. Returns the device."""
-    device = device or machine.device
+    if not device:
+        device = machine.device
+        nvidia_driver.suggest_unused_gpu(device)
     if device == "cuda":
         gpu_checks.require_gpus(1)
     determinism.make_reproducible(device, machine.threads)

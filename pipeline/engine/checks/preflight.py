@@ -6,6 +6,7 @@ Checks that need only the settings are in pipeline/params/entry.py.
 from collections.abc import Collection, Iterator
 from contextlib import suppress
 from importlib.util import find_spec
+from pathlib import Path
 
 from pipeline import params, paths, weights
 from pipeline.engine.checks import initial_weights
@@ -15,6 +16,7 @@ from pipeline.engine.needed_weights import names_of_weights, section_names, weig
 from pipeline.engine.replacements import replacement_for
 from pipeline.engine.stages import STAGES, TRAININGS, has_own_model
 from pipeline.errors import InputError
+from pipeline.io.store import Store
 from pipeline.older_releases.dvc_yaml import project_has_stage
 from pipeline.params import yaml_file
 from pipeline.params.file import Params
@@ -22,7 +24,7 @@ from pipeline.params.tasks import require_ability
 from pipeline.preprocessing import backends
 from pipeline.preprocessing.clips import raw_files
 from pipeline.preprocessing.clips.sources import cityscapes, find_sequences
-from pipeline.runtime import torchrun
+from pipeline.runtime import nvidia_driver, torchrun
 from pipeline.runtime.graphs import reachable
 from pipeline.runtime.machine_variables import setting_name
 from pipeline.runtime.progress import notice
@@ -53,6 +55,8 @@ def check_stages(
                 f"{dataset} trains only a refiner, but the tables compare generators: "
                 "add the footage again with `vid2vid new --resolution low`"
             )
+    if all_params.machine.task_runner == "local" and any(STAGES[name].uses_device for name in stages):
+        nvidia_driver.suggest_unused_gpu(all_params.machine.device, f"`vid2vid run {dataset}`")
     are_videos_listed = is_planned and isinstance(all_params.entry(dataset).source, params.VideoFiles)
     require(stages - {"clips"} if are_videos_listed else stages, dataset, all_params)
     for name in names_of_weights(dataset, all_params, stages):  # so that a missing connection stops no run after hours
@@ -83,9 +87,15 @@ def require_in_project(stages: Collection[str]) -> None:
 
 def _say_what_is_slow(dataset: str, all_params: Params, *, trains: bool) -> None:
     entry, machine = all_params.entry(dataset), all_params.machine
-    is_large = entry.clips.width * entry.clips.height > GPU_PIXELS and not entry.train.refiner
-    if entry.optical_flow.backend and is_large and machine.device == "cpu":
+    is_large = entry.clips.width * entry.clips.height > GPU_PIXELS
+    suits_cpu = entry.train.refiner and entry.train.precision == "float32"  # recipes for GPUs train with 16 bits
+    if entry.optical_flow.backend and is_large and not suits_cpu and machine.device == "cpu":
         notice(f"the frames of {dataset} need a GPU, but {setting_name('device')} is cpu: set it to cuda")
+    if (copies := Store(paths.store()).num_copies()) > 1:
+        notice(
+            f"warning: results are stored up to {copies} times, because hard links do not work between "
+            f"{paths.store()} and {Path.cwd()}: to save space, keep both on one local drive"
+        )
     if trains:
         training_processes("train", dataset, all_params)
 

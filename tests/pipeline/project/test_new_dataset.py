@@ -5,6 +5,7 @@ from pathlib import Path
 import pytest
 from dvc.utils.hydra import apply_overrides
 
+from flows import driver
 from pipeline import params, paths
 from pipeline.__main__ import main
 from pipeline.errors import InputError
@@ -43,18 +44,18 @@ def test_own_entry_comes_before_the_example_of_the_same_name(raw):
         == load(paths.PARAMS).entry("edges").source.scene_threshold
         == 7.0
     )
-    new_dataset.add_missing("mine", Path("raw/../raw"))  # the same folder
+    driver.add_missing("mine", Path("raw/../raw"))  # the same folder
 
 
 def test_only_a_path_without_footage_is_replaced(raw):
     for folder in ("right", "other"):
         Path(folder).mkdir()
         Path(folder, "drive.mp4").touch()
-    new_dataset.add_missing("edges", raw)
-    new_dataset.add_missing("edges", Path("right"))
+    driver.add_missing("edges", raw)
+    driver.add_missing("edges", Path("right"))
     assert load(paths.PARAMS).entry("edges").source.path == "right"
     with pytest.raises(InputError, match="change it there"):
-        new_dataset.add_missing("edges", Path("other"))
+        driver.add_missing("edges", Path("other"))
 
 
 def test_weights_from(raw):

@@ -9,6 +9,7 @@ from types import SimpleNamespace
 import pytest
 from ruamel.yaml import YAML
 
+from flows import driver
 from pipeline import params, paths
 from pipeline.cli.main import main
 from pipeline.engine.checks import preflight
@@ -57,7 +58,7 @@ def test_a_missing_library_is_replaced_and_a_comment_keeps_the_papers(
     like, section, missing, chosen, monkeypatch, capsys
 ):
     without(monkeypatch, missing)
-    new_dataset.add_missing(like, RAW)  # as `run --path` and a deployment do
+    new_dataset.run(like, RAW, like)
     all_params = load(paths.PARAMS)
     ours, papers = all_params.entry(like).section(section), all_params.example(like).section(section)
     assert ours.backend == chosen and backends.check_options(ours) == ours.options
@@ -69,11 +70,11 @@ def test_a_missing_library_is_replaced_and_a_comment_keeps_the_papers(
 
 def test_a_stored_entry_keeps_its_back_end_and_its_error_has_the_lines_to_use(monkeypatch):
     without(monkeypatch)
-    new_dataset.add_missing("cityscapes", RAW)
+    new_dataset.run("cityscapes", RAW, "cityscapes")
     before = paths.PARAMS.read_text()
     assert load(paths.PARAMS).entry("cityscapes").instances.backend == "detectron2_maskrcnn"
     without(monkeypatch, "detectron2")
-    new_dataset.add_missing("cityscapes", RAW)
+    driver.add_missing("cityscapes", RAW)
     assert paths.PARAMS.read_text() == before
     with pytest.raises(InputError) as error:
         preflight.require(["instances"], "cityscapes", load(paths.PARAMS))

@@ -61,7 +61,7 @@ def test_the_shorter_side_is_chosen_and_never_upscaled(wanted, footage, low, exp
         ("--task edges --resolution 720p --size 64x32", "choose one"),
         ("--task edges --resolution 720p --clip-frames 5", "at least 10 frames"),
         ("--task edges --gpus 0", "it must be 1 to"),
-        ("--task edges --gpus 2 --quick", "without --quick"),
+        ("--task portrait --gpus 2", "--gpus only works with"),
     ],
 )
 def test_wrong_options_are_named(options, problem):
