@@ -25,14 +25,14 @@ COMPUTING_SECONDS = 1500  # these tests get only the processor time that the bro
 pytestmark = pytest.mark.timeout(COMPUTING_SECONDS)
 
 LARGEST = 24
-"""Gigabytes, as in docs/guide/training.md. CUDA and cuDNN need 10 to 20 % more."""
+"""Gigabytes, as in docs/results.md. CUDA and cuDNN need 10 to 20 % more."""
 WITH_VALUES = ("stages", "resumed", "mistakes")
 LARGE = {
     "large cityscapes segmentation_model segmentation optical_flow synthesize evaluate": 19,
     "large cityscapes -1 train_image_generator": 23,
     "large dance 0 -1 pose synthesize": 22,
 }
-"""The most gigabytes that each needs, as in the guide. All parts would take a quarter of an hour."""
+"""The most gigabytes that each needs, as on that page. All parts would take a quarter of an hour."""
 REFINED = (
     "recipe street",
     "recipe face",
