@@ -13,7 +13,7 @@ from torch import Tensor
 from torch.nn import functional as F
 
 from models.perceptual import IMAGENET_DEVIATION, IMAGENET_MEAN
-from pipeline.evaluation.video_fid import frechet_distance
+from pipeline.evaluation.video_fid import relative_frechet_distance
 from pipeline.weights.networks.resnet50 import resnet50
 
 LAYERS = 5
@@ -75,10 +75,4 @@ class FeatureCloud:
         self._at_positions.append(features[self.LAYER].movedim(1, -1).flatten(0, 2).cpu().numpy())
 
     def distance_to(self, real: "FeatureCloud") -> float | None:
-        """Returns the Fréchet distance, divided by the total variance of the real features.
-
-        Returns None if the real features do not vary.
-        """
-        ours, theirs = (np.concatenate(cloud._at_positions, dtype=np.float64) for cloud in (self, real))
-        variance = float(theirs.var(axis=0, ddof=1).sum())
-        return frechet_distance(theirs, ours) / variance if variance else None
+        return relative_frechet_distance(real._at_positions, self._at_positions)

@@ -63,3 +63,13 @@ def frechet_distance(real: Float64[np.ndarray, "n d"], fake: Float64[np.ndarray,
     total = between_means + np.sum(first**2) + np.sum(second**2)  # the sums are the traces of the covariances
     distance = float(total - 2 * svd(first @ second.T, compute_uv=False).sum())
     return distance if distance > 1e-12 * total else 0.0  # less is only rounding
+
+
+def relative_frechet_distance(real: list[np.ndarray], fake: list[np.ndarray]) -> float | None:
+    """Divides the Fréchet distance by the total variance of the real samples. Returns None if that is 0.
+
+    Both lists hold batches of samples, with the axes `n d`.
+    """
+    real_samples, fake_samples = (np.concatenate(batches, dtype=np.float64) for batches in (real, fake))
+    variance = float(real_samples.var(axis=0, ddof=1).sum())
+    return frechet_distance(real_samples, fake_samples) / variance if variance else None

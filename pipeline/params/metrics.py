@@ -57,6 +57,16 @@ class Metric:
 
 METRICS = (  # the most important first
     Metric(
+        "dino_frechet",
+        "DINOv2 Fréchet distance",
+        "lower",
+        "How unreal the frames look to DINOv2. A plausible window in another place is no error, but a blank wall is.",
+        "realism:dino_frechet",
+        weights="dinov2-small",
+        is_main=True,
+        recorded={"network": "DINOv2-small, last layer", "frames": 10, "patches": 432},
+    ),
+    Metric(
         "resnet_distance",
         "distance",
         "lower",
@@ -127,7 +137,7 @@ METRICS = (  # the most important first
         "psnr",
         "PSNR",
         "higher",
-        "How close each pixel is to the real one, in decibels.",
+        "How close each pixel is to the real one, in decibels. It favours blur over plausible detail.",
         "default_scores:frame_scores",
         "always",
         is_main=True,
@@ -239,6 +249,9 @@ FAKE = "fake"
 """The method of videos that `vid2vid score` compares with the real ones."""
 REAL = "real"
 """The method whose videos are the real ones. Its scores show the best possible values."""
+
+FROZEN = ("copy_first_frame", "last_training_frame")
+"""The methods that repeat one real frame."""
 
 UNEDITED = "unedited"
 """The footage before an edit."""

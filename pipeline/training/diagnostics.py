@@ -210,12 +210,15 @@ def _last_cycle(values: pd.Series) -> Any:
 
 
 def _plateau_remarks(losses: pd.DataFrame, p: params.Train) -> list[str]:
-    """Returns a sentence if the test loss fell by less than MIN_IMPROVEMENT in the longest phase's last third."""
+    """Returns a sentence if the test loss fell by less than MIN_IMPROVEMENT in the longest phase's last third.
+
+    Adversarial phases get none: their frames keep getting more realistic while the paired loss stays flat.
+    """
     phases = p.phases()
     longest = max(range(len(phases)), key=lambda number: phases[number].steps)
     before, steps = sum(phase.steps for phase in phases[:longest]), phases[longest].steps
     is_too_short = steps < 3 * TEST_CYCLE  # each third must have all windows
-    if is_too_short or p.last_step < before + steps or TEST_LOSS not in losses:
+    if is_too_short or phases[longest].discriminators or p.last_step < before + steps or TEST_LOSS not in losses:
         return []
     whole = steps // 3 // TEST_CYCLE * TEST_CYCLE  # so that each window counts equally
     ends = (before + steps * 2 // 3, before + steps)

@@ -23,6 +23,7 @@ from pipeline.io.palettes import Class, Palette
 from pipeline.io.split_table import read_index
 from pipeline.params.extra_maps import INPUT
 from pipeline.params.metrics import METHOD_LABELS, METRICS, REAL
+from pipeline.preprocessing.conditions.edges import EdgeCondition
 from pipeline.preprocessing.conditions.maps import MapKind, Maps
 from pipeline.preprocessing.segmenter.scores import label_scores
 from pipeline.training.curves import loss_curves
@@ -69,6 +70,7 @@ def run(
         "live": _live_input(kind),
         "has_generator": bool(training.generator_steps),
         "has_refiner": training.trains_refiner,
+        "sees_real_edges": bool(kind.palette) and kind.has(EdgeCondition),
         "takes_video": not kind.palette,
         "classes": _classes_by_frequency(dataset, kind.palette) if kind.palette else [],
         "label_miou": _label_miou(clips, maps, clip),

@@ -4,15 +4,16 @@ import json
 from dataclasses import replace
 from pathlib import Path
 
+import cv2
 import numpy as np
 import pytest
 
-from pipeline import paths, weights
+from pipeline import paths, sample_world, weights
 from pipeline.__main__ import main
 from pipeline.engine import needed_weights, runner
 from pipeline.engine.checks import preflight
 from pipeline.errors import InputError
-from pipeline.evaluation import map_scores, scoring
+from pipeline.evaluation import map_scores, realism, scoring
 from pipeline.io import video
 from pipeline.params import metrics
 from pipeline.params.file import load
@@ -35,6 +36,18 @@ def stripes(*columns):
 def test_edge_f1_counts_missing_and_further_edges(tmp_path, columns, f1):
     found = map_scores.edge_f1(compared(tmp_path, stripes(10, 40), stripes(*columns)))
     assert found["fake"]["edge_f1"] == pytest.approx(f1)
+
+
+@pytest.mark.slow
+def test_dino_prefers_misplaced_detail_to_blur_unlike_psnr_and_skips_a_frozen_frame(tmp_path):
+    real = np.stack([frame.rgb for frame in sample_world.render(city=2, seed=0, num_frames=2, width=224, height=112)])
+    videos = {"real": real, "copy_first_frame": real[[0, 0]], "mirrored": real[:, :, ::-1].copy()}
+    videos["blurred"] = np.stack([cv2.GaussianBlur(rgb, (0, 0), 3) for rgb in real])
+    readers = {method: frames.__getitem__ for method, frames in videos.items()}
+    scores = realism.dino_frechet(replace(compared(tmp_path, real, real), open_videos=lambda _: readers))
+    same, frozen, mirrored, blurred = (scores[method]["dino_frechet"] for method in videos)
+    assert (same, frozen) == (0, None) and 0 < mirrored < blurred / 2
+    assert cv2.PSNR(real[0], videos["blurred"][0]) > cv2.PSNR(real[0], videos["mirrored"][0])
 
 
 def test_keypoints_count_within_a_twentieth_of_the_body():

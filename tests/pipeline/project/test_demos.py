@@ -53,4 +53,4 @@ def test_the_street_takes_a_copy_that_the_user_gives(project, shared_data, monke
 def test_the_command_demo_runs_the_rendered_streets(monkeypatch):
     monkeypatch.setattr("flows.run.run", run := Mock(return_value=0))
     main(["demo"])
-    run.assert_called_once_with(dataset="sample-street")
+    run.assert_called_once_with(dataset="sample-street", device=None)

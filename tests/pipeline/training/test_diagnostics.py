@@ -71,12 +71,15 @@ def test_a_test_loss_that_hardly_falls_is_told(last, falls):
     losses = pd.DataFrame(
         {"step": steps, "test_perceptual": [0.9 if t <= 300 else 0.5 if t <= 500 else last for t in steps]}
     )
-    remarks = diagnostics.remarks(losses, section(earlier_phases=[{"steps": 100}, {"steps": 600}], steps=300))
+    phases = {"earlier_phases": [{"steps": 100}, {"steps": 600}], "steps": 300}
+    assert diagnostics.remarks(losses, section(**phases, discriminators=True)) == []
+    remarks = diagnostics.remarks(losses, section(**phases, discriminators=False))
     assert [remark.partition(",")[0] for remark in remarks] == (
         [] if falls else ["The test loss hardly fell after step 500"]
     )
     # too short to tell
-    assert diagnostics.remarks(losses, section(earlier_phases=[{"steps": 100}, {"steps": 400}], steps=300)) == []
+    phases["earlier_phases"][1]["steps"] = 400
+    assert diagnostics.remarks(losses, section(**phases, discriminators=False)) == []
 
 
 def test_the_test_loss_is_always_measured_on_the_same_windows():

@@ -30,6 +30,7 @@ def test_the_page_refers_to_all_media_files(folder):
 def test_the_page_explains_each_score_and_shows_it_for_each_method(folder):
     text = Page((folder / "index.html").read_text()).words()
     assert "drew every frame" in text and "vid2vid copy first frame real video" in text
+    assert "edges of the real frames" not in text
     for metric in METRICS:
         assert metric.sentence.format(**TEST) + " 0.25 0.75 –" in text
 
