@@ -15,6 +15,14 @@ ITERATIONS = 3
 """At each level of the pyramid."""
 MIXTURES = 3
 """Maps are mixed to this number of channels, so that their number hardly matters for the time."""
+STREET_ASPECT = 3.0
+"""`street_flow` assumes facades that are this many times as far to each side as the road is below the camera."""
+ZOOM_PRIOR = 0.3
+"""Below 1, it prefers driving to zooming where the outlines allow both."""
+OUTLIER = 0.1
+"""Pixels whose mixed maps differ by more, as on moving objects, hardly count for the camera's motion."""
+RIDGE = 1e-3
+"""Pulls a motion that the outlines do not determine to 0. It is relative to their total weight."""
 
 
 @torch.no_grad()
@@ -27,11 +35,76 @@ def map_flow(maps: Float[Tensor, "b c h w"], before: Float[Tensor, "b c h w"]) -
         return _lucas_kanade(maps, before)
 
 
+@torch.no_grad()
+def street_flow(maps: Float[Tensor, "b c h w"], before: Float[Tensor, "b c h w"]) -> Float[Tensor, "b 2 h w"]:
+    """Like `map_flow`, but first fits the camera's motion to all outlines together.
+
+    The road then moves, too, although it has no outlines inside, and its borders slide along themselves.
+    """
+    with torch.autocast(maps.device.type, enabled=False):
+        pyramid = _pyramid(_smooth(_mix_channels(maps)), _smooth(_mix_channels(before)))
+        speeds = maps.new_zeros(len(maps), 4, dtype=torch.float32)
+        for now, earlier in reversed(pyramid):
+            motions = _camera_motions(*now.shape[-2:], device=now.device)
+            speeds = 2 * speeds
+            for _ in range(ITERATIONS):
+                speeds = speeds - _speed_error(speeds, motions, now, earlier)
+        camera = torch.einsum("bk,kdhw->bdhw", speeds, motions)
+        earlier = warp(earlier, camera)
+        local = torch.zeros_like(camera[..., ::CELL, ::CELL])
+        for _ in range(2):  # more iterations would follow the jitter of the outlines
+            local = _smooth(local - _flow_error(local, now, earlier))
+        return camera + _resize(local, *maps.shape[-2:])
+
+
+def _camera_motions(height: int, width: int, *, device: torch.device) -> Float[Tensor, "4 2 height width"]:
+    """Returns the flows of a pan, a tilt, a zoom, and a drive along a street towards the centre of the frame."""
+    x = torch.linspace(-1, 1, width, device=device).expand(height, -1)
+    y = torch.linspace(-1, 1, height, device=device)[:, None].expand(-1, width) * (height / width)
+    pan = torch.stack([torch.ones_like(x), torch.zeros_like(x)])
+    zoom = torch.stack([x, y])
+    inverse_depth = torch.maximum(x.abs(), STREET_ASPECT * y)
+    return torch.stack([pan, 1 - pan, ZOOM_PRIOR * zoom, inverse_depth * zoom])
+
+
+def _speed_error(
+    speeds: Float[Tensor, "b k"],
+    motions: Float[Tensor, "k 2 h w"],
+    now: Float[Tensor, "b c h w"],
+    earlier: Float[Tensor, "b c h w"],
+) -> Float[Tensor, "b k"]:
+    """Returns a Gauss-Newton step for the speed of each motion, with Cauchy weights and a ridge penalty."""
+    warped = warp(earlier, torch.einsum("bk,kdhw->bdhw", speeds, motions))
+    dx, dy = _gradients((warped + now) / 2)
+    difference = warped - now
+    jacobian = dx[:, None] * motions[:, :1] + dy[:, None] * motions[:, 1:]
+    weight = 1 / (1 + _smooth(difference.square().sum(dim=1, keepdim=True)) / OUTLIER**2)
+    weighted = (jacobian * weight[:, None]).flatten(2)
+    normal = weighted @ jacobian.flatten(2).mT
+    ridge = RIDGE * (normal[:, :1, :1] + normal[:, 1:2, 1:2] + 1)
+    identity = torch.eye(len(motions), device=now.device)
+    gradient = weighted @ difference.flatten(1)[..., None] + ridge * speeds[..., None]
+    system = torch.cat([normal + ridge * identity, gradient], dim=2)
+    for k in range(len(motions)):  # Gauss-Jordan elimination, because ONNX has no solver
+        row = system[:, k] / system[:, k, k, None]
+        system = system - (system[:, :, k] - identity[k])[..., None] * row[:, None]
+    return system[..., -1]
+
+
+def _pyramid(now: Float[Tensor, "b c h w"], earlier: Float[Tensor, "b c h w"]) -> list[tuple[Tensor, Tensor]]:
+    """Returns both images at each level, the finest first."""
+    coarser = _pyramid(halve(now), halve(earlier)) if min(now.shape[-2:]) >= 2 * SMALLEST else []
+    return [(now, earlier), *coarser]
+
+
+def _gradients(x: Float[Tensor, "b c h w"]) -> tuple[Float[Tensor, "b c h w"], Float[Tensor, "b c h w"]]:
+    dx = F.pad(x[..., 2:] - x[..., :-2], (1, 1)).mul_(0.5)
+    dy = F.pad(x[..., 2:, :] - x[..., :-2, :], (0, 0, 1, 1)).mul_(0.5)
+    return dx, dy
+
+
 def _lucas_kanade(maps: Float[Tensor, "b c h w"], before: Float[Tensor, "b c h w"]) -> Float[Tensor, "b 2 h w"]:
-    pyramid = [(_mix_channels(maps), _mix_channels(before))]
-    while min(pyramid[-1][0].shape[-2:]) >= 2 * SMALLEST:
-        now, earlier = pyramid[-1]
-        pyramid.append((halve(now), halve(earlier)))
+    pyramid = _pyramid(_mix_channels(maps), _mix_channels(before))
     flow = maps.new_zeros(len(maps), 2, 1, 1, dtype=torch.float32)
     for now, earlier in reversed(pyramid):
         height, width = now.shape[-2:]
@@ -49,8 +122,7 @@ def _flow_error(
     This is the least-squares solution of gradient * error = difference.
     """
     warped = warp(earlier, _resize(flow, *now.shape[-2:]))
-    dx = F.pad(warped[..., 2:] - warped[..., :-2], (1, 1)).mul_(0.5)
-    dy = F.pad(warped[..., 2:, :] - warped[..., :-2, :], (0, 0, 1, 1)).mul_(0.5)
+    dx, dy = _gradients(warped)
     difference = warped.sub_(now)
     products = torch.stack(
         [(a * b).sum(dim=1) for a, b in ((dx, dx), (dx, dy), (dy, dy), (dx, difference), (dy, difference))], dim=1

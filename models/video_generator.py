@@ -101,6 +101,7 @@ class VideoGenerator(nn.Module):
         mask: MaskKind = "soft",
         skips_empty_past: bool = True,
         flow_from_maps: bool = False,
+        computed_motion: bool = False,
         residual: bool = False,
         grey: bool = False,
         each_alone: bool = False,
@@ -141,6 +142,7 @@ class VideoGenerator(nn.Module):
                 mask=mask,
                 skips_empty_past=skips_empty_past,
                 flow_from_maps=flow_from_maps,
+                computed_motion=computed_motion,
                 residual=residual,
                 grey=grey,
             )

@@ -104,7 +104,8 @@ class ModelFolder:
         refiner = description.get("refiner") or {}
         if "refiner" in description and not refiner:
             yield "Its refiner is not trained yet, so it generates small frames, and upscales them"
-        if refiner.get("each_alone") or (arguments.get("each_alone") and arguments.get("warping")):
+        refiner_flickers = refiner.get("each_alone") and not arguments.get("computed_motion")
+        if refiner_flickers or (arguments.get("each_alone") and arguments.get("warping")):
             yield "It has learned only single frames, so its video flickers"
         needs_references = self.entry and (self.entry.clips.full_size or has_real_person(self.entry.source))
         if needs_references and not (self.networks / REFERENCES).is_file():

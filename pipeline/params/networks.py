@@ -44,6 +44,10 @@ class Generator(Section):
     """Whether to generate each frame without past frames, as pix2pixHD does. Needs `warping: false`."""
     flow_from_maps: bool = False
     """Whether to compute the optical flow from the maps. The network then predicts only what this flow lacks."""
+    computed_motion: bool = False
+    """Whether to compute the optical flow and the blending mask instead of learning them, so that invented textures
+    move with a street. It is for labelled stills, which have no real motion. It replaces `mask` and
+    `flow_from_maps`."""
     residual: bool = False
     """Whether to add half of the network's output to its input, which must be one extra map, in grey or in colours.
     The untrained generator then returns its input, and can change it by up to 64 levels."""
@@ -51,8 +55,9 @@ class Generator(Section):
     """Whether the generated frames have no colour."""
 
     def arguments(self) -> dict[str, Any]:
-        """Returns the network's arguments. Leaves out `residual` and `grey` when they are off."""
-        return self.model_dump(exclude={name for name in ("residual", "grey") if not getattr(self, name)})
+        """Returns the network's arguments. Leaves out the newer ones when they are off."""
+        newer = ("residual", "grey", "computed_motion")
+        return self.model_dump(exclude={name for name in newer if not getattr(self, name)})
 
     @model_validator(mode="after")
     def _each_alone_cannot_warp(self) -> "Generator":

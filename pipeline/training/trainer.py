@@ -108,7 +108,7 @@ class Trainer:
 
         values = self._update_networks(terms, weights, step, p)
         measured = diagnostics.gradient_shares(norms)
-        if diagnostics.is_due(step) and p.generator.warping:
+        if diagnostics.is_due(step) and p.generator.warping and not p.generator.computed_motion:
             measured |= diagnostics.measure_blending(detached)
         return fake, self._read_later(values, measured, step, devices)
 

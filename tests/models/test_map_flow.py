@@ -2,7 +2,8 @@ import pytest
 import torch
 import torch.nn.functional as F
 
-from models.map_flow import map_flow
+from models.map_flow import map_flow, street_flow
+from models.warp import warp
 
 
 def label_map(generator, size):
@@ -12,13 +13,28 @@ def label_map(generator, size):
 
 
 @pytest.mark.parametrize("motion", [(0, 0), (3, -2), (-9, 6)])
-def test_maps_that_move_have_the_flow_of_their_motion(motion):
+@pytest.mark.parametrize("estimate", [map_flow, street_flow])
+def test_maps_that_move_have_the_flow_of_their_motion(motion, estimate):
     """`motion` is in pixels to the right and down."""
     (right, down), large = motion, label_map(torch.Generator().manual_seed(1), (128, 160))
     before, now = large[..., 16:112, 16:144], large[..., 16 - down : 112 - down, 16 - right : 144 - right]
-    flow = map_flow(now, before)[0, :, 16:-16, 16:-16]
+    flow = estimate(now, before)[0, :, 16:-16, 16:-16]
     expected = torch.tensor([-right, -down]).view(2, 1, 1).expand_as(flow)
     assert (flow - expected).abs().mean() < 0.3
+
+
+def test_a_road_without_outlines_moves_with_the_facades():
+    """A pinhole camera at a height of 1 drives between facades at a distance of 3."""
+    y, x = torch.meshgrid(torch.arange(-48.0, 48), torch.arange(-64.0, 64), indexing="ij")
+    focal_length, step = 100, 0.15
+    depth = focal_length * torch.minimum(3 / x.abs(), 1 / y.clamp(min=0))
+    expected = -torch.stack([x, y])[None] * step / (depth + step)
+    before = label_map(torch.Generator().manual_seed(1), (96, 128)) * (y < x.abs() / 3)
+    now = warp(before, expected)
+    errors = [
+        (estimate(now, before) - expected)[..., 80:, 40:88].norm(dim=1).mean() for estimate in (street_flow, map_flow)
+    ]
+    assert errors[0] < 0.4 and errors[1] > 1.5
 
 
 def test_the_flow_is_computed_in_float32():

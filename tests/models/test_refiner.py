@@ -55,7 +55,7 @@ def test_tiles_give_the_result_of_the_whole_frame(monkeypatch, downsamplings):
 
 def test_a_pose_moves_the_body_but_not_the_scenery():
     pose = PoseCondition(layers=1)
-    p = changed({}).example("cityscapes-fast").train
+    p = changed({}).example("street-2k").train
     drawn = torch.from_numpy(np.stack([pose.blank(96, 128)] * 2))
     drawn[0, 30:60, 40:46, :3] = drawn[1, 30:60, 43:49, :3] = 255
     maps, scene = drawn.movedim(-1, 1)[None] / 255, texture(96, 128)[None]

@@ -39,14 +39,17 @@ def test_a_step_makes_the_same_frames_as_the_generator(tmp_path, has, changed):
 SLOW = pytest.mark.slow  # an export takes half a minute
 
 
-@pytest.fixture(
-    scope="module",
-    params=[pytest.param(False, marks=SLOW, id="learned flow"), pytest.param(True, marks=SLOW, id="flow from maps")],
-)
+MOTIONS = {
+    "learned flow": {"norm": "paper", "scales": 2, "flow_from_maps": False},
+    "flow from maps": {"norm": "instance", "scales": 1, "flow_from_maps": True},
+    "computed motion": {"norm": "instance", "scales": 1, "flow_from_maps": True, "computed_motion": True},
+}
+
+
+@pytest.fixture(scope="module", params=[pytest.param(name, marks=SLOW) for name in MOTIONS])
 def exported(tmp_path_factory, request) -> tuple[Path, Trained]:
     root = tmp_path_factory.mktemp("exported")
-    options = {"norm": "instance", "scales": 1} if request.param else {"norm": "paper", "scales": 2}
-    trained = Trained(root, {"labels"}, flow_from_maps=request.param, **options)
+    trained = Trained(root, {"labels"}, **MOTIONS[request.param])
     export.write(trained.generator, ExampleMaps(trained.maps), root / "onnx", {"name": "street"})
     return root / "onnx", trained
 
