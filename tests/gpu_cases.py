@@ -341,6 +341,23 @@ CASES = {
             },
         },
     ),
+    "moving-textures": Case(
+        ["train", "synthesize"],
+        {
+            "train": {
+                **SHORT,
+                "steps": 1,
+                "generator": {"width": 4, "computed_motion": True},
+                "refiner": {
+                    "coarse_side": 16,
+                    "crop": 16,
+                    "single_frame_steps": 0,
+                    "steps": 2,
+                    "base_frames": "degraded",
+                },
+            },
+        },
+    ),
     "captions": Case(
         ["captions"],
         {**TWO_FRAMES, "captions": {"backend": "transformers", "options": {"weights": "llava", "max_tokens": 3}}},
@@ -348,7 +365,7 @@ CASES = {
     ),
     "scores": Case(
         [],
-        commands=["score long.mp4 long.mp4 --metrics ssim,lpips,fvd,edge_f1"],
+        commands=["score long.mp4 long.mp4 --metrics ssim,lpips,fvd,edge_f1,dino_frechet"],
         prepare=untrained_scores,
     ),
     "hed": Case(["edges"], {**TWO_FRAMES, "edges": {"backend": "hed"}}),

@@ -177,6 +177,9 @@ class RefinerSettings(Section):
     focus: Fraction = 0.0
     """The share of crops that are placed on eyes and mouths, on bodies, or on objects and the outlines of classes.
     The others are placed uniformly, as are all crops of edges and extra maps."""
+    base_frames: Literal["generated", "degraded"] = "generated"
+    """What it refines during training: the generator's frames, or degraded, downscaled real frames. With `generated`,
+    it learns to correct the generator, and so erases invented detail. It has no effect without `coarse_side`."""
     optimizer: Literal["adam", "muon"] = "muon"
     weights: dict[str, NonNegativeFloat] = Field(default={})
     """Loss weights that replace those of `train.weights`. The refiner uses `reconstruction`, `perceptual`,

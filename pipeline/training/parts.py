@@ -149,7 +149,7 @@ def build(
         trainer = setup.generator_trainer(p, data.kind, devices, image.generator if image else None, network)
         generator = _part(trainer, CoarseWindows if p.refiner else reader, p.generator_settings(), data, devices)
     if p.trains_refiner:
-        if generator and p.refiner and p.refiner.coarse_side:
+        if generator and p.refiner and p.refiner.coarse_side and p.refiner.base_frames == "generated":
             own_clips = list(data.training["clip"])[devices.rank :: devices.world_size]
             folder = _folder_of_base_frames(work)
             base_frames = BaseFrames(folder, generator.trainer, data.maps, p.refiner.coarse_side, own_clips)

@@ -194,7 +194,8 @@ def _without_unused_losses(settings: Settings) -> Settings:
 
 def _settings_of_phase(phase: params.Phase) -> Settings:
     """A phase of the refiner also lists its default settings, by which `_read_phase` recognizes it."""
-    return phase.model_dump() if isinstance(phase, RefinerPhase) else phase.key_fields()
+    defaults = phase.model_dump(exclude={"base_frames"}) if isinstance(phase, RefinerPhase) else {}  # as in 0.11
+    return defaults | phase.key_fields()
 
 
 def _read_phase(settings: Settings) -> params.Phase:

@@ -33,9 +33,15 @@ from pipeline.training.augmentation import random_transform
 from pipeline.training.schedule import TrainingStep
 from pipeline.training.trainer import Trainer
 from pipeline.training.windows import COARSE_MAPS, Excerpt, Window, Windows
+from pipeline.vision import warping
 
 SALIENCE_STRIDE = 4
 """Salient pixels are looked for in every n-th row and column."""
+BEND_PIXELS = 0.6
+BLUR_PIXELS = 0.5
+GRAIN_LEVELS = 1.5
+"""The standard deviations of the errors that `degrade` adds at the generator's resolution.
+With more grain, the refiner would remove faint road markings as noise."""
 
 
 def coarse_size(size: Sequence[int], coarse_side: int) -> tuple[int, int]:
@@ -102,9 +108,7 @@ class BaseFrames:
                 self._write_if_missing(own)
             self.own_clips = []
             small = arrays.reading(self._write_if_missing(clip))["rgb"].take(frames)
-        factor = downscaling_factor(size, self.coarse_side)
-        large = [cv2.resize(frame, None, fx=factor, fy=factor, interpolation=cv2.INTER_CUBIC) for frame in small]
-        return np.stack(large)[:, : size[0], : size[1]]
+        return _upscale_frames(small, downscaling_factor(size, self.coarse_side), size)
 
     def _write_if_missing(self, clip: str) -> Path:
         file = self.folder / f"{clip}.zip"
@@ -136,7 +140,10 @@ class RefinerWindows(Windows):
     """Crops at the full resolution. Each sequence gives several, because reading a frame costs more than a crop."""
 
     def __init__(self, *arguments: Any, base_frames: BaseFrames | None = None, **named: Any) -> None:
-        """Takes the arguments of Windows, with `refiner_settings`. Without `base_frames`, the input is the base."""
+        """Takes the arguments of Windows, with `refiner_settings`.
+
+        Without `base_frames`, the base is the degraded real frame, or the input if there is no coarse generator.
+        """
         super().__init__(*arguments, **named)
         self.base_frames = base_frames
 
@@ -147,12 +154,15 @@ class RefinerWindows(Windows):
     def _samples(self, excerpt: Excerpt, step: TrainingStep) -> list[Window]:
         assert self.p.refiner
         whole = self._read(excerpt, step)
+        # All steps of a sequence must draw the same crops, in any process.
+        random = np.random.default_rng([self.p.seed, step.sequence_start, excerpt.start, *excerpt.clip.encode()])
         if self.base_frames:
             frames = excerpt.frames(range(step.first_frame, step.first_frame + step.phase.window_frames))
             base = self.base_frames.read(excerpt.clip, frames, excerpt.transform.size)
             whole["base"] = torch.from_numpy(excerpt.transform.rgb(base))
-        # All steps of a sequence must draw the same crops, in any process.
-        random = np.random.default_rng([self.p.seed, step.sequence_start, excerpt.start, *excerpt.clip.encode()])
+        elif self.p.refiner.coarse_side and self.p.refiner.base_frames == "degraded":
+            factor = downscaling_factor(excerpt.transform.size, self.p.refiner.coarse_side)
+            whole["base"] = torch.from_numpy(degrade(whole["real"].numpy(), factor, random))
         crop = self.p.augmentation.off().model_copy(update={"crop": [self.p.refiner.crop] * 2})
         transforms = [random_transform(random, crop, *excerpt.transform.size) for _ in range(self.p.refiner.crops)]
         focused = np.flatnonzero(random.random(len(transforms)) < self.p.refiner.focus)
@@ -183,6 +193,34 @@ def _moved_to(
     corner = point - random.integers(side // 4, side - side // 4, size=2)
     top, left = corner.clip(0, np.subtract(excerpt.transform.size, side)).tolist()
     return replace(crop, rows=slice(top, top + side), columns=slice(left, left + side))
+
+
+def degrade(
+    frames: UInt8[np.ndarray, "t h w 3"], factor: int, random: np.random.Generator
+) -> UInt8[np.ndarray, "t h w 3"]:
+    """Imitates base frames: downscales real frames, blurs and bends them, adds noise, and upscales them again.
+
+    From clean frames, the refiner would learn to ignore the outlines in the maps.
+    """
+    small = _downscale_frames(frames, factor)
+    height, width = small.shape[1:3]
+
+    def smooth_noise(cell: int, channels: int) -> np.ndarray:
+        noise = random.standard_normal((ceil(height / cell), ceil(width / cell), channels), np.float32)
+        return cv2.resize(noise, (width, height), interpolation=cv2.INTER_CUBIC)
+
+    bend = BEND_PIXELS * smooth_noise(cell=5, channels=2)
+    noise = GRAIN_LEVELS * smooth_noise(cell=1, channels=3)
+    blurred = [cv2.GaussianBlur(rgb, (0, 0), BLUR_PIXELS) for rgb in small]
+    degraded = np.stack([warping.warped(rgb, bend, cv2.INTER_LINEAR) + noise for rgb in blurred])
+    return _upscale_frames(degraded.round().clip(0, 255).astype(np.uint8), factor, frames.shape[1:3])
+
+
+def _upscale_frames(
+    small: UInt8[np.ndarray, "t _ _ 3"], factor: int, size: Sequence[int]
+) -> UInt8[np.ndarray, "t h w 3"]:
+    large = [cv2.resize(frame, None, fx=factor, fy=factor, interpolation=cv2.INTER_CUBIC) for frame in small]
+    return np.stack(large)[:, : size[0], : size[1]]
 
 
 def _downscale_frames(frames: UInt8[np.ndarray, "t h w 3"], factor: int) -> UInt8[np.ndarray, "t _ _ 3"]:

@@ -11,7 +11,7 @@ from pipeline.io import arrays
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.preprocessing.conditions.tensors import coarse_input, frames_to_tensor, maps_as_tensors, network_input
 from pipeline.training import parts, setup
-from pipeline.training.refiner_windows import RefinerWindows
+from pipeline.training.refiner_windows import RefinerWindows, degrade
 from pipeline.training.windows import Windows
 from tests.support.mapped_clips import CAR, TRAINING
 from tests.support.tiny_trainings import TINY, Folder, section
@@ -32,8 +32,8 @@ def settings(folder, **refiner):
     return {"generator": generator, "refiner": REFINER | refiner, "steps": 3}
 
 
-def build(folder, work):
-    p = section(**settings(folder))
+def build(folder, work, **refiner):
+    p = section(**settings(folder, **refiner))
     data = parts.TrainingData.read(**folder.stages, p=p.validation)
     return parts.build(p, data, "cpu", work, image=None, network=setup.VideoGenerator, reader=Windows, is_trial=False)
 
@@ -120,3 +120,21 @@ def test_training_brings_the_frames_closer_to_the_real_ones(folder):
     refined = frames_to_tensor(video_of(generator, folder))
     generator.network.refiner = None
     assert (refined - real).abs().mean() < (frames_to_tensor(video_of(generator, folder)) - real).abs().mean()
+
+
+def test_degraded_frames_keep_their_colours_but_lose_fine_detail_and_straight_outlines():
+    frames = np.full((1, 61, 90, 3), 50, np.uint8)
+    frames[:, :, 45:] = 200
+    frames[:, ::3] += 45
+    (base,) = degrade(frames, 3, np.random.default_rng(0))[..., 0]
+    assert base.shape == (61, 90) and base[:51, :30].mean() == pytest.approx(65, abs=2)
+    assert 0.5 < base[:51, :30].std() < 3
+    assert 0.5 < (base < 140).sum(axis=1).std() < 4
+
+
+@pytest.mark.slow
+def test_degraded_base_frames_show_the_real_crops_and_need_no_generator(tmp_path):
+    training = build(Folder(tmp_path, has=["labels"]), tmp_path / "work", base_frames="degraded")
+    _, batch = next(training.batches([6]))
+    assert training.refiner.windows.base_frames is None
+    assert 0 < (batch.extra["base"] - batch.real).abs().mean() < batch.real.std() / 2
