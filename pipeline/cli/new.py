@@ -1,5 +1,6 @@
 """The options of `vid2vid new`. new_command.py checks them."""
 
+from argparse import BooleanOptionalAction
 from pathlib import Path
 
 from pipeline.cli.command import PALETTE_HELP, Commands, add_command
@@ -76,6 +77,12 @@ def add_new(commands: Commands) -> None:
         "--stills",
         action="store_true",
         help="for a street: the labelled images are not a video; each becomes a clip with a simulated camera move",
+    )
+    new.add_argument(
+        "--edges",
+        action=BooleanOptionalAction,
+        help="for a street: whether the model also sees the Canny edges of the real frames; "
+        "default: yes, except for stills and published test splits",
     )
     new.add_argument("--caption", action="store_true", help="let a model write a caption for each clip that has none")
     new.add_argument("--quick", action="store_true", help="train only briefly, for a first result")

@@ -56,6 +56,8 @@ def _check_file_options(args: Namespace, task: str | None, path: Path | None) ->
         )
     if args.stills and task != "street":
         raise InputError("--stills only works with --task street; for Cityscapes, use --like cityscapes-fast")
+    if args.edges is not None and task != "street":
+        raise InputError("--edges and --no-edges only work with --task street")
     if args.exr_layers and task in WITHOUT_CHOICES:
         raise InputError("--exr-layer only works with --task street, person, face, edges, depth or pairs")
 
@@ -94,6 +96,7 @@ def _parse_choices(args: Namespace) -> choices.Choices:
         resolution=choices.parse_resolution(args.resolution),
         gpus=args.gpus,
         stills=args.stills,
+        edges=args.edges,
     )
 
 

@@ -632,17 +632,20 @@ catalog:
     optical_flow: {strides: [1], scale: 0.25, round_trip: false, binary_confidence: true}
     dataset: {min_frames: 6}
     train:
-      generator: {width: 64, flow_from_maps: true}
-      video_discriminator: {strides: []}
-      discriminators: false
+      generator: {width: 64, computed_motion: true}
+      video_discriminator: {strides: [1]}
+      discriminators_see: features
       mobilenet_weights: mobilenetv2_100.ra_in1k
       optimizer: muon
-      weights: {temporal_warp: 10.0}
+      weights: {reconstruction: 5.0, perceptual: 4.0, temporal_warp: 10.0}
+      ema_decay: 0.995
       augmentation: {flip: 0.5}
       step_share: 1.0      # for a short run, divide it by 100
       earlier_phases:
-        - {steps: 60000, learning_rate: 0.002, window_frames: 1, sequence_frames: 1}
+        - {steps: 2000, learning_rate: 0.002, decay_from: 1.0, window_frames: 1, sequence_frames: 1, discriminators: false}
+        - {steps: 58000, learning_rate: 0.001, window_frames: 1, sequence_frames: 1}
       steps: 15000
+      learning_rate: 0.0005
       window_frames: 4
       sequence_frames: 4
       batch_size: 2
@@ -660,9 +663,11 @@ catalog:
         batch_size: 2
         single_frame_steps: 20000
         steps: 40000
-        sequence_frames: 5
+        sequence_frames: 1
         discriminators: true
-        weights: {image_gan: 0.2, temporal_warp: 2.0}
+        base_frames: degraded
+        weights: {reconstruction: 20.0, image_gan: 0.3}
+    evaluate: {metrics: [dino_frechet]}
 
   # ApolloScape scene parsing. The paper does not give the frame size; here it is 1024x512.
   # The training is that of cityscapes up to this size.

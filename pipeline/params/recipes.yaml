@@ -9,6 +9,8 @@ budgets:
         train_pixels: 1_000_000_000}
   gpu: {pixels: 260_000, resolution: 1080p, train_frames: 20_000, test_frames: 300}
 
+single_frames: &single {window_frames: 1, sequence_frames: 1, batch_size: 1}
+
 # The name of an overlay lists the tags that a dataset must have, or must not have; see `Tag` in recipes.py.
 # Matching overlays are merged from top to bottom. Mappings are merged at any depth; lists and values are replaced.
 overlays:
@@ -26,20 +28,20 @@ overlays:
   quick:
     train:
       earlier_phases:
-        - {steps: 700, learning_rate: 0.003, window_frames: 1, sequence_frames: 1, batch_size: 1, discriminators: false}
-        - {steps: 200, learning_rate: 0.0015, window_frames: 1, sequence_frames: 1, batch_size: 1}
+        - {steps: 700, learning_rate: 0.003, <<: *single, discriminators: false}
+        - {steps: 200, learning_rate: 0.0015, <<: *single}
       steps: 100
   cpu:
     train:
       earlier_phases:
-        - {steps: 2200, learning_rate: 0.003, window_frames: 1, sequence_frames: 1, batch_size: 1, discriminators: false}
-        - {steps: 600, learning_rate: 0.0015, window_frames: 1, sequence_frames: 1, batch_size: 1}
+        - {steps: 2200, learning_rate: 0.003, <<: *single, discriminators: false}
+        - {steps: 600, learning_rate: 0.0015, <<: *single}
       steps: 300
   gpu:
     train:
       earlier_phases:
-        - {steps: 15000, learning_rate: 0.002, window_frames: 1, sequence_frames: 1, batch_size: 2, discriminators: false}
-        - {steps: 5000, learning_rate: 0.001, window_frames: 1, sequence_frames: 1, batch_size: 2}
+        - {steps: 15000, learning_rate: 0.002, <<: *single, batch_size: 2, discriminators: false}
+        - {steps: 5000, learning_rate: 0.001, <<: *single, batch_size: 2}
       steps: 4100
   gpu, not application:
     train:
@@ -68,16 +70,21 @@ overlays:
     train:
       generator: {foreground: true}
     evaluate: {pck_backend: detr_mediapipe}
-  street:
-    edges: {backend: canny}  # labels alone give blurred frames
+  street, real_edges:
+    edges: {backend: canny}
 
   # 3. The labels of a street
 
   labels:
     train: {optimizer: muon}
   labels, not other_trainer:
-    train:  # objects that users draw may have no edges, and can stand anywhere
-      augmentation: {flip: 0.5, drop_edges: 0.3, add_things: 12, whole_things: true}
+    train:  # objects that users draw can stand anywhere
+      augmentation: {flip: 0.5, add_things: 12, whole_things: true}
+  labels, real_edges, not other_trainer:
+    train:  # objects that users draw have no edges
+      augmentation: {drop_edges: 0.3}
+  labels, not dino_labels, not application, not other_trainer:
+    evaluate: {metrics: [dino_frechet]}
   ground_truth:
     segmentation_model: {architecture: fine_dinov2, backbone_weights: efficientnet_lite0.ra_in1k}
     segmentation: {votes: 6}  # more take longer, and gain little on CamVid
@@ -94,7 +101,7 @@ overlays:
   pretrained_labels:
     segmentation: {batch_size: 16}
 
-  # 4. The refiner. It sharpens the generator's frames, so the generator trains without discriminators.
+  # 4. The refiner. It sharpens the generator's frames, so by default the generator needs no discriminators.
 
   refiner:
     train:
@@ -103,17 +110,17 @@ overlays:
       refiner: {batch_size: 2}
   refiner, quick:
     train:
-      earlier_phases: [{steps: 700, learning_rate: 0.003, window_frames: 1, sequence_frames: 1, batch_size: 1}]
+      earlier_phases: [{steps: 700, learning_rate: 0.003, <<: *single}]
       steps: 60
       refiner: {single_frame_steps: 300, steps: 600, crop: 96, crops: 2}
   refiner, cpu:
     train:
-      earlier_phases: [{steps: 2200, learning_rate: 0.003, window_frames: 1, sequence_frames: 1, batch_size: 1}]
+      earlier_phases: [{steps: 2200, learning_rate: 0.003, <<: *single}]
       steps: 200
       refiner: {single_frame_steps: 1000, steps: 3000, crop: 128, crops: 2}
   refiner, gpu:
     train:
-      earlier_phases: [{steps: 15000, learning_rate: 0.002, window_frames: 1, sequence_frames: 1, batch_size: 2}]
+      earlier_phases: [{steps: 15000, learning_rate: 0.002, <<: *single, batch_size: 2}]
       refiner: {single_frame_steps: 5000, steps: 20000, crop: 256, crops: 4, width: 64}
   refiner, large_frames:  # this flow takes a tenth of the time, and a quarter of the space
     optical_flow: {strides: [1], scale: 0.25, round_trip: false, binary_confidence: true}
@@ -147,11 +154,45 @@ overlays:
     segmentation: {prefer_given: true, keep_given: true}  # real videos beside the stills may lack labels
   stills, given_instances:
     instances: {prefer_given: true}
-  stills, not refiner:  # simulated motion is smoother than real motion, so the usual weight leaves more flicker
+  stills, not real_edges:  # stills have no real motion to learn from, and enough objects of their own
     train:
-      weights: {temporal_warp: 20.0}
+      generator: {computed_motion: true}
+      augmentation: {add_things: 0, scale_range: [1.0, 1.3]}
 
-  # 6. Datasets for other trainers. Clips keep their length, and nothing is computed only for our training.
+  # 6. Streets with a refiner, and stills. Labels do not say where a window is, so paired losses give a grey average.
+
+  adversarial:
+    train:
+      discriminators: true
+      video_discriminator: {strides: [1]}
+      weights: {reconstruction: 5.0, perceptual: 4.0, image_gan: 1.0}
+      learning_rate: 0.0005
+  adversarial, quick:
+    train:
+      earlier_phases:
+        - {steps: 150, learning_rate: 0.003, decay_from: 1.0, <<: *single, discriminators: false}
+        - {steps: 900, learning_rate: 0.0015, <<: *single}
+      ema_decay: 0.98
+  adversarial, cpu:
+    train:
+      earlier_phases:
+        - {steps: 150, learning_rate: 0.003, decay_from: 1.0, <<: *single, discriminators: false}
+        - {steps: 3000, learning_rate: 0.0015, <<: *single}
+      ema_decay: 0.99
+  adversarial, gpu:
+    train:
+      earlier_phases:
+        - {steps: 1000, learning_rate: 0.002, decay_from: 1.0, <<: *single, batch_size: 2, discriminators: false}
+        - {steps: 19000, learning_rate: 0.001, <<: *single, batch_size: 2}
+      ema_decay: 0.998
+  adversarial, refiner:
+    train:
+      refiner: {base_frames: degraded, weights: {reconstruction: 20.0}}
+  refiner, stills, not real_edges:  # the base frames carry the motion, and a second blend would smear moving objects
+    train:
+      refiner: {sequence_frames: 1, weights: {image_gan: 0.3}}
+
+  # 7. Datasets for other trainers. Clips keep their length, and nothing is computed only for our training.
 
   other_trainer:
     optical_flow: {strides: [1]}

@@ -42,6 +42,7 @@ class Choices:
     resolution: str = ""
     gpus: int | None = None
     stills: bool = False
+    edges: bool | None = None
 
     def __post_init__(self) -> None:
         if self.clip_frames is not None and self.clip_frames < SHORTEST_CLIP:
@@ -83,6 +84,7 @@ class Choices:
             "--palette": self.palette,
             "--caption": self.caption,
             "--estimate-depth": self.estimate_depth,
+            "--no-edges": self.edges is False,
             "--packing": _format_packing(self.packing) if self.packing else "",
         }
         footage = [("--footage", pattern) for pattern in self.footage]

@@ -174,6 +174,8 @@ def make_draft(
         sections["segmentation_model"] = {"pretrained_weights": pretrained}
     elif task == "street":
         tags, sections["segmentation"] = task_maps.choose_labels(name, source, weights_from, num_cuts, all_params)
+    if task == "street" and task_maps.sees_real_edges(source, choices, has_labels="labels" in tags):
+        tags.add("real_edges")
     map_files = {} if has_stills(source) and not choices.maps else find_all_maps(source, usable, root, files)
     if given_maps := maps_beside.settings(map_files, usable, root, task, choices):
         sections["extra_maps"] = given_maps
@@ -183,6 +185,8 @@ def make_draft(
     if not choices.keeps_all:
         budget = resolution.within_budget(budget, sizing)
     tags |= {task, budget.name, *_clip_tags(choices, sizing)}
+    if "labels" in tags and tags & {"refiner", "stills"}:
+        tags.add("adversarial")
     sections["clips"] = {"width": sizing.size[0], "height": sizing.size[1]}
     if choices.caption:
         sections["captions"] = {"backend": "transformers", "options": {"weights": SMOLVLM2}}
@@ -196,6 +200,8 @@ def make_draft(
         draft.change(train={"refiner": {"coarse_side": sizing.coarse_side}})
     if tags >= {"refiner", "labels"}:
         draft.change(**task_maps.coarse_label_settings(draft.settings(), sizing, all_params))
+    if "labels" in tags and task_maps.has_dino_labels(draft.settings(), source, usable, all_params):
+        draft.tags.add("dino_labels")
     return draft
 
 

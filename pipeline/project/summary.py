@@ -50,6 +50,7 @@ def show(
     lines = [
         *_footage_lines(entry, footage),
         *_label_lines(name, entry),
+        *_edge_lines(entry),
         *_extra_map_lines(entry),
         *_clip_lines(entry, clips, len(footage)),
         *_size_lines(entry, sizes),
@@ -112,6 +113,15 @@ def _refiner_lines(entry: params.Entry) -> Lines:
         yield "", f"a generator learns whole frames at {width}x{height}, and a refiner adds the detail"
     else:
         yield "", "the input matches the target at low resolution, so it is the base frame, and only a refiner trains"
+
+
+def _edge_lines(entry: params.Entry) -> Lines:
+    if not entry.segmentation.backend or entry.application or entry.clips.keep_rest:
+        return
+    if entry.edges.backend:
+        yield "edges", "the model also sees those of the real frames; for labels alone, add --no-edges"
+    else:
+        yield "edges", "none: the model sees labels alone; --edges adds those of the real frames"
 
 
 def _label_lines(name: str, entry: params.Entry) -> Lines:

@@ -1,4 +1,4 @@
-"""Chooses where the labels of a new street come from."""
+"""Chooses where the labels of a new street come from, and whether its model also sees edges."""
 
 from typing import Any
 
@@ -8,7 +8,10 @@ from pipeline.errors import InputError
 from pipeline.io import palettes
 from pipeline.params.file import Params
 from pipeline.params.sources import has_stills
+from pipeline.preprocessing.clips.sources import SourceSequence
 from pipeline.project import new_dataset
+from pipeline.project.choices import Choices
+from pipeline.project.raw_data import sequence_table
 from pipeline.project.recipes import FootageTask, Sections, Tag
 from pipeline.project.resolution import Resolution
 from pipeline.runtime.progress import notice
@@ -48,6 +51,30 @@ def _ground_truth_tags(source: params.Videos | params.Frames) -> set[Tag]:
     if isinstance(source, params.Frames) and source.labels_cover == "all":
         return {"dense_labels", *instances}
     return {"sparse_labels"}
+
+
+def sees_real_edges(source: params.Videos | params.Frames, choices: Choices, *, has_labels: bool) -> bool:
+    """Edges give away the detail of a real frame, so by default, models for unseen streets learn without them."""
+    if not has_labels and choices.edges is False:
+        raise InputError("--no-edges leaves no maps, because the footage has no labels: add --weights-from")
+    if choices.edges is not None:
+        return choices.edges
+    is_for_unseen_streets = has_stills(source) or sequence_table.has_published_test(source.sequences)
+    return choices.keeps_all or not (has_labels and is_for_unseen_streets)
+
+
+def has_dino_labels(
+    settings: Sections, source: params.Videos | params.Frames, sequences: list[SourceSequence], all_params: Params
+) -> bool:
+    """Returns whether DINOv2 will predict labels of test clips. It could then not judge them independently."""
+    if isinstance(source, params.Frames) and params.has_labels(source):
+        videos = [sequence for sequence in sequences if not sequence.is_still]
+        if all(source.labels_cover == "all" and len(video.files) > 1 for video in videos):  # a video file has none
+            return False
+    labeller = settings["segmentation"]["weights_from"]
+    is_other = labeller in all_params.datasets()
+    model = all_params.entry(labeller).segmentation_model.model_dump() if is_other else settings["segmentation_model"]
+    return "dinov2" in str(model.get("architecture")) and not model.get("pretrained_weights")
 
 
 def coarse_label_settings(settings: Sections, resolution: Resolution, all_params: Params) -> Sections:

@@ -20,7 +20,7 @@ def run(name: str, path: Path, **options: Any) -> None:
     clips, test_frames = draft.clips()
     large = tuple(clips.crop or draft.size)
     small = draft.sections["clips"]["width"], draft.sections["clips"]["height"]
-    can_be_place = "labels" in draft.tags and draft.tags.isdisjoint({"refiner", "stills"})
+    can_be_place = draft.tags >= {"labels", "real_edges"} and draft.tags.isdisjoint({"refiner", "stills"})
     if can_be_place and _is_much_larger(large, small) and has_similar_shape(large, small):
         width, height = fitting_size(large, LARGEST_RESULT)
         every = ceil(count_training_frames(draft.training_footage, test_frames, clips) / MOST_REFERENCES)

@@ -37,6 +37,8 @@ CASES = {
     **{f"{name}/export": f"{FOOTAGE[name]} --clip-frames 10" for name in ("person", "labelled", "equal")},
     **{f"{name}/diffusion": f"{FOOTAGE[name]} {DIFFUSION}" for name in ("person", "street")},
     **{f"{name}/application": FOOTAGE[name] for name in ("person", "street")},
+    "street/no-edges": f"{FOOTAGE['street']} --no-edges",
+    "stills/edges": f"{FOOTAGE['stills']} --edges",
 }
 
 

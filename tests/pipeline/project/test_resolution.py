@@ -206,7 +206,9 @@ def test_a_labelled_street_is_generated_and_exported_at_its_resolution():
     new("--task street --quick --resolution source --palette sample_street")
     labeller = {"architecture": "efficientnet_lite0", "steps": 2}
     change_params(paths.PARAMS, {"datasets": {"mine": {"segmentation_model": labeller}}})
-    run("synthesize", **TINY, refiner=SHORT)
+    run("report", **TINY, refiner=SHORT)
+    report = (paths.stage("mine", "report") / "index.html").read_text()
+    assert "also sees the edges of the real frames" in report and "DINOv2 Fréchet distance" in report
     main(["export", "mine", "shared"])
     assert not Path("shared/references.npz").exists() and "still" not in np.load("shared/example.npz")
     assert size_of_result("shared", 644, 322) == (322, 161)

@@ -64,7 +64,7 @@ def test_real_videos_are_the_test_set_and_published_test_stills_are_not_trained_
     write_stills("test", 2)
     write(RAW, {f"images/drive/{t}.png": scene("drive", t) for t in range(9)})
     video.write_mp4(RAW / "phone.mp4", [scene("phone", t) for t in range(10)], "15/1", 18)
-    new(STILLS)
+    assert new(STILLS).evaluate.metrics == []  # DINOv2 labels the videos, so it must not judge them
     assert splits() == {"train-photo0": "train", "train-photo1": "train", "drive": "test", "phone": "test"}
     run("x", "clips")
     assert sorted(row["num_frames"] for row in manifest.clips(paths.stage("x", "clips"), "test")) == [9, 10]
@@ -89,6 +89,16 @@ def test_camvid_trains_on_its_stills_and_tests_on_its_video():
     assert splits() == {f"train-0016E5_{t:05d}": "train" for t in range(8)} | {"val": "test"}
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(("option", "edges"), [("", None), ("--edges", "canny"), ("--clip-frames 10", "canny")])
+def test_videos_with_a_published_test_split_default_to_labels_alone(option, edges):
+    for split in ("train", "val"):
+        for t in range(12):
+            write(RAW, {f"images/{split}/{t}.png": scene(split, t), f"labels/{split}/{t}.png": LABEL})
+    entry = new(f"--task street --quick {option}")
+    assert (entry.edges.backend, entry.train.augmentation.drop_edges > 0) == (edges, option == "--edges")
+
+
 @pytest.mark.parametrize("kind", ["yolo", "masks"])
 def test_each_still_gets_its_own_outlines_or_masks(kind):
     shares = {"a": 0.2, "b": 0.5, "c": 0.8}
@@ -110,6 +120,7 @@ def test_each_still_gets_its_own_outlines_or_masks(kind):
         (0, STILLS, "has no images with labels"),
         (1, STILLS, "nothing is left to train on"),
         (3, "--task edges --stills", "only works with --task street"),
+        (3, "--task face --no-edges", "only work with --task street"),
         (3, f"{STILLS} --size 64x64", "does not work with --size"),
     ],
 )
