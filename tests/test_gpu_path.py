@@ -141,7 +141,7 @@ def test_on_shapes_the_recipe_for_1080p_fits_into_12_gigabytes():
 @pytest.mark.parametrize("check", REFINED)
 def test_on_shapes_the_papers_tasks_with_a_refiner_fit_into_12_gigabytes(check):
     found = results(check)
-    on_sequences = {"train 1", "train 3"} if check.endswith(("face", "person")) else {"train 2", "train 4"}
+    on_sequences = {"train 1", "train 3"} if check.startswith("recipe") else {"train 2", "train 4"}
     assert {*on_sequences, "synthesize"} <= {one["what"].partition(": ")[2] for one in found}
     assert [one for one in found if one["waits"] or one["problems"] or 1.2 * one["gigabytes"] > 12] == []
 

@@ -154,12 +154,16 @@ overlays:
     segmentation: {prefer_given: true, keep_given: true}  # real videos beside the stills may lack labels
   stills, given_instances:
     instances: {prefer_given: true}
+  stills, real_edges, not refiner:  # simulated motion is smoother than real motion, which leaves more flicker
+    train:
+      weights: {temporal_warp: 20.0}
   stills, not real_edges:  # stills have no real motion to learn from, and enough objects of their own
     train:
       generator: {computed_motion: true}
       augmentation: {add_things: 0, scale_range: [1.0, 1.3]}
 
-  # 6. Streets with a refiner, and stills. Labels do not say where a window is, so paired losses give a grey average.
+  # 6. Labels alone do not say where a window is, so paired losses give a grey average.
+  # Real edges do say it, and then the paired losses above give the better video.
 
   adversarial:
     train:

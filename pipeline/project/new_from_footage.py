@@ -185,7 +185,7 @@ def make_draft(
     if not choices.keeps_all:
         budget = resolution.within_budget(budget, sizing)
     tags |= {task, budget.name, *_clip_tags(choices, sizing)}
-    if "labels" in tags and tags & {"refiner", "stills"}:
+    if "labels" in tags and "real_edges" not in tags and tags & {"refiner", "stills"}:
         tags.add("adversarial")
     sections["clips"] = {"width": sizing.size[0], "height": sizing.size[1]}
     if choices.caption:

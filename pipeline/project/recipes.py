@@ -29,7 +29,7 @@ Tag = Literal[
     "pretrained_labels",  # --weights-from names a finished segmentation model
     "dino_labels",  # DINOv2 predicts the labels of the test clips
     "real_edges",  # the model of a street sees the edges of the real frames
-    "adversarial",  # labels with a refiner, or stills
+    "adversarial",  # labels without real edges, with a refiner or from stills
     "refiner",
     "refiner_alone",  # the input of a pair is the base frame
     "restoring",  # the input of a pair has the detail or the colours of its target
