@@ -69,7 +69,10 @@ def run(
         with using_device(device):
             if recompute:
                 recomputing.save_request(recompute, targets, allow_training=allow_training)
-                to_continue = f"`vid2vid run {dataset}{f' --stage {stage}' if stage else ''}`, without --recompute"
+                options = "".join(
+                    f" --{name} {value}" for name, value in [("stage", stage), ("device", device)] if value
+                )
+                to_continue = f"`vid2vid run {dataset}{options}`, without --recompute"
             if sync:
                 status = _run_synced(targets, ending, allow_training=allow_training)
             else:
