@@ -133,8 +133,9 @@ def test_degraded_frames_keep_their_colours_but_lose_fine_detail_and_straight_ou
 
 
 @pytest.mark.slow
-def test_degraded_base_frames_show_the_real_crops_and_need_no_generator(tmp_path):
+def test_degraded_base_frames_show_the_real_crops_and_need_no_generator(tmp_path, monkeypatch):
+    monkeypatch.setattr("pipeline.training.refiner_windows.degrade", lambda frames, factor, random: 255 - frames)
     training = build(Folder(tmp_path, has=["labels"]), tmp_path / "work", base_frames="degraded")
     _, batch = next(training.batches([6]))
     assert training.refiner.windows.base_frames is None
-    assert 0 < (batch.extra["base"] - batch.real).abs().mean() < batch.real.std() / 2
+    torch.testing.assert_close(batch.extra["base"], -batch.real)
