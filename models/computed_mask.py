@@ -10,6 +10,7 @@ import torch.nn.functional as F
 from jaxtyping import Float
 from torch import Tensor
 
+from models.map_flow import box_filter
 from models.warp import warp
 
 MIN_MASK = 0.03
@@ -36,7 +37,7 @@ def computed_mask(
 ) -> Float[Tensor, "b 1 h w"]:
     """Returns the share of `raw`. It is high where `warped` is blurred, shows another class, or enters the frame."""
     blurred = torch.sigmoid(STEEPNESS * torch.log(_detail(raw) / _detail(warped) / DETAIL_RATIO))
-    occluded = _box((warp(previous_maps, optical_flow) - maps).abs().sum(dim=1, keepdim=True), 3)
+    occluded = box_filter((warp(previous_maps, optical_flow) - maps).abs().sum(dim=1, keepdim=True), 3)
     border = F.pad(torch.zeros_like(blurred[..., 1:-1, 1:-1]), (1, 1, 1, 1), value=1.0)
     return (MIN_MASK + RENEWAL * blurred + occluded + warp(border, optical_flow)).clamp(max=1)
 
@@ -44,9 +45,5 @@ def computed_mask(
 def _detail(image: Float[Tensor, "b 3 h w"]) -> Float[Tensor, "b 1 h w"]:
     """Returns the local energy of the high frequencies."""
     grey = image.mean(dim=1, keepdim=True)
-    energy = (grey - _box(_box(grey, 3), 3)).square()
-    return _box(_box(energy, WINDOW), WINDOW) + FLAT
-
-
-def _box(x: Float[Tensor, "b 1 h w"], side: int) -> Float[Tensor, "b 1 h w"]:
-    return F.avg_pool2d(x, side, stride=1, padding=side // 2, count_include_pad=False)
+    energy = (grey - box_filter(box_filter(grey, 3), 3)).square()
+    return box_filter(box_filter(energy, WINDOW), WINDOW) + FLAT

@@ -42,7 +42,7 @@ def street_flow(maps: Float[Tensor, "b c h w"], before: Float[Tensor, "b c h w"]
     The road then moves, too, although it has no outlines inside, and its borders slide along themselves.
     """
     with torch.autocast(maps.device.type, enabled=False):
-        pyramid = _pyramid(_smooth(_mix_channels(maps)), _smooth(_mix_channels(before)))
+        pyramid = _pyramid(box_filter(_mix_channels(maps)), box_filter(_mix_channels(before)))
         speeds = maps.new_zeros(len(maps), 4, dtype=torch.float32)
         for now, earlier in reversed(pyramid):
             motions = _camera_motions(*now.shape[-2:], device=now.device)
@@ -53,7 +53,7 @@ def street_flow(maps: Float[Tensor, "b c h w"], before: Float[Tensor, "b c h w"]
         earlier = warp(earlier, camera)
         local = torch.zeros_like(camera[..., ::CELL, ::CELL])
         for _ in range(2):  # more iterations would follow the jitter of the outlines
-            local = _smooth(local - _flow_error(local, now, earlier))
+            local = box_filter(local - _flow_error(local, now, earlier))
         return camera + _resize(local, *maps.shape[-2:])
 
 
@@ -78,7 +78,7 @@ def _speed_error(
     dx, dy = _gradients((warped + now) / 2)
     difference = warped - now
     jacobian = dx[:, None] * motions[:, :1] + dy[:, None] * motions[:, 1:]
-    weight = 1 / (1 + _smooth(difference.square().sum(dim=1, keepdim=True)) / OUTLIER**2)
+    weight = 1 / (1 + box_filter(difference.square().sum(dim=1, keepdim=True)) / OUTLIER**2)
     weighted = (jacobian * weight[:, None]).flatten(2)
     normal = weighted @ jacobian.flatten(2).mT
     ridge = RIDGE * (normal[:, :1, :1] + normal[:, 1:2, 1:2] + 1)
@@ -110,7 +110,7 @@ def _lucas_kanade(maps: Float[Tensor, "b c h w"], before: Float[Tensor, "b c h w
         height, width = now.shape[-2:]
         flow = _resize(2 * flow, -(-height // CELL), -(-width // CELL))
         for _ in range(ITERATIONS):
-            flow = _smooth(flow - _flow_error(flow, now, earlier))
+            flow = box_filter(flow - _flow_error(flow, now, earlier))
     return _resize(flow, *maps.shape[-2:])
 
 
@@ -127,7 +127,7 @@ def _flow_error(
     products = torch.stack(
         [(a * b).sum(dim=1) for a, b in ((dx, dx), (dx, dy), (dy, dy), (dx, difference), (dy, difference))], dim=1
     )
-    xx, xy, yy, xd, yd = _smooth(F.avg_pool2d(products, CELL, ceil_mode=True, count_include_pad=False)).unbind(dim=1)
+    xx, xy, yy, xd, yd = box_filter(F.avg_pool2d(products, CELL, ceil_mode=True, count_include_pad=False)).unbind(dim=1)
     xx, yy = xx + 1e-3, yy + 1e-3  # cells without edges do not move by themselves
     # Cramer's rule solves [[xx, xy], [xy, yy]] @ shift = [xd, yd] in each cell.
     numerators = torch.stack([yy * xd - xy * yd, xx * yd - xy * xd], dim=1)
@@ -149,8 +149,8 @@ def halve(x: Float[Tensor, "b c h w"]) -> Float[Tensor, "b c _ _"]:
     return (x[..., ::2, ::2] + x[..., ::2, 1::2]).add_(x[..., 1::2, ::2]).add_(x[..., 1::2, 1::2]).div_(4)
 
 
-def _smooth(x: Float[Tensor, "b c h w"]) -> Float[Tensor, "b c h w"]:
-    return F.avg_pool2d(x, 3, stride=1, padding=1, count_include_pad=False)
+def box_filter(x: Float[Tensor, "b c h w"], side: int = 3) -> Float[Tensor, "b c h w"]:
+    return F.avg_pool2d(x, side, stride=1, padding=side // 2, count_include_pad=False)
 
 
 def _resize(x: Float[Tensor, "b c _ _"], height: int, width: int) -> Float[Tensor, "b c height width"]:

@@ -16,14 +16,14 @@ from pipeline.errors import BadFootage, InputError
 from pipeline.io import captions
 from pipeline.io.file_order import frames_after_gaps
 from pipeline.params.captions import SMOLVLM2
-from pipeline.params.file import load, merge
+from pipeline.params.file import Params, load, merge
 from pipeline.params.sources import cuts_out, has_stills
 from pipeline.params.training import RefinerTraining
 from pipeline.preprocessing.clips import raw_files, repeats, scene_cuts
 from pipeline.preprocessing.clips.clips import plan_clips
 from pipeline.preprocessing.clips.fit import cropped_share
 from pipeline.preprocessing.clips.given_maps.files import find_all_maps
-from pipeline.preprocessing.clips.sources import Footage, find_sequences
+from pipeline.preprocessing.clips.sources import Footage, SourceSequence, find_sequences
 from pipeline.project import machine, new_dataset, recipes, resolution, summary, task_maps
 from pipeline.project.choices import Choices
 from pipeline.project.clip_length import FEWEST, STILL_FRAMES, choose_clips_and_test_frames, choose_training_clips
@@ -174,8 +174,6 @@ def make_draft(
         sections["segmentation_model"] = {"pretrained_weights": pretrained}
     elif task == "street":
         tags, sections["segmentation"] = task_maps.choose_labels(name, source, weights_from, num_cuts, all_params)
-    if task == "street" and task_maps.sees_real_edges(source, choices, has_labels="labels" in tags):
-        tags.add("real_edges")
     map_files = {} if has_stills(source) and not choices.maps else find_all_maps(source, usable, root, files)
     if given_maps := maps_beside.settings(map_files, usable, root, task, choices):
         sections["extra_maps"] = given_maps
@@ -185,8 +183,6 @@ def make_draft(
     if not choices.keeps_all:
         budget = resolution.within_budget(budget, sizing)
     tags |= {task, budget.name, *_clip_tags(choices, sizing)}
-    if "labels" in tags and "real_edges" not in tags and tags & {"refiner", "stills"}:
-        tags.add("adversarial")
     sections["clips"] = {"width": sizing.size[0], "height": sizing.size[1]}
     if choices.caption:
         sections["captions"] = {"backend": "transformers", "options": {"weights": SMOLVLM2}}
@@ -198,11 +194,23 @@ def make_draft(
     )
     if "refiner" in tags:
         draft.change(train={"refiner": {"coarse_side": sizing.coarse_side}})
-    if tags >= {"refiner", "labels"}:
-        draft.change(**task_maps.coarse_label_settings(draft.settings(), sizing, all_params))
-    if "labels" in tags and task_maps.has_dino_labels(draft.settings(), source, usable, all_params):
-        draft.tags.add("dino_labels")
+    if task == "street":
+        _complete_street(draft, usable, all_params)
     return draft
+
+
+def _complete_street(draft: Draft, sequences: list[SourceSequence], all_params: Params) -> None:
+    """Adds the tags and settings that depend on both the labels and the resolution."""
+    source, tags = draft.source, draft.tags
+    assert not isinstance(source, params.FaceForensics)
+    if task_maps.sees_real_edges(source, draft.choices, has_labels="labels" in tags):
+        tags.add("real_edges")
+    elif tags & {"refiner", "stills"}:
+        tags.add("adversarial")
+    if tags >= {"refiner", "labels"}:
+        draft.change(**task_maps.coarse_label_settings(draft.settings(), draft.resolution, all_params))
+    if "labels" in tags and task_maps.has_dino_labels(draft.settings(), source, sequences, all_params):
+        tags.add("dino_labels")
 
 
 def _clip_tags(choices: Choices, sizing: Resolution) -> set[Tag]:

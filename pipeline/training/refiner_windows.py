@@ -42,6 +42,8 @@ BLUR_PIXELS = 0.5
 GRAIN_LEVELS = 1.5
 """The standard deviations of the errors that `degrade` adds at the generator's resolution.
 With more grain, the refiner would remove faint road markings as noise."""
+BEND_CELL = 5
+"""The spacing of the random offsets that bend a frame, in pixels."""
 
 
 def coarse_size(size: Sequence[int], coarse_side: int) -> tuple[int, int]:
@@ -204,13 +206,9 @@ def degrade(
     """
     small = _downscale_frames(frames, factor)
     height, width = small.shape[1:3]
-
-    def smooth_noise(cell: int, channels: int) -> np.ndarray:
-        noise = random.standard_normal((ceil(height / cell), ceil(width / cell), channels), np.float32)
-        return cv2.resize(noise, (width, height), interpolation=cv2.INTER_CUBIC)
-
-    bend = BEND_PIXELS * smooth_noise(cell=5, channels=2)
-    noise = GRAIN_LEVELS * smooth_noise(cell=1, channels=3)
+    offsets = random.standard_normal((ceil(height / BEND_CELL), ceil(width / BEND_CELL), 2), np.float32)
+    bend = BEND_PIXELS * cv2.resize(offsets, (width, height), interpolation=cv2.INTER_CUBIC)
+    noise = GRAIN_LEVELS * random.standard_normal((height, width, 3), np.float32)
     blurred = [cv2.GaussianBlur(rgb, (0, 0), BLUR_PIXELS) for rgb in small]
     degraded = np.stack([warping.warped(rgb, bend, cv2.INTER_LINEAR) + noise for rgb in blurred])
     return _upscale_frames(degraded.round().clip(0, 255).astype(np.uint8), factor, frames.shape[1:3])
