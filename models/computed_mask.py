@@ -18,12 +18,13 @@ MIN_MASK = 0.03
 RENEWAL = 0.8
 """The share of a blurred texture that is replaced in one frame."""
 DETAIL_RATIO = 2.7
-"""A texture is replaced when the new frame has this many times its squared detail."""
+"""A texture is replaced when the new frame has this many times as much high-frequency energy."""
 STEEPNESS = 6.0
+"""The slope of the sigmoid around DETAIL_RATIO. A steep one rarely averages two textures."""
 WINDOW = 9
 """The side of the box filter that averages the detail, in pixels."""
 FLAT = 1e-5
-"""Less squared detail is below the rounding to 8 bits."""
+"""Added to the energy, so that noise in flat areas does not count as detail."""
 
 
 @torch.no_grad()

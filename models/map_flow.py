@@ -16,13 +16,13 @@ ITERATIONS = 3
 MIXTURES = 3
 """Maps are mixed to this number of channels, so that their number hardly matters for the time."""
 STREET_ASPECT = 3.0
-"""`street_flow` assumes facades that are this many times as far to each side as the road is below the camera."""
+"""The assumed distance from the camera to the facades, in camera heights."""
 ZOOM_PRIOR = 0.3
-"""Below 1, it prefers driving to zooming where the outlines allow both."""
+"""Below 1, the fit prefers driving to zooming where the outlines allow both."""
 OUTLIER = 0.1
-"""Pixels whose mixed maps differ by more, as on moving objects, hardly count for the camera's motion."""
+"""The scale of the Cauchy weights. Pixels with a larger residual, as on moving objects, hardly affect the fit."""
 RIDGE = 1e-3
-"""Pulls a motion that the outlines do not determine to 0. It is relative to their total weight."""
+"""The ridge penalty, relative to the total weight of the outlines. It keeps undetermined motions at 0."""
 
 
 @torch.no_grad()

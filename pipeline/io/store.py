@@ -145,7 +145,7 @@ class Store:
                 link_or_copy(file, destination / file.relative_to(entry))
 
     def num_copies(self) -> int:
-        """Returns how often a result takes space. Only hard links let the store, data/ and DVC's cache share it."""
+        """Returns the number of copies of a result in the store, data/ and DVC's cache. With hard links, it is 1."""
         self.root.mkdir(parents=True, exist_ok=True)
         return 1 + sum(not can_link(folder, Path.cwd()) for folder in (self.root, Path.cwd()))
 

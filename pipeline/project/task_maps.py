@@ -23,7 +23,7 @@ MOST_CUTS = 5
 def choose_labels(
     name: str, source: params.Videos | params.Frames, weights_from: str | None, num_cuts: int, all_params: Params
 ) -> tuple[set[Tag], dict[str, Any]]:
-    """Returns the tags of a street's labels, and the settings of `segmentation` that no recipe can know.
+    """Returns the tags of a street's labels, and the settings of `segmentation` that depend on the project.
 
     There are no tags if the footage has too many shots to predict labels for it.
     """
@@ -69,7 +69,8 @@ def has_dino_labels(
     """Returns whether DINOv2 will predict labels of test clips. It could then not judge them independently."""
     if isinstance(source, params.Frames) and params.has_labels(source):
         videos = [sequence for sequence in sequences if not sequence.is_still]
-        if all(source.labels_cover == "all" and len(video.files) > 1 for video in videos):  # a video file has none
+        # A sequence of one file is a video file, which has no label images.
+        if all(source.labels_cover == "all" and len(video.files) > 1 for video in videos):
             return False
     labeller = settings["segmentation"]["weights_from"]
     is_other = labeller in all_params.datasets()

@@ -27,7 +27,7 @@ def cost_since(start: float) -> Cost:
 
 
 def _peak_memory() -> int:
-    """Returns bytes. VmHWM is preferred, because a new process inherits ru_maxrss, but macOS and gVisor lack it."""
+    """Returns the peak in bytes. ru_maxrss is the fallback for macOS and gVisor, because a new process inherits it."""
     with suppress(OSError, IndexError):
         return 1024 * int(Path("/proc/self/status").read_text().partition("VmHWM:")[2].split()[0])
     unit = 1 if sys.platform == "darwin" else 1024

@@ -194,7 +194,8 @@ def _without_unused_losses(settings: Settings) -> Settings:
 
 def _settings_of_phase(phase: params.Phase) -> Settings:
     """A phase of the refiner also lists its default settings, by which `_read_phase` recognizes it."""
-    defaults = phase.model_dump(exclude={"base_frames"}) if isinstance(phase, RefinerPhase) else {}  # as in 0.11
+    # Listing the default of `base_frames` would rename the folders of stored phases.
+    defaults = phase.model_dump(exclude={"base_frames"}) if isinstance(phase, RefinerPhase) else {}
     return defaults | phase.key_fields()
 
 
