@@ -1,4 +1,4 @@
-"""pix2pixHD's feature encoder (E of the paper): describes the appearance of each instance by a few numbers."""
+"""Describes appearance by a few numbers: with pix2pixHD's feature encoder (E of the paper), or by mean colours."""
 
 import torch
 from jaxtyping import Float, Integer
@@ -44,3 +44,14 @@ def instance_means(
     sums = pixels.new_zeros(len(counts), pixels.shape[-1]).index_add(0, index.flatten(), pixels.flatten(0, -2))
     means: Tensor = sums / counts[:, None]
     return means[index].movedim(-1, 2)
+
+
+def class_colours(
+    frames: Float[Tensor, "b t 3 h w"], one_hot: Float[Tensor, "b past_and_t classes h w"]
+) -> Float[Tensor, "b past_and_t 3 h w"]:
+    """Fills each class, and void, with its mean colour in `frames`, which belong to the last maps."""
+    regions = torch.cat([one_hot, 1 - one_hot.sum(dim=2, keepdim=True)], dim=2)
+    visible = regions[:, -frames.shape[1] :]
+    pixels = visible.sum(dim=(1, 3, 4)).clamp(min=1)
+    means = torch.einsum("btkhw,btchw->bkc", visible, frames.to(regions.dtype)) / pixels[..., None]
+    return torch.einsum("btkhw,bkc->btchw", regions, means)

@@ -217,8 +217,6 @@ class RefinedGenerator(nn.Module):
     The state has the refiner's last frame, if there is a refiner, and then the state of the coarse generator.
     """
 
-    encoder = None
-
     def __init__(
         self, coarse: Any, refiner: Refiner | None, *, coarse_side: int | None, input_scale: float | None = None
     ) -> None:

@@ -106,6 +106,7 @@ class VideoGenerator(nn.Module):
         grey: bool = False,
         each_alone: bool = False,
         appearance: dict[str, int] | None = None,
+        class_colours: bool = False,
         checkpointing: bool = False,
         halvings: int = 0,
     ) -> None:
@@ -128,7 +129,7 @@ class VideoGenerator(nn.Module):
         self.scales = nn.ModuleList(
             GeneratorScale(
                 scale=scale,
-                map_channels=map_channels + (FEATURES if appearance else 0),
+                map_channels=map_channels + (FEATURES if appearance or class_colours else 0),
                 past_frames=past_frames,
                 width=width // 2**scale,
                 downsamplings=downsamplings,
@@ -144,6 +145,7 @@ class VideoGenerator(nn.Module):
                 flow_from_maps=flow_from_maps,
                 computed_motion=computed_motion,
                 residual=residual,
+                class_colours=class_colours,
                 grey=grey,
             )
             for scale in range(scales)

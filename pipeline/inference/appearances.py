@@ -75,7 +75,7 @@ def appearance_tables(
 
 
 def from_table(
-    table: Float[Tensor, "rows features"], label: UInt8[Tensor, "t h w"], instance: Integer[Tensor, "t h w"]
+    table: Float[Tensor, "rows features"], label: UInt8[Tensor, "t h w"], instance: Integer[Tensor, "t h w"] | int
 ) -> Float[Tensor, "t features h w"]:
     """Looks up each pixel in one of `appearance_tables`."""
     void_label = len(table) // VARIANTS - 1

@@ -84,17 +84,19 @@ def with_appearances(
     seed: int,
     classes: dict[int, int] | None = None,
 ) -> Iterator[FrameMaps]:
-    """Yields the maps of `read`, with the features of the instances if the generator has `train.appearance`.
+    """Yields the maps of `read`, with the appearance of each pixel if the generator has `train.appearance`.
 
-    It then calls `read` twice. `seed` changes how objects look. `classes`: see `Appearances.sample`.
+    With an encoder, it calls `read` twice. `seed` chooses the appearance. `classes`: see `Appearances.sample`.
     """
-    appearances = None
     if generator.mixtures:
-        appearances = Appearances.sample(
-            generator.mixtures, ((maps["label"], maps["instance"]) for maps in read()), seed, classes
-        )
-    for maps in read():
-        yield maps | ({"appearance": appearances.at_pixels(maps["label"], maps["instance"])} if appearances else {})
+        regions = ((maps["label"], maps["instance"]) for maps in read())
+        appearances = Appearances.sample(generator.mixtures, regions, seed, classes)
+        yield from (maps | {"appearance": appearances.at_pixels(maps["label"], maps["instance"])} for maps in read())
+    elif generator.looks:
+        colours = np.array(generator.looks[seed % len(generator.looks)], np.float32).T
+        yield from (maps | {"appearance": colours.take(maps["label"], axis=1, mode="clip")} for maps in read())
+    else:
+        yield from read()
 
 
 def generate_first_frames(

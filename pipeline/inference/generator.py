@@ -87,8 +87,12 @@ class TrainedGenerator:
 
     def __init__(self, folder: Path, device: str) -> None:
         self.network, self.kind = _load(folder, "generator", device)
-        self.mixtures: dict[str, Any] = json.loads((folder / "generator.json").read_text()).get("mixtures", {})
-        """By label id, the mixture of Gaussians of its instances' features. Empty without `train.appearance`."""
+        description = _read_description(folder)
+        self.mixtures: dict[str, Any] = description.get("mixtures", {})
+        """By label id, the mixture of Gaussians of its instances' features. Empty without an encoder."""
+        self.looks: list[list[list[float]]] = description.get("looks", [])
+        """Each has a colour for every label id, and then for void. Empty without `train.appearance: colours`."""
+        self.has_appearances = bool(self.mixtures or self.looks)
 
 
 class TrainedImageGenerator:
@@ -242,7 +246,7 @@ def load_generator_weights(
     for name, weight in weights.items():
         expected = own[name].shape if name in own else weight.shape
         lacks_encoder_channels = len(expected) == 4 and expected[1] == weight.shape[1] + num_frames * FEATURES
-        if generator.encoder is not None and lacks_encoder_channels:
+        if (generator.encoder is not None or generator.scales[0].class_colours) and lacks_encoder_channels:
             weights[name] = with_more_channels(weight, num_frames, FEATURES)
         elif weight.shape != expected:
             shapes = f"{name} has the shape {tuple(weight.shape)} instead of {tuple(expected)}"

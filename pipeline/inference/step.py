@@ -64,7 +64,7 @@ def forward_input(network: Any, kind: MapKind, window: Window) -> Float[Tensor, 
 
 
 def _refiner_input(refiner: Refiner, kind: MapKind, window: Window) -> Float[Tensor, "1 2 c h w"]:
-    last_two = {name: maps[None, -2:] for name, maps in window.items()}
+    last_two = {condition.name: window[condition.name][None, -2:] for condition in kind}
     for condition in kind:
         if condition.encoding == "values":  # all later operations are faster if each channel is contiguous
             last_two[condition.name] = last_two[condition.name].movedim(-1, 2).contiguous().movedim(2, -1)

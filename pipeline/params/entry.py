@@ -295,7 +295,9 @@ def _problems_of_training(e: Entry) -> Iterator[str]:
     p, augmentation = e.train, e.train.augmentation
     if p.generator.foreground and not e.segmentation.backend and not e.pose.backend:
         yield "train.generator.foreground needs label maps or poses, but segmentation.backend and pose.backend are null"
-    if p.appearance and not e.instances.backend:
+    if p.appearance == "colours" and not e.segmentation.backend:
+        yield "train.appearance needs label maps, but segmentation.backend is null"
+    if p.encoder and not e.instances.backend:
         yield "train.appearance needs instances, but instances.backend is null"
     if p.face_discriminator and not e.pose.backend:
         yield "train.face_discriminator needs poses, but pose.backend is null"
@@ -330,8 +332,10 @@ def _problems_of_refiner(e: Entry) -> Iterator[str]:
             f"train.refiner does not work with the {e.application} application, which reuses real pixels: "
             "remove it, or add a dataset with `vid2vid new --resolution`"
         )
-    if p.appearance:
-        yield "train.refiner does not work with train.appearance: set one of them to null"
+    if p.encoder:
+        yield "train.refiner does not work with the encoder of train.appearance: set train.appearance to colours"
+    elif p.appearance and not (refiner.coarse_side and refiner.base_frames == "degraded"):
+        yield "train.appearance needs train.refiner.base_frames: degraded, and a train.refiner.coarse_side"
     if refiner.crop > (side := min(e.clips.width, e.clips.height)):
         yield f"train.refiner.crop is {refiner.crop}, but the clips have a side of {side} pixels: lower it"
     if p.augmentation.crop:
@@ -387,7 +391,7 @@ def _problems_of_frame_size(e: Entry) -> Iterator[str]:
             "set a smaller crop"
         )
     # The coarsest scale gets frames that were halved `scales - 1` times, and halves them `downsamplings` times.
-    downsamplings = max(p.generator.downsamplings, p.appearance.downsamplings if p.appearance else 0)
+    downsamplings = max(p.generator.downsamplings, p.encoder.downsamplings if p.encoder else 0)
     smallest = 2 ** (downsamplings + p.generator.scales - 1)
     if min(width, height) <= smallest:
         yield (

@@ -306,8 +306,9 @@ class Train(PhaseSettings):
     generator: Generator
     refiner: RefinerTraining | None = None
     """null = the generator is trained at the resolution of the clips."""
-    appearance: Appearance | None
-    """Needs instances; null = no encoder."""
+    appearance: Appearance | Literal["colours"] | None
+    """Gives one label video several looks. colours = the generator sees the mean colour of each class.
+    A section = the paper's encoder, which needs instances and cannot have a refiner. null = one look."""
     image_discriminator: Discriminator
     video_discriminator: VideoDiscriminator
     face_discriminator: FaceDiscriminator | None
@@ -436,11 +437,16 @@ class Train(PhaseSettings):
             "discriminators_see": "features" if self.refiner.discriminators else "maps_and_frames",
             "video_discriminator": self.video_discriminator.model_copy(update={"strides": []}),
             "face_discriminator": None,
+            "appearance": None,
             # Base frames exist only for the stored maps, and can only be flipped.
             "augmentation": self.augmentation.off().model_copy(update={"flip": self.augmentation.flip, "crop": None}),
             "start_from_nothing": 1.0,
         }
         return self.model_copy(update=changes)
+
+    @property
+    def encoder(self) -> Appearance | None:
+        return self.appearance if isinstance(self.appearance, Appearance) else None
 
     @property
     def total_steps(self) -> int:

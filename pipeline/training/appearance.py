@@ -1,8 +1,9 @@
-"""After the training: fits a mixture of Gaussians to the features of each class, as in the paper.
+"""After training: finds the appearances in the training clips, among which a seed chooses.
 
-Synthesis samples from it.
+An encoder gets a mixture of Gaussians for each class, as in the paper. Class colours get a list of looks.
 """
 
+from math import ceil
 from pathlib import Path
 from typing import Any
 
@@ -24,23 +25,69 @@ FRAMES = 4
 GAUSSIANS = 8
 """For each class, or fewer if it has fewer instances."""
 SAMPLES = 4000
+LOOKS = 12
+LOOK_CLIPS = 500
+"""Looks are chosen among at most this many clips."""
+MIN_CLASS_SHARE = 0.002
+"""A class that covers less of a frame has no reliable colour."""
 
 
-def fit_mixtures(networks: Path, clips: Path, maps: Maps, index: pd.DataFrame, device: str) -> None:
-    """Adds the mixtures to the generator in `networks`. `index` lists the clips to use."""
-    generator = TrainedGenerator(networks, device)
+def fit(networks: Path, clips: Path, maps: Maps, index: pd.DataFrame, device: str) -> None:
+    """Adds the appearances to the generator in `networks`. `index` lists the clips to use."""
+    if encoder := getattr(TrainedGenerator(networks, device).network, "encoder", None):
+        update_description(networks, mixtures=_fit_mixtures(encoder, clips, maps, index))
+    else:
+        rows = index.iloc[:: ceil(len(index) / LOOK_CLIPS)]
+        measured = [
+            _measure_classes(clips / clip, maps.for_clip(clip), start)
+            for clip, start in zip(rows["clip"], rows["start"], strict=True)
+        ]
+        colours, shares = map(np.stack, zip(*measured, strict=True))
+        update_description(networks, looks=choose_looks(colours, shares).round(3).tolist())
+
+
+def _measure_classes(
+    clip: Path, maps: Maps, frame: int
+) -> tuple[Float[np.ndarray, "classes 3"], Float[np.ndarray, " classes"]]:
+    """Returns each class's mean colour, from -1 to 1, and its share of the frame. The last class is void."""
+    void = maps.kind.num_labels
+    label = maps.read([frame])["label"].clip(max=void).ravel()
+    channels = arrays.reading(clip / "frames.zip")["rgb"][frame].reshape(-1, 3).T
+    pixels = np.bincount(label, minlength=void + 1)
+    sums = np.stack([np.bincount(label, channel / 127.5 - 1, void + 1) for channel in channels], axis=1)
+    return sums / pixels.clip(min=1)[:, None], pixels / len(label)
+
+
+def choose_looks(
+    colours: Float[np.ndarray, "frames classes 3"], shares: Float[np.ndarray, "frames classes"]
+) -> Float[np.ndarray, "looks classes 3"]:
+    """Returns the colours of the frames that represent all others best (greedy k-medoids), the most typical first.
+
+    A class that a frame lacks gets its mean colour in all frames.
+    """
+    weights = shares[..., None]
+    means = (colours * weights).sum(axis=0) / weights.sum(axis=0).clip(min=1e-9)
+    looks = np.where(weights >= MIN_CLASS_SHARE, colours, means)
+    distances = np.stack([(np.abs(look - looks) * weights).sum(axis=(1, 2)) for look in looks])
+    nearest = np.full(len(looks), np.inf)
+    chosen: list[int] = []
+    while len(chosen) < LOOKS and nearest.any():
+        chosen.append(np.minimum(distances, nearest).sum(axis=1).argmin())
+        nearest = np.minimum(nearest, distances[chosen[-1]])
+    return looks[chosen]
+
+
+def _fit_mixtures(encoder: FeatureEncoder, clips: Path, maps: Maps, index: pd.DataFrame) -> dict[str, Any]:
     instances = []
-    assert generator.network.encoder is not None
     for _, clip in index.iterrows():
         frames = np.linspace(clip["start"], clip["start"] + clip["num_frames"] - 1, FRAMES).astype(int).tolist()
         rgb = arrays.reading(clips / clip["clip"] / "frames.zip")["rgb"].take(frames)
-        instances.append(encode_instances(generator.network.encoder, rgb, maps.for_clip(clip["clip"]), frames))
+        instances.append(encode_instances(encoder, rgb, maps.for_clip(clip["clip"]), frames))
     by_class = pd.concat(instances).groupby("label")
-    mixtures = {
+    return {
         str(label): fit_mixture(np.stack(rows["features"].tolist()), rows["pixels"].to_numpy())
         for label, rows in by_class
     }
-    update_description(networks, mixtures=mixtures)
 
 
 @torch.inference_mode()

@@ -11,6 +11,7 @@ from jaxtyping import Float, Int16, Integer, Shaped, UInt8
 from torch import Tensor
 
 from models.discriminator import ImagePoint
+from models.feature_encoder import class_colours
 from models.maps import halve_size
 from models.video_generator import Generated, State
 from pipeline import params
@@ -66,6 +67,8 @@ class Batch:
     """The instances in `seen`."""
     extra: dict[str, Tensor] = field(default_factory=dict)
     """Further arguments of the generator, such as the refiner's base frames or the references of a portrait."""
+    colours: Float[Tensor, "b past_and_t 3 h w"] | None = None
+    """The mean colour of each pixel's class, for `train.appearance: colours`."""
 
     @classmethod
     def from_window(
@@ -90,11 +93,12 @@ class Batch:
         extra = {name.removeprefix("extra/"): x for name, x in window.items() if name.startswith("extra/")}
         if "base" in window:
             extra["base"] = _halve_frames(window["base"], halvings)
+        real = _halve_frames(window["real"], halvings)
         return cls(
             maps=maps,
             foreground=foreground_from_maps(maps, kind),
             before=_halve_frames(window["before"], halvings),
-            real=_halve_frames(window["real"], halvings),
+            real=real,
             optical_flow=_halve_flow(window["optical_flow"], halvings),
             confidence=(confidence >= 0.5).float(),  # halving gives values between 0 and 1
             groups={
@@ -105,6 +109,7 @@ class Batch:
             extra=extra,
             seen=_halve_frames(window["seen"], halvings) if "seen" in window else None,
             instance=instance,
+            colours=class_colours(real, maps[:, :, : kind.num_labels]) if p.appearance == "colours" else None,
         )
 
 

@@ -59,7 +59,7 @@ class Losses:
 def generate(generator: Network | Refiner, step_input: StepInput, p: params.Train) -> Generated:
     """Generates the frames of a training step."""
     batch, phase = step_input.batch, step_input.step.phase
-    maps = batch.maps
+    maps = batch.maps if batch.colours is None else torch.cat([batch.maps, batch.colours], dim=2)
     if batch.seen is not None and batch.instance is not None:
         assert isinstance(generator, VideoGenerator) and generator.encoder is not None
         maps = torch.cat([maps, generator.encoder(batch.seen, batch.instance)], dim=2)

@@ -58,7 +58,7 @@ def blank_window(
     }
     for name, blank_map in maps_as_tensors(kind.blank(height, width)).items():
         window[name] = blank(past + frames, *blank_map.shape, dtype=blank_map.dtype)
-    if p.appearance:
+    if p.encoder:
         window |= {
             "seen": blank(past + frames, height, width, 3),
             "appearance_id": blank(past + frames, height, width, dtype=torch.int32),

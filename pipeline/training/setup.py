@@ -87,8 +87,10 @@ def generator_arguments(p: params.Train, maps: MapKind) -> dict[str, Any]:
         "skips_empty_past": True,
         "pose_channels": maps.body_channels,
     }
-    if p.appearance:
-        arguments["appearance"] = p.appearance.model_dump()
+    if p.encoder:
+        arguments["appearance"] = p.encoder.model_dump()
+    elif p.appearance:
+        arguments["class_colours"] = True
     return arguments
 
 

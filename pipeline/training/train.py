@@ -126,7 +126,7 @@ def save(training: Training, state: TrainingState, data: TrainingData, out: Path
             if training.p.refiner and training.refiner:  # a reused checkpoint may have been saved with another scale
                 update_description(networks, input_scale=training.p.refiner.input_scale)
             if training.p.appearance:
-                appearance.fit_mixtures(networks, data.clips, data.maps, data.training, training.devices.device.type)
+                appearance.fit(networks, data.clips, data.maps, data.training, training.devices.device.type)
     training.devices.wait()
 
 

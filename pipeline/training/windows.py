@@ -51,7 +51,7 @@ group_flow/STRIDE          float16 b groups 2 h w 2   between the three frames o
 label, edge, ...           maps of `real` and of the past frames that the generator sees, see `maps_as_tensors`
 coarse/maps                float32 b _ h w c   the result of `coarse_input`, in place of these maps
 seen, appearance_id        real frames (uint8 b _ h w 3) and instance ids (int32 b _ h w) of all maps; only for
-                           `train.appearance`
+                           the encoder of `train.appearance`
 faces                      int16 b t 2         (x, y) of the main person's face, -1 if there is none
 base                       uint8 b t h w 3     the refiner's base frames, unless these are its input
 extra/NAME                 a further argument of the generator
@@ -233,7 +233,7 @@ class Windows(Dataset[Window]):
             maps["edge"] = without_edges(maps["edge"], maps["label"], excerpt.edgeless)
         maps = {name: paste_objects(values, name, excerpt.added) for name, values in maps.items()}
         window = maps_as_tensors(maps)
-        if self.p.appearance:
+        if self.p.encoder:
             window["seen"] = self._rgb(excerpt, frames)
             window["appearance_id"] = torch.from_numpy(appearance_ids(maps["label"], maps["instance"]))
         return window

@@ -56,8 +56,10 @@ def _input_files(model: Model, requests: list[Request]) -> Iterator[Path]:
 
 
 def _require_supported(model: Model, request: Request) -> None:
-    if request.looks and not model.generator.mixtures:
+    if request.looks and not model.generator.has_appearances:
         raise InputError(f"--looks: {request.model} knows only one look; train a model with train.appearance")
+    if request.looks and 0 < (known := len(model.generator.looks)) < request.looks:
+        raise InputError(f"--looks {request.looks}: {request.model} has only {known}; ask for fewer")
     model.options(request.seed, request.face, request.whole_frame)
     if not request.video or request.first_frames or request.image_generator:
         require_ability(model.task, "stored_maps", request.model)

@@ -115,7 +115,7 @@ class SavedModels:
             known = {name: value for name, value in record.values.items() if name not in ("machine", "versions")}
             replace(record, values=known | {"steps": step}).write(folder)
         if p.appearance:
-            appearance.fit_mixtures(folder, folders["clips"], folders["maps"], clips, "cpu")
+            appearance.fit(folder, folders["clips"], folders["maps"], clips, "cpu")
         return step
 
 

@@ -22,7 +22,7 @@ from typing import Any
 import numpy as np
 import torch
 
-from pipeline.inference.appearances import appearance_tables
+from pipeline.inference.appearances import VARIANTS, appearance_tables
 from pipeline.inference.examples import OBJECTS, ExampleMaps
 from pipeline.inference.generator import TrainedGenerator
 from pipeline.inference.onnx.graph import join_convolutions, with_exported_norms
@@ -65,6 +65,8 @@ def describe(
     arrays = {name: as_input(values) for name, values in example.maps.items()}
     if generator.mixtures:
         arrays["looks"] = appearance_tables(generator.mixtures, generator.kind.num_labels, APPEARANCES)
+    elif generator.looks:
+        arrays["looks"] = np.array(generator.looks, np.float32).repeat(VARIANTS, axis=1)
     inputs = {
         name: {"type": values.dtype.name, "count": len(values), "shape": values.shape[1:]}
         for name, values in arrays.items()

@@ -30,7 +30,7 @@ class StepModule(nn.Module):
         self.num_scales = len(inner.scales)
         self.kind, self.first = generator.kind, first
         self.maps = [condition.name for condition in generator.kind]
-        self.has_appearances = self.network.encoder is not None
+        self.has_appearances = generator.has_appearances
 
     def inputs(self) -> list[str]:
         names = list(self.maps)
@@ -50,7 +50,7 @@ class StepModule(nn.Module):
         window = next_window(self.network, {name: given[name] for name in self.maps}, past)
         appearances = {}
         if self.has_appearances:
-            appearances["appearance"] = from_table(given["looks"], window["label"], window["instance"])
+            appearances["appearance"] = from_table(given["looks"], window["label"], window.get("instance", 0))
         frames = None if self.first else tuple(given[name] for name in self.state()[len(self.maps) :])
         rgb, state = step(self.network, self.kind, window | appearances, State(frames))
         next_state = []

@@ -40,7 +40,7 @@ def network_input(maps: Mapping[str, Tensor], kind: MapKind) -> Float[Tensor, "*
     """Returns the networks' input, from 0 to 1. `maps` are those of `maps_as_tensors`.
     They are much smaller, so copy them to the device.
 
-    Generators with an encoder also need `appearance`: the features of the instance at each pixel (t features h w).
+    With `train.appearance`, they include `appearance`: the features or the colour of each pixel (t features h w).
     """
     marked, drawn = _byte_channels(maps, kind)
     groups = [torch.cat(marked, dim=-3).float()] if marked else []  # bytes are joined faster than numbers
@@ -63,6 +63,8 @@ def coarse_input(maps: Mapping[str, Tensor], kind: MapKind, factor: int) -> Floa
         if averaged < condition.channels:
             centres = {condition.name: subsample(values, factor)}
             channels.append(network_input(centres, MapKind(condition))[:, averaged:])
+    if "appearance" in maps:
+        channels.append(subsample(maps["appearance"].movedim(1, -1), factor).movedim(-1, 1))
     return torch.cat(channels, dim=1)
 
 
