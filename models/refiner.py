@@ -15,10 +15,10 @@ from jaxtyping import Float, Shaped, UInt8
 from torch import Tensor, nn
 
 from models.generator import GeneratedFrame, Image, without_colour
-from models.map_flow import halve, map_flow
+from models.map_flow import box_filter, halve, map_flow
 from models.maps import dilate
 from models.plain_unet import UNet
-from models.video_generator import Generated, State
+from models.video_generator import Generated, State, VideoGenerator
 from models.warp import warp
 
 PATCH = 2
@@ -35,6 +35,12 @@ TILE = 1024
 """Inference runs the U-Net on tiles of at most this side, plus their overlap, so its memory is bounded."""
 HALO = 5
 """The receptive field of the U-Net reaches less than this many positions of its coarsest level to each side."""
+HISTORY = 0.5
+"""The share of the previous frame in a stabilized frame."""
+SHARPENING = 0.6
+"""Stabilizing amplifies the refiner's residual by this share, to restore the contrast that averaging removes."""
+GHOST_CONTRAST = 0.15
+"""The previous frame fades out where its local colour differs by more than this, on a scale from -1 to 1."""
 
 
 class Refiner(nn.Module):
@@ -238,6 +244,13 @@ class RefinedGenerator(nn.Module):
     def each_alone(self) -> bool:
         return all(network.each_alone for network in self.children())
 
+    @property
+    def _stabilizes(self) -> bool:
+        """Whether the refiner has no past of its own, and follows the generator's computed motion."""
+        if self.refiner is None or not isinstance(self.coarse, VideoGenerator) or self.coarse.each_alone:
+            return False
+        return self.refiner.each_alone and bool(self.coarse.scales[0].computed_motion and self.coarse.scales[0].warping)
+
     def forward(
         self, maps: Float[Tensor, "b past_and_t c h w"], foreground: Tensor | None = None, past: Tensor | None = None
     ) -> Generated:
@@ -270,12 +283,31 @@ class RefinedGenerator(nn.Module):
                 return GeneratedFrame.without_warping(base), state
         assert self.refiner is not None and maps.fine is not None
         frame = self.refiner.refine(maps.fine, base, previous)
+        if base is not None and previous is not None and self._stabilizes:
+            frame = stabilize(frame.image, base, previous=previous, coarse_flow=small.optical_flow, factor=factor)
         return frame, State((frame.image, *(state.past or ())))
 
     def factor(self, shape: tuple[int, ...]) -> int:
         """Returns the downscaling factor for a shape that ends with height and width."""
         assert self.coarse_side
         return downscaling_factor(shape[-2:], self.coarse_side)
+
+
+def stabilize(
+    refined: Image, base: Image, *, previous: Image, coarse_flow: Float[Tensor, "b 2 _ _"], factor: int
+) -> GeneratedFrame:
+    """Averages a refined frame with the warped previous result, as temporal anti-aliasing does.
+
+    Where their colours differ, as behind a fast object, it takes only the new frame.
+    """
+    size = base.shape[-2:]
+    optical_flow = factor * upscale(coarse_flow, factor, size)
+    warped = warp(previous, optical_flow, "bicubic").clamp(-1, 1)
+    change = box_filter(downscale(refined - warped, factor), 5).abs().mean(dim=1, keepdim=True)
+    trust = (2 - upscale(change, factor, size) / GHOST_CONTRAST).clamp(0, 1)
+    sharpened = refined + SHARPENING * trust * (refined - base)
+    mask = 1 - HISTORY * trust
+    return GeneratedFrame(sharpened * mask + warped * (1 - mask), refined, optical_flow, mask)
 
 
 def downscaling_factor(size: tuple[int, ...], coarse_side: int) -> int:

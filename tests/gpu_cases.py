@@ -348,11 +348,13 @@ CASES = {
                 **SHORT,
                 "steps": 1,
                 "generator": {"width": 4, "computed_motion": True},
+                "appearance": "colours",
                 "refiner": {
                     "coarse_side": 16,
                     "crop": 16,
                     "single_frame_steps": 0,
                     "steps": 2,
+                    "sequence_frames": 1,
                     "base_frames": "degraded",
                 },
             },

@@ -177,7 +177,7 @@ def small() -> Iterator[dict[str, Any]]:
         entry = all_params.example(name)
         entry = entry.model_copy(update={"clips": entry.clips.model_copy(update=SMALL)})
         kind = gpu_networks.kind_of(entry)
-        if (entry.train, kind) not in seen and not entry.train.appearance:  # that encoder needs the values of instances
+        if (entry.train, kind) not in seen and not entry.train.encoder:  # that encoder needs the values of instances
             is_new = all(train.generator.architecture != entry.train.generator.architecture for train, _ in seen)
             seen.append((entry.train, kind))
             for precision in ("float32", "bfloat16") if is_new else ("bfloat16",):

@@ -307,8 +307,8 @@ class Train(PhaseSettings):
     refiner: RefinerTraining | None = None
     """null = the generator is trained at the resolution of the clips."""
     appearance: Appearance | Literal["colours"] | None
-    """Gives one label video several looks. colours = the generator sees the mean colour of each class.
-    A section = the paper's encoder, which needs instances and cannot have a refiner. null = one look."""
+    """The encoder needs instances, and cannot have a refiner. colours = use the mean colour of each class instead;
+    null = one appearance."""
     image_discriminator: Discriminator
     video_discriminator: VideoDiscriminator
     face_discriminator: FaceDiscriminator | None

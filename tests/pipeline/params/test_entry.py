@@ -33,6 +33,7 @@ FACE = {"width": 4, "layers": 2, "scales": 1, "side": 0.25}
         ("smoke", {"pose.backend": "given"}, "the source has no poses"),
         ("smoke", {"evaluate.stride": 9}, "evaluate.stride is 9: it must be one of optical_flow.strides [1, 3]"),
         ("edges", {"train.appearance": {"width": 4, "downsamplings": 1}}, "train.appearance needs instances"),
+        ("edges", {"train.appearance": "colours"}, "train.appearance needs label maps"),
         ("smoke", {"train.face_discriminator": FACE}, "face_discriminator needs poses"),
         (
             "smoke",

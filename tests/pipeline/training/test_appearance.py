@@ -1,17 +1,23 @@
 import shutil
 import stat
+from itertools import repeat
 
 import numpy as np
 import pandas as pd
 import pytest
 import torch
 
+from models.feature_encoder import class_colours
 from pipeline import paths
+from pipeline.inference.examples import ExampleMaps
+from pipeline.inference.generate import generate, with_appearances
 from pipeline.inference.generator import TrainedGenerator, save_generator
+from pipeline.inference.onnx import export
+from pipeline.inference.onnx.step_module import StepByStep
 from pipeline.preprocessing.conditions.appearance_ids import appearance_classes
 from pipeline.training import appearance, setup
 from pipeline.training.devices import Devices
-from tests.support.mapped_clips import CAR, ROAD, SKY
+from tests.support.mapped_clips import CAR, PALETTE, ROAD, SKY
 from tests.support.tiny_trainings import PHASES, section
 
 ENCODER = {"width": 2, "downsamplings": 1}
@@ -88,3 +94,47 @@ def test_read_only_checkpoints_get_their_mixtures(folder):
         file.chmod(0o444)  # as links into the store are
     checkpoint = paths.checkpoint(folder.train("read_only", **settings), 1)
     assert {file.stat().st_mode & stat.S_IWUSR for file in checkpoint.iterdir()} == {stat.S_IWUSR}
+
+
+def test_each_class_and_void_get_their_mean_colour_also_in_past_maps():
+    one_hot = torch.tensor([[0.0, 1, 1], [1, 1, 0]]).view(1, 2, 1, 1, 3)
+    frames = torch.tensor([0.2, 0.4, -1]).expand(1, 1, 3, 1, 3)
+    torch.testing.assert_close(
+        class_colours(frames, one_hot)[0, :, 0, 0], torch.tensor([[-1, 0.3, 0.3], [0.3, 0.3, -1]])
+    )
+
+
+def test_looks_are_distinct_frames_with_the_most_typical_first_and_a_colour_for_every_class():
+    greys = np.array([[-0.8, 0], [0.5, 0.25], [0.5, 0.25]])
+    shares = np.array([[1, 0], [0.75, 0.25], [0.75, 0.25]])
+    looks = appearance.choose_looks(greys[..., None].repeat(3, axis=-1), shares)
+    assert looks[..., 0].tolist() == [[0.5, 0.25], [-0.8, 0.25]]
+
+
+@pytest.mark.slow
+def test_a_look_colours_a_refined_video_and_the_step_of_play(folder, tmp_path):
+    refiner = {
+        "coarse_side": 16,
+        "width": 8,
+        "crop": 16,
+        "single_frame_steps": 1,
+        "steps": 0,
+        "base_frames": "degraded",
+    }
+    trained = TrainedGenerator(
+        paths.networks(folder.train("colours", appearance="colours", refiner=refiner, steps=1)), "cpu"
+    )
+    road = PALETTE.paint(np.uint8([[ROAD]]))[0, 0] // 2 + 70
+    np.testing.assert_allclose(trained.looks[0][ROAD], road / 127.5 - 1, atol=0.03)
+
+    trained.looks = [[colour] * len(trained.looks[0]) for colour in ([1, -1, -1], [-1, -1, 1])]
+    maps = next(folder.stages["maps"].for_clip("a").read_each_frame(range(1)))
+
+    def first_frame(seed):
+        return next(generate(trained, with_appearances(lambda: repeat(maps), trained, seed), "cpu"))
+
+    assert [first_frame(seed).mean(axis=(0, 1)).argmax() for seed in range(3)] == [0, 2, 0]
+    example = export.describe(trained, ExampleMaps({name: one[None] for name, one in maps.items()}), tmp_path, {})
+    trained.network.refiner = None
+    played = StepByStep(trained, {}).frame(**{name: values[-1] for name, values in example.items()})
+    np.testing.assert_array_equal(played, first_frame(1))
