@@ -37,8 +37,8 @@ HALO = 5
 """The receptive field of the U-Net reaches less than this many positions of its coarsest level to each side."""
 HISTORY = 0.5
 """The share of the previous frame in a stabilized frame."""
-SHARPENING = 0.6
-"""Stabilizing amplifies the refiner's residual by this share, to restore the contrast that averaging removes."""
+SHARPENING = 0.4
+"""Stabilizing amplifies the refiner's residual by this share, because averaging removes contrast. More adds halos."""
 GHOST_CONTRAST = 0.15
 """The previous frame fades out where its local colour differs by more than this, on a scale from -1 to 1."""
 
