@@ -160,7 +160,6 @@ overlays:
   stills, not real_edges:  # stills have no real motion to learn from, and enough objects of their own
     train:
       generator: {computed_motion: true}
-      appearance: colours
       augmentation: {add_things: 0, scale_range: [1.0, 1.3]}
 
   # 6. Labels alone do not say where a window is, so paired losses give a grey average.

@@ -109,6 +109,7 @@ def test_networks_take_all_settings_of_their_sections():
             "pose_channels",
             "checkpointing",
             "appearance",
+            "class_colours",
         }
 
     assert taken(VideoGenerator) == {*params.Generator.model_fields, "skips_empty_past", "halvings"}
