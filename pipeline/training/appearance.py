@@ -19,6 +19,7 @@ from pipeline.io import arrays
 from pipeline.preprocessing.conditions.appearance_ids import appearance_classes, appearance_ids
 from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.preprocessing.conditions.tensors import frames_to_tensor
+from pipeline.runtime.progress import track
 
 FRAMES = 4
 """Frames of each clip that the encoder sees."""
@@ -40,7 +41,7 @@ def fit(networks: Path, clips: Path, maps: Maps, index: pd.DataFrame, device: st
         rows = index.iloc[:: ceil(len(index) / LOOK_CLIPS)]
         measured = [
             _measure_classes(clips / clip, maps.for_clip(clip), start)
-            for clip, start in zip(rows["clip"], rows["start"], strict=True)
+            for clip, start in track(zip(rows["clip"], rows["start"], strict=True), "choosing looks", len(rows))
         ]
         colours, shares = map(np.stack, zip(*measured, strict=True))
         update_description(networks, looks=choose_looks(colours, shares).round(3).tolist())
