@@ -444,6 +444,16 @@ class Train(PhaseSettings):
         }
         return self.model_copy(update=changes)
 
+    @field_validator("appearance", mode="before")
+    @classmethod
+    def _check_appearance(cls, value: object) -> object:
+        """Validates only the form that was given. Otherwise, pydantic would report an error for each form."""
+        if isinstance(value, dict | Appearance):
+            return Appearance.model_validate(value)
+        if value not in ("colours", None):
+            raise ValueError("must be colours, null, or a section with width and downsamplings")
+        return value
+
     @property
     def encoder(self) -> Appearance | None:
         return self.appearance if isinstance(self.appearance, Appearance) else None

@@ -138,3 +138,9 @@ def test_a_look_colours_a_refined_video_and_the_step_of_play(folder, tmp_path):
     trained.network.refiner = None
     played = StepByStep(trained, {}).frame(**{name: values[-1] for name, values in example.items()})
     np.testing.assert_array_equal(played, first_frame(1))
+
+
+@pytest.mark.parametrize("value", ["colors", {"width": 4}])
+def test_a_mistake_in_the_setting_gives_one_error(value):
+    with pytest.raises(ValueError, match=r"1 validation error for Train\nappearance(\.downsamplings)?\n"):
+        section(appearance=value)
