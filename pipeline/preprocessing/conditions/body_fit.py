@@ -1,10 +1,11 @@
 """Fits the person of another video to the one in the training.
 
-In each shot, they get the height and the position of the feet that this one had, in the median over all frames, as in
-"Everybody Dance Now" (arXiv:1808.07371).
+In each shot, they get the limb lengths and the position of the feet that this one had, in the median over all frames.
+"Everybody Dance Now" (arXiv:1808.07371) compares heights instead, which would enlarge a person who bends or sits.
 """
 
 from dataclasses import dataclass, replace
+from itertools import combinations
 
 import numpy as np
 import scipy  # loads ndimage on first use, which is slow
@@ -17,6 +18,10 @@ MIN_SEEN_SHARE = 0.7
 For example, the legs may be outside the picture."""
 LOWER_BODY = (1, 8), (8, 9), (9, 10), (10, 11), (11, 22), (11, 24), (8, 12), (12, 13), (13, 14), (14, 19), (14, 21)
 """Limbs from the neck down to the toes and heels."""
+LONG_LIMBS = (1, 8), (9, 10), (10, 11), (12, 13), (13, 14), (2, 3), (3, 4), (5, 6), (6, 7)
+"""The torso, legs and arms."""
+ANCHORS = (11, 14, *range(19, 25)), (8,), (1,)
+"""The feet, the hips and the neck. The first that both videos show is aligned vertically."""
 
 
 @dataclass(frozen=True)
@@ -45,30 +50,41 @@ def body_points(keypoints: Float32[np.ndarray, "*t 137 3"]) -> Float[np.ndarray,
 
 
 def find_fit(person: Float[np.ndarray, "t1 25 2"], trained: Float[np.ndarray, "t2 25 2"]) -> BodyFit | None:
-    """Returns the fit that gives `person` the height and place of `trained`, or None if they share too few points."""
+    """Returns the fit that gives `person` the size and place of `trained`, or None if they share too few points."""
     person, trained = _frames_with_person(person), _frames_with_person(trained)
     if not (len(person) and len(trained)):
         return None
     in_person, in_trained = (
         np.isfinite(points).all(axis=2).mean(axis=0) > MIN_SEEN_SHARE for points in (person, trained)
     )
-    both = in_person & in_trained
-    whole = [points[:, both][np.isfinite(points[:, both]).all(axis=(1, 2))] for points in (person, trained)]
-    if both.sum() < 2 or not all(map(len, whole)):
+    shared = np.flatnonzero(in_person & in_trained).tolist()
+    person, trained = (points[np.isfinite(points[:, shared]).all(axis=(1, 2))] for points in (person, trained))
+    if len(shared) < 2 or not (len(person) and len(trained)):
         return None
-    (height, x, feet), (trained_height, trained_x, trained_feet) = map(_height_and_place, whole)
-    scale = trained_height / max(height, 1.0)
-    return BodyFit(scale, trained_x - scale * x, trained_feet - scale * feet)
+    scale = _limb_ratio(person, trained, shared)
+    anchor = next(filter(None, ([n for n in points if n in shared] for points in ANCHORS)), shared)
+    x, trained_x = (np.median(points[:, shared, 0].mean(axis=1)) for points in (person, trained))
+    ground, trained_ground = (np.median(points[:, anchor, 1].max(axis=1)) for points in (person, trained))
+    return BodyFit(scale, float(trained_x - scale * x), float(trained_ground - scale * ground))
 
 
 def _frames_with_person(points: Float[np.ndarray, "t 25 2"]) -> Float[np.ndarray, "fewer 25 2"]:
     return points[np.isfinite(points).any(axis=(1, 2))]
 
 
-def _height_and_place(points: Float[np.ndarray, "t n 2"]) -> tuple[float, float, float]:
-    """Returns the medians of a person's height, x position, and y position of the lowest point."""
-    x, y = points[..., 0], points[..., 1]
-    return float(np.median(np.ptp(y, axis=1))), float(np.median(x.mean(axis=1))), float(np.median(y.max(axis=1)))
+def _limb_ratio(
+    person: Float[np.ndarray, "t1 25 2"], trained: Float[np.ndarray, "t2 25 2"], shared: list[int]
+) -> float:
+    """Returns how many times longer the limbs of `trained` are. The median ignores limbs that point at the camera.
+
+    A close-up has no long limbs, so all distances between its `shared` points are compared.
+    """
+    limbs = [limb for limb in LONG_LIMBS if {*limb} <= {*shared}] or [*combinations(shared, 2)]
+    starts, ends = np.transpose(limbs)
+    lengths, trained_lengths = (
+        np.median(np.linalg.norm(points[:, ends] - points[:, starts], axis=-1), axis=0) for points in (person, trained)
+    )
+    return float(np.median(trained_lengths / np.maximum(lengths, 1.0)))
 
 
 def fit_shots(

@@ -1,6 +1,7 @@
 import numpy as np
+import pytest
 
-from pipeline.preprocessing.conditions.body_fit import add_missing_legs, body_points, fit_shots
+from pipeline.preprocessing.conditions.body_fit import add_missing_legs, body_points, find_fit, fit_shots
 from tests.support.poses import standing
 
 TRAINED = body_points(standing(28, feet=80, height=60)[:, 0])
@@ -36,3 +37,23 @@ def test_missing_legs_stand_as_in_the_training():
     np.testing.assert_allclose(
         add_missing_legs(half, trained)[0, [9, 10, 11, 13]], [(47, 70, 1), (46, 85, 1), (50, 100, 1), (0, 0, 0)]
     )
+
+
+UPRIGHT = {1: (0, 20), 2: (0, 20), 3: (0, 35), 4: (0, 50), 8: (0, 50), 9: (0, 50), 10: (0, 75), 11: (0, 100)}
+
+
+@pytest.mark.parametrize(
+    "changes",
+    [
+        pytest.param({3: (0, 5), 4: (0, -10)}, id="raised arms"),
+        pytest.param({1: (0, 80), 2: (0, 80), 3: (0, 95), 4: (0, 110)}, id="hands below the feet"),
+        pytest.param({n: (0, UPRIGHT[n][1] + 22) for n in (1, 2, 3, 4, 8, 9)}, id="sitting, seen from the front"),
+        pytest.param({3: (0, 5), 4: (0, -10), 10: (np.nan,) * 2, 11: (np.nan,) * 2}, id="without legs"),
+    ],
+)
+def test_a_pose_changes_neither_the_size_nor_the_ground(changes):
+    trained, driver = np.full((2, 1, 25, 2), np.nan)
+    trained[0, [*UPRIGHT]] = [*UPRIGHT.values()]
+    driver[0, [*UPRIGHT]] = [*(UPRIGHT | changes).values()]
+    fit = find_fit(2 * driver + 30, trained)
+    assert (fit.scale, fit.down) == (0.5, -15)
