@@ -22,7 +22,7 @@ from pipeline.inference.segments import InferenceState, MappedFrame, MapStream, 
 from pipeline.inference.video_maps import ScaledVideo, find_maps, read_cuts, write_frames
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
-from pipeline.preprocessing import pose_tracking
+from pipeline.preprocessing import eyes, pose_tracking
 from pipeline.preprocessing.clips.scene_cuts import shot_ranges
 from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.preprocessing.conditions.preprocessing import Preprocessing
@@ -89,7 +89,7 @@ class SegmentExtractor:
         else:
             landmarks = np.concatenate(self._first_pass("finding face landmarks", self._detect_landmarks))
             missing = np.flatnonzero(~has_all_points(landmarks)).tolist()
-            arrays.write(folder / "edges.zip", {"missing": missing}, landmarks=landmarks)
+            arrays.write(folder / "edges.zip", {"missing": missing}, **eyes.as_arrays(landmarks))
         return Maps.in_folder(folder)
 
     def _extract(self, clip: SegmentClip, state: InferenceState) -> Maps:
@@ -112,7 +112,7 @@ class SegmentExtractor:
 
     def _detect_landmarks(self, clip: SegmentClip) -> np.ndarray:
         maps = find_maps(clip.folder, self.preprocessing, self.labeller, self.device)
-        return maps.files()["edges"]["landmarks"].take(clip.own)
+        return eyes.read_points(maps.files()["edges"], clip.own)
 
     def _first_pass(self, title: str, detect: Callable[[SegmentClip], T]) -> list[T]:
         """Returns the result for each segment. Each is saved, so that the pass resumes."""

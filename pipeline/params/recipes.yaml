@@ -55,7 +55,10 @@ overlays:
   edges:
     edges: {backend: canny}
   face:
-    edges: {backend: face_sketch}
+    edges: {backend: face_sketch, options: {iris_weights: iris-landmarks}}
+  face, not other_trainer:
+    train:
+      augmentation: {blinks: 0.15}
   depth:
     extra_maps:
       depth: {backend: transformers, options: {smooth: true}}

@@ -260,12 +260,13 @@ class Augmentation(Section):
     drop_edges: Fraction = 0.0
     """Probability of leaving out the edges inside of a class, for datasets with labels and edges.
     The model then also knows what an object looks like that somebody has drawn with `vid2vid play`."""
+    blinks: Fraction = 0.0
+    """Probability of placing a sequence on a blink, for face sketches with irises. Few frames show closed eyes."""
 
     def off(self) -> "Augmentation":
         """Returns the settings without random changes, to compare losses. Frames keep their size and spacing."""
-        return self.model_copy(
-            update={"flip": 0.0, "scale_range": [1.0, 1.0], "drop_parts": 0.0, "drop_edges": 0.0, "add_things": 0}
-        )
+        probabilities = dict.fromkeys(("flip", "drop_parts", "drop_edges", "blinks"), 0.0)
+        return self.model_copy(update={**probabilities, "scale_range": [1.0, 1.0], "add_things": 0})
 
 
 class TrainingValidation(Section):
@@ -426,6 +427,7 @@ class Train(PhaseSettings):
         assert self.refiner
         *earlier, last = self.phases()
         generator = {"warping": False, "past_frames": 1}  # the losses see only the frames after blending
+        kept = self.augmentation.model_dump(include={"flip", "blinks"})
         changes = {
             **last.model_dump(include=set(PhaseSettings.model_fields)),
             "earlier_phases": earlier,
@@ -439,7 +441,7 @@ class Train(PhaseSettings):
             "face_discriminator": None,
             "appearance": None,
             # Base frames exist only for the stored maps, and can only be flipped.
-            "augmentation": self.augmentation.off().model_copy(update={"flip": self.augmentation.flip, "crop": None}),
+            "augmentation": self.augmentation.off().model_copy(update={**kept, "crop": None}),
             "start_from_nothing": 1.0,
         }
         return self.model_copy(update=changes)

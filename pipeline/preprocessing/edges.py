@@ -13,12 +13,12 @@ import numpy as np
 from pipeline import params
 from pipeline.context import StageContext
 from pipeline.io import arrays
-from pipeline.preprocessing import backends, face_sketch
+from pipeline.preprocessing import backends, eyes, face_sketch
 from pipeline.preprocessing.backends.edges import Draw, LandmarkDetector
 from pipeline.preprocessing.clips import scene_cuts
 from pipeline.runtime.prefetch import background_writer, read_ahead
 from pipeline.runtime.progress import RereadableProgress, track
-from pipeline.vision.frame_gaps import fill_gaps, has_all_points, refuse_gaps, smooth_over_time
+from pipeline.vision.frame_gaps import fill_gaps, has_all_points, refuse_gaps
 
 
 @dataclass(frozen=True)
@@ -33,7 +33,7 @@ class _RereadableFrames:
 
 
 def run_clip(clips: Path, p: params.Edges, context: StageContext) -> None:
-    """Writes `edges.zip` with `edge`, and for faces also `landmarks`."""
+    """Writes `edges.zip` with `edge`, and for faces also `landmarks`, and `irises` if the backend detects them."""
     backend: Draw | LandmarkDetector = backends.load(p, clips=clips, device=context.device)
     frames = arrays.reading(clips / "frames.zip")
     if isinstance(backend, LandmarkDetector):
@@ -53,7 +53,7 @@ def _write_faces(
         backend.locate(RereadableProgress(_RereadableFrames(frames["rgb"], shot), context.bar, len(shot)))
         for shot in scene_cuts.shots_of_clip(frames)
     ]
-    landmarks = np.concatenate([smooth_over_time(fill_gaps(shot, p.carry), p.smooth) for shot in shots])
+    landmarks = np.concatenate([eyes.smooth_face(fill_gaps(shot, p.carry), p.smooth) for shot in shots])
     missing = np.flatnonzero(~has_all_points(landmarks)).tolist()
     refuse_gaps(missing, name, p)
     interpolated = np.flatnonzero(has_all_points(landmarks) & ~has_all_points(np.concatenate(shots))).tolist()
@@ -65,4 +65,5 @@ def _write_faces(
     with arrays.writing(file, attributes) as writer, background_writer(writer.append) as append:
         for rgb, points in zip(track(read_ahead(frames["rgb"]), context.bar, len(landmarks)), landmarks, strict=True):
             append("edge", face_sketch.draw(rgb, points))
-            append("landmarks", points)
+            for array, values in eyes.as_arrays(points).items():
+                append(array, values)

@@ -4,6 +4,8 @@ import cv2
 import numpy as np
 from jaxtyping import Float, UInt8
 
+from pipeline.preprocessing import eyes
+
 CONTOUR = (*range(17), *range(82, 67, -1), 0)
 """The outline of the face: the jaw, and the points 68 to 82 that `forehead` adds to the 68 landmarks."""
 
@@ -34,11 +36,18 @@ MIN_END_DISTANCE = 0.1
 MAX_COORDINATE = 1e4
 """Pixels. Larger coordinates are clipped, because OpenCV cannot draw them."""
 
+EYELIDS = (slice(6, 8), slice(8, 10))
+"""The two LINES around each eye."""
+IRIS_RADIUS = 0.21
+"""In eye widths: an iris is about 12 mm wide, and an eye 28 mm."""
+SCLERA = 96
+"""The grey level of an open eye beside its iris."""
 
-def draw(rgb: UInt8[np.ndarray, "h w 3"], landmarks: Float[np.ndarray, "68 2"]) -> UInt8[np.ndarray, "h w 15"]:
+
+def draw(rgb: UInt8[np.ndarray, "h w 3"], landmarks: Float[np.ndarray, "n 2"]) -> UInt8[np.ndarray, "h w 15"]:
     """Returns the sketch (255 on the lines of the face and on edges outside it), then the distances to the lines.
 
-    All channels are 0 if landmarks are NaN.
+    If the points include irises, the eyes are filled. All channels are 0 if landmarks are NaN.
     """
     return draw_over(edges(rgb), landmarks)
 
@@ -47,15 +56,28 @@ def edges(rgb: UInt8[np.ndarray, "h w 3"]) -> UInt8[np.ndarray, "h w"]:
     return cv2.Canny(cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY), *CANNY)
 
 
-def draw_over(sketch: UInt8[np.ndarray, "h w"], landmarks: Float[np.ndarray, "68 2"]) -> UInt8[np.ndarray, "h w 15"]:
+def draw_over(sketch: UInt8[np.ndarray, "h w"], landmarks: Float[np.ndarray, "n 2"]) -> UInt8[np.ndarray, "h w 15"]:
     """Draws as `draw` does, into `sketch`, which has the edges of the frame and is changed."""
     if np.isnan(landmarks).any():
         return np.zeros((*sketch.shape, CHANNELS), np.uint8)
+    landmarks, irises = np.split(landmarks, [eyes.NUM_LANDMARKS])
     points = np.concatenate([landmarks, forehead(landmarks)])
     lines = [curve(points[list(line)]) for line in LINES]
     cv2.fillPoly(sketch, [lines[0]], 0)  # no edges inside the face
+    eye_width = np.linalg.norm(np.diff(landmarks[eyes.CORNERS], axis=1), axis=-1).max()  # the other is foreshortened
+    for iris, lids in zip(irises, EYELIDS, strict=False):
+        _fill_eye(sketch, np.concatenate(lines[lids]), iris=iris, radius=IRIS_RADIUS * float(eye_width))
     cv2.polylines(sketch, lines, False, 255)
     return np.stack([sketch, *(distance(line, *sketch.shape) for line in lines)], axis=-1)
+
+
+def _fill_eye(
+    sketch: UInt8[np.ndarray, "h w"], lids: np.ndarray, *, iris: Float[np.ndarray, "2"], radius: float
+) -> None:
+    """Draws the iris between the lids. Its outline is anti-aliased, so that it can move by less than a pixel."""
+    rows, columns = np.nonzero(cv2.fillPoly(np.zeros_like(sketch), [lids], 1).view(bool))
+    coverage = (radius + 0.5 - np.hypot(columns - iris[0], rows - iris[1])).clip(0, 1)
+    sketch[rows, columns] = np.rint(SCLERA + (255 - SCLERA) * coverage)
 
 
 def forehead(landmarks: Float[np.ndarray, "68 2"]) -> Float[np.ndarray, "15 2"]:

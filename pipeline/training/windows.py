@@ -20,8 +20,10 @@ from models.discriminator import temporal_groups
 from pipeline import params
 from pipeline.errors import InputError
 from pipeline.io import arrays, stored_flow
+from pipeline.preprocessing import eyes
 from pipeline.preprocessing.conditions import objects
 from pipeline.preprocessing.conditions.appearance_ids import appearance_ids
+from pipeline.preprocessing.conditions.face import FaceCondition
 from pipeline.preprocessing.conditions.instances import InstanceCondition
 from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.preprocessing.conditions.tensors import maps_as_tensors
@@ -39,6 +41,8 @@ from pipeline.training.face_position import face_positions
 from pipeline.training.schedule import Schedule, TrainingStep
 
 COARSE_MAPS = "coarse/maps"
+BLINK_ATTEMPTS = 8
+"""The number of clips that are searched for a blink. People blink every few seconds, and a clip lasts about one."""
 T = TypeVar("T")
 Window = dict[str, Tensor]
 """A batch with the data types of the stored files. `batch.py` converts it to floats on the training device.
@@ -149,16 +153,12 @@ class Windows(Dataset[Window]):
         return batch[self.rank * len(batch) // self.world_size : (self.rank + 1) * len(batch) // self.world_size]
 
     def _random_excerpt(self, random: np.random.Generator, step: TrainingStep, *, from_nothing: bool) -> Excerpt:
-        """Chooses a sequence and its augmentation. Every possible first frame, in any clip, is equally likely."""
+        """Chooses a sequence and its augmentation."""
         needed, augmentation = self.past_frames + step.sequence_frames, self.p.augmentation
         spacing = random_spacing(random, augmentation, self.median_frames, needed)
-        possible_starts = np.maximum(self.num_frames - (needed - 1) * spacing, 0)
-        ends = possible_starts.cumsum()
-        chosen = int(random.integers(ends[-1]))  # counts through the possible first frames of all clips
-        number = int(np.searchsorted(ends, chosen, side="right"))
-        clip = self.index.iloc[number]
-        offset_in_clip = chosen - int(ends[number] - possible_starts[number])
-        start = int(clip["start"]) + offset_in_clip + self.past_frames * spacing
+        is_blink = augmentation.blinks and random.random() < augmentation.blinks
+        choose = self._random_blink if is_blink and FaceCondition(irises=True) in self.kind else self._random_start
+        clip, start = choose(random, step.sequence_frames, spacing)
         transform = random_transform(random, augmentation, int(clip["height"]), int(clip["width"]))
         dropped = random_dropped_parts(random, augmentation)
         past_frames = past_maps = 0 if from_nothing else self.past_frames
@@ -169,6 +169,28 @@ class Windows(Dataset[Window]):
         edgeless = random_edgeless_classes(random, augmentation, self.kind.num_labels)
         added = random_objects(random, self._objects, augmentation.add_things, transform.size) if self._objects else []
         return Excerpt(clip["clip"], start, spacing, past_frames, past_maps, transform, dropped, edgeless, added)
+
+    def _random_start(self, random: np.random.Generator, length: int, spacing: int) -> tuple[pd.Series, int]:
+        """Returns a clip and the first frame of a sequence. All possible first frames are equally likely."""
+        possible_starts = np.maximum(self.num_frames - (self.past_frames + length - 1) * spacing, 0)
+        ends = possible_starts.cumsum()
+        chosen = int(random.integers(ends[-1]))  # counts through the possible first frames of all clips
+        number = int(np.searchsorted(ends, chosen, side="right"))
+        clip = self.index.iloc[number]
+        offset_in_clip = chosen - int(ends[number] - possible_starts[number])
+        return clip, int(clip["start"]) + offset_in_clip + self.past_frames * spacing
+
+    def _random_blink(self, random: np.random.Generator, length: int, spacing: int) -> tuple[pd.Series, int]:
+        """Like `_random_start`, but the sequence shows closed eyes, if one of a few random clips has any."""
+        for _ in range(BLINK_ATTEMPTS):
+            clip, start = self._random_start(random, length, spacing)
+            frames = range(clip["start"], clip["start"] + clip["num_frames"])
+            points = self.maps.for_clip(clip["clip"]).files()["edges"]["landmarks"].take(frames)
+            if len(closed := np.flatnonzero(eyes.is_blinking(points))):
+                offset = random.choice(closed) - random.integers(length) * spacing
+                last_offset = len(frames) - 1 - (length - 1) * spacing
+                return clip, frames[np.clip(offset, self.past_frames * spacing, last_offset)]
+        return clip, start
 
     @cached_property
     def _objects(self) -> list[CutOut]:

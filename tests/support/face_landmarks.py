@@ -20,3 +20,12 @@ def face(x: float = 256, y: float = 230, size: float = 100) -> np.ndarray:
         [jaw, brow, (brow * flip)[::-1], nose, eye, (eye * flip)[[3, 2, 1, 0, 5, 4]], mouth, opening]
     )
     return (points * size + (x, y)).astype(np.float32)
+
+
+def with_eyes(openings, gaze: float = 0) -> np.ndarray:
+    """Faces with irises. Each has one opening, or one for each eye: 1 is a gap of 12 pixels between the lids."""
+    faces = np.stack([face()] * len(openings))
+    for points, opening in zip(faces, openings, strict=True):
+        points[36:48, 1] = 230 + (points[36:48, 1] - 230) * np.broadcast_to(opening, 2).repeat(6)
+    irises = faces[:, 36:48].reshape(-1, 2, 6, 2).mean(axis=2) + np.float32([gaze, 0])
+    return np.concatenate([faces, irises], axis=1)

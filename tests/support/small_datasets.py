@@ -44,6 +44,14 @@ def face(split: str) -> tuple[str, dict]:
     return "paired_faces", {}
 
 
+def face_with_irises(split: str) -> tuple[str, dict]:
+    like, _ = face(split)
+    (folder := Path(f"raw/{split}_irises/a")).mkdir(parents=True)
+    for t in range(10):
+        np.savetxt(folder / f"{t}.txt", [(10 + t, 20), (30, 20)], delimiter=",")
+    return like, {"edges": {"options": {"irises": True}}}
+
+
 def person(split: str) -> tuple[str, dict]:
     write(f"raw/{split}_img/a/{{}}.png", frame, range(10))
     write(

@@ -4,6 +4,7 @@ labels/      ids or colours of the palette
 instances/   instance ids (8 or 16 bits). Background is 0; with 8 bits also 255, or only 255 if that is more frequent.
 edges/       light lines on black, or dark lines on white or on nothing
 landmarks/   68 lines `x,y` of a face (.txt); also needs images/
+irises/      2 lines `x,y` with the centres of its irises (.txt); optional
 densepose/   DensePose's IUV images
 openpose/    OpenPose's .json files; also needs images/ or densepose/
 images/      the frames of the video
@@ -39,6 +40,7 @@ from pipeline.preprocessing.clips.sources import Footage, SourceSequence, image_
 from pipeline.preprocessing.clips.sources.sequence_parameters import SequenceParameters
 from pipeline.preprocessing.conditions.edges import EdgeCondition
 from pipeline.preprocessing.conditions.extra import ExtraMapCondition
+from pipeline.preprocessing.conditions.face import FaceCondition
 from pipeline.preprocessing.conditions.instances import InstanceCondition
 from pipeline.preprocessing.conditions.maps import MapKind, Maps
 from pipeline.preprocessing.instance_tracking import InstanceTracker
@@ -47,19 +49,18 @@ from pipeline.training.augmentation import borders
 from pipeline.vision.boxes import Box
 
 IMAGE_FOLDERS = ("images", "labels", "instances", "edges", "densepose")
-ENDINGS = {**dict.fromkeys(IMAGE_FOLDERS, IMAGES), "landmarks": (".txt",), "openpose": (".json",)}
+ENDINGS = {**dict.fromkeys(IMAGE_FOLDERS, IMAGES), "landmarks": (".txt",), "irises": (".txt",), "openpose": (".json",)}
 """The file name extensions that belong in each folder."""
 
 FIELDS = {
     "labels": "label",
     "instances": "instance",
     "landmarks": "landmarks",
+    "irises": "irises",
     "densepose": "iuv",
     "openpose": "keypoints",
 }
 """Folder -> field of SourceFrame."""
-
-FACE_SKETCH = params.Edges(backend="face_sketch_given", options={}, carry=0, missing="cut", smooth=0.0)
 
 STILL_FRAMES = 50
 """The video of a single map has this many frames."""
@@ -161,7 +162,9 @@ class MapFolder:
 
     def _write_edges(self, clip: Path, scratch: Path, num_frames: int | None) -> None:
         if "landmarks" in self._files:
-            edges.run_clip(clip, FACE_SKETCH, StageContext(scratch))
+            options = {"irises": FaceCondition(irises=True) in self._kind}
+            p = params.Edges(backend="face_sketch_given", options=options, carry=0, missing="cut", smooth=0.0)
+            edges.run_clip(clip, p, StageContext(scratch))
             (scratch / "edges.zip").replace(clip / "edges.zip")
         elif "edges" in self._files:
             arrays.write(clip / "edges.zip", {}, edge=islice(self._drawings, num_frames))
@@ -182,6 +185,7 @@ def _files(given: Path, trained_on: MapKind, out: Path) -> dict[str, list[str]]:
     unused = {
         "labels": not trained_on.palette,
         "instances": not trained_on.has(InstanceCondition) or not (given / "labels").is_dir(),
+        "irises": FaceCondition(irises=True) not in trained_on or not (given / "landmarks").is_dir(),
     }
     drawn = None  # the kind of map that an image shows if no folder says it
     if trained_on.palette:

@@ -128,7 +128,7 @@ def _read_rgb(path: Path) -> UInt8[np.ndarray, "h w 3"]:
     return np.asarray(read_exact(path, ("RGB",), "a DensePose image has three channels of 8 bits"))
 
 
-def read_landmarks(path: Path) -> Float32[np.ndarray, "68 2"]:
+def read_landmarks(path: Path, count: int = 68) -> Float32[np.ndarray, "n 2"]:
     """Reads a text file with one line `x,y` for each landmark.
 
     NaN means not found: `nan,nan`, or `0,0` or `-1,-1` in many lines.
@@ -141,8 +141,10 @@ def read_landmarks(path: Path) -> Float32[np.ndarray, "68 2"]:
         if delimiter != ",":
             lines = [line.replace(",", ".") for line in lines]
         points = np.loadtxt(lines, np.float32, delimiter=delimiter, ndmin=2, quotechar='"')
-    if points.shape != (68, 2):
-        raise InputError(f"{path}: has {points.shape[0]} lines of {points.shape[1]} numbers; a face has 68 lines `x,y`")
+    if points.shape != (count, 2):
+        raise InputError(
+            f"{path}: has {points.shape[0]} lines of {points.shape[1]} numbers; a face has {count} lines `x,y`"
+        )
     for nowhere in (0, -1):
         places = (points == nowhere).all(axis=1)
         if places.sum() > 1:
@@ -156,7 +158,7 @@ def read_landmarks(path: Path) -> Float32[np.ndarray, "68 2"]:
     return points
 
 
-def write_landmarks(path: Path, points: Float32[np.ndarray, "68 2"]) -> None:
+def write_landmarks(path: Path, points: Float32[np.ndarray, "n 2"]) -> None:
     np.savetxt(path, points, fmt="%.9g", delimiter=",")  # nine digits keep a float32
 
 

@@ -41,7 +41,9 @@ class Contract:
             return edges
 
         def locate(rgb: Any) -> np.ndarray:
-            return self._require_array(built.locate(rgb), "landmarks", "float32", (sum(1 for _ in rgb), 68, 2))
+            points = built.locate(rgb)
+            count = 70 if isinstance(points, np.ndarray) and points.shape[1:] == (70, 2) else 68
+            return self._require_array(points, "landmarks", "float32", (sum(1 for _ in rgb), count, 2))
 
         if isinstance(built, LandmarkDetector):
             return replace(built, locate=locate)

@@ -15,7 +15,14 @@ from pipeline.io.video import stored
 from pipeline.preprocessing.clips.sources import Footage, SourceFrame
 
 VIDEO = "frames.mp4"
-FILES = {"label": "segmentation", "instance": "instances", "landmarks": "edges", "iuv": "pose", "keypoints": "pose"}
+FILES = {
+    "label": "segmentation",
+    "instance": "instances",
+    "landmarks": "edges",
+    "irises": "edges",
+    "iuv": "pose",
+    "keypoints": "pose",
+}
 """Ground truth (a field of SourceFrame and the name of an array) -> its file, without the extension."""
 
 
@@ -104,6 +111,7 @@ def _empty_truth(name: str, height: int, width: int) -> np.ndarray:
         "label": np.full((height, width), VOID, np.uint8),
         "instance": np.zeros((height, width), np.uint16),
         "landmarks": np.full((68, 2), np.nan, np.float32),
+        "irises": np.full((2, 2), np.nan, np.float32),
         "iuv": np.zeros((height, width, 3), np.uint8),
         "keypoints": np.zeros((0, 137, 3), np.float32),
     }

@@ -45,6 +45,7 @@ def fit(frame: SourceFrame, box: Box, width: int, height: int, full_size: Sequen
             k: image(v.astype(np.uint8)).astype(bool) & _leads_inside(optical_flow[k]) for k, v in frame.visible.items()
         },
         landmarks=None if frame.landmarks is None else points(frame.landmarks),
+        irises=None if frame.irises is None else points(frame.irises),
         keypoints=None
         if frame.keypoints is None
         else _replace_coordinates(frame.keypoints, points(frame.keypoints[..., :2])),

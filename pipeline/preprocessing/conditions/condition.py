@@ -71,6 +71,11 @@ class Condition:
         """The channels that hold distances to lines."""
         return range(0)
 
+    @property
+    def channel_name(self) -> str:
+        """Fine-tuning keeps the weights of the channels with the same name."""
+        return str(self)
+
     def __str__(self) -> str:
         return self.title
 

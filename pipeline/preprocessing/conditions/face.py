@@ -9,6 +9,7 @@ import math
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 import numpy as np
 from jaxtyping import Bool, Float, Float32
@@ -18,11 +19,11 @@ from pipeline.errors import InputError
 from pipeline.io import arrays, manifest
 from pipeline.io.annotations import keypoint_files
 from pipeline.io.images.pixels import Picture
-from pipeline.preprocessing import face_sketch
+from pipeline.preprocessing import eyes, face_sketch
 from pipeline.preprocessing.clips.fit import fit
 from pipeline.preprocessing.clips.sources import SourceFrame
 from pipeline.preprocessing.conditions.condition import Condition, FileFormat, TrainingStatistics
-from pipeline.preprocessing.conditions.preprocessing import Preprocessing
+from pipeline.preprocessing.conditions.preprocessing import Preprocessing, for_new_video
 from pipeline.preprocessing.conditions.transform import Transform
 from pipeline.preprocessing.pose_map import DroppedBodyParts
 from pipeline.runtime.progress import track
@@ -35,6 +36,7 @@ HEAD = slice(0, 31)
 """Landmarks of the jaw, the brows and the bridge of the nose, which show how the head is held."""
 EYES_AND_TEETH = [7, 8, 9, 10, 13, 14]
 """The channels with the distances to the eyelids and to the inside of the lips."""
+IRIS_WEIGHTS = "iris-landmarks"
 
 VIEWS = "training_edges"
 """A fitted video stores this array instead of sketches. Its attribute `views` has an index into it for each frame."""
@@ -55,6 +57,15 @@ class FaceCondition(Condition):
     finder = "face_sketch"
     shows_person = True
 
+    irises: bool = False
+
+    def __str__(self) -> str:
+        return f"{self.title} with irises" if self.irises else self.title
+
+    @property
+    def channel_name(self) -> str:
+        return self.title  # a model without irises is a good start for one with them
+
     @property
     def channels(self) -> int:
         return face_sketch.CHANNELS
@@ -72,14 +83,21 @@ class FaceCondition(Condition):
 
     @classmethod
     def from_file(cls, file: arrays.ArrayFile) -> Condition | None:
-        return cls() if "landmarks" in file and ("edge" in file or VIEWS in file) else None
+        return cls("irises" in file) if "landmarks" in file and ("edge" in file or VIEWS in file) else None
+
+    def description(self) -> dict[str, Any]:
+        return super().description() | ({"irises": True} if self.irises else {})
+
+    @classmethod
+    def from_description(cls, description: dict[str, Any]) -> Condition | None:
+        return cls(bool(description.get("irises"))) if super().from_description(description) else None
 
     def read(self, file: arrays.ArrayFile, frames: Sequence[int], dropped: DroppedBodyParts) -> np.ndarray:
         if VIEWS not in file:
             return super().read(file, frames, dropped)
         packed = file[VIEWS].take([file.attributes["views"][t] for t in frames])
         edges = 255 * np.unpackbits(packed, axis=-1, count=file.attributes["width"])
-        return np.stack([*map(face_sketch.draw_over, edges, file["landmarks"].take(frames))])
+        return np.stack([*map(face_sketch.draw_over, edges, eyes.read_points(file, frames))])
 
     def augment(self, maps: np.ndarray, transform: Transform) -> np.ndarray:
         """Crops, scales and flips the sketches.
@@ -93,11 +111,18 @@ class FaceCondition(Condition):
             changed = np.concatenate([changed[..., :1], np.where(distances == FAR, FAR, grown)], axis=-1)
         return np.take(changed, face_sketch.MIRRORED, axis=-1) if transform.flipped else changed
 
+    def stages(self, entry: params.Entry) -> dict[str, params.Backend]:
+        options = {"iris_weights": IRIS_WEIGHTS} if self.irises else {}
+        return {self.stage: for_new_video(entry.edges, self.finder, **options)}
+
     def frame_size(self, aspect_ratio: float, preprocessing: Preprocessing) -> tuple[int, int]:
         return preprocessing.width, preprocessing.height
 
     def file_formats(self) -> dict[str, FileFormat]:
-        return super().file_formats() | {"landmarks": FileFormat("keypoints", ".txt", keypoint_files.write_landmarks)}
+        return super().file_formats() | {
+            "landmarks": FileFormat("keypoints", ".txt", keypoint_files.write_landmarks),
+            "irises": FileFormat("irises", ".txt", keypoint_files.write_landmarks),
+        }
 
     def training_statistics(self, dataset: str, source: params.Source) -> TrainingStatistics:
         """Returns the landmarks and edges of training frames, if they show one person."""
@@ -105,7 +130,7 @@ class FaceCondition(Condition):
             return {}
         clips = [row["clip"] for row in manifest.clips(paths.stage(dataset, "clips"), "train")]
         landmarks = {
-            clip: arrays.reading(paths.stage(dataset, "edges") / clip / "edges.zip")["landmarks"][:] for clip in clips
+            clip: eyes.read_points(arrays.reading(paths.stage(dataset, "edges") / clip / "edges.zip")) for clip in clips
         }
         frames = [
             (clip, t) for clip, points in landmarks.items() for t in range(len(points)) if np.isfinite(points[t]).all()
@@ -122,11 +147,12 @@ class FaceCondition(Condition):
             return None
         trained = statistics["face_landmarks"]
         cuts = arrays.reading(out.with_name("frames.zip")).attributes["cuts"]  # what is usual differs from shot to shot
-        moved = np.concatenate([transfer_movements(shot, trained) for shot in np.split(new_maps["landmarks"][:], cuts)])
+        shots = np.split(eyes.read_points(new_maps), cuts)
+        moved = np.concatenate([transfer_movements(shot, trained) for shot in shots])
         views = match_training_frames(moved[:, HEAD], trained[:, HEAD])
         under_the_hair = moved + (trained[views, HEAD] - moved[:, HEAD]).mean(axis=1, keepdims=True)
         attributes = new_maps.attributes | {"views": views, "width": preprocessing.width}
-        arrays.write(out, attributes, landmarks=under_the_hair, **{VIEWS: statistics["face_edges"]})
+        arrays.write(out, attributes, **eyes.as_arrays(under_the_hair), **{VIEWS: statistics["face_edges"]})
         return "the movements of the face are given to the person in the training"
 
     def picture_finder(
@@ -140,13 +166,15 @@ class FaceCondition(Condition):
         follow = face_tracking.make_face_follower(
             preprocessing.face_crop.enlarge if preprocessing.face_crop else ENLARGE
         )
+        options = preprocessing.stages.get(self.stage, {}).get("options", {})
+        iris_weights = (options.get("iris_weights") or IRIS_WEIGHTS) if self.irises else None
 
         def find(rgb: Picture) -> np.ndarray:
             corners, box = follow(rgb)
             cropped = fit(SourceFrame(rgb), box, preprocessing.width, preprocessing.height).rgb
             scale = preprocessing.width / box.width, preprocessing.height / box.height
             face = (corners - (box.left, box.top)) * scale
-            points = face_mesh.landmarks(cropped, face_tracking.FaceBox(*face.ravel().tolist()))
+            points = face_mesh.landmarks(cropped, face_tracking.FaceBox(*face.ravel().tolist()), iris_weights)
             if points is None:
                 raise InputError("The face cannot be seen well enough.")
             return face_sketch.draw(cropped, points)
@@ -155,8 +183,8 @@ class FaceCondition(Condition):
 
 
 def transfer_movements(
-    landmarks: Float32[np.ndarray, "t 68 2"], trained: Float32[np.ndarray, "n 68 2"]
-) -> Float32[np.ndarray, "t 68 2"]:
+    landmarks: Float32[np.ndarray, "t p 2"], trained: Float32[np.ndarray, "n p 2"]
+) -> Float32[np.ndarray, "t p 2"]:
     """Returns the movements of the landmarks around their median places in the training.
 
     Frames without a face stay NaN.
@@ -165,7 +193,8 @@ def transfer_movements(
         return landmarks
     median, trained_median = np.nanmedian(landmarks, axis=0), np.median(trained, axis=0)
     scale = np.ptp(trained_median[:, 0]) / np.ptp(median[:, 0])
-    return (trained_median + scale * (landmarks - median)).astype(np.float32)
+    moved = (trained_median + scale * (landmarks - median)).astype(np.float32)
+    return eyes.transfer_eyes(moved, driver=landmarks, trained=trained) if eyes.has_irises(moved) else moved
 
 
 def match_training_frames(heads: Float[np.ndarray, "t p 2"], trained: Float[np.ndarray, "n p 2"]) -> list[int]:

@@ -105,7 +105,7 @@ class MapKind:
                 classes = (unicodedata.normalize("NFC", name) for name in classes)
                 names += (re.sub(r"[\s_-]+", " ", name).strip().casefold() for name in classes)
             else:
-                names += [str(condition)] * condition.channels
+                names += [condition.channel_name] * condition.channels
         return [(name, names[:number].count(name)) for number, name in enumerate(names)]
 
     def __str__(self) -> str:

@@ -17,7 +17,7 @@ from pipeline.io import arrays, manifest, palettes
 from pipeline.io.palettes import Palette
 from pipeline.preprocessing.conditions.maps import Maps
 
-POINTS = ("keypoints", "landmarks")
+POINTS = ("keypoints", "landmarks", "irises")
 """Arrays that have no height and width."""
 
 

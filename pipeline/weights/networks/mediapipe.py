@@ -17,6 +17,7 @@ from ai_edge_litert.interpreter import Interpreter
 from jaxtyping import Float, Float32, UInt8
 
 from pipeline import weights
+from pipeline.errors import as_input_error
 from pipeline.runtime import progress
 
 MIN_OVERLAP = 0.3
@@ -31,6 +32,7 @@ class Square:
     y: float
     side: float
     roll: float = 0.0
+    mirrored: bool = False
 
     @classmethod
     def from_centre_and_edge(
@@ -45,7 +47,10 @@ class Square:
         scale = size / self.side
         c, s = scale * cos(self.roll), scale * sin(self.roll)
         middle = (size - 1) / 2  # the centre of the image: OpenCV counts from the centre of the first pixel
-        return np.array([[c, s, middle - c * self.x - s * self.y], [-s, c, middle + s * self.x - c * self.y]])
+        matrix = np.array([[c, s, middle - c * self.x - s * self.y], [-s, c, middle + s * self.x - c * self.y]])
+        if self.mirrored:
+            matrix[0] = (0, 0, size - 1) - matrix[0]
+        return matrix
 
 
 @contextmanager
@@ -69,11 +74,14 @@ def _hide_stderr_lines(beginning: bytes) -> Iterator[None]:
 
 
 class Network:
-    """The weights of `name` are `mediapipe-NAME` in weights.csv."""
+    """`name` is a name in weights.csv, or the path of a file."""
 
     def __init__(self, name: str) -> None:
-        file = weights.path_of(f"mediapipe-{name}")
-        with _hide_stderr_lines(b"INFO: Created TensorFlow Lite"):
+        file = weights.path_of(name)
+        with (
+            _hide_stderr_lines(b"INFO: Created TensorFlow Lite"),
+            as_input_error(f"{file} is not a LiteRT model (.tflite)"),
+        ):
             self._interpreter = Interpreter(str(file), num_threads=1)
             self._interpreter.allocate_tensors()
         self._input = self._interpreter.get_input_details()[0]["index"]
@@ -88,17 +96,18 @@ class Network:
         return [self._interpreter.get_tensor(output)[0] for output in self._outputs]
 
     def points(
-        self, rgb: UInt8[np.ndarray, "h w 3"], region: Square, values: int = 3
+        self, rgb: UInt8[np.ndarray, "h w 3"], region: Square, values: int = 3, *, point_outputs: int = 1
     ) -> tuple[Float32[np.ndarray, "n values"], float]:
         """Returns the points in a region, and the network's score, if it has one.
 
         The first two values of a point are x and y in pixels of the frame. The score is a logit for faces, and a
-        probability for bodies and hands.
+        probability for bodies and hands. `point_outputs` is the number of outputs that hold points.
         """
         to_input = region.to_input(self.size)
         image = cv2.warpAffine(rgb, to_input, (self.size, self.size), flags=cv2.INTER_LINEAR)
-        coordinates, *scores = self.run(image.astype(np.float32) / 255)
-        points = coordinates.reshape(-1, values).copy()
+        outputs = self.run(image.astype(np.float32) / 255)
+        points = np.concatenate([output.reshape(-1, values) for output in outputs[:point_outputs]])
+        scores = outputs[point_outputs:]
         to_frame = cv2.invertAffineTransform(to_input)
         # networks count from the corner of the first pixel
         points[:, :2] = (points[:, :2] - 0.5) @ to_frame[:, :2].T + to_frame[:, 2]
@@ -106,8 +115,13 @@ class Network:
 
 
 @weights.cached_network
-def network(name: str) -> Network:
+def load_network(name: str) -> Network:
     return Network(name)
+
+
+def network(name: str) -> Network:
+    """Returns the network with the weights `mediapipe-NAME`."""
+    return load_network(f"mediapipe-{name}")
 
 
 @dataclass(frozen=True)

@@ -19,6 +19,7 @@ from tests.support.small_datasets import (
     SMALL,
     build,
     face,
+    face_with_irises,
     make,  # noqa: F401
     person,
     street,
@@ -39,7 +40,13 @@ def stored(name: str) -> list[dict[str, list]]:
 
 
 @pytest.mark.parametrize(
-    ("kind", "names"), [(street, {"label", "instance", "edge"}), (face, {"landmarks"}), (person, {"iuv", "keypoints"})]
+    ("kind", "names"),
+    [
+        (street, {"label", "instance", "edge"}),
+        (face, {"landmarks"}),
+        (face_with_irises, {"landmarks", "irises"}),
+        (person, {"iuv", "keypoints"}),
+    ],
 )
 @pytest.mark.slow
 def test_folders_are_read_back_to_the_same_arrays(make, kind, names):  # noqa: F811

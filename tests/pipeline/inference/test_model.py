@@ -17,7 +17,7 @@ from pipeline.commands.pretrained import export
 from pipeline.errors import InputError
 from pipeline.io import arrays, video
 from pipeline.params.file import load
-from pipeline.preprocessing import backends
+from pipeline.preprocessing import backends, eyes
 from pipeline.preprocessing.backends.pose import Person, Poses
 from pipeline.preprocessing.conditions import KINDS
 from pipeline.preprocessing.conditions.edges import EdgeCondition
@@ -91,8 +91,10 @@ def test_a_person_of_an_upright_video_is_put_into_the_frame_of_the_training_and_
 
 
 @pytest.mark.slow
-def test_a_hidden_face_is_held(project, shared_data, capsys):
-    add(MapKind(FaceCondition()), "faceforensics", edges={"backend": "face_sketch"}, clips={"width": 96, "height": 96})
+@pytest.mark.parametrize("options", [{}, {"iris_weights": "iris-landmarks"}])
+def test_a_hidden_face_is_held(project, shared_data, capsys, options):
+    edges = {"backend": "face_sketch", "options": options}
+    add(MapKind(FaceCondition(bool(options))), "faceforensics", edges=edges, clips={"width": 96, "height": 96})
     random = np.random.default_rng(0)
     for stage in ("clips", "edges"):
         (paths.stage("mine", stage) / "a").mkdir(parents=True)
@@ -102,7 +104,7 @@ def test_a_hidden_face_is_held(project, shared_data, capsys):
     arrays.write(
         paths.stage("mine", "edges") / "a/edges.zip",
         {},
-        landmarks=random.uniform(20, 70, (2, 68, 2)).astype(np.float32),
+        **eyes.as_arrays(random.uniform(20, 70, (2, 70 if options else 68, 2)).astype(np.float32)),
     )
     frames = list(vid2vid.read_video(SHARED / "inputs/driver-face-hidden/driver.mp4"))[35:51]
     assert elsewhere(iter(frames)).shape == (16, 96, 96, 3)

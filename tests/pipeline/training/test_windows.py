@@ -9,8 +9,10 @@ from models.discriminator import temporal_groups
 from pipeline import params
 from pipeline.errors import InputError
 from pipeline.io import arrays, palettes
+from pipeline.preprocessing import eyes
 from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.training.windows import Window, Windows, frame_groups
+from tests.support.face_landmarks import with_eyes
 from tests.support.mapped_clips import TRAINING
 
 PALETTE = palettes.load("camvid")
@@ -171,3 +173,15 @@ def test_the_flow_of_a_window_fits_its_spacing(folder):
     seen = colours(window["before"][0]) + colours(window["real"][0])
     assert seen == [seen[0], seen[0] + 2, seen[0] + 4] == labels(window)
     assert window["optical_flow"][0, 0, 0, 0].tolist() == [seen[-1] + 50] * 2
+
+
+@pytest.mark.parametrize("blink", [2, 5, 8])
+def test_sequences_are_placed_on_blinks(folder, tmp_path, blink):
+    for clip, length in CLIPS.items():
+        (tmp_path / clip).mkdir()
+        points = with_eyes([(clip, t) != ("a", blink) for t in range(length)])
+        sketches = np.zeros((length, 4, 4, 15), np.uint8)
+        arrays.write(tmp_path / clip / "edges.zip", {}, edge=sketches, **eyes.as_arrays(points))
+    plain = windows(folder, augmentation=UNCHANGED | {"blinks": 1.0})
+    faces = Windows(folder, folder, Maps(edges=tmp_path), plain.index, plain.p, past_frames=2)
+    assert all(blink in frames for step in range(10) for frames in faces[step]["real"][..., 0, 0, 0].tolist())

@@ -17,7 +17,8 @@ Frames = Iterable[UInt8[np.ndarray, "h w 3"]]
 class LandmarkDetector:
     """Finds the 68 landmarks of the largest face. The stage then fills gaps, smooths the landmarks and draws them."""
 
-    locate: Callable[[Frames], Float32[np.ndarray, "t 68 2"]]
-    """(x, y) in pixels, in the order of the 300-W annotation; NaN in frames without the face."""
+    locate: Callable[[Frames], Float32[np.ndarray, "t n 2"]]
+    """(x, y) in pixels, in the order of the 300-W annotation; NaN in frames without the face.
+    The centres of the left and the right iris in the image may follow, which makes 70 points."""
     sketches: bool = True
     """Whether the stage draws them. Otherwise it only stores them."""

@@ -76,6 +76,7 @@ def open_images(sequence: SourceSequence, root: Path, readers: Readers | None = 
     openpose = keypoint_files.OpenPoseFiles(truth_files(sequence, root, "keypoints"), root / sequence.files[0])
     default: dict[str, Callable[[Path], np.ndarray]] = {
         "landmarks": keypoint_files.read_landmarks,
+        "irises": partial(keypoint_files.read_landmarks, count=2),
         "keypoints": openpose.read,
         "iuv": keypoint_files.DensePoseImages(truth_files(sequence, root, "iuv")).read,
     }

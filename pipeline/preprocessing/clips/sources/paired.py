@@ -3,6 +3,7 @@
     train_B      frames            train_A          label maps (ids)
                                    train_inst       instances, optional
     train_img    frames            train_keypoints  68 face landmarks, one line `x,y` each
+                                   train_irises     the centres of both irises, likewise
                                    train_openpose   OpenPose's JSON files
                                    train_densepose  DensePose's images
 
@@ -31,13 +32,20 @@ from pipeline.preprocessing.clips.sources import (
 from pipeline.preprocessing.clips.sources.sequence_parameters import SequenceParameters, copy_settings
 from pipeline.runtime.progress import notice
 
-FRAMES = {"B": ("A", "inst"), "img": ("keypoints", "openpose", "densepose")}
+FRAMES = {"B": ("A", "inst"), "img": ("keypoints", "irises", "openpose", "densepose")}
 """Folder of frames -> folders of their ground truth. All names are without `train_` or `test_`."""
 
-TRUTH = {"A": "label", "inst": "instance", "keypoints": "landmarks", "openpose": "keypoints", "densepose": "iuv"}
+TRUTH = {
+    "A": "label",
+    "inst": "instance",
+    "keypoints": "landmarks",
+    "irises": "irises",
+    "openpose": "keypoints",
+    "densepose": "iuv",
+}
 """Folder -> field of SourceFrame."""
 
-ENDINGS = {"keypoints": (".txt",), "openpose": (".json",)}
+ENDINGS = {"keypoints": (".txt",), "irises": (".txt",), "openpose": (".json",)}
 """Extensions of files that are not images."""
 
 SETTINGS = "vid2vid.yaml"

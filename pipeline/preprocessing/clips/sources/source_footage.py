@@ -33,6 +33,8 @@ class SourceFrame:
     """x, y and score, in the order of pipeline/io/keypoints.py; score 0 = not found."""
     iuv: UInt8[np.ndarray, "h w 3"] | None = None
     """DensePose: part 0..24 (0 = background), U, V."""
+    irises: Float32[np.ndarray, "2 2"] | None = None
+    """x, y of the centres of the irises that belong to `landmarks`. The left one in the image comes first."""
 
 
 @dataclass(frozen=True)

@@ -98,7 +98,8 @@ def _settings_to_read_back(entry: params.Entry, clip: ExportClip) -> dict[str, d
                 use["meaning"] = "relative_distance"
             settings.setdefault("extra_maps", {})[kind.name] = {"backend": "given", **use}
     if _has_only_people(clip) and "landmarks" in clip.views():  # they are smoothed already
-        settings["edges"] |= {"backend": "face_sketch_given", "options": {}, "smooth": 0.0}
+        options = {"irises": True} if "irises" in files["edges"] else {}
+        settings["edges"] |= {"backend": "face_sketch_given", "options": options, "smooth": 0.0}
     if _has_only_people(clip) and "pose" in files:
         settings["pose"] |= {"backend": "given", "options": {}}
     if first["num_frames"] < SHORT_CLIP:

@@ -12,10 +12,12 @@ from pipeline.errors import InputError
 from pipeline.io import palettes
 from pipeline.preprocessing import face_sketch
 from pipeline.preprocessing.conditions.edges import EdgeCondition
+from pipeline.preprocessing.conditions.face import FaceCondition
 from pipeline.preprocessing.conditions.instances import InstanceCondition
 from pipeline.preprocessing.conditions.labels import LabelCondition
 from pipeline.preprocessing.conditions.maps import MapKind, Maps
 from tests.support import streets
+from tests.support.face_landmarks import with_eyes
 from tests.support.mapped_clips import CAR, PALETTE
 from tests.support.raw_folder import write_openpose
 
@@ -95,6 +97,20 @@ def test_frames_are_in_the_order_of_their_numbers(tmp_path):
 def test_faces_are_drawn_from_landmarks(tmp_path):
     maps = read(write(tmp_path, {"landmarks/0.txt": LANDMARKS, "images/0.png": RGB}))
     np.testing.assert_array_equal(maps.read([0])["edge"][0], face_sketch.draw(RGB, LANDMARKS))
+
+
+@pytest.mark.parametrize(("trained", "given"), [(True, True), (True, False), (False, True)])
+def test_a_model_gets_irises_if_it_trained_on_them(tmp_path, capsys, trained, given):
+    (points,), rgb = with_eyes([1], gaze=4), np.zeros((400, 400, 3), np.uint8)
+    write(tmp_path, {"landmarks/0.txt": points[:68], "images/0.png": rgb})
+    if given:
+        write(tmp_path, {"irises/0.txt": points[68:]})
+    else:
+        points[68:] = (213.5, 229), (298.5, 229)
+    maps = convert(tmp_path, tmp_path, kind := MapKind(FaceCondition(trained)))
+    assert maps.kind == kind == MapKind.from_attributes(kind.as_attributes())
+    np.testing.assert_array_equal(maps.read([0])["edge"][0], face_sketch.draw(rgb, points if trained else points[:68]))
+    assert ("look straight ahead" in capsys.readouterr().err) != given
 
 
 def test_frames_may_have_different_numbers_of_people(tmp_path):

@@ -55,11 +55,13 @@ def test_a_face_makes_the_movements_of_another_one(project):
         )
 
 
-def test_a_camera_gets_the_sketch_of_the_stage(shared_data):
+@pytest.mark.parametrize("weights", [None, "iris-landmarks"])
+def test_a_camera_gets_the_sketch_of_the_stage(shared_data, weights):
     rgb = next(video.frames(shared_data / "clips" / "face" / "face_talk_512x480.mp4"))
-    maps, drawing = FaceCondition().camera(square(240, enlarge=10.0), {})(rgb)  # `enlarge`: the whole picture
+    maps, drawing = FaceCondition(bool(weights)).camera(square(240, enlarge=10.0), {})(rgb)  # the whole picture
+    assert (face_sketch.SCLERA in drawing) == bool(weights)
     small = cv2.resize(rgb, (240, 240), interpolation=cv2.INTER_AREA)
-    expected = face_sketch.draw(small, landmarks.build().locate([small])[0])
+    expected = face_sketch.draw(small, landmarks.build(weights).locate([small])[0])
     for channel in range(1, face_sketch.CHANNELS):
         assert np.abs(maps["edge"][..., channel].astype(int) - expected[..., channel]).mean() < 1  # thirds of a pixel
     np.testing.assert_array_equal(drawing[..., 1], maps["edge"][..., 0])

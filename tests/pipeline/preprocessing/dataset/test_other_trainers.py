@@ -25,7 +25,7 @@ from pipeline.io.annotations import keypoint_files
 from pipeline.preprocessing.dataset.export import dwpose
 from tests.conftest import REPOSITORY
 from tests.support.documents import examples
-from tests.support.small_datasets import build, face, make, person, street  # noqa: F401
+from tests.support.small_datasets import build, face_with_irises, make, person, street  # noqa: F401
 from tests.support.streets import frame, label, objects, write
 
 # ruff: noqa: F811
@@ -125,15 +125,15 @@ def test_nvidia_has_a_channel_for_every_id_and_edges_in_colour(make, capsys):
 @pytest.mark.slow
 def test_nvidia_crops_two_and_a_half_faces_and_cannot_read_nan(make, capsys):
     def hidden_at_first(split):
-        like, _ = face(split)
+        like, _ = face_with_irises(split)
         np.savetxt(f"raw/{split}_keypoints/a/0.txt", np.full((68, 2), np.nan), delimiter=",")
-        return like, {"edges": {"carry": 0}}
+        return like, {"edges": {"carry": 0, "options": {"irises": True}}}
 
     make(hidden_at_first)
     assert "source.face_enlarge" in for_nvidia(capsys)
     points = np.array([np.loadtxt(file, delimiter=",") for file in sorted(first("train_keypoints").parent.iterdir())])
     rgb = np.asarray(Image.open(first("train_img")))
-    assert len(points) == 9 and 2.5 * np.ptp(points[..., 0], axis=1).max() <= min(rgb.shape[:2])
+    assert points.shape == (9, 68, 2) and 2.5 * np.ptp(points[..., 0], axis=1).max() <= min(rgb.shape[:2])
     top = (len(rgb) - 48) // 2
     np.testing.assert_array_equal(rgb[top : top + 48], frame(1))
     np.testing.assert_allclose(points - (0, top), vid2vid.open_dataset("x", frames=9)[0]["landmarks"], atol=1e-4)
