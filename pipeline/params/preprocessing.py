@@ -233,6 +233,8 @@ class Instances(AnnotatedMap):
     """Objects with fewer pixels are ignored."""
     batch_size: Count
     """Frames per batch."""
+    match_synonyms: bool = False
+    """Whether Mask R-CNN's classes match those of the palette in any spelling, and by synonyms: `Car`, `Pedestrian`."""
 
 
 class OpticalFlow(OptionalBackend):

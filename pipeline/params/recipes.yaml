@@ -90,6 +90,7 @@ overlays:
     evaluate: {metrics: [dino_frechet]}
   ground_truth:
     segmentation_model: {architecture: fine_dinov2, backbone_weights: efficientnet_lite0.ra_in1k}
+    instances: {match_synonyms: true}
     segmentation: {votes: 6}  # more take longer, and gain little on CamVid
   dense_labels:
     segmentation: {backend: given}  # the segmentation model labels only new videos

@@ -15,6 +15,7 @@ The class of an object is its most frequent label.
 
 from collections.abc import Iterable
 from dataclasses import dataclass
+from functools import partial
 from typing import Literal
 
 import cv2
@@ -22,19 +23,8 @@ import numpy as np
 from jaxtyping import Bool, UInt8, UInt16
 
 from pipeline.io.palettes import VOID, Palette
+from pipeline.io.palettes.class_names import allowed_labels
 from pipeline.preprocessing.backends.instances import DetectedObject, Objects
-
-PEOPLE = ("person", "pedestrian", "rider", "bicyclist")
-VEHICLES = ("car", "truck", "bus", "caravan", "trailer")
-TWO_WHEELERS = ("bicycle", "motorcycle", "motorbicycle", "tricycle", "bicyclist")
-"""Names of classes that detectors and palettes often mix up."""
-
-LABELS = {
-    **{"person": PEOPLE, "rider": PEOPLE},
-    **{"car": VEHICLES, "truck": VEHICLES, "bus": (*VEHICLES, "train"), "train": ("train", "bus")},
-    **{"bicycle": TWO_WHEELERS, "motorcycle": TWO_WHEELERS},
-}
-"""Class of a mask -> labels that it may take. Other classes take the label of the same name."""
 
 
 @dataclass(frozen=True)
@@ -48,11 +38,6 @@ class Mask:
     """0..1"""
 
 
-def allowed_labels(name: str, palette: Palette) -> list[int]:
-    """Returns the label ids that a mask of this class may take."""
-    return [c.id for c in palette.classes if c.thing and c.name in LABELS.get(name, (name,))]
-
-
 def combine(
     masks: Iterable[Mask],
     label: UInt8[np.ndarray, "h w"],
@@ -61,18 +46,20 @@ def combine(
     min_pixels: int,
     margin: int,
     rest: Literal["none", "components"],
+    match_synonyms: bool = False,
 ) -> Objects:
     """Returns the objects of a frame, from a detector's masks and the labels, by the steps at the top of this file."""
     instance = np.zeros(label.shape, np.uint16)
+    allowed = partial(allowed_labels, palette=palette, match_synonyms=match_synonyms)
     kept: dict[int, Mask] = {}
     for mask in sorted(masks, key=lambda mask: -mask.score):
-        pixels = mask.pixels & np.isin(label, allowed_labels(mask.name, palette))
+        pixels = mask.pixels & np.isin(label, allowed(mask.name))
         free = pixels & (instance == 0)
         if np.count_nonzero(free) >= max(min_pixels, np.count_nonzero(pixels) / 2):
             kept[len(kept) + 1] = mask
             instance[free] = len(kept)
     if kept and margin:
-        _grow(instance, label, {number: allowed_labels(mask.name, palette) for number, mask in kept.items()}, margin)
+        _grow(instance, label, {number: allowed(mask.name) for number, mask in kept.items()}, margin)
     things = {
         n: DetectedObject(int(np.bincount(label[instance == n]).argmax()), mask.score) for n, mask in kept.items()
     }

@@ -9,7 +9,7 @@ from importlib.util import find_spec
 from pathlib import Path
 
 from pipeline import params, paths, weights
-from pipeline.engine.checks import initial_weights
+from pipeline.engine.checks import detector_classes, initial_weights
 from pipeline.engine.checks.parallel_training import training_processes, why_not_parallel
 from pipeline.engine.declaration import Stage
 from pipeline.engine.needed_weights import names_of_weights, section_names, weight_settings
@@ -68,6 +68,8 @@ def check_stages(
                 notice("\n  ".join([f"later stages of {dataset} will need:", *lines]))
     if "clips" in stages:
         _say_what_is_slow(dataset, all_params, trains="train" in stages or not knows_targets)
+    if stages & {"instances", "train"}:
+        detector_classes.warn_of_dropped_masks(dataset, all_params)
     _suggest_detector(stages, dataset, all_params.entry(dataset))
 
 

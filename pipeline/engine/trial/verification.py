@@ -18,13 +18,19 @@ NOT_COMPARED = {
 def verify(jobs: list[Job], machine: params.Machine) -> list[Verdict]:
     """Checks the backend of these finished jobs on one clip: that with the most kinds of ground truth."""
     job = max(jobs, key=lambda job: len([*job.arguments["clips"].glob("*.zip")]))
-    if reason := NOT_COMPARED.get(job.arguments["p"].backend):
+    p = job.arguments["p"]
+    if reason := NOT_COMPARED.get(p.backend):
         return [Verdict("not checked", reason)]
+    needs_backend_run = isinstance(p, params.Instances) and p.prefer_given  # the job may have copied the ground truth
+    if needs_backend_run:
+        forced = p.model_copy(update={"prefer_given": False})
+        job = replace(job, key=key_of({"forced": job.key}), arguments=job.arguments | {"p": forced})
     stage = replace(job.stage, function=f"{verdicts.__name__}:write", files=(verdicts.FILE,))
     arguments = job.arguments | {"output": job.store.path(job.key)}
     check = replace(job, stage=stage, called=stage, key=key_of({"check": job.key}), arguments=arguments)
     try:
-        list(compute_jobs(f"checking {stage.name}", [check], machine))
+        for step in [job, check] if needs_backend_run else [check]:
+            list(compute_jobs(f"checking {stage.name}", [step], machine))
     except JobFailed as error:
         return [Verdict("not checked", f"the check has stopped: {error}")]
     return verdicts.read(check.store.path(check.key))

@@ -21,7 +21,7 @@ FOLDER = Path(__file__).parent
 
 PASSED_BY_STAGE = {
     "segmentation": ("segmentation_model",),
-    "instances": ("palette", "min_pixels"),
+    "instances": ("palette", "min_pixels", "match_synonyms"),
     "extra_maps": ("given", "bar", "carried"),
 }
 """Besides `clips` and `device`."""

@@ -12,8 +12,8 @@ from pipeline.errors import InputError
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 from pipeline.io.palettes import Palette
+from pipeline.io.palettes.class_names import allowed_labels
 from pipeline.preprocessing.backends import _source_maps
-from pipeline.preprocessing.instance_masks import allowed_labels
 from pipeline.preprocessing.known_answers.verdicts import BAD_WEIGHTS, LEAST_SHARE, Verdict, find_mistake
 
 LARGE = 0.002
@@ -96,7 +96,8 @@ def _labels_in_detr_boxes(rgb: Picture, label: np.ndarray, palette: Palette) -> 
             left, top, right, bottom = box.clip(0).round().astype(int)
             inside = np.s_[top:bottom, left:right]
             mask = np.zeros(label.shape, bool)
-            mask[inside] = np.isin(label[inside], allowed_labels(class_names()[scores.argmax()], palette))
+            allowed = allowed_labels(class_names()[scores.argmax()], palette, match_synonyms=True)
+            mask[inside] = np.isin(label[inside], allowed)
             if _iou(_corners(mask), box.reshape(2, 2)) >= LEAST_AGREEMENT:
                 yield mask
 

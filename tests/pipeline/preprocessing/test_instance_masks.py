@@ -2,7 +2,9 @@ import numpy as np
 import pytest
 
 from pipeline.io import palettes
-from pipeline.preprocessing.instance_masks import Mask, allowed_labels, combine
+from pipeline.io.palettes import class_lists
+from pipeline.io.palettes.class_names import allowed_labels
+from pipeline.preprocessing.instance_masks import Mask, combine
 
 PALETTE = palettes.load("cityscapes_train")
 ROAD, PERSON, CAR, TRUCK = 0, 11, 13, 14
@@ -70,3 +72,13 @@ def test_regions_without_a_mask_can_become_objects():
 def test_classes_of_detectors_match_the_classes_of_palettes(palette, class_, names):
     found = palettes.load(palette)
     assert {found.names()[id_] for id_ in allowed_labels(class_, found)} == names
+    assert allowed_labels(class_, found, match_synonyms=True) == allowed_labels(class_, found)
+
+
+@pytest.mark.parametrize(("name", "detected"), [("Car", "car"), ("Pedestrian", "person"), ("VAN", "truck")])
+@pytest.mark.parametrize("match_synonyms", [False, True])
+def test_masks_match_other_spellings_only_with_the_setting(name, detected, match_synonyms):
+    palette, pixels = class_lists.palette_from_names([name], ""), box(2, 2, 6, 4)
+    options = {"min_pixels": 1, "margin": 1, "rest": "none", "match_synonyms": match_synonyms}
+    objects = combine([Mask(pixels, detected, 0.9)], pixels.astype(np.uint8), palette=palette, **options)
+    np.testing.assert_array_equal(objects.instance, pixels & match_synonyms)

@@ -32,6 +32,7 @@ def build(
     score: Fraction,
     margin: CountOrZero,
     rest: Literal["none", "components"],
+    match_synonyms: bool = False,
 ) -> Find:
     """Loads the network, and returns a function that combines its masks with the labels.
 
@@ -41,7 +42,9 @@ def build(
     `score`: detections with a lower score are ignored.
     `margin`, `rest`: see pipeline/preprocessing/instance_masks.py.
     """
-    objects = partial(combine, palette=palette, min_pixels=min_pixels, margin=margin, rest=rest)
+    objects = partial(
+        combine, palette=palette, min_pixels=min_pixels, margin=margin, rest=rest, match_synonyms=match_synonyms
+    )
     network = load_once(_torchvision.load, path_of(weights), architecture, (shortest_side, longest_side), score, device)
 
     def find(rgb: UInt8[np.ndarray, "b h w 3"], labels: UInt8[np.ndarray, "b h w"]) -> list[Objects]:
