@@ -153,6 +153,10 @@ class Frames(OwnFiles):
     labels: str | None
     """Folder of label images in `path`, with the same subfolders, and the names or numbers of their frames; null =
     none."""
+    label_suffix: str = ""
+    """What the name of a label image adds to that of its frame, such as `_mask`. Both may then share a folder."""
+    gif_labels: bool = False
+    """Whether GIF files in `labels` are label images."""
     labels_cover: Literal["all", "some"]
     """Whether all frames have label images, or only some.
     With `all`, a missing one is an error, but see `use_numbers`."""

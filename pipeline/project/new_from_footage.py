@@ -177,7 +177,8 @@ def make_draft(
     map_files = {} if has_stills(source) and not choices.maps else find_all_maps(source, usable, root, files)
     if given_maps := maps_beside.settings(map_files, usable, root, task, choices):
         sections["extra_maps"] = given_maps
-    width, height = footage_sizes.usual_size([*sizes.values()])
+    typical_size = footage_sizes.median_size if has_stills(source) else footage_sizes.usual_size
+    width, height = typical_size([*sizes.values()])
     chosen = footage_source.with_face(source, all_params) if task == "face" else source
     sizing = _choose_resolution(task, chosen, footage, size=(width, height), budget=budget, choices=choices)
     if not choices.keeps_all:

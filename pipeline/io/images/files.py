@@ -9,6 +9,9 @@ from pipeline.io.video.files import notice_left_out
 
 IMAGES = (".png", ".jpg", ".jpeg", ".ppm", ".bmp", ".tif", ".tiff", ".webp")
 
+GIF = ".gif"
+"""Only for label images: see `source.gif_labels`."""
+
 DPX = ".dpx"
 """Frames of film scans. They are only used if there are no other images, which would be converted copies of them."""
 

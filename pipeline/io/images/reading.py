@@ -99,6 +99,8 @@ def read_exact(path: Path, modes: tuple[str, ...], rule: str) -> Image.Image:
     require_one_page(path)
     with open_image(path) as file:
         image = _load_upright(file)
+    if path.suffix.lower() == ".gif" and not np.ptp(np.asarray(image.convert("RGB")), axis=-1).any():
+        image = image.convert("RGB")  # GIF has no grey mode, and its encoders renumber the colour table
     if image.mode in ("LA", "RGBA") and image.getchannel("A").getextrema() == (255, 255):
         image = image.convert(image.mode.removesuffix("A"))  # nothing is transparent
     if image.mode not in modes:

@@ -3,8 +3,8 @@
 labelmap.txt       CVAT: a line `NAME:RED,GREEN,BLUE:PARTS:ACTIONS` for each class
 class_names.txt    labelme: a name on each line, which begin with id 0. Its label images have the colours of Pascal VOC.
 colors.txt         Virtual KITTI 2: a line `NAME RED GREEN BLUE` for each class. The name may also come last.
-*.csv              a table: see class_tables.py
-*.json             VSPW: the id of each name
+*.csv, *.txt       a table, with or without colours: see class_tables.py
+*.json             VSPW: the id of each name. Hugging Face: the name of each id. Mapillary Vistas: a list `labels`.
 
 `vid2vid new` saves the palette in the project, so that users can mark the countable classes, and an update cannot
 change the cache keys that depend on the palette.
@@ -12,48 +12,92 @@ change the cache keys that depend on the palette.
 
 import json
 import re
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
+from pipeline import paths
 from pipeline.errors import InputError, as_input_error, short_repr
 from pipeline.io import palettes, tables
 from pipeline.io.palettes import VOID, Class, Palette, class_tables, colours
+from pipeline.io.palettes.class_names import canonical
 from pipeline.io.palettes.colours import Colour
 from pipeline.runtime.progress import notice
 
 LABELMAP, CLASS_NAMES = "labelmap.txt", "class_names.txt"
 COLOUR_LISTS = ("colors.txt", "label_colors.txt", "class_dict.csv")
-LISTS = (LABELMAP, CLASS_NAMES, *COLOUR_LISTS, "label_num_dic_final.json")
+LISTS = (LABELMAP, CLASS_NAMES, *COLOUR_LISTS, "label_num_dic_final.json", "_classes.csv", "objectinfo150.txt")
 """The names of the files that are looked for."""
 LINE = re.compile(r"(.+?)\s*:\s*(?:(\d+)\s*,\s*(\d+)\s*,\s*(\d+))?\s*(?::.*)?")
 
 BACKGROUND = "background"
 BLACK = (0, 0, 0)
-THINGS = {"animal", "ball", "bike", "cup", "cyclist", "human", "van", "vehicle"}
+THINGS = {"animal", "ball", "cup", "van"}
 """Classes with these names, and with those of the things in the built-in palettes, can be counted."""
+
+
+def load(name: str, void: Sequence[int] = ()) -> Palette:
+    """Loads what `--palette` names: a list of classes, a built-in palette or a palette file."""
+    return read(paths.raw(name), void) if name.lower().endswith((".txt", ".csv", ".json")) else palettes.load(name)
 
 
 def read(path: Path, void: Sequence[int] = ()) -> Palette:
     """Reads a list of classes in any of the formats above. `void`: the ids in a JSON file that mean no label."""
     if path.suffix.lower() == ".json":
-        return _read_ids_of_names(path, void)
+        return _read_json(path, void)
     lines = [line for line in map(str.strip, tables.read_text(path).split("\n")) if line and not line.startswith("#")]
     if path.name.lower() == LABELMAP:
         return _parse_labelmap(lines, path)
-    if rows := class_tables.read(path):
+    try:
+        rows = class_tables.read(path)
+    except InputError:  # other columns of numbers can look like colours
+        if not class_tables.read_numbered(path):
+            raise
+        rows = []
+    if rows := rows or _with_colours(class_tables.read_numbered(path), path):
         return _palette_from_table(rows, path)
     if path.suffix.lower() == ".csv":
-        raise InputError(f"{path}: a table of classes needs the columns name, red, green and blue")
+        raise InputError(f"{path}: a table of classes needs the columns name, red, green and blue, or id and name")
     return _parse_class_names(lines, path)
 
 
-def _read_ids_of_names(path: Path, void: Sequence[int]) -> Palette:
-    with as_input_error(f"{path}: does not have an id up to {VOID} for each name"):
-        name_of = {int(id_): name for name, id_ in json.loads(tables.read_text(path)).items()}
-        numbered = palette_from_ids(sorted(name_of), void)
-        things = _names_of_things()
-    classes = tuple(replace(c, name=name_of[c.id], thing=name_of[c.id] in things) for c in numbered.classes)
+def _with_colours(classes: list[tuple[int, str]], path: Path) -> list[class_tables.ClassRow]:
+    """Gives each class the colour that its id has in Pascal VOC. Leaves out negative ids, which mean no label."""
+    if large := [id_ for id_, _ in classes if id_ > VOID]:
+        raise InputError(f"{path}: has the id {large[0]}, but ids end at {VOID}: renumber the classes and the labels")
+    rows = [class_tables.ClassRow(name, colours.voc_colour(id_), id_) for id_, name in classes if 0 <= id_ < VOID]
+    if twice := [id_ for id_, count in Counter(row.id for row in rows).items() if count > 1]:
+        raise InputError(f"{path}: several classes have the id {twice[0]}: give each its own")
+    (visible,) = colours.distinct_colours(1, [row.colour for row in rows])  # black would look like no label
+    return [row._replace(colour=visible) if row.id == 0 and row.name.lower() != BACKGROUND else row for row in rows]
+
+
+def _read_json(path: Path, void: Sequence[int]) -> Palette:
+    with as_input_error(f"{path}: is not valid JSON"):
+        listed = json.loads(tables.read_text(path))
+    try:
+        if isinstance(listed.get("labels"), list):
+            return Palette("own", tuple(_mapillary_class(*label) for label in enumerate(listed["labels"])), (VOID,))
+        listed = listed.get("id2label", listed)
+        has_id_values = all(str(value).strip().isdecimal() or isinstance(value, float) for value in listed.values())
+        pairs = [(id_, name) for name, id_ in listed.items()] if has_id_values else listed.items()
+        return _palette_from_named_ids({int(id_): name for id_, name in pairs}, void)
+    except (AttributeError, KeyError, TypeError, ValueError):
+        raise InputError(
+            f"{path}: does not have an id up to {VOID} for each name: "
+            """use {"car": 3}, {"3": "car"}, or a config file of Mapillary Vistas"""
+        ) from None
+
+
+def _mapillary_class(id_: int, label: dict[str, Any]) -> Class:
+    return Class(id_, label["readable"], label["color"], thing=label["instances"], learned=label.get("evaluate", True))
+
+
+def _palette_from_named_ids(name_of: dict[int, str], void: Sequence[int]) -> Palette:
+    numbered, things = palette_from_ids(sorted(name_of), void), _names_of_things()
+    classes = tuple(replace(c, name=name_of[c.id], thing=canonical(name_of[c.id]) in things) for c in numbered.classes)
     return replace(numbered, classes=classes)
 
 
@@ -144,7 +188,7 @@ def _make_palette(classes: list[tuple[str, Colour]], where: str) -> Palette:
             )
     things = _names_of_things()
     made = (
-        Class(id_, name, colour, thing=name.lower() in things, learned=name != "ignored")
+        Class(id_, name, colour, thing=canonical(name) in things, learned=name != "ignored")
         for id_, (name, colour) in enumerate(classes)
     )
     return Palette("own", tuple(made), (VOID,))
@@ -152,4 +196,4 @@ def _make_palette(classes: list[tuple[str, Colour]], where: str) -> Palette:
 
 def _names_of_things() -> set[str]:
     built_in = [palettes.load(name) for name in ("camvid", "cityscapes", "voc")]
-    return THINGS | {c.name for palette in built_in for c in palette.classes if c.thing}
+    return {*map(canonical, THINGS | {c.name for palette in built_in for c in palette.classes if c.thing})}

@@ -25,6 +25,12 @@ NUMBER = re.compile(r"-?\d+([.,]\d+)?")
 WITHOUT_HEADER = {"NTNNN": ["id", "name", *RGB], "TNNN": ["name", *RGB], "NNNT": [*RGB, "name"]}
 """The unambiguous orders of text (T) and numbers (N) in a row."""
 ADD_HEADER = "add a header that names the columns, such as name,id,r,g,b"
+NUMBERED_LINES = (
+    re.compile(r"(?P<id>-?\d+)[\s:,;=|.)]+(?P<name>[^\d\s].*?)[,;]?"),
+    re.compile(r"(?P<name>[^\d\s][^:,;=|\t]*?) *[:,;=|\t]\s*(?P<id>-?\d+)"),
+)
+"""`3: car` and `car, 3`. In `class 3`, the number is part of the name."""
+MORE_ID_TITLES = ("pixelvalue", "value", "")
 
 
 class ClassRow(NamedTuple):
@@ -53,6 +59,26 @@ def read(path: Path) -> list[ClassRow]:
                                 return classes
                     raise
     return _read_without_header(readings, path)
+
+
+def read_numbered(path: Path) -> list[tuple[int, str]]:
+    """Returns the ids and names of a list without colours, or an empty list if the file has another form."""
+    text = tables.read_text(path)
+    for delimiter in tables.DELIMITERS:
+        titles, *rows = _without_comments(tables.split_cells(text, delimiter, strict=False)) or [[]]
+        header = [*map(_column, titles)]
+        id_title = next((title for title in ("id", *MORE_ID_TITLES) if title in header), None)
+        name_title = next((title for title in ("name", *NAME_TITLES) if title in header), None)
+        if id_title is not None and name_title and {*header}.isdisjoint(RGB):
+            with as_input_error(f"{path}: each row needs an integer id and a name"):
+                return [(int(row[header.index(id_title)]), row[header.index(name_title)]) for row in rows]
+    lines = [line for line in map(str.strip, text.replace('"', "").split("\n")) if line and not line.startswith("#")]
+    lines = [line for line in lines if {*map(_column, line.split())} != {"id", "name"}]
+    for pattern in NUMBERED_LINES:
+        matches = [match for match in map(pattern.fullmatch, lines) if match]
+        if len(matches) == len(lines) and all(len(re.findall(r"\d+", line)) <= len(RGB) for line in lines):
+            return [(int(match["id"]), match["name"].strip("'")) for match in matches]
+    return []
 
 
 def _read_without_header(readings: dict[str, list[list[str]]], path: Path) -> list[ClassRow]:
@@ -124,15 +150,17 @@ def _complete_header(header: list[str], rows: list[list[str]], path: Path) -> li
 
 
 def _parse_without_header(rows: list[list[str]], delimiter: str, path: Path) -> list[ClassRow]:
-    if not _count_numbers(rows[0]):  # a title, or a header with unknown words
-        notice(f"{path}: the header {short_repr(rows[0])} is unknown, so colours are read as red, green, blue")
-        rows = rows[1:]
+    titles = None if _count_numbers(rows[0]) else rows[0]
+    rows = rows[1:] if titles else rows
     shapes = [re.sub("T.*T", "T", "".join("N" if NUMBER.fullmatch(cell) else "T" for cell in row)) for row in rows]
     if delimiter == " " and (WITHOUT_HEADER.keys() & shapes or _has_numbered_names(rows)):
         shapes = [shape if shape in WITHOUT_HEADER else shape.replace("TN", "T") for shape in shapes]
     for shape, header in WITHOUT_HEADER.items():
         if 2 * shapes.count(shape) >= len(rows):
-            return [_parse_row(row, header, delimiter, path) for row in rows]
+            classes = [_parse_row(row, header, delimiter, path) for row in rows]
+            if titles:
+                notice(f"{path}: the header {short_repr(titles)} is unknown, so colours are read as red, green, blue")
+            return classes
     raise InputError(f"{path}: cannot tell which numbers in {short_repr(rows[-1])} are the colour: {ADD_HEADER}")
 
 

@@ -7,9 +7,9 @@ Their frames are in the nearest folder with the same names or numbers.
 import re
 import shlex
 from collections import Counter
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cache
 from math import ceil
 from os.path import commonpath
@@ -20,10 +20,11 @@ import numpy as np
 from pipeline.errors import InputError
 from pipeline.io.annotations.label_files import MODES, MOST_OBJECTS, sample_files
 from pipeline.io.images import read_exact
-from pipeline.io.images.files import IMAGES, group_by_folder, subfolder
+from pipeline.io.images.files import GIF, IMAGES, group_by_folder, subfolder
 from pipeline.preprocessing.clips.published_splits.names import WORD
 from pipeline.preprocessing.clips.sources import masks, pairing
 from pipeline.preprocessing.clips.sources.frames import find_masks, images_by_name
+from pipeline.project.raw_data import label_names
 from pipeline.runtime.progress import track
 
 FRAMES = ("images", "frames", "jpegimages")
@@ -54,6 +55,8 @@ class FolderLayout:
     labels: str = ""
     shapes: str = ""
     """`source.shapes`, if the labels are outlines."""
+    label_suffix: str = ""
+    gif_labels: bool = False
 
 
 def find(root: Path, files: list[str], chosen: FolderLayout, *, needs_labels: bool, has_videos: bool) -> FolderLayout:
@@ -62,9 +65,7 @@ def find(root: Path, files: list[str], chosen: FolderLayout, *, needs_labels: bo
     `chosen` has those that the user has named. Raises InputError if there are several possibilities, or if labels would
     become footage.
     """
-    folders: Folders = {}
-    for file in (file for file in files if file.lower().endswith(IMAGES)):
-        folders.setdefault(tuple(file.split("/")[:-1]), []).append(file)
+    folders = _group(file for file in files if file.lower().endswith(IMAGES))
     for option, name in (("--frames", chosen.frames), ("--labels", chosen.labels)):
         if name and not any(_lies_in_folder(folder, name) for folder in folders):
             raise InputError(f"{option} {name}: there are no images in {root / name}; name a folder in {root}")
@@ -86,6 +87,47 @@ def find(root: Path, files: list[str], chosen: FolderLayout, *, needs_labels: bo
             "or name the folder of the footage with --frames"
         )
     return layout
+
+
+def find_by_label_names(root: Path, files: list[str], chosen: FolderLayout) -> FolderLayout | None:
+    """Returns the layout if all label images share a suffix or are GIF files, and otherwise None."""
+    suffix, marked = _labels_with_suffix(root, files, chosen)
+    if not marked:
+        return None
+    footage = _group(file for file in sorted({*files} - {*marked}) if file.lower().endswith(IMAGES))
+    others = _label_folders(root, footage, FolderLayout(chosen.frames))
+    if any(_lies_in_folder(folder, chosen.labels or ".") for folder in others):
+        return None
+    renamed = (PurePosixPath(file).with_stem(pairing.stem(file).removesuffix(suffix)) for file in marked)
+    labels = _group(map(str, renamed))
+    layout: FolderLayout | None = chosen
+    if labels.keys() <= footage.keys():
+        shared = chosen.frames or chosen.labels or commonpath(["/".join(folder) for folder in labels]) or "."
+        layout = FolderLayout(shared, shared)
+    elif not (chosen.frames and chosen.labels):
+        frames = {folder: images for folder, images in footage.items() if folder not in others}
+        layout = _choose_layout(root, _find_layouts(labels, frames), chosen, needs_labels=True)
+    has_gifs = any(file.lower().endswith(GIF) for file in marked)
+    return replace(layout, label_suffix=suffix, gif_labels=has_gifs) if layout else None
+
+
+def _labels_with_suffix(root: Path, files: list[str], chosen: FolderLayout) -> tuple[str, list[str]]:
+    """Returns the only suffix of label images, and its files. Several suffixes would be the classes of masks."""
+    groups = sorted(label_names.group_by_suffix(files).items(), key=lambda group: -len(group[1]))
+    candidates = []
+    for suffix, group in groups[:MOST_SEARCHES]:
+        inside = [file for file in group if subfolder(file, chosen.labels or ".")]
+        sample = sample_files([root / file for file in inside])
+        if 2 * sum(map(is_flat, sample)) > len(sample):
+            candidates.append((suffix, inside))
+    return candidates[0] if len(candidates) == 1 else ("", [])
+
+
+def _group(files: Iterable[str]) -> Folders:
+    folders: Folders = {}
+    for file in files:
+        folders.setdefault(tuple(file.split("/")[:-1]), []).append(file)
+    return folders
 
 
 def _label_folders(root: Path, folders: Folders, chosen: FolderLayout) -> Folders:

@@ -3,6 +3,7 @@
 from collections import Counter
 from functools import partial
 from pathlib import Path
+from statistics import median_high
 
 from pipeline.errors import BadFootage
 from pipeline.io import video
@@ -53,3 +54,10 @@ def usual_size(sizes: list[tuple[int, int]]) -> tuple[int, int]:
         counts,
         key=lambda size: (sum(counts[other] for other in counts if has_similar_shape(size, other)), counts[size]),
     )
+
+
+def median_size(sizes: list[tuple[int, int]]) -> tuple[int, int]:
+    """Returns the most frequent shape at the median shorter side. Among stills, only thumbnails may share a size."""
+    width, height = usual_size(sizes)
+    scale = median_high(min(size) for size in sizes) / min(width, height)
+    return round(scale * width), round(scale * height)

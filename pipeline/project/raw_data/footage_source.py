@@ -12,7 +12,7 @@ from PIL import Image
 
 from pipeline import params
 from pipeline.errors import BadFootage, InputError
-from pipeline.io.images.files import group_by_folder
+from pipeline.io.images.files import group_by_folder, subfolder
 from pipeline.io.video.files import filter_videos
 from pipeline.params.file import Params
 from pipeline.preprocessing.clips import published_splits, raw_files, trimming
@@ -26,6 +26,7 @@ from pipeline.project.raw_data import (
     folder_layout,
     frames_source,
     known_datasets,
+    label_names,
     overlooked_depth,
     sequence_table,
     shape_source,
@@ -138,6 +139,8 @@ def _choose_source(
         "footage": choices.footage,
         "maps": choices.maps if choices.footage else {},
         "labels": layout.labels or None,
+        "label_suffix": layout.label_suffix,
+        "gif_labels": layout.gif_labels,
         "shapes": layout.shapes or None,
         "labels_cover": "some",
         "palette": choices.palette or None,
@@ -181,6 +184,10 @@ def _find_layout(
         return known, folder_layout.find(root, files, published, needs_labels=needs_labels, has_videos=has_videos)
     if needs_labels and chosen.labels and (outlines := shape_source.find(root, files, chosen)):
         return None, outlines
+    if needs_labels and not (choices.palette or choices.packing):
+        label_names.refuse_unsupported(root, [file for file in files if subfolder(file, chosen.labels or ".")])
+    if needs_labels and not known and (by_names := folder_layout.find_by_label_names(root, files, chosen)):
+        return None, by_names
     layout = folder_layout.find(root, files, chosen, needs_labels=needs_labels, has_videos=has_videos)
     if needs_labels and not layout.labels:
         return None, shape_source.find(root, files, chosen) or layout

@@ -36,7 +36,7 @@ def add_splits_and_labels(
     has_masks = (
         uses_labels and not (known or source.shapes) and label_source.palette_of_masks(source, files) is not None
     )
-    divides = sequence_table.lists_divide(root, files, group_by_folder(files, source.frames), stills=choices.stills)
+    divides = sequence_table.lists_divide(root, files, _frame_folders(source, files), stills=choices.stills)
     source = source.model_copy(update={"masks": has_masks, "divide_by_lists": divides})
     sequences = label_source.labelled_sequences(source, files, needs_labels=uses_labels)
     published = published_splits.splits_of_sequences(
@@ -63,6 +63,11 @@ def add_splits_and_labels(
     if not uses_labels:
         return source
     return _with_labels(name, source, files, rows=rows, sequences=sequences, known=known)
+
+
+def _frame_folders(source: params.Frames, files: list[str]) -> dict[str, list[str]]:
+    has_labels_beside = source.frames == source.labels and (source.label_suffix or source.gif_labels)
+    return group_by_sequence(source, files)[0] if has_labels_beside else group_by_folder(files, source.frames)
 
 
 def _warn_of_split(
@@ -99,12 +104,13 @@ def _with_stills(
     """Sets the splits of `rows`, and returns the source with `stills` and the table of sequences."""
     root = Path(source.path)
     video_files = filter_videos(root, files)
-    videos = [*still_images.video_folders(root, sequences), *video_files]
+    videos = [*still_images.video_folders(root, sequences, rows), *video_files]
     if video_files:
         images = [sequence.frames[0] for sequence in sequences.values() if sequence.frames]
         published = published_splits.splits_of_files(root, files, [*video_files, *images])
         rows = [*rows, *(SequenceRow(file, published[file]) for file in video_files)]
     still_images.choose_splits(rows, videos)
+    still_images.warn_of_leaks(root, sequences, rows=rows, videos=videos)
     table = sequence_table.choose(name, rows, root, is_chosen=bool(choices.frames), few=False)
     test_share = 0.0 if any(row.split == "test" for row in rows) else still_images.TEST_SHARE
     stills = params.Stills(videos=videos, test_share=test_share)

@@ -1,5 +1,6 @@
 """Finds out how the label images in a folder of footage are to be read, and which classes they have."""
 
+import re
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -59,7 +60,7 @@ def labelled_sequences(source: params.Frames, files: list[str], *, needs_labels:
     for name, own in frames.items():
         paired = [file_of[frame] for frame in own if frame in file_of]
         if not paired:
-            paired = list(pairing.partners(own, labels.get(name, [])).values())
+            paired = list(pairing.partners(own, labels.get(name, []), suffix=source.label_suffix).values())
         if source.shapes:
             is_complete = 2 * len(paired) > len(own)
         else:
@@ -167,8 +168,7 @@ def _reading_of_named_palette(
     """Returns the reading for a built-in palette or a file of classes. Without either, ids name the classes."""
     if not named:
         return label_classes.reading_with_unnamed_classes(survey, packing, void)
-    is_list = named.lower().endswith((".txt", ".csv", ".json"))
-    palette = class_lists.read(paths.raw(named), void) if is_list else palettes.load(named)
+    palette = class_lists.load(named, void)
     if named.lower().endswith((".yaml", ".yml")):  # its owner can add an id
         return label_classes.reading_with_palette(palette, survey, packing)
     return label_classes.reading_with_extended_palette(palette, survey, packing)
@@ -210,7 +210,8 @@ def _file_of_classes(root: Path, files: list[str], labels: list[str], survey: La
 
     `labels`: one of each sequence, which must all agree.
     """
-    by_folder: dict[str, dict[str, str]] = {name: {} for name in ("palette.yaml", *class_lists.LISTS)}
+    of_mapillary = [f"config_{version}.json" for version in re.findall(r"\b(v\d\.\d)/labels/", labels[0])]
+    by_folder: dict[str, dict[str, str]] = {name: {} for name in ("palette.yaml", *class_lists.LISTS, *of_mapillary)}
     for file in files:
         folder, _, name = file.rpartition("/")
         if name.lower() in by_folder:
@@ -243,6 +244,8 @@ def _read_class_lines(path: Path) -> tuple[str, ...]:
 
 def palette_of_masks(source: params.Frames, files: list[str]) -> Palette | None:
     """Returns the classes if no label image has the name of a frame, but each shows one class."""
+    if source.label_suffix or source.gif_labels:
+        return None
     root, folder = Path(source.path), str(source.labels)
     are_tasks = any(masks.match_label_studio_name(file) and subfolder(file, folder) for file in files)
     if "*" in folder or (not are_tasks and have_same_names(files, source.frames, folder)):

@@ -1,6 +1,7 @@
 """`vid2vid new --stills`: tells folders of still images from the frames of videos, and chooses what is tested."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from math import ceil
 from pathlib import Path
 from statistics import median
@@ -8,7 +9,8 @@ from statistics import median
 import cv2
 import numpy as np
 
-from pipeline.errors import BadFootage, format_names
+from pipeline.errors import BadFootage, InputError, format_names
+from pipeline.io import video
 from pipeline.io.file_order import sort_by_number
 from pipeline.io.images import read_frames
 from pipeline.preprocessing.clips.published_splits import HELD_OUT
@@ -27,6 +29,9 @@ SAMPLED_FOLDERS = 3
 THUMBNAIL = (160, 120)
 MIN_CORRELATION = 0.6
 """Between successive frames, warped and high-pass filtered. Videos give 0.7 to 0.9, a drive at 1 Hz about 0.3."""
+COMPARED_STILLS = 200
+SAME_IMAGE = 0.9
+"""The least correlation between the detail of a still and of the video frame that it was saved from."""
 
 
 def is_video(root: Path, images: list[str]) -> bool:
@@ -62,13 +67,22 @@ def suggest_option(folders: list[str]) -> None:
     )
 
 
-def video_folders(root: Path, sequences: Mapping[str, LabelledSequence]) -> list[str]:
-    """Returns the folders that are videos. If that leaves no stills, all labelled folders are stills, as asked."""
+def video_folders(root: Path, sequences: Mapping[str, LabelledSequence], rows: Sequence[SequenceRow]) -> list[str]:
+    """Returns the folders that are videos. Labelled ones are stills, as asked, if they have most labels."""
     long = [name for name, sequence in sequences.items() if len(sequence.frames) >= STILL_FRAMES]
     shown = track(long, "looking for videos" if len(long) > SAMPLED_FOLDERS else "", len(long))
     videos = {name for name in shown if is_video(root, sequences[name].frames)}
     labelled = {name for name, sequence in sequences.items() if sequence.labels}
-    return sorted(videos if labelled - videos else videos - labelled)
+    if not labelled - videos:
+        return sorted(videos - labelled)
+    held_out = videos & labelled & {row.sequence for row in rows if not row.published}
+    remaining = labelled - held_out - {row.sequence for row in rows if row.published in HELD_OUT}
+    if sum(len(sequences[name].labels) for name in held_out) > sum(len(sequences[name].labels) for name in remaining):
+        notice(
+            f"The images in {format_names(sorted(held_out))} look like video, but have most labels, so they are stills"
+        )
+        videos -= held_out
+    return sorted(videos)
 
 
 def choose_splits(rows: Sequence[SequenceRow], videos: list[str]) -> None:
@@ -81,3 +95,41 @@ def choose_splits(rows: Sequence[SequenceRow], videos: list[str]) -> None:
             row.leave_out("without labels")
         elif tested and row.published in HELD_OUT:
             row.leave_out(f"published as {row.published}, but real video is tested")
+
+
+def warn_of_leaks(
+    root: Path, sequences: Mapping[str, LabelledSequence], *, rows: Sequence[SequenceRow], videos: list[str]
+) -> None:
+    """Warns of each test video that contains one of a sample of the training stills."""
+    tested = [row.sequence for row in rows if row.sequence in videos and row.split == "test"]
+    folders = [row.sequence for row in rows if row.sequence not in videos and row.split not in ("test", "none")]
+    stills = [root / file for folder in folders for file in sequences[folder].frames] if tested else []
+    details = {}
+    for file in stills[:: ceil(len(stills) / COMPARED_STILLS) or 1]:
+        with suppress(BadFootage):  # the stage `clips` reports it
+            details[file] = _detail(next(read_frames([file])))
+    for name in tested if details else ():
+        images = [root / file for file in sequences[name].frames] if name in sequences else []
+        frames = read_frames(images) if images else video.frames(root / name)
+        if still := _find_still(track(frames, f"comparing {name} with the stills", None), details):
+            notice(
+                f"warning: the test video {name} contains the training still {still}, so its scores will be too good: "
+                "move the video out of the folder, and add the dataset again"
+            )
+
+
+def _find_still(frames: Iterable[np.ndarray], details: dict[Path, np.ndarray]) -> Path | None:
+    known = np.array([*details.values()])
+    with suppress(InputError):  # a damaged video is reported later
+        for rgb in frames:
+            correlations = known @ _detail(rgb)
+            if correlations.max() > SAME_IMAGE:
+                return [*details][correlations.argmax()]
+    return None
+
+
+def _detail(rgb: np.ndarray) -> np.ndarray:
+    """Returns the high-pass filtered thumbnail as a unit vector."""
+    grey = cv2.resize(cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY), THUMBNAIL, interpolation=cv2.INTER_AREA).astype(np.float32)
+    detail = (grey - cv2.GaussianBlur(grey, (0, 0), 2)).ravel()
+    return np.asarray(detail / (np.linalg.norm(detail) + 1))

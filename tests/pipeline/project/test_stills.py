@@ -9,11 +9,12 @@ import numpy as np
 import pytest
 
 from pipeline import paths, sample_world
+from pipeline.engine.trial import command as trial
 from pipeline.io import arrays, manifest, video
 from pipeline.preprocessing.clips.camera_moves import camera_move
 from pipeline.preprocessing.clips.sources.cityscapes import DEMO
 from pipeline.preprocessing.segmenter.labelled_frames import labelled_frames
-from tests.conftest import change_params
+from tests.conftest import IN_PROCESS, change_params
 from tests.gpu_cases import in_order
 from tests.support.new_project import empty_project, new, splits  # noqa: F401
 from tests.support.raw_folder import write
@@ -49,6 +50,33 @@ def test_without_a_published_split_a_tenth_is_held_out():
     run("x", "clips")
     assert [row["num_frames"] for row in manifest.clips(paths.stage("x", "clips"))] == [8] * 20
     assert len(labelled_frames(paths.stage("x", "clips"), "train")) == 18
+
+
+def test_thumbnails_do_not_set_the_size_and_a_bad_label_is_left_out():
+    for n, width in enumerate((40, 40, 120, 160, 200, 240)):
+        rgb, label = (cv2.resize(x, (width, width * 3 // 4), interpolation=0) for x in (scene(str(n)), LABEL))
+        write(RAW, {f"images/{n}.png": rgb, f"labels/{n}.png": label[2:] if n == 3 else label})
+    assert new(f"{STILLS} --resolution source").clips.width == 160
+    run("x", "clips")
+    assert len(manifest.clips(paths.stage("x", "clips"))) == 5
+    assert "3.png: is 160x118" in (paths.stage("x", "clips") / "left_out.csv").read_text()
+
+
+def test_most_labels_are_not_held_out_as_a_video():
+    write_stills("other", 3)
+    for t in range(9):
+        write(RAW, {f"images/fixed/{t}.png": scene("fixed", t), f"labels/fixed/{t}.png": LABEL})
+    new(STILLS)
+    assert Counter(splits().values()) == {"train": 10, "test": 2}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("shown", ["a/photo1.png", "another scene"])
+def test_a_test_video_that_contains_a_still_gets_a_warning(shown, capsys):
+    write_stills("a", 3)
+    video.write_mp4(RAW / "phone.mp4", [scene(shown, t - 5) for t in range(10)], "15/1", 18)
+    new(STILLS)
+    assert ("phone.mp4 contains the training still" in capsys.readouterr().err) == shown.endswith(".png")
 
 
 def test_lists_split_single_images():
@@ -179,3 +207,11 @@ def test_without_demo_videos_val_is_scored_and_the_report_says_that_the_motion_i
     image = "ulm_000000_000019_000000"
     true, found = (stored(stage, image, "segmentation")["label"][0] == 26 for stage in ("clips", "segmentation"))
     assert scores["iou"]["car"] == pytest.approx((true & found).sum() / (true | found).sum(), abs=1e-5) != 1
+
+
+@pytest.mark.slow
+def test_a_trial_checks_the_instance_backend_although_the_stills_keep_their_ground_truth():
+    add_rendered_cityscapes(with_demo=False)
+    change_params(paths.PARAMS, {"machine": IN_PROCESS, "datasets": {"x": {"instances": {"min_pixels": 10}}}})
+    (verdict,) = next(result for result in trial.run("x", ["instances"]).results if result.name == "instances").verdicts
+    assert "agrees with the ground truth" in str(verdict)

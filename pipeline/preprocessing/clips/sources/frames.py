@@ -14,7 +14,7 @@ from pipeline.io import palettes, patterns, tables
 from pipeline.io.annotations.label_files import LabelImages
 from pipeline.io.annotations.packed_labels import PackedLabels
 from pipeline.io.file_order import find_interleaved_pair, frames_after_gaps, sort_by_number
-from pipeline.io.images.files import group_by_folder, subfolder
+from pipeline.io.images.files import GIF, IMAGES, group_by_folder, subfolder
 from pipeline.preprocessing.clips import published_splits, scene_cuts, shots, splits, trimming
 from pipeline.preprocessing.clips.given_maps import finding
 from pipeline.preprocessing.clips.sources import (
@@ -134,7 +134,7 @@ def _divide_by_lists(source: params.Frames, files: list[str], images: Groups, la
     )
     new_images, new_labels = Groups(), Groups()
     for folder, group in images.items():
-        label_of = pairing.partners(group, labels.get(folder, []))
+        label_of = pairing.partners(group, labels.get(folder, []), suffix=source.label_suffix)
         for image in group:
             name = PurePosixPath(folder, split_of[image]).as_posix()
             new_images.setdefault(name, []).append(image)
@@ -149,9 +149,16 @@ def _group_by_folder(source: params.Frames, files: list[str]) -> tuple[Groups, G
         return group_by_folder(not_masks, source.frames), {}
     frame_files = _drop_inner_folder(files, source.labels, source.frames)
     label_files = _drop_inner_folder(files, source.frames, source.labels)
-    return group_by_folder(frame_files, source.frames), group_by_folder(
-        label_files, source.labels, stars=source.frames.count("*")
-    )
+    if source.frames == source.labels and (source.label_suffix or source.gif_labels):
+        label_files = [file for file in files if _has_label_name(file, source.label_suffix)]
+        frame_files = [file for file in files if not _has_label_name(file, source.label_suffix)]
+    endings = (*IMAGES, GIF) if source.gif_labels else IMAGES
+    labels = group_by_folder(label_files, source.labels, endings, stars=source.frames.count("*"))
+    return group_by_folder(frame_files, source.frames), labels
+
+
+def _has_label_name(file: str, suffix: str) -> bool:
+    return stem(file).endswith(suffix) if suffix else file.lower().endswith(GIF)
 
 
 def _drop_inner_folder(files: list[str], inner: str, outer: str) -> list[str]:
@@ -250,7 +257,7 @@ def _make_sequence(
     # Without subfolders, the sequence is named after the folder of images.
     name = sequence_name(folder if folder != "." else PurePosixPath(source.frames).name or Path(source.path).name)
     order, pages = sort_by_number(images), list[int]()
-    label_of = pairing.partners(order, labels, use_numbers=source.use_numbers)
+    label_of = pairing.partners(order, labels, use_numbers=source.use_numbers, suffix=source.label_suffix)
     problem = _pairing_problem(source, folder, order, sort_by_number(labels), label_of)
     unpaired = sorted({*labels} - {*label_of.values()})
     if label_of and source.labels_cover == "all" and not problem:

@@ -10,7 +10,7 @@ import numpy as np
 from jaxtyping import UInt8
 
 from pipeline import paths
-from pipeline.errors import BadFootage, InputError
+from pipeline.errors import BadFootage
 from pipeline.io import folders
 from pipeline.io.annotations import keypoint_files, label_files
 from pipeline.io.file_order import recording_starts
@@ -23,6 +23,10 @@ from pipeline.preprocessing.clips.sources import Footage, SequenceParameters, So
 
 Readers = Mapping[str, Callable[[Path], np.ndarray]]
 """Field of SourceFrame -> function that reads a file with this ground truth."""
+
+
+class MixedSizes(BadFootage):
+    """The images of a sequence differ in size."""
 
 
 def parameters(
@@ -113,7 +117,7 @@ def _read_source_frames(sequence: SourceSequence, root: Path, readers: Readers) 
 
 
 def _scale_to_frame(rgb: UInt8[np.ndarray, "h w 3"], truth: np.ndarray, path: Path) -> np.ndarray:
-    """Scales ground truth to the size of its frame, without smoothing. Raises InputError if it has another shape."""
+    """Scales ground truth to the size of its frame, without smoothing. Raises BadFootage if it has another shape."""
     size, truth_size = rgb.shape[1::-1], truth.shape[1::-1]
     if truth_size == size:
         return truth
@@ -121,7 +125,7 @@ def _scale_to_frame(rgb: UInt8[np.ndarray, "h w 3"], truth: np.ndarray, path: Pa
         return cv2.resize(truth, size, interpolation=cv2.INTER_NEAREST_EXACT)
     is_turned = _have_same_shape(truth_size[::-1], size)
     advice = "turn it as the frame is shown in a viewer" if is_turned else "crop both in the same way"
-    raise InputError(f"{path}: is {_format_size(truth)}, but the frame is {_format_size(rgb)}: {advice}")
+    raise BadFootage(f"{path}: is {_format_size(truth)}, but the frame is {_format_size(rgb)}: {advice}")
 
 
 def _have_same_shape(a: tuple[int, ...], b: tuple[int, ...]) -> bool:
@@ -136,7 +140,7 @@ def read_images(root: Path, files: Sequence[str], pages: Sequence[int] = ()) -> 
     for file, rgb in zip(files, read_frames([root / file for file in files], pages), strict=True):
         first = rgb if first is None else first
         if rgb.shape != first.shape:
-            raise BadFootage(f"{file}: is {_format_size(rgb)}, but the first frame is {_format_size(first)}")
+            raise MixedSizes(f"{file}: is {_format_size(rgb)}, but the first frame is {_format_size(first)}")
         yield rgb
 
 

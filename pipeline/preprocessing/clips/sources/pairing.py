@@ -13,9 +13,9 @@ def stem(file: str) -> str:
     return tables.normalize_name(file.rpartition("/")[2].rsplit(".", 1)[0])
 
 
-def partners(frames: list[str], others: list[str], *, use_numbers: bool = True) -> dict[str, str]:
-    """Returns frame -> the other file with its name. If no names agree, the one with its number."""
-    other_of = {stem(other): other for other in others}
+def partners(frames: list[str], others: list[str], *, use_numbers: bool = True, suffix: str = "") -> dict[str, str]:
+    """Returns frame -> the other file with its name and `suffix`. If no names agree, the one with its number."""
+    other_of = {stem(other).removesuffix(suffix): other for other in others}
     by_name = {frame: other_of[name] for frame in frames if (name := stem(frame)) in other_of}
     return by_name or (pair_by_number(frames, others) if use_numbers else {})
 

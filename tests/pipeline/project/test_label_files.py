@@ -1,0 +1,106 @@
+"""`vid2vid new` reads the file names and class lists that datasets of stills come with."""
+
+import json
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from pipeline import paths
+from pipeline.engine.checks import preflight
+from pipeline.errors import InputError
+from pipeline.io import palettes
+from pipeline.io.palettes import class_lists
+from pipeline.params.file import load
+from tests.conftest import change_params
+from tests.support import streets
+from tests.support.new_project import empty_project, new  # noqa: F401
+from tests.support.raw_folder import write
+
+STILLS = "--task street --quick --stills"
+
+
+def write_pairs(image, label, draw=streets.kinds):
+    """The numbers in the names repeat, so they cannot pair the files."""
+    for t, name in enumerate(("harbour_1", "harbour_2", "park_1", "park_2")):
+        streets.write(f"raw/{image.format(name, t)}", streets.frame, [10 * t])
+        streets.write(f"raw/{label.format(name, t)}", draw, [10 * t])
+
+
+@pytest.mark.parametrize(
+    ("image", "label"),
+    [
+        ("images/{}.jpg", "masks/{}_mask.png"),
+        ("701_StillsRaw_full/{}.png", "LabeledApproved_full/{}_L.png"),
+        ("train/{}.jpg", "train/{}_gt_mask.png"),
+        ("{}.png", "{}.seg.png"),
+        ("{1}_sat.jpg", "{1}_mask.png"),
+        ("images/{}.jpg", "labels/{}.gif"),
+        ("{}.jpg", "{}_mask.gif"),
+    ],
+)
+def test_labels_with_a_suffix_or_as_gif_belong_to_their_images(image, label, capsys):
+    write_pairs(image, label, streets.label)
+    new(STILLS)
+    streets.assert_labels_fit({name: [10 * t] for t, name in zip(range(4), streets.read(), strict=True)})
+    assert "left out" not in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("name", "text"),
+    [
+        ("a.txt", "1: wall\n3: Car\n255: ignore\n"),
+        ("a.txt", "id name\n3 Car\n1 wall\n"),
+        ("a.txt", "wall=1\nCar=3\n"),
+        ("a.csv", "name;id\nwall;1\nCar;3\n"),
+        ("_classes.csv", "Pixel Value, Class\n1, wall\n3, Car"),
+        (
+            "objectInfo150.txt",
+            "Idx\tRatio\tTrain\tVal\tName\n1\t0.1576\t11664\t1172\twall\n3 \t0.0098\t3164\t306\tCar \n",
+        ),
+        ("a.json", '{"id2label": {"1": "wall", "3": "Car"}}'),
+    ],
+)
+def test_lists_need_no_colours(name, text, capsys):
+    Path(name).write_text(text)
+    palette = class_lists.load(name)
+    assert (palette.names(), palette.things, capsys.readouterr().err) == ({1: "wall", 3: "Car"}, [3], "")
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "problem"),
+    [("a.txt", "1: a\n1: b", "the id 1"), ("a.txt", "1: a\n300: b", "the id 300"), ("a.json", "[1]", "Mapillary")],
+)
+def test_bad_lists_are_rejected(name, text, problem):
+    Path(name).write_text(text)
+    with pytest.raises(InputError, match=problem):
+        class_lists.load(name)
+
+
+def test_mapillary_names_its_classes_and_older_settings_get_a_warning(capsys, monkeypatch):
+    write_pairs("training/images/{}.jpg", "training/v2.0/labels/{}.png")
+    names = [name.title() for name in streets.NAMES.tolist()]
+    labels = [{"readable": name, "color": [9, 9, n // 2], "instances": n > 3} for n, name in enumerate(names)]
+    write(Path("raw"), {"config_v2.0.json": json.dumps({"labels": labels})})
+    palette = palettes.load(new(STILLS).source.palette)
+    assert ([*palette.names().values()], palette.things) == (names, [4, 5])
+
+    monkeypatch.setattr(preflight, "require", lambda *_: None)
+    for setting in ({"backend": "torchvision_maskrcnn"}, {"match_synonyms": False}):
+        assert "dropped" not in capsys.readouterr().err
+        change_params(paths.PARAMS, {"datasets": {"x": {"instances": setting}}})
+        preflight.check_stages({"instances"}, "x", load(paths.PARAMS))
+    assert "masks of Person, Car are dropped" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize(
+    ("image", "label", "cause"),
+    [
+        ("ADE_train_{1:08}.jpg", "ADE_train_{1:08}_seg.png", "the full ADE20K packs"),
+        ("CelebA-HQ-img/{1}.jpg", "CelebAMask-HQ-mask-anno/0/{1:05}_skin.png", "one mask per face part"),
+    ],
+)
+def test_unsupported_datasets_name_the_cause(image, label, cause):
+    write_pairs(image, label, lambda t: np.dstack([streets.kinds(t)] * 3))
+    with pytest.raises(SystemExit, match=cause):
+        new(STILLS)
