@@ -33,6 +33,9 @@ def _add_synthesize(commands: Commands) -> None:
     video.add_argument("--palette", default="", help=f"for --maps: {PALETTE_HELP}")
     video.add_argument("--scale-maps", action="store_true", help="scale --maps to the model's training resolution")
     video.add_argument(
+        "--stills", action="store_true", help="the --maps are unrelated: write one image for each to the folder --out"
+    )
+    video.add_argument(
         "--out",
         type=Path,
         required=True,

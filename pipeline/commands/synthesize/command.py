@@ -11,7 +11,7 @@ from typing import Any
 import numpy as np
 
 from pipeline import params, paths
-from pipeline.commands.synthesize import input_maps, resuming, video_folder
+from pipeline.commands.synthesize import input_maps, resuming, stills, video_folder
 from pipeline.commands.synthesize.request import Request, Result, model_key
 from pipeline.engine.checkpoints.named_models import load
 from pipeline.errors import InputError, is_out_of_memory
@@ -38,6 +38,10 @@ def run(**options: Any) -> None:
         model = load(request.model, prepare_torch(all_params.machine, request.device))
     entry = model.folder.entry
     _require_supported(model, request)
+    if request.stills:
+        assert isinstance(model, MapModel)
+        with _explaining_memory_errors(request.name):
+            return stills.run(model, request)
     crf = (entry.synthesize if entry else all_params.default_section(params.Synthesize)).crf
     inputs = partial(_input_files, model)
     request = replace(request, crf=crf, model_key=model_key(model, request.clip))

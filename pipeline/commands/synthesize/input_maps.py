@@ -12,8 +12,8 @@ import numpy as np
 from jaxtyping import UInt8
 
 from pipeline import params, paths
-from pipeline.commands.synthesize import extra_map_files, map_files
-from pipeline.commands.synthesize.request import Request
+from pipeline.commands.synthesize import extra_map_files, map_files, map_listing
+from pipeline.commands.synthesize.request import ADD_STILLS, Request
 from pipeline.errors import InputError, format_names
 from pipeline.inference import examples, segments, video_maps
 from pipeline.inference.examples import ExampleMaps
@@ -85,7 +85,7 @@ def store_whole(
         return model.find_maps(video, folder, request.face), video_maps.read_cuts(folder)
     if not request.maps:
         return _maps_of_clip(model, request.name), ()
-    maps = _open_map_files(model, request, folder).store_next(folder)
+    maps = open_map_files(model, request, folder).store_next(folder)
     _warn_of_unusual_maps(model, maps)
     pictures = track(map(maps.picture, range(len(maps))), "finding cuts", len(maps))
     return maps, np.flatnonzero([*transitions.mark_hard_cuts(pictures, scene_cuts.USUAL_THRESHOLD)]).tolist()
@@ -95,7 +95,7 @@ def _stream_map_files(model: MapModel, request: Request, work: WorkFolder) -> Ma
     """A resumed run converts the earlier files again, because their readers cannot be saved. That needs no network."""
 
     def convert(seed: int) -> Iterator[FrameMaps]:
-        files = _open_map_files(model, request, work.empty_folder("files"))
+        files = open_map_files(model, request, work.empty_folder("files"))
         state = InferenceState(seed)
         # Cut detection reads ahead. With this offset, a conversion begins with a segment, and so in the main thread.
         borders = range(segments.SEGMENT_FRAMES + LONGEST, files.num_frames, segments.SEGMENT_FRAMES)
@@ -115,10 +115,10 @@ def _stream_map_files(model: MapModel, request: Request, work: WorkFolder) -> Ma
     def read(state: InferenceState) -> Iterator[MappedFrame]:
         return video_maps.mark_cuts(partial(read_from, state.seed), state.num_frames, model.kind.draw)
 
-    return MapStream(_open_map_files(model, request, work.empty_folder("files")).num_frames, read)
+    return MapStream(open_map_files(model, request, work.empty_folder("files")).num_frames, read)
 
 
-def _open_map_files(model: MapModel, request: Request, scratch: Path) -> map_files.MapFolder:
+def open_map_files(model: MapModel, request: Request, scratch: Path) -> map_files.MapFolder:
     assert request.maps
     entry, trained_size = model.folder.entry, model.training_size()
     is_named = entry and (request.model == model.name or model.folder.step)
@@ -135,11 +135,19 @@ def _open_map_files(model: MapModel, request: Request, scratch: Path) -> map_fil
         palette=request.palette or _mislabelled_palette(model),
         full_size=model.full_size,
         options=preprocessing.extra_map_options if preprocessing else None,
+        stills=request.stills,
     )
 
 
 def _warn_of_unusual_maps(model: MapModel, maps: Maps) -> None:
-    _warn_of_unseen_classes(model, maps)
+    warn_of_unseen_classes(model, maps)
+    warn_of_size(model, maps)
+    if not model.kind.shows_person and transitions.are_unrelated(map(maps.picture, range(len(maps)))):
+        notice(f"warning: successive maps seem unrelated, so earlier scenes will show through: {ADD_STILLS}")
+
+
+def warn_of_size(model: MapModel, maps: Maps) -> bool:
+    """Warns if the maps are far from the training resolution. Returns whether it did."""
     height, width = maps.picture(0).shape[:2]
     trained_size = model.training_size()
     if trained_size and not 1 / FAR_SIZE < min(width, height) / min(trained_size) < FAR_SIZE:
@@ -147,9 +155,11 @@ def _warn_of_unusual_maps(model: MapModel, maps: Maps) -> None:
             f"warning: the maps are {width}x{height}, but {model.name} was trained at "
             f"{trained_size[0]}x{trained_size[1]}, so the result will be worse: add --scale-maps"
         )
+        return True
+    return False
 
 
-def _warn_of_unseen_classes(model: MapModel, maps: Maps) -> None:
+def warn_of_unseen_classes(model: MapModel, maps: Maps) -> None:
     """Names the classes in some frames of the maps that no training frame has."""
     table = paths.stage(model.name, "dataset") / "train_classes.csv"
     if not (model.folder.entry and model.kind.palette and table.is_file()):
@@ -209,7 +219,7 @@ def frame_rate(model: Model, request: Request, video: Iterable[np.ndarray] | Non
     if videos := extra_map_files.find_videos(request.maps, model.kind):
         return float(Video(videos[0]).frames_per_second)
     if not request.maps.is_file():
-        raise InputError("--frames-per-second is needed for a folder of maps")
+        raise InputError("--frames-per-second is needed for a folder of maps; for unrelated maps, add --stills")
     return map_files.STILL_RATE
 
 
@@ -241,7 +251,7 @@ def _lacks_first_frames(model: MapModel) -> bool:
 
 def _read_first_frames(folder: Path, number: int, shape: tuple[int, ...]) -> UInt8[np.ndarray, "t h w 3"]:
     """Reads the images that the video starts with. `shape`: height, width, 3."""
-    files = [str(path) for path in map_files.sorted_files(folder, IMAGES)]
+    files = [str(path) for path in map_listing.sorted_files(folder, IMAGES)]
     frames = np.stack(list(islice(image_files.read_images(Path(), files), number)))
     if frames.shape != (number, *shape):
         raise InputError(f"--first-frames: {folder} must have at least {number} images of {shape[1]}x{shape[0]}")

@@ -12,7 +12,9 @@ from pipeline import params, paths
 from pipeline.errors import InputError
 from pipeline.inference.folder import FIRST_FRAMES, PREPROCESSING_FILE
 from pipeline.inference.model import Model
-from pipeline.io import folders, outputs, palettes
+from pipeline.io import folders, outputs
+from pipeline.io.images.files import IMAGES
+from pipeline.io.palettes import class_lists
 from pipeline.io.video.writing import FORMATS
 from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime.hashing import file_sha256, key_of
@@ -22,6 +24,7 @@ MARKER = "synthesized.json"
 PARTIAL = ".partial-"
 LOGS = (".log", ".out", ".err")
 """The output of the command may be redirected to such a file beside the frames."""
+ADD_STILLS = "for one image per map, add --stills, and name a folder with --out"
 MODEL_FILES = ("*.safetensors", "*.npz", "*generator.json", PREPROCESSING_FILE)
 
 
@@ -61,6 +64,7 @@ class Request:
     looks: int | None
     seed: int
     device: str | None
+    stills: bool = False
     crf: int = 0
     model_key: str = ""
     """These two are set once the model is loaded."""
@@ -76,11 +80,22 @@ class Request:
             )
         if (self.palette or self.scale_maps) and not self.maps:
             raise InputError(f"{'--palette' if self.palette else '--scale-maps'} only works with --maps")
+        if self.stills:
+            self._check_stills()
         for path in (self.maps, self.first_frames):
             if path and not path.exists():
                 raise InputError(f"{path}: no such folder or file")
         if self.format and not self.has_folder_output and self.out.suffix.lower() != f".{self.format}":
             raise InputError(f"--format is {self.format}, but --out is {self.out}: leave out --format")
+
+    def _check_stills(self) -> None:
+        if not self.maps:
+            raise InputError("--stills only works with --maps")
+        if self.out.is_file() or self.out.suffix.lower() in (*FORMATS, *IMAGES):
+            raise InputError(f"--stills writes one image per map, so --out must be a folder, not {self.out}")
+        for name in ("lossless", "first_frames", "format"):
+            if getattr(self, name):
+                raise InputError(f"--{name.replace('_', '-')} is for videos: leave it out with --stills")
 
     @property
     def name(self) -> str:
@@ -130,10 +145,10 @@ class Request:
     def key(self) -> str:
         """Returns a hash of all that the results depend on. Input files count by their size and modification time."""
         written = [path.resolve() for path in self.output_paths()]
-        ignored = "model", "out", "format", "device", "own_images"
+        ignored = "model", "out", "format", "device", "own_images", "stills"
         values = {name: value for name, value in vars(self).items() if name not in ignored}
         values["lossless"] = str(self.lossless.resolve()) if self.lossless else None
-        values["palette"] = palettes.load(self.palette).as_attributes() if self.palette else None
+        values["palette"] = class_lists.load(self.palette).as_attributes() if self.palette else None
         inputs = {name: _file_states(path, written) for name, path in values.items() if isinstance(path, Path)}
         # The name of a dataset scales --maps, whereas the path of the same model does not.
         return key_of(values | inputs | {"model": self.model if self.maps else None})

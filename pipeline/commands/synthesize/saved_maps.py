@@ -38,7 +38,7 @@ def unpack(files: list[str], palette: Palette, out: Path) -> dict[str, list[str]
     """
     by_kind: dict[str, list[str]] = {}
     for t, file in enumerate(files):
-        if not (images := _decode_maps(Path(file), palette)):
+        if not is_saved(Path(file)) or not (images := _decode_maps(Path(file), palette)):
             return {}
         for kind, values in images.items():
             by_kind.setdefault(kind, []).append(str(out / f"{kind}-{t}.png"))

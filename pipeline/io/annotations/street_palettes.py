@@ -17,6 +17,10 @@ from pipeline.io.annotations.label_files import LabelImages, sample_files
 from pipeline.io.palettes import Palette
 
 STREETS = ("camvid", "cityscapes_train", "cityscapes", "carla", "carla_old")
+RENDERED = "sample_street"
+"""The palette of the bundled models. It is never guessed, because its first ids are Cityscapes' training ids."""
+RENDERED_PARTS = range(13, 21)
+"""Its ids of road markings, windows, wheels and other parts."""
 
 BELOW = {"road", "road line", "sidewalk", "pavement", "parking", "terrain", "car"}
 ABOVE = {"sky", "building", "vegetation", "tree"}
@@ -39,11 +43,24 @@ def better_palette(files: Sequence[Path], name: str) -> str | None:
 
     Raises InputError if there are several.
     """
-    if name not in STREETS or _shows_street(files, name):
+    if name not in (*STREETS, RENDERED) or _shows_street(files, name):
         return None
-    return single_palette(
-        [other for other in STREETS if other != name and _shows_street(files, other)], files[0].parent
+    streets = [other for other in STREETS if other != name and _shows_street(files, other)]
+    if name == RENDERED and not streets and not _read_sample(files, name):
+        choices = " or ".join(f"--palette {other}" for other in STREETS if _read_sample(files, other))
+        if choices:
+            raise InputError(f"{files[0].parent}: the labels do not have the ids of the model: add {choices}")
+    # The palettes of Cityscapes and CARLA agree on what a colour means, so any of them will do.
+    by_colour = (
+        other for other in streets if LabelImages(sample_files(files), palettes.load(other)).coding == "colour"
     )
+    return next(by_colour, None) or single_palette(streets, files[0].parent)
+
+
+def alternative_to_rendered(files: Sequence[Path]) -> str | None:
+    """Returns a palette in which the labels also show a street, but with vehicles in place of the renderer's parts."""
+    has_parts = any(np.isin(label, RENDERED_PARTS).any() for label in _read_sample(files, RENDERED))
+    return next((name for name in STREETS if has_parts and _shows_street(files, name)), None)
 
 
 def single_palette(names: Sequence[str], folder: Path) -> str | None:
@@ -57,8 +74,13 @@ def single_palette(names: Sequence[str], folder: Path) -> str | None:
 
 
 def _shows_street(files: Sequence[Path], name: str) -> bool:
+    images, labels = LabelImages(sample_files(files), palettes.load(name)), _read_sample(files, name)
+    return bool(labels) and (images.have_colours_of_classes or looks_like_street(labels, images.palette))
+
+
+def _read_sample(files: Sequence[Path], name: str) -> list[UInt8[np.ndarray, "_ _"]]:
+    """Reads some of the images with this palette. Returns none if they have other ids or colours."""
     images = LabelImages(sample_files(files), palettes.load(name))
-    with suppress(InputError):  # they have other ids or colours
-        labels = [images.read(path) for path in images.files]
-        return images.have_colours_of_classes or looks_like_street(labels, images.palette)
-    return False
+    with suppress(InputError):
+        return [images.read(path) for path in images.files]
+    return []

@@ -8,7 +8,7 @@ Fast motion loses detail, too, so each span of frames is compared with the spans
 
 from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
-from itertools import chain, pairwise
+from itertools import chain, islice, pairwise
 from math import ceil
 
 import cv2
@@ -48,6 +48,9 @@ IS_BACK = 0.4
 """After a flash, the `mismatch` with the picture before it is below this."""
 OUTSIDE = -1e4
 """The coordinate of a point that has left the picture."""
+COMPARED_FRAMES = 8
+MIN_MAP_SURVIVAL = 0.6
+"""Between unrelated labels or edges, `survival` is about 0.3. In a drive at 5 frames per second, it is 0.8 to 0.9."""
 
 
 def shrink(grey: Grey) -> Grey:
@@ -84,6 +87,13 @@ def mark_hard_cuts(frames: Iterable[np.ndarray], threshold: float) -> Iterator[b
         recent.append(survived)
         if len(recent) == recent.maxlen:
             yield bool(_relative_loss(np.array(recent), rank=1)[LONGEST] >= threshold)
+
+
+def are_unrelated(frames: Iterable[np.ndarray]) -> bool:
+    """Returns whether most of the first RGB frames follow a cut. `mark_hard_cuts` finds only cuts that stand out."""
+    greys = (shrink(cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY)) for rgb in islice(frames, COMPARED_FRAMES))
+    survived = np.ravel([*_survival_by_frame(greys, SPANS[:1])][1:])
+    return 2 * int(np.sum(survived < MIN_MAP_SURVIVAL)) > len(survived)
 
 
 def survival(greys: Iterable[Grey]) -> Float[np.ndarray, "span t"]:

@@ -1,6 +1,6 @@
 import pytest
 
-from pipeline.commands.synthesize.map_files import sorted_files
+from pipeline.commands.synthesize.map_listing import sorted_files
 from pipeline.errors import InputError
 from pipeline.io import folders
 from pipeline.io.video import find_videos

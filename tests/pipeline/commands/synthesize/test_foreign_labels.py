@@ -1,0 +1,111 @@
+"""Label maps in other palettes than the model's, and `synthesize --stills`."""
+
+from pathlib import Path
+
+import numpy as np
+import pytest
+from PIL import Image
+
+from pipeline import sample_world
+from pipeline.__main__ import main
+from pipeline.commands.synthesize.map_files import MapFolder
+from pipeline.errors import InputError
+from pipeline.io import palettes
+from pipeline.preprocessing.conditions.labels import LabelCondition
+from pipeline.preprocessing.conditions.maps import MapKind
+from tests.conftest import REPOSITORY
+from tests.support import streets
+from tests.support.new_project import empty_project  # noqa: F401
+from tests.support.raw_folder import write
+
+MAPS = Path("maps")
+STREET = np.uint8([0, 2, 8, 10, 11, 12])[streets.kinds(0)]
+"""In the palette of the bundled models."""
+
+
+def convert(label, model="sample_street", palette=""):
+    write(MAPS, {"0.png": label})
+    kind = MapKind(LabelCondition(palettes.load(model)))
+    maps = MapFolder(MAPS, Path(), kind, size=None, min_pixels=2, palette=palette).store_next(Path())
+    return maps.read([0])["label"][0]
+
+
+def synthesize(options):
+    main(["synthesize", "--model", str(REPOSITORY / "pretrained/street"), *options.split()])
+
+
+@pytest.mark.parametrize("as_colours", [False, True])
+@pytest.mark.parametrize(("palette", "bus", "bicycle"), [("cityscapes", 28, 33), ("carla", 16, 19)])
+def test_palettes_are_recognised_and_missing_classes_are_replaced(palette, bus, bicycle, as_colours, capsys):
+    label = streets.label(0, palette)
+    label[STREET == 12], label[40:44, 40:44], label[2:5, 2:5] = bus, bicycle, 255
+    np.testing.assert_array_equal(convert(palettes.load(palette).paint(label) if as_colours else label), STREET)
+    assert "replaced: bus -> car, bicycle -> nearest label, void -> nearest label\n" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("palette", ["", "sample_street", "cityscapes_train"])
+def test_training_ids_also_fit_the_model_and_get_a_warning(palette, capsys):
+    label = streets.label(0, "cityscapes_train")
+    np.testing.assert_array_equal(convert(label, palette=palette), STREET if palette == "cityscapes_train" else label)
+    assert ("add --palette cityscapes_train" in capsys.readouterr().err) == (not palette)
+
+
+def test_rendered_maps_stay_without_a_notice(capsys):
+    label = next(sample_world.render(city=2, seed=0, num_frames=1, width=128, height=64)).label
+    np.testing.assert_array_equal(convert(label), label)
+    assert not capsys.readouterr().err
+
+
+def test_other_models_match_synonyms_and_keep_void():
+    label, expected = streets.label(0), np.uint8([3, 1, 5, 0, 9, 8])[streets.kinds(0)]
+    label[0, :2], expected[0, :2] = (0, 255), 255
+    np.testing.assert_array_equal(convert(label, "camvid"), expected)
+
+
+def test_a_class_list_names_the_ids():
+    Path("list.txt").write_text("0: Road\n1: HOUSE\n2: Terrain\n3: sky\n4: Pedestrian\n5: SUVPickupTruck\n")
+    np.testing.assert_array_equal(convert(streets.kinds(0), palette="list.txt"), STREET)
+
+
+def test_maps_that_show_no_street_need_a_palette():
+    with pytest.raises(InputError, match="add --palette cityscapes or --palette carla$"):
+        convert(streets.label(0)[::-1])
+
+
+@pytest.mark.slow
+def test_each_still_is_generated_alone_and_a_bad_one_stops_no_other():
+    write(MAPS, {"a.png": STREET[:, ::-1].repeat(2, axis=0), "b 1.png": "damaged", "c.png": STREET})
+    with pytest.raises(SystemExit, match="1 of 3 maps have no image"):
+        synthesize("--maps maps --stills --out stills")
+    assert {file.name: Image.open(file).size for file in Path("stills").iterdir()} == {
+        "a.png": (96, 96),
+        "c.png": (96, 48),
+    }
+    write(Path("alone"), {"c.png": STREET})
+    synthesize("--maps alone --frames-per-second 5 --out video.mp4 --lossless frames")
+    np.testing.assert_array_equal(Image.open("stills/c.png"), Image.open(next(Path("frames").glob("*.png"))))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("options", "problem"),
+    [
+        ("--stills --out maps", "a.png would be lost"),
+        ("--stills --out a.mp4", "--out must be a folder"),
+        ("--frames-per-second 5 --out a.mp4", "but the first frame is 96x48: for one image per map, add --stills"),
+    ],
+)
+def test_mistakes_name_their_remedy(options, problem):
+    write(MAPS, {"a.png": STREET, "b.png": STREET[:, :60]})
+    with pytest.raises(SystemExit, match=problem):
+        synthesize(f"--maps maps {options}")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("are_unrelated", [False, True])
+def test_only_unrelated_maps_get_a_warning(are_unrelated, capsys):
+    for t in range(4):
+        blocks = np.random.default_rng(t * are_unrelated).integers(0, 12, (12, 24), np.uint8)
+        write(MAPS, {f"{t}.png": np.roll(blocks.repeat(4, axis=0).repeat(4, axis=1), t, axis=1)})
+    synthesize("--maps maps --frames-per-second 5 --out a.mp4")
+    assert ("seem unrelated" in capsys.readouterr().err) == are_unrelated
