@@ -22,7 +22,7 @@ from pipeline.io.annotations.label_files import MODES, MOST_OBJECTS, LabelImages
 from pipeline.io.images import read_exact, read_layer, read_size
 from pipeline.preprocessing import edges, extra_maps, instance_masks
 from pipeline.preprocessing.clips import clip_files
-from pipeline.preprocessing.clips.fit import fit, fit_picture, notice_crop
+from pipeline.preprocessing.clips.fit import SAME_ASPECT, cropped_share, fit, fit_picture, notice_crop
 from pipeline.preprocessing.clips.given_maps.reading import MapFiles
 from pipeline.preprocessing.clips.sources import Footage, SourceSequence, image_files
 from pipeline.preprocessing.clips.sources.sequence_parameters import SequenceParameters
@@ -85,7 +85,7 @@ class MapFolder:
         self._kind = MapKind(*(condition for condition in trained_on if condition not in extra))
         self._folder, self._min_pixels = folder, min_pixels
         self._wanted_size, self._full_size = size, full_size
-        self._has_reported_scale = False
+        self._reported_crops: set[bool] = set()
         self._options = {kind: (options or {}).get(kind.name, {}) for kind in extra}
         self._listed = list_files(folder, self._kind) if self._kind.conditions else {}
         self._files = unpack_saved(self._listed, self._kind, scratch)
@@ -169,12 +169,13 @@ class MapFolder:
         own = read_size(Path(images[0]))
         self._size = width, height = self._wanted_size or own
         shown_as = self._full_size if self._size != own else None  # maps of the size of the clips are squeezed already
-        if self._size != own and not self._has_reported_scale:
+        is_cropped = cropped_share(own, shown_as or self._size) > SAME_ASPECT
+        if self._size != own and is_cropped not in self._reported_crops:  # stills may have thousands of sizes
             notice(
                 f"{self._folder}: the maps are scaled from {own[0]}x{own[1]} to {width}x{height}, as in the training"
             )
             notice_crop("the maps", own, shown_as or self._size)
-            self._has_reported_scale = True
+            self._reported_crops.add(is_cropped)
         footage = self._open_as_footage(images, files)
         frames = (fit(frame, Box(0, 0, *frame.rgb.shape[1::-1]), width, height, shown_as) for frame in footage.frames)
         converted = map(self._converter.convert, frames) if "labels" in files else frames

@@ -53,9 +53,17 @@ def list_files(given: Path, trained_on: MapKind) -> Files:
     if drawn and not has_subfolders and filter_images([path.name for path in given.iterdir()]):
         images = sorted_files(given, IMAGES)
         if drawn == "labels" or any(map(saved_maps.is_saved, images)):  # any photo would pass for edges
-            ids = [path for path in images if path.stem.endswith("_labelIds")]  # Cityscapes has 3 images per frame
-            return {drawn: [*map(str, ids or images)]}
+            return _cityscapes_files(images, trained_on) or {drawn: [*map(str, images)]}
     return _list_subfolders(given, [name for name in ENDINGS if not unused.get(name)])
+
+
+def _cityscapes_files(images: list[Path], trained_on: MapKind) -> Files:
+    """Returns the labels and instances in a folder of gtFine, which has several images for each frame."""
+    labels = [str(path) for path in images if path.name.endswith("_labelIds.png")]
+    instances = [label.removesuffix("_labelIds.png") + "_instanceIds.png" for label in labels]
+    if labels and trained_on.has(InstanceCondition) and {*map(Path, instances)} <= {*images}:
+        return {"labels": labels, "instances": instances}
+    return {"labels": labels} if labels else {}
 
 
 def unpack_saved(files: Files, trained_on: MapKind, out: Path) -> Files:

@@ -22,8 +22,8 @@ RENDERED = "sample_street"
 RENDERED_PARTS = range(13, 21)
 """Its ids of road markings, windows, wheels and other parts."""
 
-BELOW = {"road", "road line", "sidewalk", "pavement", "parking", "terrain", "car"}
-ABOVE = {"sky", "building", "vegetation", "tree"}
+BELOW = {"road", "road line", "sidewalk", "pavement", "parking", "terrain", "car", "road marking"}
+ABOVE = {"sky", "building", "vegetation", "tree", "window", "roof"}
 """Classes that cover most of the lowest third of a street, and of the highest third."""
 
 

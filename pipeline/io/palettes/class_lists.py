@@ -67,6 +67,8 @@ def _with_colours(classes: list[tuple[int, str]], path: Path) -> list[class_tabl
     """Gives each class the colour that its id has in Pascal VOC. Leaves out negative ids, which mean no label."""
     if large := [id_ for id_, _ in classes if id_ > VOID]:
         raise InputError(f"{path}: has the id {large[0]}, but ids end at {VOID}: renumber the classes and the labels")
+    if canonical(last := dict(classes).get(VOID, "void")) != canonical("void"):
+        notice(f"warning: {path}: {last} has the id {VOID}, which means no label: if it is a class, give it another id")
     rows = [class_tables.ClassRow(name, colours.voc_colour(id_), id_) for id_, name in classes if 0 <= id_ < VOID]
     if twice := [id_ for id_, count in Counter(row.id for row in rows).items() if count > 1]:
         raise InputError(f"{path}: several classes have the id {twice[0]}: give each its own")
@@ -78,6 +80,8 @@ def _read_json(path: Path, void: Sequence[int]) -> Palette:
     with as_input_error(f"{path}: is not valid JSON"):
         listed = json.loads(tables.read_text(path))
     try:
+        if isinstance(listed, list):
+            listed = {class_["name"]: class_["id"] for class_ in listed}
         if isinstance(listed.get("labels"), list):
             return Palette("own", tuple(_mapillary_class(*label) for label in enumerate(listed["labels"])), (VOID,))
         listed = listed.get("id2label", listed)

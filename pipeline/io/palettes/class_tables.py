@@ -25,12 +25,14 @@ NUMBER = re.compile(r"-?\d+([.,]\d+)?")
 WITHOUT_HEADER = {"NTNNN": ["id", "name", *RGB], "TNNN": ["name", *RGB], "NNNT": [*RGB, "name"]}
 """The unambiguous orders of text (T) and numbers (N) in a row."""
 ADD_HEADER = "add a header that names the columns, such as name,id,r,g,b"
-NUMBERED_LINES = (
-    re.compile(r"(?P<id>-?\d+)[\s:,;=|.)]+(?P<name>[^\d\s].*?)[,;]?"),
-    re.compile(r"(?P<name>[^\d\s][^:,;=|\t]*?) *[:,;=|\t]\s*(?P<id>-?\d+)"),
+ID_FIRST = re.compile(r"(?P<id>-?\d+) *[\t:,;=|.)]\s*(?P<name>[^\d\s].*?)[,;]?")
+AMBIGUOUS_LINES = (
+    re.compile(r"(?P<id>-?\d+) +(?P<name>[^\d\s].*)"),
+    re.compile(r"(?P<name>[^\d\s][^:,;=|\t]*?)[\s:,;=|]+(?P<id>-?\d+)"),
 )
-"""`3: car` and `car, 3`. In `class 3`, the number is part of the name."""
-MORE_ID_TITLES = ("pixelvalue", "value", "")
+"""`3 car` and `car 3`. The number is part of the name if the words or the numbers repeat, as in `class 3`."""
+ID_TITLES = ("id", "pixelvalue", "value")
+COLOUR_TITLE = re.compile(r"colou?r|rgb|hex|^(red|green|blue)$")
 
 
 class ClassRow(NamedTuple):
@@ -67,17 +69,24 @@ def read_numbered(path: Path) -> list[tuple[int, str]]:
     for delimiter in tables.DELIMITERS:
         titles, *rows = _without_comments(tables.split_cells(text, delimiter, strict=False)) or [[]]
         header = [*map(_column, titles)]
-        id_title = next((title for title in ("id", *MORE_ID_TITLES) if title in header), None)
+        id_title = next((title for title in ID_TITLES if title in header), None)
         name_title = next((title for title in ("name", *NAME_TITLES) if title in header), None)
-        if id_title is not None and name_title and {*header}.isdisjoint(RGB):
+        if id_title and name_title and not any(map(COLOUR_TITLE.search, header)):
             with as_input_error(f"{path}: each row needs an integer id and a name"):
                 return [(int(row[header.index(id_title)]), row[header.index(name_title)]) for row in rows]
+    return _parse_numbered_lines(text)
+
+
+def _parse_numbered_lines(text: str) -> list[tuple[int, str]]:
     lines = [line for line in map(str.strip, text.replace('"', "").split("\n")) if line and not line.startswith("#")]
     lines = [line for line in lines if {*map(_column, line.split())} != {"id", "name"}]
-    for pattern in NUMBERED_LINES:
-        matches = [match for match in map(pattern.fullmatch, lines) if match]
-        if len(matches) == len(lines) and all(len(re.findall(r"\d+", line)) <= len(RGB) for line in lines):
-            return [(int(match["id"]), match["name"].strip("'")) for match in matches]
+    if any("#" in line or len(re.findall(r"\d+", line)) >= len(RGB) for line in lines):  # these are colours
+        return []
+    for pattern in (ID_FIRST, *AMBIGUOUS_LINES):
+        classes = [(int(match["id"]), match["name"].strip("'")) for match in map(pattern.fullmatch, lines) if match]
+        are_distinct = len({*dict(classes).values()}) == len(classes)
+        if len(classes) == len(lines) and (pattern is ID_FIRST or are_distinct):
+            return classes
     return []
 
 

@@ -5,7 +5,6 @@ In each shot, they get the limb lengths and the position of the feet that this o
 """
 
 from dataclasses import dataclass, replace
-from itertools import combinations
 
 import numpy as np
 import scipy  # loads ndimage on first use, which is slow
@@ -77,9 +76,12 @@ def _limb_ratio(
 ) -> float:
     """Returns how many times longer the limbs of `trained` are. The median ignores limbs that point at the camera.
 
-    A close-up has no long limbs, so all distances between its `shared` points are compared.
+    A close-up has no long limbs, so the vertical extent of its `shared` points is compared.
     """
-    limbs = [limb for limb in LONG_LIMBS if {*limb} <= {*shared}] or [*combinations(shared, 2)]
+    limbs = [limb for limb in LONG_LIMBS if {*limb} <= {*shared}]
+    if not limbs:
+        height, trained_height = (np.median(np.ptp(points[:, shared, 1], axis=1)) for points in (person, trained))
+        return float(trained_height / max(height, 1.0))
     starts, ends = np.transpose(limbs)
     lengths, trained_lengths = (
         np.median(np.linalg.norm(points[:, ends] - points[:, starts], axis=-1), axis=0) for points in (person, trained)

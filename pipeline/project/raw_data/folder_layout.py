@@ -91,17 +91,19 @@ def find(root: Path, files: list[str], chosen: FolderLayout, *, needs_labels: bo
 
 def find_by_label_names(root: Path, files: list[str], chosen: FolderLayout) -> FolderLayout | None:
     """Returns the layout if all label images share a suffix or are GIF files, and otherwise None."""
-    suffix, marked = _labels_with_suffix(root, files, chosen)
-    if not marked:
+    searched = chosen.labels or _layout_by_usual_names(files).labels or "."
+    suffix, marked = _labels_with_suffix(root, files, searched)
+    if len(marked) < 2:
         return None
     footage = _group(file for file in sorted({*files} - {*marked}) if file.lower().endswith(IMAGES))
     others = _label_folders(root, footage, FolderLayout(chosen.frames))
-    if any(_lies_in_folder(folder, chosen.labels or ".") for folder in others):
+    if any(_lies_in_folder(folder, searched) for folder in others):
         return None
     renamed = (PurePosixPath(file).with_stem(pairing.stem(file).removesuffix(suffix)) for file in marked)
     labels = _group(map(str, renamed))
     layout: FolderLayout | None = chosen
-    if labels.keys() <= footage.keys():
+    num_beside = sum(min(len(footage.get(folder, [])), len(own)) for folder, own in labels.items())
+    if 2 * num_beside > len(marked):
         shared = chosen.frames or chosen.labels or commonpath(["/".join(folder) for folder in labels]) or "."
         layout = FolderLayout(shared, shared)
     elif not (chosen.frames and chosen.labels):
@@ -111,12 +113,12 @@ def find_by_label_names(root: Path, files: list[str], chosen: FolderLayout) -> F
     return replace(layout, label_suffix=suffix, gif_labels=has_gifs) if layout else None
 
 
-def _labels_with_suffix(root: Path, files: list[str], chosen: FolderLayout) -> tuple[str, list[str]]:
-    """Returns the only suffix of label images, and its files. Several suffixes would be the classes of masks."""
+def _labels_with_suffix(root: Path, files: list[str], folder: str) -> tuple[str, list[str]]:
+    """Returns the only suffix of the labels in `folder`, and its files. Several would be the classes of masks."""
     groups = sorted(label_names.group_by_suffix(files).items(), key=lambda group: -len(group[1]))
     candidates = []
     for suffix, group in groups[:MOST_SEARCHES]:
-        inside = [file for file in group if subfolder(file, chosen.labels or ".")]
+        inside = [file for file in group if subfolder(file, folder)]
         sample = sample_files([root / file for file in inside])
         if 2 * sum(map(is_flat, sample)) > len(sample):
             candidates.append((suffix, inside))

@@ -1,6 +1,7 @@
 """Finds out what a folder of footage contains (videos, images, labels), and whether it has bars and fades."""
 
 import re
+from contextlib import suppress
 from dataclasses import replace
 from itertools import islice
 from pathlib import Path
@@ -186,7 +187,8 @@ def _find_layout(
         return None, outlines
     if needs_labels and not (choices.palette or choices.packing):
         label_names.refuse_unsupported(root, [file for file in files if subfolder(file, chosen.labels or ".")])
-    if needs_labels and not known and (by_names := folder_layout.find_by_label_names(root, files, chosen)):
+    by_names = folder_layout.find_by_label_names(root, files, chosen) if needs_labels and not known else None
+    if by_names and not _has_outlines(root, files, chosen):
         return None, by_names
     layout = folder_layout.find(root, files, chosen, needs_labels=needs_labels, has_videos=has_videos)
     if needs_labels and not layout.labels:
@@ -194,6 +196,12 @@ def _find_layout(
     if known and layout.labels and folder_layout.are_nested(layout.labels, published.labels):
         return known.model_copy(update={"frames_per_second": None, "split": ""}), layout  # a part of it
     return None, layout
+
+
+def _has_outlines(root: Path, files: list[str], chosen: FolderLayout) -> bool:
+    with suppress(InputError):  # unusable annotations do not matter beside label images
+        return shape_source.find(root, files, chosen) is not None
+    return False
 
 
 def _folder_of_frames(path: Path, files: list[str], layout: FolderLayout, task: FootageTask) -> str:

@@ -11,7 +11,7 @@ from pipeline.errors import InputError
 from pipeline.io import palettes, tables
 from pipeline.io.annotations.label_files import sample_files
 from pipeline.io.images.files import subfolder
-from pipeline.io.palettes import VOID, Palette, class_lists
+from pipeline.io.palettes import VOID, Palette, class_lists, class_tables
 from pipeline.preprocessing.clips.sources import find_sequences, masks, open_sequence, pairing, shapes
 from pipeline.preprocessing.clips.sources.frames import find_masks, group_by_sequence
 from pipeline.project.raw_data import known_datasets, label_classes, label_values
@@ -100,7 +100,8 @@ def with_label_images(
     root = Path(source.path)
     labels = [file for sequence in used for file in sequence.labels]
     samples = [sequence.labels[len(sequence.labels) // 2] for sequence in unused if sequence.labels]
-    survey = label_values.survey([root / file for file in (*labels, *samples)])
+    tolerated = 1 + len(labels) // DROPPED if source.stills else 0
+    survey = label_values.survey([root / file for file in (*labels, *samples)], tolerated)
     named = source.palette or _file_of_classes(
         root, files, [sequence.labels[0] for sequence in used if sequence.labels], survey
     )
@@ -214,7 +215,8 @@ def _file_of_classes(root: Path, files: list[str], labels: list[str], survey: La
     by_folder: dict[str, dict[str, str]] = {name: {} for name in ("palette.yaml", *class_lists.LISTS, *of_mapillary)}
     for file in files:
         folder, _, name = file.rpartition("/")
-        if name.lower() in by_folder:
+        is_classification = name.lower() == "_classes.csv" and not class_tables.read_numbered(root / file)
+        if name.lower() in by_folder and not is_classification:
             by_folder[name.lower()][folder or "."] = file
     for name, file_in in by_folder.items():
         nearest = {

@@ -51,12 +51,26 @@ class LabelSurvey:
         return {value[:3] for value in self.values if len(value) > 1}
 
 
-def survey(files: Sequence[Path]) -> LabelSurvey:
-    """Collects the values of these label images. Skips damaged files, which the stage `clips` reports."""
+def survey(files: Sequence[Path], tolerated: int = 0) -> LabelSurvey:
+    """Collects the values of these label images. Skips damaged files, which the stage `clips` reports.
+
+    Also skips up to `tolerated` files that are no label images, such as photos.
+    """
     result = LabelSurvey()
+    errors: list[InputError] = []
+
+    def read(path: Path) -> set[Value]:
+        try:
+            return _read_values(path)
+        except InputError as error:
+            errors.append(error)
+            if len(errors) > min(tolerated, len(files) - 1):
+                raise
+            return set()
+
     title = "reading the labels" if len(files) > MANY_FILES else ""
     with ThreadPoolExecutor(machine.threads()) as threads:
-        all_values = track(threads.map(_read_values, files), title, len(files))
+        all_values = track(threads.map(read, files), title, len(files))
         for path, values in zip(files, all_values, strict=True):
             if not values <= result.values:
                 result.examples.append(path)

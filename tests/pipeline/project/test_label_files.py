@@ -6,16 +6,16 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from flows import driver
 from pipeline import paths
-from pipeline.engine.checks import preflight
 from pipeline.errors import InputError
-from pipeline.io import palettes
+from pipeline.io import manifest, palettes
 from pipeline.io.palettes import class_lists
-from pipeline.params.file import load
 from tests.conftest import change_params
 from tests.support import streets
 from tests.support.new_project import empty_project, new  # noqa: F401
 from tests.support.raw_folder import write
+from tests.support.tiny_datasets import run
 
 STILLS = "--task street --quick --stills"
 
@@ -52,6 +52,8 @@ def test_labels_with_a_suffix_or_as_gif_belong_to_their_images(image, label, cap
         ("a.txt", "1: wall\n3: Car\n255: ignore\n"),
         ("a.txt", "id name\n3 Car\n1 wall\n"),
         ("a.txt", "wall=1\nCar=3\n"),
+        ("a.txt", "Car 3\nwall 1\n"),
+        ("a.json", '[{"id": 1, "name": "wall"}, {"id": 3, "name": "Car"}]'),
         ("a.csv", "name;id\nwall;1\nCar;3\n"),
         ("_classes.csv", "Pixel Value, Class\n1, wall\n3, Car"),
         (
@@ -69,7 +71,12 @@ def test_lists_need_no_colours(name, text, capsys):
 
 @pytest.mark.parametrize(
     ("name", "text", "problem"),
-    [("a.txt", "1: a\n1: b", "the id 1"), ("a.txt", "1: a\n300: b", "the id 300"), ("a.json", "[1]", "Mapillary")],
+    [
+        ("a.csv", "id,name,color\n1,a,#008000\n2,b,#800000", "red, green and blue"),
+        ("a.txt", "1: a\n1: b", "the id 1"),
+        ("a.txt", "1: a\n300: b", "the id 300"),
+        ("a.json", "[1]", "Mapillary"),
+    ],
 )
 def test_bad_lists_are_rejected(name, text, problem):
     Path(name).write_text(text)
@@ -77,7 +84,7 @@ def test_bad_lists_are_rejected(name, text, problem):
         class_lists.load(name)
 
 
-def test_mapillary_names_its_classes_and_older_settings_get_a_warning(capsys, monkeypatch):
+def test_mapillary_names_its_classes_and_older_settings_get_a_warning(capsys):
     write_pairs("training/images/{}.jpg", "training/v2.0/labels/{}.png")
     names = [name.title() for name in streets.NAMES.tolist()]
     labels = [{"readable": name, "color": [9, 9, n // 2], "instances": n > 3} for n, name in enumerate(names)]
@@ -85,11 +92,10 @@ def test_mapillary_names_its_classes_and_older_settings_get_a_warning(capsys, mo
     palette = palettes.load(new(STILLS).source.palette)
     assert ([*palette.names().values()], palette.things) == (names, [4, 5])
 
-    monkeypatch.setattr(preflight, "require", lambda *_: None)
     for setting in ({"backend": "torchvision_maskrcnn"}, {"match_synonyms": False}):
         assert "dropped" not in capsys.readouterr().err
         change_params(paths.PARAMS, {"datasets": {"x": {"instances": setting}}})
-        preflight.check_stages({"instances"}, "x", load(paths.PARAMS))
+        driver.dry_run([driver.Target("instances", "x")])
     assert "masks of Person, Car are dropped" in capsys.readouterr().err
 
 
@@ -104,3 +110,25 @@ def test_unsupported_datasets_name_the_cause(image, label, cause):
     write_pairs(image, label, lambda t: np.dstack([streets.kinds(t)] * 3))
     with pytest.raises(SystemExit, match=cause):
         new(STILLS)
+
+
+def test_numbers_stay_in_names_that_would_repeat_without_them():
+    Path("a.txt").write_text("1 euro\n2 euro\n50 cent\n")
+    assert class_lists.load("a.txt").names() == {0: "1 euro", 1: "2 euro", 2: "50 cent"}
+
+
+def test_other_masks_do_not_replace_the_labels():
+    write_pairs("images/{}.jpg", "labels/{}.png", lambda t: streets.GRAIN[..., 0].clip(0, 1).astype(np.uint8))
+    write_pairs("images/{}.jpg", "roi/{}_roi.png")
+    assert new(f"{STILLS} --palette camvid").source.labels == "labels"
+
+
+@pytest.mark.parametrize("bad", ["images/a.jpg", "labels/a.png"])
+def test_a_bad_first_still_is_left_out(bad):
+    write_pairs("images/{}.jpg", "labels/{}.png")
+    write_pairs("images/a.jpg", "labels/a.png")
+    photo = np.random.default_rng(0).integers(0, 256, (48, 96, 3), np.uint8)
+    write(Path("raw"), {bad: photo if "labels" in bad else "damaged"})
+    new(STILLS)
+    run("x", "clips")
+    assert len(manifest.clips(paths.stage("x", "clips"))) == 4

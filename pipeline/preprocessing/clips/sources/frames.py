@@ -174,7 +174,7 @@ def open_sequence(sequence: SourceSequence, root: Path) -> Footage:
     else:
         footage = _open_with_label_images(sequence, root)
     if sequence.is_still:
-        return footage
+        return replace(footage, frames=stills.as_bad_footage(footage.frames))
     if frame_range := sequence.parameters.get("frame_range"):  # from `source.last_frames`, so it starts at 0
         footage = first_frames(footage, frame_range[1] + 1)
     if shots.is_asked_for(sequence):
@@ -270,7 +270,8 @@ def _make_sequence(
     label = {t: label_of[image] for t, image in enumerate(order) if image in label_of}
     after_gaps = [t for t in after_gaps if t < len(order)]
     guessed = {} if source.packing else {"label": label}
-    parameters = parameters | image_files.parameters(source.path, order, guessed, parameters["palette"], after_gaps)
+    readable = stills.from_first_readable(source, order) if source.has_stills_in(folder) else order
+    parameters = parameters | image_files.parameters(source.path, readable, guessed, parameters["palette"], after_gaps)
     truth = {"label": label, "instance": label} if params.has_objects(source) else {"label": label}
     if pages:
         parameters["pages"] = pages
