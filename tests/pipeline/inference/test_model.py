@@ -25,6 +25,7 @@ from pipeline.preprocessing.conditions.face import FaceCondition
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.preprocessing.conditions.pose import PoseCondition
 from pipeline.preprocessing.segmenter.network import Segmenter
+from pipeline.runtime.progress import notice
 from tests.conftest import PARAMS_TEXT, REPOSITORY, SHARED
 from tests.support.mapped_clips import PALETTE, MappedClips
 from tests.support.poses import standing, write_pose
@@ -93,6 +94,7 @@ def test_a_person_of_an_upright_video_is_put_into_the_frame_of_the_training_and_
 @pytest.mark.slow
 @pytest.mark.parametrize("options", [{}, {"iris_weights": "iris-landmarks"}])
 def test_a_hidden_face_is_held(project, shared_data, capsys, options):
+    notice.cache_clear()
     edges = {"backend": "face_sketch", "options": options}
     add(MapKind(FaceCondition(bool(options))), "faceforensics", edges=edges, clips={"width": 96, "height": 96})
     random = np.random.default_rng(0)

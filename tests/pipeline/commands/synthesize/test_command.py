@@ -111,7 +111,7 @@ def test_things_look_different_in_each_video_and_the_same_in_all_of_its_frames(s
 @pytest.mark.parametrize(
     ("options", "problem"),
     [
-        ((*FILES, "--maps", "real"), "found no maps in folders named images, labels"),
+        ((*FILES, "--maps", "real"), "real/0.png: a label image has the id or the colour"),
         (("--maps", "plain"), "--frames-per-second is needed"),
         (("--model", "mine", "--clip", "none"), "--clip must name a clip of mine, such as its test clips: drive"),
         (("--model", "faces", "--clip", "drive"), "--clip needs the name of a dataset"),

@@ -127,7 +127,7 @@ def test_nvidia_crops_two_and_a_half_faces_and_cannot_read_nan(make, capsys):
     def hidden_at_first(split):
         like, _ = face_with_irises(split)
         np.savetxt(f"raw/{split}_keypoints/a/0.txt", np.full((68, 2), np.nan), delimiter=",")
-        return like, {"edges": {"carry": 0, "options": {"irises": True}}}
+        return like, {"edges": {"carry": 0, "smooth": 0.0, "options": {"irises": True}}}
 
     make(hidden_at_first)
     assert "source.face_enlarge" in for_nvidia(capsys)
