@@ -207,6 +207,10 @@ class Frames(OwnFiles):
     stills: Stills | None = None
     """null = each folder is a video."""
 
+    @property
+    def has_labels_beside_frames(self) -> bool:
+        return self.frames == self.labels and bool(self.label_suffix or self.gif_labels)
+
     def has_stills_in(self, folder: str) -> bool:
         return self.stills is not None and folder not in self.stills.videos
 

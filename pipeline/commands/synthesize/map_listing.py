@@ -49,7 +49,7 @@ def list_files(given: Path, trained_on: MapKind) -> Files:
         drawn = "edges"
     if drawn and given.is_file():
         return {drawn: [str(given)]}
-    has_subfolders = any((given / name).is_dir() for name in ENDINGS if name != "irises")
+    has_subfolders = any((given / name).is_dir() for name in ENDINGS)
     if drawn and not has_subfolders and filter_images([path.name for path in given.iterdir()]):
         images = sorted_files(given, IMAGES)
         if drawn == "labels" or any(map(saved_maps.is_saved, images)):  # any photo would pass for edges

@@ -12,7 +12,6 @@ change the cache keys that depend on the palette.
 
 import json
 import re
-from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -70,8 +69,6 @@ def _with_colours(classes: list[tuple[int, str]], path: Path) -> list[class_tabl
     if canonical(last := dict(classes).get(VOID, "void")) != canonical("void"):
         notice(f"warning: {path}: {last} has the id {VOID}, which means no label: if it is a class, give it another id")
     rows = [class_tables.ClassRow(name, colours.voc_colour(id_), id_) for id_, name in classes if 0 <= id_ < VOID]
-    if twice := [id_ for id_, count in Counter(row.id for row in rows).items() if count > 1]:
-        raise InputError(f"{path}: several classes have the id {twice[0]}: give each its own")
     (visible,) = colours.distinct_colours(1, [row.colour for row in rows])  # black would look like no label
     return [row._replace(colour=visible) if row.id == 0 and row.name.lower() != BACKGROUND else row for row in rows]
 
@@ -113,10 +110,10 @@ def _parse_labelmap(lines: list[str], path: Path) -> Palette:
 
 
 def _palette_from_table(rows: list[class_tables.ClassRow], path: Path) -> Palette:
-    palette = _make_palette([(row.name, row.colour) for row in rows], str(path))
     ids = [number if row.id is None else row.id for number, row in enumerate(rows)]
     if twice := [id_ for id_ in ids if ids.count(id_) > 1 and (id_ != VOID or min(ids) == VOID)]:
         raise InputError(f"{path}: several classes have the id {twice[0]}: give each its own")
+    palette = _make_palette([(row.name, row.colour) for row in rows], str(path))
     names = [row.name for row in rows]
     if repeated := [name for name in names if names.count(name) > 1]:
         notice(f"warning: {path}: several classes are named {repeated[0]}: put distinct names in a column `name`")

@@ -66,8 +66,9 @@ def add_splits_and_labels(
 
 
 def _frame_folders(source: params.Frames, files: list[str]) -> dict[str, list[str]]:
-    has_labels_beside = source.frames == source.labels and (source.label_suffix or source.gif_labels)
-    return group_by_sequence(source, files)[0] if has_labels_beside else group_by_folder(files, source.frames)
+    if source.has_labels_beside_frames:
+        return group_by_sequence(source, files)[0]
+    return group_by_folder(files, source.frames)
 
 
 def _warn_of_split(

@@ -42,12 +42,15 @@ def is_video(root: Path, images: list[str]) -> bool:
     return bool(correlations) and median(correlations) > MIN_CORRELATION
 
 
+def _thumbnail(rgb: np.ndarray) -> np.ndarray:
+    return cv2.resize(cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY), THUMBNAIL, interpolation=cv2.INTER_AREA)
+
+
 def _correlation(*files: Path) -> float:
     try:
-        grey = [cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY) for rgb in read_frames(files)]
+        before, now = map(_thumbnail, read_frames(files))
     except BadFootage:  # the stage `clips` reports it
         return 0.0
-    before, now = (cv2.resize(image, THUMBNAIL, interpolation=cv2.INTER_AREA) for image in grey)
     warped = warping.warped(before, warping.optical_flow(now, before), cv2.INTER_CUBIC)
     a, b = (image - cv2.GaussianBlur(image.astype(np.float32), (0, 0), 1) for image in (warped, now))
     return float((np.vdot(a, b) + 1) / (np.linalg.norm(a) * np.linalg.norm(b) + 1))  # flat images give 1
@@ -130,6 +133,6 @@ def _find_still(frames: Iterable[np.ndarray], details: dict[Path, np.ndarray]) -
 
 def _detail(rgb: np.ndarray) -> np.ndarray:
     """Returns the high-pass filtered thumbnail as a unit vector."""
-    grey = cv2.resize(cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY), THUMBNAIL, interpolation=cv2.INTER_AREA).astype(np.float32)
+    grey = _thumbnail(rgb).astype(np.float32)
     detail = (grey - cv2.GaussianBlur(grey, (0, 0), 2)).ravel()
     return np.asarray(detail / (np.linalg.norm(detail) + 1))

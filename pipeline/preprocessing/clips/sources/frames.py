@@ -149,7 +149,7 @@ def _group_by_folder(source: params.Frames, files: list[str]) -> tuple[Groups, G
         return group_by_folder(not_masks, source.frames), {}
     frame_files = _drop_inner_folder(files, source.labels, source.frames)
     label_files = _drop_inner_folder(files, source.frames, source.labels)
-    if source.frames == source.labels and (source.label_suffix or source.gif_labels):
+    if source.has_labels_beside_frames:
         label_files = [file for file in files if _has_label_name(file, source.label_suffix)]
         frame_files = [file for file in files if not _has_label_name(file, source.label_suffix)]
     endings = (*IMAGES, GIF) if source.gif_labels else IMAGES
