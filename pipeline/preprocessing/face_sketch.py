@@ -64,7 +64,7 @@ def draw_over(sketch: UInt8[np.ndarray, "h w"], landmarks: Float[np.ndarray, "n 
     points = np.concatenate([landmarks, forehead(landmarks)])
     lines = [curve(points[list(line)]) for line in LINES]
     cv2.fillPoly(sketch, [lines[0]], 0)  # no edges inside the face
-    eye_width = np.linalg.norm(np.diff(landmarks[eyes.CORNERS], axis=1), axis=-1).max()  # the other is foreshortened
+    eye_width = np.linalg.norm(np.diff(landmarks[eyes.CORNERS], axis=1), axis=-1).max()  # the less foreshortened eye
     for iris, lids in zip(irises, EYELIDS, strict=False):
         _fill_eye(sketch, np.concatenate(lines[lids]), iris=iris, radius=IRIS_RADIUS * float(eye_width))
     cv2.polylines(sketch, lines, False, 255)

@@ -15,7 +15,7 @@ from pipeline.vision import visualize
 
 
 def run(model: MapModel, request: Request) -> None:
-    """Writes the images to the folder `request.out`. A bad map stops no other, but raises InputError at the end."""
+    """Writes the images to the folder `request.out`. Skips bad maps, and raises InputError for them at the end."""
     with arrays.temporary_folder() as scratch:
         work = WorkFolder(scratch)
         folder = input_maps.open_map_files(model, request, work.empty_folder("files"))

@@ -28,7 +28,7 @@ def warn_of_dropped_masks(dataset: str, all_params: Params) -> None:
         )
     elif not possible:
         notice(
-            f"warning: no countable class of {dataset} is one of COCO, so the masks of a pretrained Mask R-CNN are "
+            f"warning: no countable class of {dataset} is a COCO class, so the masks of a pretrained Mask R-CNN are "
             "dropped: use names such as car and person in the palette, and give them `thing: true`"
         )
 

@@ -1,6 +1,6 @@
 """Fits the person of another video to the one in the training.
 
-In each shot, they get the limb lengths and the position of the feet that this one had, in the median over all frames.
+In each shot, the driver is scaled and moved to match the median limb lengths and foot position in the training clips.
 "Everybody Dance Now" (arXiv:1808.07371) compares heights instead, which would enlarge a person who bends or sits.
 """
 

@@ -114,7 +114,7 @@ def find_by_label_names(root: Path, files: list[str], chosen: FolderLayout) -> F
 
 
 def _labels_with_suffix(root: Path, files: list[str], folder: str) -> tuple[str, list[str]]:
-    """Returns the only suffix of the labels in `folder`, and its files. Several would be the classes of masks."""
+    """Returns the shared suffix of the labels, and its files. Several suffixes mean per-class masks, and give none."""
     groups = sorted(label_names.group_by_suffix(files).items(), key=lambda group: -len(group[1]))
     candidates = []
     for suffix, group in groups[:MOST_SEARCHES]:

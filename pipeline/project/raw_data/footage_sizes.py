@@ -57,7 +57,7 @@ def usual_size(sizes: list[tuple[int, int]]) -> tuple[int, int]:
 
 
 def median_size(sizes: list[tuple[int, int]]) -> tuple[int, int]:
-    """Returns the most frequent shape at the median shorter side. Among stills, only thumbnails may share a size."""
+    """Returns the most frequent aspect ratio at the median shorter side, so that thumbnails cannot set the size."""
     width, height = usual_size(sizes)
     scale = median_high(min(size) for size in sizes) / min(width, height)
     return round(scale * width), round(scale * height)

@@ -54,7 +54,7 @@ class LabelSurvey:
 def survey(files: Sequence[Path], tolerated: int = 0) -> LabelSurvey:
     """Collects the values of these label images. Skips damaged files, which the stage `clips` reports.
 
-    Also skips up to `tolerated` files that are no label images, such as photos.
+    Also skips up to `tolerated` files that are not label images, such as photos.
     """
     result = LabelSurvey()
     errors: list[InputError] = []

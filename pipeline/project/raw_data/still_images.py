@@ -71,7 +71,7 @@ def suggest_option(folders: list[str]) -> None:
 
 
 def video_folders(root: Path, sequences: Mapping[str, LabelledSequence], rows: Sequence[SequenceRow]) -> list[str]:
-    """Returns the folders that are videos. Labelled ones are stills, as asked, if they have most labels."""
+    """Returns the folders that are videos. Folders that hold most of the labels are treated as stills."""
     long = [name for name, sequence in sequences.items() if len(sequence.frames) >= STILL_FRAMES]
     shown = track(long, "looking for videos" if len(long) > SAMPLED_FOLDERS else "", len(long))
     videos = {name for name in shown if is_video(root, sequences[name].frames)}
@@ -82,7 +82,8 @@ def video_folders(root: Path, sequences: Mapping[str, LabelledSequence], rows: S
     remaining = labelled - held_out - {row.sequence for row in rows if row.published in HELD_OUT}
     if sum(len(sequences[name].labels) for name in held_out) > sum(len(sequences[name].labels) for name in remaining):
         notice(
-            f"The images in {format_names(sorted(held_out))} look like video, but have most labels, so they are stills"
+            f"The images in {format_names(sorted(held_out))} look like video, but are used as stills, "
+            "because they hold most of the labels"
         )
         videos -= held_out
     return sorted(videos)
