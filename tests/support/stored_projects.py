@@ -84,6 +84,9 @@ STORED = [
     REFINED,
     UPSCALER,
     *(Stored("0.11.0", name) for name in ("stills", "face", "looks")),
+    Stored("0.12.0", "video", last_stage="train"),
+    Stored("0.12.0", "colours", last_stage="synthesize"),
+    Stored("0.12.0", "face", last_stage="train"),
 ]
 
 
