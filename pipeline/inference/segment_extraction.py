@@ -159,7 +159,7 @@ def _copy_frames(file: Path, frames: range, out: Path) -> None:
     attributes = dict(source.attributes)
     for name, kept in (("missing", frames), ("cuts", frames[1:])):
         attributes[name] = [t - frames.start for t in attributes.get(name, ()) if t in kept]
-    with arrays.writing(out / file.name, attributes, fast=True) as writer:
+    with arrays.writing(out / file.name, attributes) as writer:
         for name in source.names():
             for t in frames:
                 writer.append(name, source[name][t])

@@ -130,7 +130,7 @@ class ScaledVideo:
 def write_frames(frames: Iterable[tuple[Picture, bool]], out: Path) -> None:
     """Writes frames.zip with the attribute `cuts`. `frames` are those of `ScaledVideo.read`."""
     cuts: list[int] = []
-    with arrays.writing(out / "frames.zip", {"cuts": cuts}, fast=True) as writer:
+    with arrays.writing(out / "frames.zip", {"cuts": cuts}) as writer:
         for t, (rgb, is_cut) in enumerate(frames):
             writer.append("rgb", rgb)
             if is_cut and t:

@@ -4,6 +4,7 @@
 arrays would give different files. It is also several times slower for small frames, and slow to import.
 
 If a file has the attribute `video`, its array `rgb` is a video beside it: see video/stored.py.
+If it has `upscale_to`, its optical flow is stored at a lower resolution: see stored_flow.py.
 """
 
 import json
@@ -11,9 +12,10 @@ import os
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import lru_cache, partial
+from math import prod
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any
+from typing import TYPE_CHECKING, Any
 from zipfile import ZIP_STORED, ZipFile, ZipInfo
 
 import numcodecs.blosc
@@ -23,12 +25,13 @@ from numcodecs.blosc import Blosc
 from pipeline.errors import InputError, as_input_error
 from pipeline.runtime.progress import heartbeat
 
+if TYPE_CHECKING:
+    from pipeline.io.images.pixels import Region
+
 CONFIDENT = 128
 """Stored optical flow with a lower confidence (0..255) is not used."""
-FAST_LEVEL = 1
-"""Blosc's level of compression for writing quickly."""
-SMALL_LEVEL = 5
-"""Blosc's level of compression for small files."""
+LARGE_FRAME = 2**15
+"""Frames of this many bytes are compressed for speed: level 5 takes four to twenty times as long as level 1."""
 
 numcodecs.blosc.use_threads = False  # with threads, the order of the blocks may vary
 
@@ -36,8 +39,8 @@ numcodecs.blosc.use_threads = False  # with threads, the order of the blocks may
 class Writer:
     """Appends frames to named arrays. Use `writing` to create one."""
 
-    def __init__(self, archive: ZipFile, level: int) -> None:
-        self._zip, self._level = archive, level
+    def __init__(self, archive: ZipFile) -> None:
+        self._zip = archive
         self._arrays: dict[str, tuple[int, tuple[int, ...], np.dtype]] = {}
         """Number of frames of each array, and their shape and dtype."""
 
@@ -45,12 +48,12 @@ class Writer:
         """Adds a frame to the array `name`. All frames of an array must have the same shape and dtype."""
         t, shape, dtype = self._arrays.get(name, (0, frame.shape, frame.dtype))
         assert (frame.shape, frame.dtype) == (shape, dtype), (name, frame.shape, frame.dtype)
-        self._write(_chunk_name(name, t, frame.ndim), compress(frame, self._level))
+        self._write(_chunk_name(name, t, frame.ndim), compress(frame))
         self._arrays[name] = t + 1, shape, dtype
         heartbeat()
 
     def write_metadata(self, attributes: dict[str, Any]) -> None:
-        files = {f"{name}/zarr.json": _array_metadata(*array, self._level) for name, array in self._arrays.items()}
+        files = {f"{name}/zarr.json": _array_metadata(*array) for name, array in self._arrays.items()}
         files["zarr.json"] = {"attributes": attributes, "zarr_format": 3, "node_type": "group"}
         for name in sorted(files):
             self._write(name, json.dumps(files[name], indent=2).encode())
@@ -62,25 +65,31 @@ class Writer:
         self._zip.writestr(entry, content)
 
 
-def compress(frame: np.ndarray, level: int = SMALL_LEVEL) -> bytes:
-    shuffle, typesize = _shuffle(frame.dtype, level)
+def compress(frame: np.ndarray) -> bytes:
+    level, shuffle, typesize = _compression(frame.shape, frame.dtype)
     codec = Blosc(cname="zstd", clevel=level, shuffle=getattr(Blosc, shuffle.upper()), typesize=typesize)
     return codec.encode(np.ascontiguousarray(frame))
 
 
-def _shuffle(dtype: np.dtype, level: int) -> tuple[str, int]:
-    """Returns how Blosc reorders values before it compresses them, and the bytes of a value."""
-    # optical flow: with (dx, dy) as one value, it is as small as at the slow level
-    if dtype == np.float16 and level == FAST_LEVEL:
-        return "bitshuffle", 4
-    shuffle = "shuffle" if dtype.itemsize > 1 else "noshuffle"
-    return shuffle, dtype.itemsize
+def _compression(shape: tuple[int, ...], dtype: np.dtype) -> tuple[int, str, int]:
+    """Returns Blosc's level for such a frame, how it reorders values before it compresses them, and their bytes."""
+    by_bytes = "shuffle" if dtype.itemsize > 1 else "noshuffle"
+    if prod(shape) * dtype.itemsize < LARGE_FRAME:
+        return 5, by_bytes, dtype.itemsize
+    channels = shape[2] if len(shape) == 3 else 0
+    if dtype == np.float16 and channels == 2:  # optical flow, with (dx, dy) as one value
+        return 1, "bitshuffle", 4
+    if dtype == np.uint8 and channels == 1:  # edges have eight equal bit planes, so this is as small as packed bits
+        return 1, "bitshuffle", 1
+    if dtype == np.uint8 and 4 < channels <= numcodecs.blosc.MAX_TYPESIZE:  # face sketches, channel by channel
+        return 2, "shuffle", channels
+    return 1, by_bytes, dtype.itemsize
 
 
-def _array_metadata(num_frames: int, shape: tuple[int, ...], dtype: np.dtype, level: int) -> dict[str, Any]:
+def _array_metadata(num_frames: int, shape: tuple[int, ...], dtype: np.dtype) -> dict[str, Any]:
     """Returns the content of an array's zarr.json, as the library zarr writes it. `shape` is that of a frame."""
     byte_order = {"configuration": {"endian": "little"}} if dtype.itemsize > 1 else {}
-    shuffle, typesize = _shuffle(dtype, level)
+    level, shuffle, typesize = _compression(shape, dtype)
     blosc = {"typesize": typesize, "cname": "zstd", "clevel": level, "shuffle": shuffle, "blocksize": 0}
     return {
         "shape": [num_frames, *shape],
@@ -105,13 +114,10 @@ def _chunk_name(name: str, t: int, frame_axes: int) -> str:
 
 
 @contextmanager
-def writing(path: Path, attributes: dict[str, Any], *, fast: bool = False) -> Iterator[Writer]:
-    """Creates a file. `attributes` hold JSON values and are saved at the end of the block.
-
-    `fast`: compress less, for large frames.
-    """
+def writing(path: Path, attributes: dict[str, Any]) -> Iterator[Writer]:
+    """Creates a file. `attributes` hold JSON values and are saved at the end of the block."""
     with ZipFile(path, "w", ZIP_STORED) as archive:
-        writer = Writer(archive, level=FAST_LEVEL if fast else SMALL_LEVEL)
+        writer = Writer(archive)
         yield writer
         writer.write_metadata(attributes)
 
@@ -171,7 +177,12 @@ class ArrayFile:
             from pipeline.io.video.stored import StoredVideo  # slow to import
 
             self.video = StoredVideo(path.absolute().parent, index)
-            self._arrays["rgb"] = ArrayView(self.video.shape, np.dtype(np.uint8), self.video.read_into)
+            view = ArrayView(self.video.shape, np.dtype(np.uint8), self.video.read_into)
+            if self.video.format > 1:
+                view.read_small, view.read_regions = self.video.read_small, self.video.read_into
+            self._arrays["rgb"] = view
+        if size := self.attributes.pop("upscale_to", None):
+            self._arrays = {name: _upscaled(view, *size) for name, view in self._arrays.items()}
 
     def __getitem__(self, name: str) -> "ArrayView":
         if name not in self._arrays:
@@ -205,6 +216,17 @@ def _read_chunk(archive: ZipFile, name: str, t: int, frame: np.ndarray) -> None:
         numcodecs.blosc.decompress(chunk, frame)
 
 
+def _upscaled(stored: "ArrayView", width: int, height: int) -> "ArrayView":
+    from pipeline.io.stored_flow import resize  # slow to import
+
+    def read_into(t: int, frame: np.ndarray) -> None:
+        frame[:] = resize(stored[t], (width, height))
+
+    view = ArrayView((len(stored), height, width, *stored.shape[3:]), stored.dtype, read_into)
+    view.read_small = lambda t, size: resize(stored[t], size)
+    return view
+
+
 class ArrayView:
     """An array of a file. `view[t]` reads one frame, `view[a:b]` several."""
 
@@ -212,6 +234,9 @@ class ArrayView:
         self.shape = shape
         self.dtype = dtype
         self._read_into = read_into
+        self.read_small: Callable[[int, tuple[int, int]], np.ndarray] | None = None
+        self.read_regions: Callable[[int, np.ndarray, Sequence[Region]], None] | None = None
+        """Shortcuts that only some kinds of storage have."""
 
     def __len__(self) -> int:
         return self.shape[0]
@@ -228,6 +253,26 @@ class ArrayView:
         """Reads frames in any order."""
         taken = np.empty((len(frames), *self.shape[1:]), self.dtype)
         for position, t in enumerate(frames):
-            self._read_into(range(len(self))[t], taken[position])  # negative numbers count from the end
+            if position and t == frames[position - 1]:  # training repeats the first map of a sequence
+                taken[position] = taken[position - 1]
+            else:
+                self._read_into(range(len(self))[t], taken[position])  # negative numbers count from the end
+        heartbeat()
+        return taken
+
+    def take_for_size(self, frames: Sequence[int], size: tuple[int, int]) -> np.ndarray:
+        """Reads frames that the caller downscales to this width and height. They may have that size already."""
+        if not self.read_small or size[0] >= self.shape[2] or not len(frames):
+            return self.take(frames)
+        heartbeat()
+        return np.stack([self.read_small(range(len(self))[t], size) for t in frames])
+
+    def take_for_regions(self, frames: Sequence[int], regions: Sequence["Region"]) -> np.ndarray:
+        """Reads frames of which the caller needs only these regions. Other pixels may be 0."""
+        if not (self.read_regions and regions):
+            return self.take(frames)
+        taken = np.zeros((len(frames), *self.shape[1:]), self.dtype)
+        for t, frame in zip(frames, taken, strict=True):
+            self.read_regions(range(len(self))[t], frame, regions)
         heartbeat()
         return taken

@@ -2,7 +2,7 @@
 
 import cv2
 import numpy as np
-from jaxtyping import Float, UInt8
+from jaxtyping import Float, UInt8, UInt16
 
 from pipeline.preprocessing import eyes
 
@@ -68,7 +68,7 @@ def draw_over(sketch: UInt8[np.ndarray, "h w"], landmarks: Float[np.ndarray, "n 
     for iris, lids in zip(irises, EYELIDS, strict=False):
         _fill_eye(sketch, np.concatenate(lines[lids]), iris=iris, radius=IRIS_RADIUS * float(eye_width))
     cv2.polylines(sketch, lines, False, 255)
-    return np.stack([sketch, *(distance(line, *sketch.shape) for line in lines)], axis=-1)
+    return cv2.merge([sketch, *(distance(line, *sketch.shape) for line in lines)])
 
 
 def _fill_eye(
@@ -123,7 +123,19 @@ def distance(line: np.ndarray, height: int, width: int) -> UInt8[np.ndarray, "h 
     """Returns a third of the L1 distance to the line in pixels, at most 255."""
     background = np.full((height, width), 255, np.uint8)
     cv2.polylines(background, [line], False, 0)
-    if background.all():
+    left, top, columns, rows = cv2.boundingRect(~background)
+    if not rows:
         return background
-    pixels = cv2.distanceTransform(background, cv2.DIST_L1, 3)
-    return np.minimum(pixels / 3, 255).astype(np.uint8)
+    # Outside the line's bounding box, the L1 distance is that of the nearest point of the box, plus the way to it.
+    inside = cv2.distanceTransform(background[top : top + rows, left : left + columns], cv2.DIST_L1, 3)
+    border = top, height - top - rows, left, width - left - columns
+    pixels = cv2.copyMakeBorder(inside.clip(max=3 * 255).astype(np.uint16), *border, cv2.BORDER_REPLICATE)
+    pixels += _steps_to(top, rows, height)[:, None]
+    pixels += _steps_to(left, columns, width)
+    return cv2.convertScaleAbs(pixels, alpha=1 / 3, beta=-1 / 3)  # the offset makes it round down
+
+
+def _steps_to(start: int, length: int, side: int) -> UInt16[np.ndarray, " side"]:
+    """Returns how far each row or column is from a range of them."""
+    places = np.arange(side)
+    return np.abs(places - places.clip(start, start + length - 1)).astype(np.uint16)

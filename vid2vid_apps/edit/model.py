@@ -61,7 +61,7 @@ class EditModel(Model):
         attributes = dict(made_by)
         warnings = Warnings(edit.things.followed)
         with (
-            arrays.writing(out / "frames.zip", attributes, fast=True) as writer,
+            arrays.writing(out / "frames.zip", attributes) as writer,
             background_writer(writer.append) as save,
         ):
             for drawn in _render_with_warnings(edit, network, segment.frames, warnings):

@@ -105,7 +105,7 @@ class PersonModel(MapModel):
         with ExitStack() as stack:
             writer = None
             if self.references:
-                writer = stack.enter_context(arrays.writing(out / screen.PERSON_FILE, {}, fast=True))
+                writer = stack.enter_context(arrays.writing(out / screen.PERSON_FILE, {}))
             for rgb in self._whole_frames(clip.maps, backdrop, frames, made):
                 if writer:
                     writer.append("rgb", rgb)

@@ -99,7 +99,7 @@ class PlaceModel(MapModel):
         """Yields the large frames, and stores them without loss as far as there are real ones to score them with."""
         filmed = arrays.reading(clip.folder / "frames.zip")["rgb"]
         scored = range(len(frames))[: len(large_frames.stored_numbers(clip.folder)) or None]
-        with arrays.writing(out / large_frames.FILE, {"frames": list(scored)}, fast=True) as writer:
+        with arrays.writing(out / large_frames.FILE, {"frames": list(scored)}) as writer:
             large = self._with_detail(made, clip.maps.read_each_frame(frames), (filmed[t] for t in frames))
             for number, rgb in enumerate(large):
                 if number in scored:

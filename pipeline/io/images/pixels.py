@@ -13,6 +13,9 @@ Picture = UInt8[np.ndarray, "_ _ 3"]
 Levels = Real[np.ndarray, "_ _ 3"]
 """A Picture, or the same as floats that have not been rounded."""
 
+Region = tuple[slice, slice]
+"""The rows and the columns of a part of a picture."""
+
 REPLACED = 32.0
 """In levels of 255. A pixel that changes this much has been painted over."""
 

@@ -89,3 +89,10 @@ def test_short_or_missing_chunk_raises(path, tmp_path):
         arrays.reading(tmp_path / "short.zip")["rgb"][:]
     with pytest.raises(InputError, match="frame 2 is damaged"):
         arrays.reading(tmp_path / "missing.zip")["rgb"][:]
+
+
+@pytest.mark.parametrize(("channels", "dtype"), [(1, "uint8"), (3, "uint8"), (15, "uint8"), (2, "float16")])
+def test_large_frames_are_plain_zarr_too(tmp_path, channels, dtype):
+    values = RANDOM.integers(0, 256, (2, 181, 183, channels)).astype(dtype)
+    arrays.write(tmp_path / "clip.zip", {}, a=values)
+    np.testing.assert_array_equal(zarr.open_group(ZipStore(tmp_path / "clip.zip", mode="r"), mode="r")["a"][:], values)

@@ -77,7 +77,7 @@ class TrackedPersonCutter:
             "heights": [body.height for body in in_boxes],
             "is_whole": [t in self._outlines and self._is_whole(t) for t in frames],
         }
-        with arrays.writing(clip / screen.PERSON_FILE, attributes, fast=True) as writer:
+        with arrays.writing(clip / screen.PERSON_FILE, attributes) as writer:
             for (t, rgb), in_box in zip(track(real, f"storing {clip.name}", len(frames)), in_boxes, strict=True):
                 picture = boxes.crop_to_box(rgb, self._cutter.boxes[t], *size)
                 alpha = matte(picture, replace(self._outlines.get(t, CoarseMask.absent(0.0)), window=Box(0, 0, *size)))
