@@ -123,7 +123,7 @@ def _check_test_clips(stage: Stage, dataset: str, clips: list[manifest.Row]) -> 
 
 def _raw_hashes(dataset: str) -> dict[str, str]:
     hashes = raw_files.read(paths.files_table(dataset))
-    if hashes and not any(hashes.values()):  # `new --for diffusion` has only listed the files
+    if hashes and not any(hashes.values()):  # `new` has only listed the files of long footage
         hashes, _ = raw_files.raw_and_label_hashes(raw_scan.list_raw_files(dataset))
     return hashes
 

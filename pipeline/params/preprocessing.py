@@ -70,6 +70,12 @@ class Clips(Section):
     storage: Literal["lossless", "video"] = "lossless"
     """`video` stores the frames as H.264, in less than a tenth of the space. They lose a little colour detail, and are
     slower to read. Maps are extracted from the decoded frames, and ground truth stays exact."""
+    video_format: Literal[1, 2] = 1
+    """The rules of `storage: video`. 1 = all clips are stored as video that exports can copy.
+    2 = only training clips are, and test clips stay lossless. It is faster, and allows odd sizes."""
+    fit_to_shots: bool = False
+    """Choose the clips when the shots of a video are known. Test frames come from its last shots that fill a clip, and
+    are at most half of them. If the shots are too short for both splits, clips have 10 frames."""
     skip_short: bool = False
     """`left_out.csv` lists each shot that is shorter than a clip, and none counts for `max_left_out`."""
     same_orientation: bool = False
@@ -79,6 +85,11 @@ class Clips(Section):
     It is rounded up to whole sequences. `left_out.csv` lists them. 0 = any of them stops the stage."""
 
     not_in_key = frozenset({"max_left_out"})
+
+    def video_format_of(self, split: str) -> int | None:
+        """Returns the format in which the clips of this split are stored as video, or None if they are lossless."""
+        is_video = self.storage == "video" and (self.video_format == 1 or split == "train")
+        return self.video_format if is_video else None
 
     def may_leave_out(self, bad: int, total: int) -> bool:
         return bad < total and (bad - 1) / total < self.max_left_out
@@ -91,7 +102,7 @@ class Clips(Section):
 
     @model_validator(mode="after")
     def _video_has_an_even_size(self) -> "Clips":
-        if self.storage == "video" and (self.width % 2 or self.height % 2):
+        if self.storage == "video" and self.video_format == 1 and (self.width % 2 or self.height % 2):
             raise ValueError(f"storage is video, which needs an even width and height, not {self.width}x{self.height}")
         return self
 
@@ -241,7 +252,10 @@ class OpticalFlow(OptionalBackend):
     strides: Annotated[list[Count], Field(min_length=1)]
     """For each k in this list, flow is computed from every frame to the one k frames earlier."""
     scale: Annotated[float, Field(ge=0.125, le=4)]
-    """Frames are resized by this factor for the backend. The stored flow has the original size."""
+    """Frames are resized by this factor for the backend. The flow is read at the original size."""
+    store_scaled: bool = False
+    """With a `scale` below 1, training clips store the flow and its confidence at that resolution, and readers upscale
+    them. Test clips keep the full size."""
     binary_confidence: bool = False
     """Store only whether the flow of a pixel is reliable: 0 or 255. Files are smaller.
     Training runs are the same, and so are scores without `clips.full_size`."""

@@ -253,7 +253,7 @@ class VideoFiles(OwnFiles):
     """Also read captions from metadata.csv, .jsonl and .json, and from prompt.txt with videos.txt."""
     single_pass: bool = False
     """Find cuts, bars and fades in one pass, and let the decoder shrink the frames. It is faster,
-    and gives slightly different pixels."""
+    and gives slightly different pixels. `vid2vid new` sets it for footage that it does not read whole."""
 
 
 class Videos(VideoFiles):
@@ -374,6 +374,11 @@ def palette_file(source: Source) -> Path | None:
     """Returns the file of the source's palette, unless that is built in."""
     palette = source.palette if isinstance(source, Frames | Paired) else None
     return paths.raw(palette) if palette and palette.lower().endswith((".yaml", ".yml")) else None
+
+
+def is_sampled(source: Source) -> bool:
+    """Returns whether `vid2vid new` leaves the search for shots to the stage `clips`, and only estimates counts."""
+    return isinstance(source, VideoFiles) and source.single_pass
 
 
 def cuts_out(source: Source) -> bool:

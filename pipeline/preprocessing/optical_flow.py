@@ -5,7 +5,8 @@ confidence_<k> is 0 to 255.
 """
 
 from collections import deque
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Sequence
+from functools import partial
 from pathlib import Path
 
 import cv2
@@ -16,6 +17,7 @@ from pipeline import params
 from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.io import arrays, stored_flow
+from pipeline.io.images.pixels import resized
 from pipeline.preprocessing import backends
 from pipeline.preprocessing.backends.optical_flow import KnownMotion, Measure, Motion
 from pipeline.runtime.prefetch import background_writer, read_ahead
@@ -36,28 +38,55 @@ def run_clip(clips: Path, p: params.OpticalFlow, context: StageContext) -> None:
     """Writes `optical_flow.zip` with the arrays of pipeline/io/stored_flow.py."""
     backend: Measure | KnownMotion = backends.load(p, clips=clips, device=context.device)
     strides = sorted(set(p.strides))
-    rgb = arrays.reading(clips / "frames.zip")["rgb"]
-    frames = track(read_ahead(rgb), context.bar, len(rgb))
+    clip, attributes = arrays.reading(clips / "frames.zip"), {**context.made_by, "strides": strides}
+    rgb = clip["rgb"]
+    size = rgb.shape[2], rgb.shape[1]
+    measure_all = partial(measure_motions, strides=strides, forward_only=p.coarse_strides, round_trip=p.round_trip)
     if isinstance(backend, KnownMotion):
         motions = backend.motions(strides)
+    elif p.store_scaled and p.scale < 1 and clip.attributes.get("split") == "train":
+        small = _scaled_size(size, p.scale)
+        frames = (resized(rgb.take_for_size([t], small)[0], small) for t in range(len(rgb)))
+        motions = _in_pixels_of(size, measure_all(backend, track(read_ahead(frames), context.bar, len(rgb))))
+        attributes["upscale_to"] = size
     else:
-        motions = measure_motions(
-            scaled_measure(backend, p.scale), frames, strides, p.coarse_strides, round_trip=p.round_trip
-        )
-    attributes = {**context.made_by, "strides": strides}
-    is_compact = p.binary_confidence or bool(p.coarse_strides)  # other files must keep their bytes
+        motions = measure_all(scaled_measure(backend, p.scale), track(read_ahead(rgb), context.bar, len(rgb)))
     with (
-        arrays.writing(context.out / "optical_flow.zip", attributes, fast=is_compact) as writer,
+        arrays.writing(context.out / "optical_flow.zip", attributes) as writer,
         background_writer(writer.append) as append,
     ):
         for by_stride in motions:
             for k, motion in by_stride.items():
                 flow = stored_flow.as_float32(motion.optical_flow)
                 if k in p.coarse_strides:
-                    append(f"{stored_flow.COARSE}{k}", _round_flow(stored_flow.shrink(flow)))
+                    coarse = flow if "upscale_to" in attributes else stored_flow.shrink(flow)
+                    append(f"{stored_flow.COARSE}{k}", _round_flow(coarse))
                 else:
                     append(f"optical_flow_{k}", _round_flow(flow))
                     append(f"confidence_{k}", _binary(motion.confidence) if p.binary_confidence else motion.confidence)
+
+
+def _scaled_size(size: tuple[int, int], scale: float) -> tuple[int, int]:
+    return max(MIN_SIDE, round(size[0] * scale)), max(MIN_SIDE, round(size[1] * scale))
+
+
+def _in_pixels_of(size: tuple[int, int], motions: Iterator[dict[int, Motion]]) -> Iterator[dict[int, Motion]]:
+    """Lengthens the vectors of downscaled frames to pixels of frames of this width and height."""
+    for by_stride in motions:
+        yield {
+            k: Motion(
+                _lengthened(motion.optical_flow, np.divide(size, motion.confidence.shape[::-1])), motion.confidence
+            )
+            for k, motion in by_stride.items()
+        }
+
+
+def _lengthened(
+    flow: Float32[np.ndarray, "h w 2"], factors: Sequence[float] | np.ndarray
+) -> Float32[np.ndarray, "h w 2"]:
+    """Multiplies dx and dy. NumPy is ten times as fast with whole rows as with pairs."""
+    row = np.tile(np.array(factors, np.float32), (flow.shape[1], 1))
+    return np.asarray(flow * row)
 
 
 def _round_flow(flow: Float32[np.ndarray, "h w 2"]) -> Float16[np.ndarray, "h w 2"]:
@@ -77,13 +106,13 @@ def scaled_measure(measure: Measure, scale: float) -> Measure:
         source: UInt8[np.ndarray, "b h w 3"], target: UInt8[np.ndarray, "b h w 3"]
     ) -> Float32[np.ndarray, "b h w 2"]:
         height, width = source.shape[1:3]
-        size = max(MIN_SIDE, round(width * scale)), max(MIN_SIDE, round(height * scale))
+        size = _scaled_size((width, height), scale)
         method = cv2.INTER_AREA if scale < 1 else cv2.INTER_LINEAR
-        resized = (
+        scaled = (
             np.stack([cv2.resize(frame, size, interpolation=method) for frame in frames]) for frames in (source, target)
         )
-        flows = [cv2.resize(flow, (width, height), interpolation=cv2.INTER_LINEAR) for flow in measure(*resized)]
-        return np.stack(flows) * np.array([width / size[0], height / size[1]], np.float32)
+        flows = [cv2.resize(flow, (width, height), interpolation=cv2.INTER_LINEAR) for flow in measure(*scaled)]
+        return np.stack([_lengthened(flow, (width / size[0], height / size[1])) for flow in flows])
 
     return measure_scaled
 

@@ -155,23 +155,31 @@ class RefinerWindows(Windows):
 
     def _samples(self, excerpt: Excerpt, step: TrainingStep) -> list[Window]:
         assert self.p.refiner
-        whole = self._read(excerpt, step)
         # All steps of a sequence must draw the same crops, in any process.
         random = np.random.default_rng([self.p.seed, step.sequence_start, excerpt.start, *excerpt.clip.encode()])
+        if not self.base_frames and self.p.refiner.coarse_side and self.p.refiner.base_frames == "degraded":
+            whole = self._read(excerpt, step)
+            factor = downscaling_factor(excerpt.transform.size, self.p.refiner.coarse_side)
+            whole["base"] = torch.from_numpy(degrade(whole["real"].numpy(), factor, random))
+            return [_cropped(whole, crop) for crop in self._random_crops(excerpt, step, random)]
+        crops = self._random_crops(excerpt, step, random)
+        regions = [*map(excerpt.transform.region_before, crops)] if excerpt.transform.scale == (1, 1) else []
+        whole = self._read(replace(excerpt, regions=regions), step)
         if self.base_frames:
             frames = excerpt.frames(range(step.first_frame, step.first_frame + step.phase.window_frames))
             base = self.base_frames.read(excerpt.clip, frames, excerpt.transform.size)
             whole["base"] = torch.from_numpy(excerpt.transform.rgb(base))
-        elif self.p.refiner.coarse_side and self.p.refiner.base_frames == "degraded":
-            factor = downscaling_factor(excerpt.transform.size, self.p.refiner.coarse_side)
-            whole["base"] = torch.from_numpy(degrade(whole["real"].numpy(), factor, random))
+        return [_cropped(whole, crop) for crop in crops]
+
+    def _random_crops(self, excerpt: Excerpt, step: TrainingStep, random: np.random.Generator) -> list[Transform]:
+        assert self.p.refiner
         crop = self.p.augmentation.off().model_copy(update={"crop": [self.p.refiner.crop] * 2})
         transforms = [random_transform(random, crop, *excerpt.transform.size) for _ in range(self.p.refiner.crops)]
         focused = np.flatnonzero(random.random(len(transforms)) < self.p.refiner.focus)
         if len(focused) and len(points := self._salient_points(excerpt, step)):
             for number in focused:
                 transforms[number] = _moved_to(transforms[number], random.choice(points), excerpt, random)
-        return [_cropped(whole, transform) for transform in transforms]
+        return transforms
 
     def _salient_points(self, excerpt: Excerpt, step: TrainingStep) -> Int[np.ndarray, "n 2"]:
         """Returns the rows and columns of salient pixels in the middle frame of the sequence."""

@@ -20,6 +20,7 @@ from models.discriminator import temporal_groups
 from pipeline import params
 from pipeline.errors import InputError
 from pipeline.io import arrays, stored_flow
+from pipeline.io.images.pixels import Region
 from pipeline.preprocessing import eyes
 from pipeline.preprocessing.conditions import objects
 from pipeline.preprocessing.conditions.appearance_ids import appearance_ids
@@ -81,6 +82,14 @@ class Excerpt:
     edgeless: list[int]
     """Classes that are shown without edges."""
     added: list[AddedObject]
+    regions: Sequence[Region] = ()
+    """If only crops of the frames are used: where these are in the clip."""
+
+    def take(self, stored: arrays.ArrayView, frames: list[int]) -> np.ndarray:
+        """Reads frames for the transform. Compact storage skips the pixels that would be cropped or averaged."""
+        if self.transform.area_interpolation and self.transform.keeps_all(*stored.shape[1:3]):
+            return stored.take_for_size(frames, self.transform.size[::-1])
+        return stored.take_for_regions(frames, self.regions)
 
     def frames(self, positions: Iterable[int]) -> list[int]:
         """Returns the clip's frames at these positions of the sequence."""
@@ -203,7 +212,7 @@ class Windows(Dataset[Window]):
         )
 
     def _rgb(self, excerpt: Excerpt, frames: list[int]) -> Tensor:
-        stored = arrays.reading(self.clips / excerpt.clip / "frames.zip")["rgb"].take(frames)
+        stored = excerpt.take(arrays.reading(self.clips / excerpt.clip / "frames.zip")["rgb"], frames)
         return torch.from_numpy(paste_objects(excerpt.transform.rgb(stored), "rgb", excerpt.added))
 
     def _samples(self, excerpt: Excerpt, step: TrainingStep) -> list[Window]:
@@ -232,8 +241,9 @@ class Windows(Dataset[Window]):
         stored = arrays.reading(self.optical_flow / excerpt.clip / "optical_flow.zip")
         end = step.first_frame + step.phase.window_frames
         frames = excerpt.frames(range(step.first_frame, end))
-        optical_flow = excerpt.transform.optical_flow(stored[f"optical_flow_{excerpt.spacing}"].take(frames))
-        confidence = excerpt.transform.confidence(stored[f"confidence_{excerpt.spacing}"].take(frames), optical_flow)
+        optical_flow = excerpt.transform.optical_flow(excerpt.take(stored[f"optical_flow_{excerpt.spacing}"], frames))
+        confidence = excerpt.take(stored[f"confidence_{excerpt.spacing}"], frames)
+        confidence = excerpt.transform.confidence(confidence, optical_flow)
         optical_flow = paste_objects(optical_flow, "flow", excerpt.added)
         confidence = paste_objects(confidence, "confidence", excerpt.added)
         if step.starts_sequence and not excerpt.past_frames:

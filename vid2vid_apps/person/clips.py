@@ -10,7 +10,8 @@ from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.io.annotations.mask_files import read_mask
 from pipeline.io.file_order import likeliest_numbers
-from pipeline.preprocessing.clips.clips import plan_clips, write_clips
+from pipeline.preprocessing.clips.clips import write_clips
+from pipeline.preprocessing.clips.planning import plan_clips
 from pipeline.preprocessing.clips.sources import Footage, SourceFrame, SourceSequence, open_sequence
 from vid2vid_apps.person.figure import identity
 from vid2vid_apps.person.figure.cut_out import PersonCutter

@@ -11,8 +11,9 @@ from pipeline import params
 from pipeline.context import StageContext
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
-from pipeline.preprocessing.clips.clips import plan_clips, write_clips
+from pipeline.preprocessing.clips.clips import write_clips
 from pipeline.preprocessing.clips.fit import centre_crop, fit
+from pipeline.preprocessing.clips.planning import plan_clips
 from pipeline.preprocessing.clips.sources import SourceFrame, SourceSequence, open_sequence
 
 FILE = "large.zip"
@@ -29,7 +30,7 @@ def run_sequence(sequence: SourceSequence, root: Path, p: params.Clips, context:
     def store_large_frames(number: int, frames: Iterator[SourceFrame], clip: Path) -> Iterator[SourceFrame]:
         split, times = planned[number]
         chosen = range(len(times))[:most] if split == "test" else _reference_frames(planned[number:], p.reference_every)
-        with arrays.writing(clip / FILE, {"frames": list(chosen)}, fast=True) as writer:
+        with arrays.writing(clip / FILE, {"frames": list(chosen)}) as writer:
             for t, frame in enumerate(frames):
                 if t in chosen:
                     writer.append("rgb", _at_full_size(frame, p, sequence.name))

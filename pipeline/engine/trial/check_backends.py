@@ -10,7 +10,7 @@ from pipeline.engine.checks import disk_space
 from pipeline.engine.stages import STAGES
 from pipeline.engine.trial.trial import Trial, workspace
 from pipeline.evaluation.report.trial_page import Findings, StageResult
-from pipeline.io import manifest
+from pipeline.io import arrays, manifest
 from pipeline.params.file import Params
 from pipeline.params.tasks import require_ability
 from pipeline.preprocessing import backends
@@ -46,7 +46,11 @@ def run(dataset: str, all_params: Params, files: list[str], plans: list[PlannedS
 def _results(trial: Trial) -> Iterator[StageResult]:
     """Yields the result of each stage. Generated frames are taken to be as large as real ones."""
     bytes_of_sample = disk_space.folder_bytes(trial.outputs["clips"] / CLIP)
-    yield StageResult(CostEstimate("clips", disk=bytes_of_sample * trial.frames.clip_workload("train", "test").growth))
+    rgb = arrays.reading(trial.outputs["clips"] / CLIP / "frames.zip")["rgb"]
+    bytes_of_test_frame = len(arrays.compress(rgb[0])) if trial.frames.splits_differ else bytes_of_sample / len(rgb)
+    test_bytes = bytes_of_test_frame * sum(trial.frames.clip_workload("test").whole_run)
+    train_bytes = bytes_of_sample * trial.frames.clip_workload("train").growth
+    yield StageResult(CostEstimate("clips", disk=train_bytes + test_bytes))
     flow = trial.entry.optical_flow
     trial.change("optical_flow", strides=[1], coarse_strides=[])  # others need more frames, and take as long
     trial.change("segmentation_model", label_every=1)
@@ -58,8 +62,7 @@ def _results(trial: Trial) -> Iterator[StageResult]:
         trained = paths.stage(trial.dataset, "segmentation_model").absolute()
         if stage == "segmentation_model" and (trained / "network.safetensors").is_file():
             trial.outputs[stage] = trained
-    test_frames = sum(trial.frames.clip_workload("test").whole_run)
-    yield StageResult(CostEstimate("synthesize", disk=bytes_of_sample * test_frames / FRAMES))
+    yield StageResult(CostEstimate("synthesize", disk=test_bytes))
 
 
 def _scale_to_all_strides(result: StageResult, p: params.OpticalFlow) -> StageResult:
@@ -92,8 +95,11 @@ def _write_clip(trial: Trial, sequence: SourceSequence) -> None:
         "first_frame": footage.numbers[frames.start] if footage.numbers else frames.start,
     }
     folder.mkdir()
-    storage = {"as_video": entry.clips.storage == "video", "portable": entry.has_portable_video}
-    labelled = clip_files.write(fitted, folder / CLIP, footage, about, **storage)
+    video_format, portable = entry.clips.video_format_of("train"), entry.has_portable_video
+    attributes = about | {"split": "train"}
+    labelled = clip_files.write(
+        fitted, folder / CLIP, footage, attributes, video_format=video_format, portable=portable
+    )
     if footage.write_more:
         footage.write_more(folder / CLIP, frames, False)
     size = {"num_frames": len(frames), "height": entry.clips.height, "width": entry.clips.width}

@@ -53,7 +53,7 @@ def measure_frame_jobs(name: str, jobs: list[Job], counts: FrameCounts, machine:
     seconds = mean(rates[: max(1, len(rates) - workers)])  # without the first job of each worker
     to_start = max(0.0, elapsed - seconds * _frames_of_slowest_worker(list(frames_of.values()), workers))
     total = to_start + seconds * _frames_of_slowest_worker(frames.whole_run, workers)
-    disk = sum(folder_bytes(job.store.path(job.key)) for job in jobs) * counts.growth_on_disk(jobs)
+    disk = counts.bytes_of_run(jobs)
     unit = "clip" if jobs[0].stage.per == "caption" else "frame"
     return CostEstimate(name, _with_peaks(seconds, [outcome.cost for outcome in outcomes]), unit, total, disk, workers)
 

@@ -4,6 +4,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from pipeline import paths
+from pipeline.engine.checks.disk_space import folder_bytes
 from pipeline.engine.plan import Job
 from pipeline.io import manifest
 from pipeline.preprocessing.clips.clip_count import PlannedSequence
@@ -31,6 +32,8 @@ class FrameCounts:
     """The number of test clips that the report and the tables show."""
     captioned: set[str]
     """The sequences for which the user has captions."""
+    splits_differ: bool = False
+    """Whether training clips are stored as video, and test clips without loss."""
 
     def clip_workload(self, *splits: str) -> Workload:
         sample = [row["num_frames"] for row in manifest.read(self.clips) if row["split"] in splits]
@@ -60,7 +63,25 @@ class FrameCounts:
             return Workload([sum(clips.sample)], [sum(clips.whole_run)])
         return self._page_workload() if stage.needs_tests else Workload([sum(clips.sample)], [sum(clips.sample)])
 
-    def growth_on_disk(self, jobs: list[Job]) -> float:
+    def bytes_of_run(self, jobs: list[Job]) -> float:
+        """Extrapolates the size of the results of these jobs to the whole run."""
+        stage, results = jobs[0].stage, {job.name: job.store.path(job.key) for job in jobs}
+        if not (self.splits_differ and stage.per in ("sequence", "clip")):
+            return sum(map(folder_bytes, results.values())) * self._growth_on_disk(jobs)
+        if stage.per == "sequence":
+            tables = {folder: manifest.read_table(paths.clips_table(folder)) for folder in results.values()}
+            clips = [(row, folder / row["clip"]) for folder, rows in tables.items() for row in rows]
+        else:
+            clips = [(row, results[row["clip"]]) for row in manifest.read(self.clips) if row["clip"] in results]
+        growth = {
+            split: Workload(
+                [row["num_frames"] for row, _ in clips if row["split"] == split], self._lengths(split)
+            ).growth
+            for split in stage.splits
+        }
+        return sum(folder_bytes(folder) * growth[row["split"]] for row, folder in clips)
+
+    def _growth_on_disk(self, jobs: list[Job]) -> float:
         """Returns how many times as large as the results of these jobs those of the whole run are."""
         stage = jobs[0].stage
         if stage.per == "sequence":

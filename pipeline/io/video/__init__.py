@@ -5,13 +5,15 @@ Begin with reading.py: it takes the frame rate from frame_rate.py, and the resol
 
 from pipeline.io.video.encoding import write_mp4
 from pipeline.io.video.files import find_videos
-from pipeline.io.video.probing import VideoProperties, estimate_properties, properties
-from pipeline.io.video.reading import Video, frames, frames_at, numbers_in_file
+from pipeline.io.video.probing import VideoProperties, estimate_properties, excerpt, properties
+from pipeline.io.video.reading import Video, decoded_at, frames, frames_at, numbers_in_file
 
 __all__ = [
     "Video",
     "VideoProperties",
+    "decoded_at",
     "estimate_properties",
+    "excerpt",
     "find_videos",
     "frames",
     "frames_at",

@@ -82,6 +82,12 @@ class DisplayProperties:
         height, width = self.height, self.stretched or self.width
         return (width, height) if self._is_turned else (height, width)
 
+    @property
+    def is_as_stored(self) -> bool:
+        """Whether frames are shown without tone mapping, stretching, turning or mirroring."""
+        a, _, _, d = self.matrix
+        return not (self.curve or self.stretched or self._is_turned) and a > 0 and d > 0
+
     def rgb(
         self, frame: Any, *, accurate: bool = True, size: tuple[int, int] | None = None
     ) -> UInt8[np.ndarray, "h w 3"]:

@@ -30,6 +30,9 @@ GAP_SECONDS = 0.5
 GAP_INTERVALS = 3
 """A gap is also longer than this many usual intervals between frames."""
 
+MAX_SPEEDUP = 1.01
+"""A video can be converted to at most this many times its own frame rate."""
+
 MAX_REPEATS = 100
 """A video whose frames would be repeated more often than this on average has wrong times."""
 
@@ -85,7 +88,7 @@ def _choose_rate(
         if as_filmed or not rate_varies:
             return FrameSelection([1] * len(seconds), rate)
         frames_per_second = float(rate)
-    elif frames_per_second * median > 1.01:
+    elif frames_per_second * median > MAX_SPEEDUP:
         raise BadFootage(
             f"{path}: source.frames_per_second is {frames_per_second:g}, but the video has only {1 / median:.4g}"
         )

@@ -158,9 +158,9 @@ def _edit_in_stripes(frame: Any, before: Picture, after: Levels, format: Format,
     It copies the frame, and converts only the stripes that have changed.
     """
     edited = av.VideoFrame(frame.width, frame.height, format.pixels)
-    stored = [_plane_array(plane, format) for plane in edited.planes]
+    stored = [plane_array(plane, format) for plane in edited.planes]
     for numbers, plane in zip(stored, frame.planes, strict=True):
-        numbers[:] = _plane_array(plane, format)
+        numbers[:] = plane_array(plane, format)
     for top in range(0, frame.height, STRIPE):
         rows = slice(top, top + STRIPE)
         hidden_here = hidden[rows] if hidden is not None and hidden[rows].any() else None
@@ -183,7 +183,7 @@ def edited_image(image: StoredImage, before: Picture, after: Levels, result: For
 
 def with_opacity(frame: Any, levels: np.ndarray, format: Format) -> Any:
     """Multiplies the alpha channel of a frame by an image of the shown size, in levels of 255."""
-    stored = _plane_array(frame.planes[3], format)
+    stored = plane_array(frame.planes[3], format)
     levels = format.display.as_stored(levels) if format.display else levels
     stored[:] = np.rint(stored * (with_even_size(levels) / np.float32(255)))
     return frame
@@ -194,7 +194,7 @@ def _edit_planes(planes: list[Plane], before: Picture, after: Levels, result: Fo
     if result.has_alpha and len(planes) == 3:
         planes = [*planes, np.ones((height, width), np.float32)]
     frame = av.VideoFrame(width + width % 2, height + height % 2, result.pixels)
-    _store_edited([_plane_array(plane, result) for plane in frame.planes], planes, before, after, result, hidden)
+    _store_edited([plane_array(plane, result) for plane in frame.planes], planes, before, after, result, hidden)
     return frame
 
 
@@ -245,7 +245,7 @@ def with_even_size(image: np.ndarray) -> np.ndarray:
 
 
 def _read_planes(frame: Any, format: Format) -> list[Plane]:
-    return _to_levels([_plane_array(plane, format) for plane in _to_planar(frame, format).planes], format)
+    return _to_levels([plane_array(plane, format) for plane in _to_planar(frame, format).planes], format)
 
 
 def _to_planar(frame: Any, format: Format) -> Any:
@@ -258,7 +258,7 @@ def _to_levels(stored: list[np.ndarray], format: Format) -> list[Plane]:
     ]
 
 
-def _plane_array(plane: Any, format: Format) -> np.ndarray:
+def plane_array(plane: Any, format: Format) -> np.ndarray:
     """Returns the memory of a plane of PyAV as an array, without the padding of its rows."""
     rows = np.frombuffer(plane, np.dtype("<u2" if format.bits > 8 else "u1")).reshape(plane.height, -1)
     return rows[:, : plane.width]

@@ -1,13 +1,23 @@
-"""Finds the size, length and frame rate of a video without decoding all of it."""
+"""Finds the size, length and frame rate of a video, and samples its frames, without decoding all of it."""
 
-from dataclasses import dataclass
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import dataclass, replace
 from fractions import Fraction
+from functools import cache
+from itertools import islice
 from pathlib import Path
 
 import av
 
+from pipeline.errors import BadFootage
+from pipeline.io.images.pixels import Picture
 from pipeline.io.video import decoding, frame_rate
 from pipeline.io.video.display import DisplayProperties
+from pipeline.io.video.timestamps import FIELDS_PER_SECOND
+
+SAME_RATE = 0.005
+"""Frame rates that differ by less than this share count as equal."""
 
 
 @dataclass(frozen=True)
@@ -25,7 +35,7 @@ class VideoProperties:
 
     def is_as_fast_as(self, other: "VideoProperties") -> bool:
         """Returns whether both have the same frame rate. 30 and 29.97 frames per second count as equal."""
-        return abs(Fraction(self.frames_per_second) / Fraction(other.frames_per_second) - 1) < 0.005
+        return abs(Fraction(self.frames_per_second) / Fraction(other.frames_per_second) - 1) < SAME_RATE
 
     def __str__(self) -> str:
         return f"{self.width}x{self.height} at {float(Fraction(self.frames_per_second)):.4g} frames/s"
@@ -42,15 +52,52 @@ def properties(path: Path, frames_per_second: float | None = None) -> VideoPrope
     return VideoProperties(sum(selected.copies), height, width, rate, selected.rate_varies, selected.in_gaps)
 
 
-def estimate_properties(path: Path, frames_per_second: float) -> VideoProperties:
-    """Estimates `properties` from the header. Decodes only the first frame, which says how the video is turned."""
-    with decoding.open_video(path) as (container, stream):
-        height, width = DisplayProperties.from_stream(
-            decoding.first_frame(path, decoding.decode(container, stream)), stream
-        ).size
-        seconds = stream.duration * stream.time_base if stream.duration else (container.duration or 0) / av.time_base
-        own_rate = stream.average_rate or 0
-    if not seconds or own_rate < frames_per_second:  # only the timestamps can tell
+def estimate_properties(path: Path, frames_per_second: float | None = None) -> VideoProperties:
+    """Estimates `properties` from the header. Reads the timestamps only if the header does not settle the rate."""
+    try:
+        state = path.stat()
+    except OSError:
+        return properties(path)  # it reports the error
+    own = _own_properties(path.absolute(), state.st_size, state.st_mtime_ns) or properties(path)
+    own_rate = Fraction(own.frames_per_second)
+    if frames_per_second is None:
+        return own
+    if own.rate_varies or frames_per_second > own_rate * frame_rate.MAX_SPEEDUP:
         return properties(path, frames_per_second)
-    num_frames = int((seconds - 1 / own_rate + frame_rate.TIME_TOLERANCE) * frames_per_second) + 1
-    return VideoProperties(num_frames, height, width, str(Fraction(frames_per_second).limit_denominator(1001)))
+    num_frames = int(((own.num_frames - 1) / own_rate + frame_rate.TIME_TOLERANCE) * frames_per_second) + 1
+    rate = Fraction(frames_per_second).limit_denominator(1001)
+    return replace(own, num_frames=num_frames, frames_per_second=f"{rate.numerator}/{rate.denominator}")
+
+
+@cache
+def _own_properties(path: Path, size: int, mtime_ns: int) -> VideoProperties | None:
+    """Returns what the header says, or None if its rates disagree. The first frame says how the video is turned."""
+    with decoding.open_video(path) as (container, stream):
+        first = decoding.first_frame(path, decoding.decode(container, stream))
+        height, width = DisplayProperties.from_stream(first, stream).size
+        seconds = stream.duration * stream.time_base if stream.duration else (container.duration or 0) / av.time_base
+        average, usual = stream.average_rate, stream.guessed_rate
+    if first.interlaced_frame:  # either rate may count fields
+        usual = average if average and average < FIELDS_PER_SECOND else None
+    if not (seconds and average and usual) or abs(average / usual - 1) >= SAME_RATE:
+        return None
+    return VideoProperties(round(seconds * usual), height, width, f"{usual.numerator}/{usual.denominator}")
+
+
+def excerpt(path: Path, position: float, length: int, *, most_skipped: int = 0) -> Iterator[Picture]:
+    """Yields up to `length` frames from about `position`, a share of the duration. Ends early at any damage.
+
+    It jumps to the keyframe before that time, and then skips at most `most_skipped` frames to reach it.
+    """
+    with suppress(BadFootage), decoding.open_video(path) as (container, stream):
+        display = DisplayProperties.from_stream(decoding.first_frame(path, decoding.decode(container, stream)), stream)
+        start = (container.start_time or 0) + int(position * (container.duration or 0))
+        container.seek(start)
+        later = (
+            frame
+            for t, frame in enumerate(decoding.decode(container, stream))
+            if t >= most_skipped or (frame.time or 0) >= start / av.time_base
+        )
+        for frame in islice(later, length):
+            if (frame.height, frame.width) == (display.height, display.width):
+                yield display.rgb(frame, accurate=False)

@@ -6,7 +6,7 @@
 from collections.abc import Iterator, Sequence
 from copy import copy
 from dataclasses import replace
-from itertools import chain, dropwhile, islice, repeat
+from itertools import chain, compress, dropwhile, islice, repeat
 from pathlib import Path
 from typing import Any
 
@@ -62,13 +62,30 @@ def frames_at(
     size: tuple[int, int] | None = None,
 ) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
     """Yields those of `frames` that have these ascending numbers. Jumps over long gaps."""
+    for frame, display in decoded_at(path, frames_per_second, numbers, jumps=True):
+        yield display.rgb(frame, accurate=accurate, size=size)
+
+
+def decoded_at(
+    path: Path, frames_per_second: float | None, numbers: Sequence[int], *, jumps: bool
+) -> Iterator[tuple[Any, DisplayProperties]]:
+    """Does the same as `frames_at`, but yields the frames of PyAV, and how they are shown.
+
+    Without `jumps`, it decodes the video from its start.
+    """
+    if not len(numbers):
+        return
+    if not jumps:
+        selected = _selected_frames(path, frames_per_second, as_filmed=False)
+        repeated = chain.from_iterable(repeat((frame, display), copies) for frame, copies, display in selected)
+        yield from compress(repeated, np.isin(np.arange(numbers[-1] + 1), numbers))
+        return
     in_file = numbers_in_file(path, frames_per_second)[list(numbers)]
-    whole = Video(path, accurate=accurate)
-    for group in filter(len, np.split(in_file, np.flatnonzero(np.diff(in_file) > SHORTEST_JUMP) + 1)):
+    whole = Video(path)
+    for group in np.split(in_file, np.flatnonzero(np.diff(in_file) > SHORTEST_JUMP) + 1):
         decoded = whole.decode(range(group[0], group[-1] + 1))
         for frame, count in zip(decoded, np.bincount(group - group[0]), strict=True):
-            if count:
-                yield from repeat(whole.display.rgb(frame, accurate=accurate, size=size), count)
+            yield from repeat((frame, whole.display), count)
 
 
 def numbers_in_file(path: Path, frames_per_second: float | None) -> np.ndarray:

@@ -2,53 +2,80 @@
 
 An index says where each frame is in the file. So a window is read without parsing the file, and damage is noticed
 although the decoder would hide it.
+
+Format 1 converts frames with swscale. Format 2 also takes a decoder's planes, and converts with yuv420.py, which is
+five times as fast.
 """
 
 import threading
 import zlib
-from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, contextmanager
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from dataclasses import replace
 from fractions import Fraction
 from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
 import av
-import numpy as np
 from av.video.reformatter import Colorspace, Interpolation
-from jaxtyping import UInt8
 
 from pipeline.errors import InputError, as_input_error
+from pipeline.io.images.pixels import Picture, Region
 from pipeline.io.video.display import ACCURATE, BT709
 from pipeline.io.video.encoding import encoding
 from pipeline.io.video.planes import BT601, Format, with_even_size
 from pipeline.io.video.reformatting import reformat
+from pipeline.io.video.yuv420 import Yuv420
 from pipeline.runtime.hashing import file_sha256
 from pipeline.runtime.progress import heartbeat
 
 CRF = 13
 PRESET = "ultrafast"
 """At this quality, slower presets save few bytes, and their files take three times as long to decode."""
-GROUP = 8
-"""The distance between keyframes."""
+GROUPS = {1: 8, 2: 4}
+"""The distance between keyframes in each format. Training reads single frames, which costs those before them."""
 EXACT = ACCURATE | Interpolation.BITEXACT
 """With these flags, FFmpeg's conversion of colours does not depend on the processor."""
 TO_YUV = Interpolation.LANCZOS | EXACT
 TO_RGB = Interpolation.BICUBIC | EXACT
-"""A part of the format: other flags would give stored clips other pixels."""
+"""A part of format 1: other flags would give stored clips other pixels."""
 
-AppendFrame = Callable[[UInt8[np.ndarray, "h w 3"]], None]
+AppendFrame = Callable[[Picture | Yuv420], None]
 
 
-def writing(path: Path, rate: Fraction, *, portable: bool) -> AbstractContextManager[AppendFrame]:
-    """Opens the file of a clip: see `encoding_frames`."""
-    return encoding_frames(path, rate, CRF, portable=portable, x264={"preset": PRESET, "g": str(GROUP)})
+@contextmanager
+def writing(
+    path: Path, rate: Fraction, index: dict[str, Any], *, portable: bool, format: int = 1
+) -> Iterator[AppendFrame]:
+    """Yields a function that appends a frame of a clip. All must be of the same kind.
+
+    At the end, `index` gets the JSON values that `StoredVideo` needs. `portable`: see `encoding_frames`.
+    """
+    x264 = {"preset": PRESET, "g": str(GROUPS[format])}
+    with ExitStack() as stack:
+        encode: Callable[[Any], None] | None = None
+        size: Sequence[int] = ()
+
+        def append(frame: Picture | Yuv420) -> None:
+            nonlocal encode, size
+            if encode is None and isinstance(frame, Yuv420):
+                encoder = encoding(path, rate, CRF, generated=False, format=Format(matrix=frame.matrix), x264=x264)
+                encode, size = stack.enter_context(encoder), frame.luma.shape
+            elif encode is None and not isinstance(frame, Yuv420):
+                encoder = encoding_frames(path, rate, CRF, portable=portable, x264=x264)
+                encode, size = stack.enter_context(encoder), frame.shape[:2]
+            assert encode
+            encode(frame.to_frame() if isinstance(frame, Yuv420) else frame)
+
+        yield append
+    index |= _build_index(path, size, format)
 
 
 @contextmanager
 def encoding_frames(
     path: Path, rate: Fraction, crf: int, *, portable: bool, x264: dict[str, str] | None = None
-) -> Iterator[AppendFrame]:
+) -> Iterator[Callable[[Picture], None]]:
     """Yields a function that appends a frame of a data set. An odd width or height repeats the last column or row.
 
     `portable`: use BT.601, because older readers assume it whatever the file says.
@@ -60,7 +87,7 @@ def encoding_frames(
     location = {"chroma_sample_location": "center"} if portable else {}
     with encoding(path, rate, crf, generated=False, format=format, x264=location | (x264 or {})) as encode:
 
-        def append(rgb: UInt8[np.ndarray, "h w 3"]) -> None:
+        def append(rgb: Picture) -> None:
             frame = av.VideoFrame.from_ndarray(with_even_size(rgb), format="rgb24")
             encode(reformat(frame, "yuv420p", dst_colorspace=colorspace, interpolation=TO_YUV))
             heartbeat()
@@ -68,17 +95,18 @@ def encoding_frames(
         yield append
 
 
-def build_index(path: Path) -> dict[str, Any]:
-    """Returns the JSON values that `StoredVideo` needs. A packet is a frame: its offset, size and CRC-32."""
+def _build_index(path: Path, size: Sequence[int], format: int) -> dict[str, Any]:
+    """A packet is a frame: its offset, size and CRC-32. `size`: the height and width without padding."""
     with av.open(str(path.absolute())) as container:
         stream: Any = container.streams.video[0]
         packets = [packet for packet in container.demux(stream) if packet.size]
-        assert all(packet.is_keyframe for packet in packets[::GROUP])
+        assert all(packet.is_keyframe for packet in packets[:: GROUPS[format]])
         return {
             "file": path.name,
             "sha256": file_sha256(path),
-            "shape": [len(packets), stream.height, stream.width, 3],
-            "group": GROUP,
+            "shape": [len(packets), *size, 3],
+            "group": GROUPS[format],
+            **({"format": format} if format > 1 else {}),
             "extradata": stream.codec_context.extradata.hex(),
             "packets": [[packet.pos, packet.size, zlib.crc32(packet)] for packet in packets],
         }
@@ -90,18 +118,28 @@ class StoredVideo:
     def __init__(self, folder: Path, index: dict[str, Any]) -> None:
         self.path = folder / Path(index["file"]).name
         self.shape = tuple(index["shape"])
+        self.format: int = index.get("format", 1)
         self._index = index
 
-    def read_into(self, t: int, rgb: UInt8[np.ndarray, "h w 3"]) -> None:
-        number, place = divmod(t, self._index["group"])
-        with as_input_error(self._problem):
-            frame = _RECENT.group(self, number)[place]
-        rgb[:] = reformat(frame, "rgb24", interpolation=TO_RGB).to_ndarray()
+    def read_into(self, t: int, rgb: Picture, regions: Sequence[Region] = ()) -> None:
+        """With `regions`, the other pixels of `rgb` may stay as they are."""
+        frame = self._decode(t)
+        if self.format == 1:
+            rgb[:] = reformat(frame, "rgb24", interpolation=TO_RGB).to_ndarray()
+            return
+        planes = Yuv420.from_frame(frame, frame.colorspace)
+        for region in regions or [(slice(0, self.shape[1]), slice(0, self.shape[2]))]:
+            rgb[region] = planes.rgb(*region)
+
+    def read_small(self, t: int, size: tuple[int, int]) -> Picture:
+        """Returns a frame of format 2, downscaled to this width and height."""
+        frame = self._decode(t)
+        planes = Yuv420.from_frame(frame, frame.colorspace)
+        return replace(planes, luma=planes.luma[: self.shape[1], : self.shape[2]]).small_rgb(size)
 
     def is_portable(self) -> bool:
         """Returns whether older readers get the right colours: see `encoding_frames`."""
-        with as_input_error(self._problem):
-            return bool(self.decode_group(0)[0].colorspace == BT601)
+        return bool(self._decode(0).colorspace == BT601)
 
     def require_whole(self) -> None:
         """Raises InputError if any byte of the file has changed."""
@@ -109,21 +147,31 @@ class StoredVideo:
             if file_sha256(self.path) != self._index["sha256"]:
                 raise InputError(self._problem)
 
-    def decode_group(self, number: int) -> list[Any]:
-        """Returns a keyframe and the frames up to the next one."""
+    def _decode(self, t: int) -> Any:
+        """Decodes from the keyframe before frame `t` up to that frame, or continues where the last call has stopped."""
+        number, place = divmod(t, self._index["group"])
+        decoder, frames = _RECENT.group(self, number)
+        with as_input_error(self._problem):
+            while len(frames) <= place:
+                (frame,) = decoder.decode(self._read_packet(t - place + len(frames)))  # there are no B-frames
+                frames.append(frame)
+        return frames[place]
+
+    def start_group(self, number: int) -> tuple[Any, list[Any]]:
+        """Returns a decoder for the frames from a keyframe on, and a list for those that it has decoded."""
         decoder: Any = av.CodecContext.create("h264", "r")
         decoder.extradata = bytes.fromhex(self._index["extradata"])
         decoder.thread_count = 1
-        length = self._index["group"]
-        frames = []
+        return decoder, []
+
+    def _read_packet(self, t: int) -> Any:
+        offset, size, crc = self._index["packets"][t]
+        packet = av.Packet(size)  # with the padding that the decoder needs
         with self.path.open("rb") as file:
-            for offset, size, crc in self._index["packets"][number * length : (number + 1) * length]:
-                packet = av.Packet(size)  # with the padding that the decoder needs
-                file.seek(offset)
-                if file.readinto(packet) != size or zlib.crc32(packet) != crc:
-                    raise InputError(self._problem)
-                frames += decoder.decode(packet)
-        return frames + decoder.decode(None)
+            file.seek(offset)
+            if file.readinto(packet) != size or zlib.crc32(packet) != crc:
+                raise InputError(self._problem)
+        return packet
 
     @property
     def _problem(self) -> str:
@@ -134,7 +182,7 @@ class _Recent(threading.local):
     """The last groups of each thread. Stages read frame by frame, and look a few frames back."""
 
     def __init__(self) -> None:
-        self.group = lru_cache(maxsize=3)(StoredVideo.decode_group)
+        self.group = lru_cache(maxsize=3)(StoredVideo.start_group)
 
 
 _RECENT = _Recent()

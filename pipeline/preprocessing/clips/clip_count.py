@@ -9,8 +9,8 @@ from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.io.images import read_size
 from pipeline.preprocessing.clips import trimming
-from pipeline.preprocessing.clips.clips import clips_of_sequence
 from pipeline.preprocessing.clips.fit import centre_crop
+from pipeline.preprocessing.clips.planning import clips_of_sequence
 from pipeline.preprocessing.clips.sources import VIDEOS, Footage, SourceSequence, open_sequence
 from pipeline.runtime.progress import track
 

@@ -32,12 +32,12 @@ def write(
     footage: Footage,
     made_by: dict[str, Any],
     *,
-    as_video: bool = False,
+    video_format: int | None = None,
     portable: bool = True,
 ) -> int:
     """Writes all files to the new folder `folder`. Returns the number of frames with labels.
 
-    `portable`: for frames as video, see `stored.encoding_frames`.
+    `video_format`, `portable`: see `stored.writing`. Without a format, frames are lossless.
     """
     folder.mkdir()
     known: dict[str, list[int]] = {name: [] for name in FILES}  # numbers of the frames that have this ground truth
@@ -59,10 +59,10 @@ def write(
             )
             for name in files
         }
-        frames_writer = _writing_frames(folder, footage, dict(made_by), as_video=as_video, portable=portable)
-        append_rgb = stack.enter_context(frames_writer)
+        frames_writer = _writing_frames(folder, footage, dict(made_by), video_format=video_format, portable=portable)
+        append_frame = stack.enter_context(frames_writer)
         for t, frame in enumerate(frames):
-            append_rgb(frame.rgb)
+            append_frame(frame.planes or frame.rgb)
             for name in (name for name in FILES if name in footage.truth):
                 values = getattr(frame, name)
                 if values is None:
@@ -94,13 +94,13 @@ def _append_optical_flow(writer: arrays.Writer, frame: SourceFrame, t: int) -> N
 
 @contextmanager
 def _writing_frames(
-    folder: Path, footage: Footage, attributes: dict[str, Any], *, as_video: bool, portable: bool
-) -> Iterator[Callable[[np.ndarray], None]]:
+    folder: Path, footage: Footage, attributes: dict[str, Any], *, video_format: int | None, portable: bool
+) -> Iterator[Callable[[Any], None]]:
     with arrays.writing(folder / "frames.zip", attributes) as writer:
-        if as_video:
-            with stored.writing(folder / VIDEO, Fraction(footage.frames_per_second), portable=portable) as append:
+        if video_format:
+            rate, index = Fraction(footage.frames_per_second), attributes.setdefault("video", {})
+            with stored.writing(folder / VIDEO, rate, index, portable=portable, format=video_format) as append:
                 yield append
-            attributes["video"] = stored.build_index(folder / VIDEO)
         else:
             yield partial(writer.append, "rgb")
 

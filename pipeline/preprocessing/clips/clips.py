@@ -6,23 +6,24 @@ from bisect import bisect, bisect_left
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from functools import partial
-from itertools import chain, groupby, pairwise
+from itertools import chain, groupby
 from pathlib import Path
 from tempfile import SpooledTemporaryFile
 from typing import Any
 
 from pipeline import params, paths
 from pipeline.context import StageContext
-from pipeline.errors import BadFootage, InputError
+from pipeline.errors import InputError
 from pipeline.io import arrays, manifest
 from pipeline.io.manifest import Row
 from pipeline.io.outputs import link_or_copy
 from pipeline.params.preprocessing import is_turned
 from pipeline.preprocessing.clips import camera_moves, clip_files, overlaps, repeats, telecine
 from pipeline.preprocessing.clips.fit import centre_crop, fit
+from pipeline.preprocessing.clips.overlaps import NumberedFrames
 from pipeline.preprocessing.clips.parts import PART_FRAMES, divide
+from pipeline.preprocessing.clips.planning import Planned, clips_of_sequence, shots_by_split
 from pipeline.preprocessing.clips.sources import Footage, SourceFrame, SourceSequence, open_sequence
-from pipeline.preprocessing.clips.sources.sequence_parameters import TestFrames
 from pipeline.runtime.hashing import file_sha256, key_of
 from pipeline.runtime.progress import notice, track, with_heartbeats
 from pipeline.vision.boxes import Box
@@ -37,8 +38,6 @@ MOST_ENLARGED = 1.25
 WRITING = "writing clips"
 PART_ROWS = "rows.json"
 
-Planned = list[tuple[str, range]]
-"""The split and the frames of each clip."""
 Tap = Callable[[int, Iterator[SourceFrame], Path], Iterator[SourceFrame]]
 """Lets an application store frames before they are scaled. Takes the number, the frames and the folder of a clip."""
 
@@ -53,15 +52,14 @@ def run_sequence(sequence: SourceSequence, root: Path, p: params.Clips, context:
         )
         return
     planned = clips_of_sequence(sequence, footage, p)
-    if context.in_parts and footage.read_part and not footage.crop:
+    if context.in_parts and footage.can_jump and not footage.crop:
         calls = [
             partial(_write_part, sequence, *part, p, context.made_by) for part in _parts_with_clips(footage, planned)
         ]
         rows = _join_parts(context.in_parts(WRITING, calls), context.out, _unused_rows(sequence, footage, planned, p))
     else:
-        if footage.covering and not (footage.crop or p.crop):
-            footage = replace(footage, frames=footage.covering(p.width, p.height))
-        rows = write_clips(sequence, footage, planned, out=context.out, p=p, made_by=context.made_by)
+        frames = _read_planned(footage, planned, p)
+        rows = write_clips(sequence, footage, planned, out=context.out, p=p, made_by=context.made_by, frames=frames)
     is_video = sequence.kind in ("videos", "faceforensics") and sequence.files
     if is_video and telecine.warn_of_pulldown(root, sequence.files[0]):
         return
@@ -89,9 +87,20 @@ def _write_part(
     made_by: dict[str, Any],
     out: Path,
 ) -> None:
-    size = None if p.crop else (p.width, p.height)  # a crop is in pixels of the whole frame
-    footage = Footage(fields["read_part"](fields["numbers"], size), **fields)
-    (out / PART_ROWS).write_text(json.dumps(_write_planned(sequence, footage, planned, out, p, made_by)))
+    footage = Footage(iter(()), **fields)
+    rows = _write_planned(sequence, footage, _read_planned(footage, planned, p), planned, out, p, made_by)
+    (out / PART_ROWS).write_text(json.dumps(rows))
+
+
+def _read_planned(footage: Footage, planned: Planned, p: params.Clips) -> NumberedFrames:
+    """Reads the frames of the clips, and converts and scales no more than the footage and the storage require."""
+    size = None if footage.crop or p.crop else (p.width, p.height)  # a crop is in pixels of the whole frame
+    if not footage.read_part:
+        return enumerate(footage.covering(*size) if footage.covering and size else footage.frames)
+    used = sorted({t for _, frames in planned for t in frames})
+    planar = {t for split, frames in planned if p.video_format_of(split) == 2 for t in frames}  # they come first
+    numbers = footage.numbers or range(footage.num_frames)
+    return zip(used, footage.read_part([numbers[t] for t in used], size, len(planar)), strict=False)
 
 
 def _join_parts(folders: list[Path], out: Path, left_out: list[Row]) -> list[Row]:
@@ -130,13 +139,16 @@ def write_clips(
     p: params.Clips,
     made_by: dict[str, Any],
     tap: Tap | None = None,
+    frames: NumberedFrames | None = None,
 ) -> list[Row]:
     """Writes the `planned` clips, and the table that lists them. Returns its rows.
 
     Frozen clips, and those that the source cannot crop, such as those without a face, are left out and listed.
+    `frames` replaces those of the footage.
     """
-    title = WRITING if sum(len(frames) for _, frames in planned) > PART_FRAMES else ""
-    rows, left_out = _write_planned(sequence, footage, planned, out, p, made_by, tap, title)
+    title = WRITING if sum(len(clip) for _, clip in planned) > PART_FRAMES else ""
+    frames = frames or enumerate(footage.frames)
+    rows, left_out = _write_planned(sequence, footage, frames, planned, out, p, made_by, tap, title)
     _write_tables(out, rows, _unused_rows(sequence, footage, planned, p) + left_out)
     return rows
 
@@ -144,6 +156,7 @@ def write_clips(
 def _write_planned(
     sequence: SourceSequence,
     footage: Footage,
+    source_frames: NumberedFrames,
     planned: Planned,
     out: Path,
     p: params.Clips,
@@ -155,10 +168,9 @@ def _write_planned(
     rows: list[Row] = []
     left_out: list[Row] = []
     starts = [*(frames.start for _, frames in planned), footage.num_frames]
-    as_video = p.storage == "video"
-    portable = sequence.parameters.get("portable_video", False)
+    portable = sequence.parameters.get("portable_video", False) or p.video_format > 1
     with SpooledTemporaryFile(overlaps.IN_MEMORY, dir=str(out)) as temporary:
-        reader = overlaps.ClipReader(footage.frames, temporary)
+        reader = overlaps.ClipReader(source_frames, temporary)
         for number, (split, frames) in enumerate(track(planned, title, len(planned))):
             row = _clip_row(sequence, footage, split, frames)
             folder = out / row["clip"]
@@ -180,7 +192,8 @@ def _write_planned(
                 attributes["simulated_motion"] = True
             if footage.picture or boxes:
                 attributes["crop"] = {"picture": footage.picture, "boxes": boxes}
-            labelled = clip_files.write(fitted, folder, footage, attributes, as_video=as_video, portable=portable)
+            as_video = p.video_format_of(split)
+            labelled = clip_files.write(fitted, folder, footage, attributes, video_format=as_video, portable=portable)
             if not sequence.is_still and (frozen := _why_frozen(repeat_counter, row["clip"], p)):
                 shutil.rmtree(folder)
                 left_out.append({**row, "reason": frozen})
@@ -215,7 +228,9 @@ def _clip_row(sequence: SourceSequence, footage: Footage, split: str, frames: ra
 def _unused_rows(sequence: SourceSequence, footage: Footage, planned: Planned, p: params.Clips) -> list[Row]:
     """Returns a row for each transition, and for each shot that is too short."""
     test_frames, numbers = sequence.parameters.get("test_frames", 0), footage.numbers
-    rows = list(_short_shot_rows(sequence, footage, planned, p)) if p.skip_short else []
+    if p.fit_to_shots and test_frames != "all":
+        test_frames = sum(map(len, shots_by_split(footage, test_frames, p)["test"]))
+    rows = list(_short_shot_rows(sequence, footage, planned, p)) if p.skip_short or p.fit_to_shots else []
     for frames in footage.transitions:
         is_test = test_frames == "all" or len(numbers) - bisect(numbers, frames.start) < test_frames
         row = _clip_row(sequence, replace(footage, numbers=()), "test" if is_test else "train", frames)
@@ -226,9 +241,10 @@ def _unused_rows(sequence: SourceSequence, footage: Footage, planned: Planned, p
 def _short_shot_rows(sequence: SourceSequence, footage: Footage, planned: Planned, p: params.Clips) -> Iterator[Row]:
     """Yields a row for each shot that is left out, because it is shorter than a clip."""
     used = {frames.start for _, frames in planned}
-    for split, shots in _shots_by_split(footage, sequence.parameters["test_frames"]).items():
+    length = min([p.frames, *(len(frames) for split, frames in planned if split == "train")])
+    for split, shots in shots_by_split(footage, sequence.parameters["test_frames"], p).items():
         for shot in shots:
-            if len(shot) < p.frames and shot.start not in used:
+            if len(shot) < length and shot.start not in used:
                 reason = f"the shot is shorter than clips.frames, which is {p.frames}"
                 yield _clip_row(sequence, footage, split, shot) | {"reason": reason}
 
@@ -252,6 +268,8 @@ def _write_tables(out: Path, rows: list[Row], left_out: list[Row]) -> None:
 
 def fit_to_clip(frame: SourceFrame, p: params.Clips, name: str, box: Box | None = None) -> SourceFrame:
     """Crops the frame to `box`, or to its centre, and scales it to the size of the clips."""
+    if frame.planes:
+        return frame
     box = box or centre_crop(frame.rgb.shape[1], frame.rgb.shape[0], p.crop, name)
     if max(p.width / box.width, p.height / box.height) > MOST_ENLARGED:
         notice(
@@ -259,64 +277,3 @@ def fit_to_clip(frame: SourceFrame, p: params.Clips, name: str, box: Box | None 
             "see clips.width"
         )
     return fit(frame, box, p.width, p.height, p.full_size)
-
-
-def clips_of_sequence(sequence: SourceSequence, footage: Footage, p: params.Clips) -> Planned:
-    """Returns the split and frames of each clip. A single labelled image is a clip of one frame."""
-    if not sequence.is_video:
-        return [(sequence.parameters["image_split"], range(1))]
-    return plan_clips(footage, sequence.parameters["test_frames"], p, sequence.name)
-
-
-def plan_clips(footage: Footage, test_frames: TestFrames, p: params.Clips, name: str) -> Planned:
-    """Returns the split and frames of each clip. A shot is the part between two cuts, and clips never cross a cut.
-
-    Training clips have `clips.frames` frames. Each test clip is a whole shot.
-    If the video has several shots, those shorter than `clips.frames` are not used.
-    """
-    if test_frames != "all" and test_frames > footage.num_frames and not p.skip_short:
-        most = max(0, footage.num_frames - p.frames)  # leaves room for a training clip
-        advice = f": set it to {most} or less" if most else ""
-        raise BadFootage(f"{name}: has {footage.num_frames} frames, but source.test_frames is {test_frames}{advice}")
-    shots = _shots_by_split(footage, test_frames)
-    step = p.stride or p.frames
-    train = [
-        range(t, t + p.frames) for shot in shots["train"] for t in range(shot.start, shot.stop - p.frames + 1, step)
-    ]
-    if p.keep_rest:
-        ends = [shot[-p.frames :] for shot in shots["train"] if len(shot) > p.frames]
-        train = sorted({*train, *ends}, key=lambda clip: clip.start)
-    test = [shot for shot in shots["test"] if len(shot) >= p.frames or not footage.shots]
-    for split, clips in {"train": train, "test": test}.items():
-        if shots[split] and not clips and not p.skip_short:
-            longest = max(map(len, shots[split]))
-            problem = f"the longest shot for the split {split} has {longest} frames, but clips.frames is {p.frames}"
-            advice = f": set it to {longest} or less" if longest > 1 else ""
-            raise BadFootage(f"{name}: {problem}{advice}")
-    if p.max_test_frames:
-        test = _limit_total_frames(test, max(p.max_test_frames, p.frames), p.frames)
-    return [*(("train", frames) for frames in train), *(("test", frames) for frames in test)]
-
-
-def _limit_total_frames(shots: list[range], count: int, shortest: int) -> list[range]:
-    """Returns the shots, cut off after `count` frames in all. Stops when fewer than `shortest` frames remain."""
-    kept = []
-    for shot in shots:
-        if count >= shortest:
-            kept.append(shot[:count])
-        count -= len(shot)
-    return kept
-
-
-def _shots_by_split(footage: Footage, test_frames: TestFrames) -> dict[str, list[range]]:
-    first_test = 0 if test_frames == "all" else max(0, footage.num_frames - test_frames)
-    return {
-        "train": _shots_in_range(footage, range(first_test)),
-        "test": _shots_in_range(footage, range(first_test, footage.num_frames)),
-    }
-
-
-def _shots_in_range(footage: Footage, frames: range) -> list[range]:
-    """Returns the shots within a range of frames."""
-    starts = [frames.start, *(t for t in footage.shots if frames.start < t < frames.stop), frames.stop]
-    return [range(start, stop) for start, stop in pairwise(starts) if start < stop]

@@ -53,11 +53,11 @@ class Repeats:
     def counting(self, frames: Iterable[SourceFrame]) -> Iterator[SourceFrame]:
         """Passes the frames on, and adds each to the count."""
         for frame in frames:
-            self.add(frame.rgb)
+            self.add(frame.planes.luma if frame.planes else frame.rgb)
             yield frame
 
-    def add(self, rgb: UInt8[np.ndarray, "h w 3"]) -> None:
-        grey = cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY)
+    def add(self, frame: UInt8[np.ndarray, "h w 3"] | Grey) -> None:
+        grey = cv2.cvtColor(frame, cv2.COLOR_RGB2GRAY) if frame.ndim == 3 else frame
         if not self._lengths or not _are_alike(grey, self._last, REPEAT):
             self._lengths.append(1)
             self._first = grey

@@ -1,12 +1,15 @@
 """A crop, scale and flip that is applied to all frames, maps and optical flow of a training sequence."""
 
+from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 
 import cv2
 import numpy as np
 from jaxtyping import Float, Num, UInt8
 
 from pipeline.io import stored_flow
+from pipeline.io.images.pixels import Region
 
 
 @dataclass(frozen=True)
@@ -31,7 +34,8 @@ class Transform:
         """Transforms the optical flow, and scales and mirrors its vectors."""
         changed = self._apply(optical_flow, cv2.INTER_LINEAR)
         if (scale := self.scale) != (1, 1):
-            changed = changed * np.array(scale, changed.dtype)
+            row = np.tile(np.array(scale, changed.dtype), (self.size[1], 1))  # NumPy is slow with pairs
+            changed = _computing_in_float32(lambda flow: flow * row.astype(flow.dtype), changed)
         if self.flipped:
             np.negative(changed[..., 0], out=changed[..., 0])  # much faster than a multiplication of float16
         return changed
@@ -48,8 +52,7 @@ class Transform:
         if nothing_cropped:
             return changed
         height, width = self.size
-        y, x = np.mgrid[:height, :width]
-        x, y = x + changed_flow[..., 0], y + changed_flow[..., 1]
+        x, y = np.arange(width) + changed_flow[..., 0], np.arange(height)[:, None] + changed_flow[..., 1]
         stays_inside = (x >= 0) & (x <= width - 1) & (y >= 0) & (y <= height - 1)
         return changed * stays_inside
 
@@ -64,6 +67,16 @@ class Transform:
         inside = ((pixels >= 0) & (pixels < (width, height))).all(axis=1, keepdims=True)
         return np.where(inside, moved, np.nan)
 
+    def keeps_all(self, height: int, width: int) -> bool:
+        """Returns whether it crops nothing from frames of this size."""
+        return (self.rows, self.columns) == (slice(0, height), slice(0, width))
+
+    def region_before(self, crop: "Transform") -> Region:
+        """Returns where a crop of the result is in the original frame. The `scale` must be 1."""
+        top = self.rows.start + crop.rows.start
+        left = self.columns.stop - crop.columns.stop if self.flipped else self.columns.start + crop.columns.start
+        return slice(top, top + crop.size[0]), slice(left, left + crop.size[1])
+
     @property
     def scale(self) -> tuple[float, float]:
         """Scale factors of x and y."""
@@ -73,14 +86,19 @@ class Transform:
     def _apply(self, frames: np.ndarray, interpolation: int) -> np.ndarray:
         changed = frames[:, self.rows, self.columns]
         if changed.shape[1:3] != self.size:
-            if changed.dtype == np.float16:  # OpenCV does not resize it
-                changed = np.stack([stored_flow.as_float32(frame) for frame in changed])
             interpolation = cv2.INTER_AREA if self.area_interpolation else interpolation
-            resized = [cv2.resize(frame, self.size[::-1], interpolation=interpolation) for frame in changed]
-            changed = np.stack(resized).reshape(-1, *self.size, *frames.shape[3:]).astype(frames.dtype, copy=False)
+            resize = partial(cv2.resize, dsize=self.size[::-1], interpolation=interpolation)
+            changed = _computing_in_float32(resize, changed).reshape(-1, *self.size, *frames.shape[3:])
         if not self.flipped:
             return np.ascontiguousarray(changed)
         flipped = np.empty(changed.shape, changed.dtype)
         for frame, mirrored in zip(changed, flipped, strict=True):
             cv2.flip(frame, 1, dst=mirrored)  # ten times as fast as NumPy
         return flipped
+
+
+def _computing_in_float32(change: Callable[[np.ndarray], np.ndarray], frames: np.ndarray) -> np.ndarray:
+    """Changes each frame. OpenCV does not resize float16, and NumPy is slow with it."""
+    if frames.dtype != np.float16:
+        return np.stack([change(frame) for frame in frames])
+    return np.stack([stored_flow.as_float16(change(stored_flow.as_float32(frame))) for frame in frames])

@@ -59,7 +59,9 @@ def run_clip(clips: Path, all_maps: Maps, optical_flow: Path | None, context: St
 
 def _strongest_transition(frames: arrays.ArrayFile) -> dict[str, float]:
     """Returns the `strength` of what looks most like a change of the shot, and its `frame`."""
-    greys = [transitions.shrink(cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY)) for rgb in frames["rgb"]]
+    size = transitions.WIDTH, transitions.HEIGHT
+    pictures = (frames["rgb"].take_for_size([t], size)[0] for t in range(len(frames["rgb"])))
+    greys = [transitions.shrink(cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY)) for rgb in pictures]
     strengths = transitions.strengths(transitions.survival(greys), lenient=True)
     if _is_fast(greys) and not _have_other_colours(frames["rgb"][0], frames["rgb"][-1]):
         strengths[1:] = 0  # only hard cuts count
@@ -85,10 +87,10 @@ def _compare_neighbours(optical_flow: Path, maps: dict[str, arrays.ArrayFile]) -
     instance = maps["instances"]["instance"] if "instances" in maps else None
     values: dict[str, list[tuple[float, int, str]]] = defaultdict(list)  # by flaw: (value, frame, details)
     for t in range(1, len(motion["optical_flow_1"])):
-        flow, confidence = motion["optical_flow_1"][t], motion["confidence_1"][t]
-        values["unsure_flow"].append((float((confidence < CONFIDENT).mean()), t, ""))
+        confidence = motion["confidence_1"][t]
+        values["unsure_flow"].append((np.count_nonzero(confidence < CONFIDENT) / confidence.size, t, ""))
         if label is not None:
-            changed, known = changed_labels(label[t - 1], label[t], flow, confidence)
+            changed, known = changed_labels(label[t - 1], label[t], motion["optical_flow_1"][t], confidence)
             if known.any():
                 values["label_flicker"].append((float(changed[known].mean()), t, ""))
         if instance is not None:

@@ -62,6 +62,26 @@ def test_the_coarse_generator_gets_the_same_maps_in_training_and_at_inference(fo
     assert np.abs(base.astype(int) - video).mean() < 1
 
 
+def test_crops_need_only_the_regions_that_compact_storage_reads(folder, monkeypatch):
+    p = section(**settings(folder, crops=2))
+    p = p.model_copy(update={"augmentation": p.augmentation.model_copy(update={"flip": 0.5})})
+    data = parts.TrainingData.read(**folder.stages, p=p.validation)
+    inputs = (folder.stages[name] for name in ("clips", "optical_flow", "maps"))
+    windows = RefinerWindows(*inputs, data.index, p.refiner_settings(), past_frames=1)
+    steps = range(p.generator_steps, p.total_steps)
+    expected = [windows[number]["real"] for number in steps]
+
+    def only_regions(view, frames, regions):
+        keep = np.zeros(view.shape[1:], bool)
+        for region in regions:
+            keep[region] = True
+        assert not keep.all()
+        return view.take(frames) * keep
+
+    monkeypatch.setattr(arrays.ArrayView, "take_for_regions", only_regions)
+    assert all(torch.equal(windows[number]["real"], real) for number, real in zip(steps, expected, strict=True))
+
+
 def test_the_generator_of_predictions_gets_the_same_maps_as_that_of_videos(folder, tmp_path):
     build(folder, tmp_path / "work").save_model(tmp_path, step=1)
     generator, maps = TrainedGenerator(tmp_path, "cpu"), folder.stages["maps"].for_clip("a")

@@ -42,7 +42,7 @@ def open_sequence(sequence: SourceSequence, root: Path, in_parts: InParts | None
     if sequence.problem:
         is_incomplete = sequence.kind == "cityscapes"  # in other sources, a wrong setting may be the cause
         raise BadFootage(sequence.problem) if is_incomplete else InputError(sequence.problem)
-    of_videos = {"in_parts": in_parts} if sequence.kind == "videos" else {}
+    of_videos = {"in_parts": in_parts} if sequence.kind in ("videos", "faceforensics") else {}
     return _source_function(sequence.kind, "open_sequence")(sequence, root, **of_videos)
 
 

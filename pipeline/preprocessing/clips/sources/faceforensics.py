@@ -17,11 +17,12 @@ from pathlib import Path, PurePosixPath
 import numpy as np
 
 from pipeline import params
+from pipeline.context import InParts
 from pipeline.errors import InputError
 from pipeline.preprocessing.clips import scene_cuts, splits
 from pipeline.preprocessing.clips.sources import Footage, SourceSequence, sequence_name, videos
 from pipeline.preprocessing.clips.sources.sequence_parameters import TestFrames, copy_settings
-from pipeline.runtime.progress import notice
+from pipeline.runtime.progress import notice, track
 from pipeline.vision import face_tracking
 from pipeline.vision.boxes import Box
 
@@ -52,18 +53,28 @@ def find_sequences(source: params.FaceForensics, files: list[str]) -> list[Sourc
     return sequences
 
 
-def open_sequence(sequence: SourceSequence, root: Path) -> Footage:
-    footage, values = videos.open_sequence(sequence, root), sequence.parameters
-    faces = face_tracking.detect_faces(footage.pictures(), values["face_every"])
+def open_sequence(sequence: SourceSequence, root: Path, in_parts: InParts | None = None) -> Footage:
+    footage, values = videos.open_sequence(sequence, root, in_parts), sequence.parameters
+    faces = _detect_faces(footage, values["face_every"])
     height, width = next(footage.pictures()).shape[:2]
 
     def crop(frames: range) -> list[Box]:
-        track = face_tracking.track_in_clip(faces, frames, values["face_lost"])
-        return crop_boxes(track, frames, values["face_follow"], values["face_enlarge"], height, width)
+        face = face_tracking.track_in_clip(faces, frames, values["face_lost"])
+        return crop_boxes(face, frames, values["face_follow"], values["face_enlarge"], height, width)
 
     if values.get("one_crop"):
         return _longest_shot(footage, faces, sequence, height, width)
     return replace(footage, crop=crop)
+
+
+def _detect_faces(footage: Footage, every: int) -> face_tracking.Faces:
+    """Searches every n-th frame. If the footage allows it, the others are not converted to RGB."""
+    if not footage.read_part:
+        return face_tracking.detect_faces(footage.pictures(), every)
+    numbers = (footage.numbers or range(footage.num_frames))[::every]
+    title = "finding faces" if footage.num_frames > scene_cuts.LONG else ""
+    pictures = (frame.rgb for frame in track(footage.read_part(numbers, None, 0), title, len(numbers)))
+    return {n * every: faces for n, faces in face_tracking.detect_faces(pictures, every=1).items()}
 
 
 def _longest_shot(

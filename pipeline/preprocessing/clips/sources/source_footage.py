@@ -10,6 +10,7 @@ import numpy as np
 from jaxtyping import Bool, Float32, UInt8, UInt16
 
 from pipeline.io.palettes import Palette
+from pipeline.io.video.yuv420 import Yuv420
 from pipeline.vision.boxes import Box
 
 Bars = Sequence[int]
@@ -35,6 +36,8 @@ class SourceFrame:
     """DensePose: part 0..24 (0 = background), U, V."""
     irises: Float32[np.ndarray, "2 2"] | None = None
     """x, y of the centres of the irises that belong to `landmarks`. The left one in the image comes first."""
+    planes: Yuv420 | None = None
+    """The decoder's planes, if the frame is ready for the encoder of a clip. `rgb` is then empty."""
 
 
 @dataclass(frozen=True)
@@ -74,9 +77,11 @@ class Footage:
     """The bars that were cut off, if results are to get them back."""
     transitions: Sequence[range] = ()
     """The frames of the file that are left out because they show two shots."""
-    read_part: Callable[[Sequence[int], tuple[int, int] | None], Iterator[SourceFrame]] | None = None
-    """Reads the frames with these ascending numbers in the file, as `covering` does if it gets a size.
-    Only a video that is divided into parts has it. It can be sent to other processes."""
+    read_part: Callable[[Sequence[int], tuple[int, int] | None, int], Iterator[SourceFrame]] | None = None
+    """Reads only the frames with these ascending numbers in the file, as `covering` does if it gets a size. The last
+    argument says how many of the first frames may have `planes` of that size. It can be sent to other processes."""
+    can_jump: bool = False
+    """Whether `read_part` jumps to its frames, so that workers can share the video."""
 
 
 def first_frames(footage: Footage, count: int | None) -> Footage:

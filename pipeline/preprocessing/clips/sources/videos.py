@@ -9,6 +9,7 @@ from itertools import compress, islice
 from math import ceil
 from pathlib import Path, PurePosixPath
 from tempfile import TemporaryFile
+from typing import Any
 
 import numpy as np
 
@@ -17,7 +18,9 @@ from pipeline.context import InParts
 from pipeline.errors import BadFootage, InputError, format_names
 from pipeline.io import folders, patterns, video, video_tables
 from pipeline.io.images.pixels import Picture
+from pipeline.io.video.display import DisplayProperties
 from pipeline.io.video.files import filter_videos
+from pipeline.io.video.yuv420 import Yuv420
 from pipeline.older_releases import conversions
 from pipeline.preprocessing.clips import control_videos, parts, raw_files, scene_cuts, shots, splits, trimming
 from pipeline.preprocessing.clips.fit import covering_size, fit
@@ -101,19 +104,31 @@ class VideoReader:
     jumps: bool
     """Whether it jumps to the frames. Otherwise, it decodes the video from its start."""
 
-    def pictures(self, numbers: Sequence[int], size: tuple[int, int] | None = None) -> Iterator[Picture]:
-        if self.jumps:
-            return video.frames_at(self.path, self.frames_per_second, numbers, accurate=self.accurate, size=size)
-        all_frames = video.frames(self.path, self.frames_per_second, accurate=self.accurate, size=size)
-        return compress(all_frames, np.isin(range(numbers[-1] + 1), numbers))
+    def pictures(self, numbers: Sequence[int]) -> Iterator[Picture]:
+        return (display.rgb(frame, accurate=self.accurate) for frame, display in self._decode(numbers))
 
     def frames(
-        self, box: Box, may_shrink: bool, numbers: Sequence[int], least: tuple[int, int] | None
+        self, box: Box, may_shrink: bool, numbers: Sequence[int], least: tuple[int, int] | None, num_planar: int
     ) -> Iterator[SourceFrame]:
-        """Yields the `box` of these frames. The decoder `may_shrink` them, as long as they cover the size `least`."""
-        if may_shrink and least and (size := covering_size(box, *least))[0] < box.width:
-            return map(SourceFrame, self.pictures(numbers, size))
-        return (fit(SourceFrame(rgb), box, box.width, box.height) for rgb in self.pictures(numbers))
+        """Yields the `box` of these frames. The decoder `may_shrink` them, as long as they cover the size `least`.
+
+        The first `num_planar` frames keep the decoder's planes, if these give the size `least` without a crop.
+        """
+        size = box.width, box.height
+        shrinks = may_shrink and least is not None and covering_size(box, *least)[0] < box.width
+        if shrinks and least:
+            size = covering_size(box, *least)
+        for t, (frame, display) in enumerate(self._decode(numbers)):
+            is_ready = t < num_planar and size == least and display.size == (box.height, box.width)
+            if is_ready and (planes := Yuv420.as_shown(frame, display, size)):
+                yield SourceFrame(np.zeros((0, 0, 3), np.uint8), planes=planes)
+            elif shrinks:
+                yield SourceFrame(display.rgb(frame, accurate=self.accurate, size=size))
+            else:
+                yield fit(SourceFrame(display.rgb(frame, accurate=self.accurate)), box, *size)
+
+    def _decode(self, numbers: Sequence[int]) -> Iterator[tuple[Any, DisplayProperties]]:
+        return video.decoded_at(self.path, self.frames_per_second, numbers, jumps=self.jumps)
 
 
 def _open_with_transitions(
@@ -141,8 +156,7 @@ def _open_with_transitions(
     box = footage.picture or full
     # Scaling would blur the bars into the picture.
     read = partial(reader.frames, box, bool(values.get("single_pass")) and box == full)
-    numbers = footage.numbers or all_frames
-    return replace(footage, covering=lambda *size: read(numbers, size), read_part=read if jumps else None)
+    return replace(footage, read_part=read, can_jump=jumps)
 
 
 def _open_in_single_pass(
@@ -176,19 +190,20 @@ def _open_in_single_pass(
     return replace(footage, covering=covering)
 
 
-def rate_to_use(paths: list[Path]) -> float | None:
+def rate_to_use(paths: list[Path], *, estimate: bool = False) -> float | None:
     """Returns a value of `frames_per_second` for these videos: the first of some candidates that none of them refuses.
 
     If all rates are constant, the first candidate is the fastest rate, divided by the smallest whole number that brings
     it to at most FASTEST. Common rates from 30 down to 10 follow; if a rate varies, also 9 down to 1.
 
     Returns None if all videos have a constant rate of at most FASTEST, and also if no candidate fits.
-    Videos that cannot be read are ignored.
+    Videos that cannot be read are ignored. `estimate`: trust their headers.
     """
+    probe = video.estimate_properties if estimate else video.properties
     properties = {}
     for path in paths:
         with suppress(BadFootage):
-            properties[path] = video.properties(path)
+            properties[path] = probe(path)
     fastest = max((Fraction(of_video.frames_per_second) for of_video in properties.values()), default=Fraction())
     some_vary = any(of_video.rate_varies for of_video in properties.values())
     if fastest <= FASTEST and not some_vary:
@@ -201,7 +216,7 @@ def rate_to_use(paths: list[Path]) -> float | None:
     for rate in rates:
         with suppress(InputError):
             for path in properties:
-                video.properties(path, rate)  # raises if the video is too slow for this rate
+                probe(path, rate)  # raises if the video is too slow for this rate
             return rate
     return None
 

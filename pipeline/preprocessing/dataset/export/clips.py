@@ -113,9 +113,12 @@ class ExportClip:
         return files
 
     def video_to_copy(self) -> StoredVideo | None:
-        """Returns the stored video, if there is one and all of its frames are exported."""
+        """Returns the stored video, if all of its frames are exported. Format 2 must also suit any reader."""
         stored = arrays.reading(self.folder / "frames.zip").video
-        return stored if stored and len(self.times) == stored.shape[0] else None
+        if not stored or len(self.times) != stored.shape[0]:
+            return None
+        is_padded = stored.shape[1] % 2 or stored.shape[2] % 2
+        return stored if stored.format == 1 or (stored.is_portable() and not is_padded) else None
 
     def _write_frames(self, path: Path, frames: Iterable[np.ndarray]) -> None:
         if stored := self.video_to_copy():

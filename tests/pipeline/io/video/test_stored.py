@@ -22,7 +22,7 @@ COLOURS = [(255, 0, 0), (0, 255, 0), (0, 0, 255), (40, 160, 60)]
 
 def write(folder, rgb, portable=True):
     footage = Footage(iter(()), len(rgb), "16/1")
-    clip_files.write(map(SourceFrame, rgb), folder, footage, {"a": 1}, as_video=True, portable=portable)
+    clip_files.write(map(SourceFrame, rgb), folder, footage, {"a": 1}, video_format=1, portable=portable)
     return arrays.reading(folder / "frames.zip")
 
 

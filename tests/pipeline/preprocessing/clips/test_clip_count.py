@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 from pipeline import params
 from pipeline.errors import BadFootage
 from pipeline.preprocessing.clips.clip_count import max_clips_per_split
-from pipeline.preprocessing.clips.clips import plan_clips
+from pipeline.preprocessing.clips.planning import plan_clips
 from pipeline.preprocessing.clips.sources import Footage
 
 

@@ -9,8 +9,9 @@ from pipeline.errors import InputError
 from pipeline.io import arrays, manifest
 from pipeline.preprocessing.backends import _source_maps
 from pipeline.preprocessing.clips import clip_files
-from pipeline.preprocessing.clips.clips import plan_clips, run_sequence
+from pipeline.preprocessing.clips.clips import run_sequence
 from pipeline.preprocessing.clips.fit import fit
+from pipeline.preprocessing.clips.planning import plan_clips
 from pipeline.preprocessing.clips.sources import Footage, SourceFrame, SourceSequence, find_sequences
 from pipeline.runtime import progress
 from pipeline.vision.boxes import Box

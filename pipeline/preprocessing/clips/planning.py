@@ -1,0 +1,114 @@
+"""Decides which frames of a sequence become training clips, and which become test clips."""
+
+from itertools import pairwise
+
+from pipeline import params
+from pipeline.errors import BadFootage
+from pipeline.preprocessing.clips.sources import Footage, SourceSequence
+from pipeline.preprocessing.clips.sources.sequence_parameters import TestFrames
+
+Planned = list[tuple[str, range]]
+"""The split and the frames of each clip."""
+
+FEWEST = 10
+"""The frames of the shortest clip that the recipes of `vid2vid new` can train on."""
+
+
+def clips_of_sequence(sequence: SourceSequence, footage: Footage, p: params.Clips) -> Planned:
+    """Returns the split and frames of each clip. A single labelled image is a clip of one frame."""
+    if not sequence.is_video:
+        return [(sequence.parameters["image_split"], range(1))]
+    if sequence.max_frames and p.fit_to_shots and not footage.shots:  # a trial has chosen the length of each split
+        p = p.model_copy(update={"fit_to_shots": False, "skip_short": True})
+    return plan_clips(footage, sequence.parameters["test_frames"], p, sequence.name)
+
+
+def plan_clips(footage: Footage, test_frames: TestFrames, p: params.Clips, name: str) -> Planned:
+    """Returns the split and frames of each clip. A shot is the part between two cuts, and clips never cross a cut.
+
+    Training clips have `clips.frames` frames. Each test clip is a whole shot.
+    If the video has several shots, those shorter than `clips.frames` are not used.
+    """
+    may_be_empty = p.skip_short or p.fit_to_shots
+    if test_frames != "all" and test_frames > footage.num_frames and not may_be_empty:
+        most = max(0, footage.num_frames - p.frames)  # leaves room for a training clip
+        advice = f": set it to {most} or less" if most else ""
+        raise BadFootage(f"{name}: has {footage.num_frames} frames, but source.test_frames is {test_frames}{advice}")
+    shots, length = shots_by_split(footage, test_frames, p), _clip_length(footage, test_frames, p)
+    train = _training_clips(shots["train"], length, p)
+    test = [shot for shot in shots["test"] if len(shot) >= length or not footage.shots]
+    for split, clips in {"train": train, "test": test}.items():
+        if shots[split] and not clips and not may_be_empty:
+            longest = max(map(len, shots[split]))
+            problem = f"the longest shot for the split {split} has {longest} frames, but clips.frames is {p.frames}"
+            advice = f": set it to {longest} or less" if longest > 1 else ""
+            raise BadFootage(f"{name}: {problem}{advice}")
+    if p.max_test_frames:
+        test = _limit_total_frames(test, max(p.max_test_frames, p.frames), length)
+    return [*(("train", frames) for frames in train), *(("test", frames) for frames in test)]
+
+
+def _clip_length(footage: Footage, test_frames: TestFrames, p: params.Clips) -> int:
+    """Returns `clips.frames`. With `clips.fit_to_shots`, FEWEST if the shots lack room for a clip of each split."""
+    if not p.fit_to_shots:
+        return p.frames
+    num_clips = sum(len(shot) // p.frames for shot in _shots_in_range(footage, range(footage.num_frames)))
+    needed = 1 if test_frames in (0, "all") else 2
+    return p.frames if num_clips >= needed else min(p.frames, FEWEST)
+
+
+def _training_clips(shots: list[range], length: int, p: params.Clips) -> list[range]:
+    stride = p.stride or p.frames
+    step = length if p.fit_to_shots else stride
+    clips = [range(t, t + length) for shot in shots for t in range(shot.start, shot.stop - length + 1, step)]
+    if p.fit_to_shots:  # the stride counts across cuts, or each of many short shots would get a clip
+        clips = [clip for number, clip in enumerate(clips) if number * p.frames % stride < p.frames]
+    if p.keep_rest:
+        ends = [shot[-length:] for shot in shots if len(shot) > length]
+        clips = sorted({*clips, *ends}, key=lambda clip: clip.start)
+    return clips
+
+
+def _limit_total_frames(shots: list[range], count: int, shortest: int) -> list[range]:
+    """Returns the shots, cut off after `count` frames in all. Stops when fewer than `shortest` frames remain."""
+    kept = []
+    for shot in shots:
+        if count >= shortest:
+            kept.append(shot[:count])
+        count -= len(shot)
+    return kept
+
+
+def shots_by_split(footage: Footage, test_frames: TestFrames, p: params.Clips) -> dict[str, list[range]]:
+    if test_frames == "all":
+        first_test = 0
+    elif p.fit_to_shots:
+        first_test = _first_test_frame(footage, test_frames, _clip_length(footage, test_frames, p))
+    else:
+        first_test = max(0, footage.num_frames - test_frames)
+    return {
+        "train": _shots_in_range(footage, range(first_test)),
+        "test": _shots_in_range(footage, range(first_test, footage.num_frames)),
+    }
+
+
+def _first_test_frame(footage: Footage, test_frames: int, length: int) -> int:
+    """Counts the test frames from the end, in shots of at least `length` frames. Half of those stay for training."""
+    usable = [shot for shot in _shots_in_range(footage, range(footage.num_frames)) if len(shot) >= length]
+    first = footage.num_frames
+    if not test_frames or sum(len(shot) // length for shot in usable) < 2:
+        return first
+    missing = max(length, min(test_frames, sum(map(len, usable)) // 2))
+    for shot in reversed(usable):
+        earliest = shot.start + length if shot is usable[0] else shot.start  # the first clip is for training
+        start = max(earliest, shot.stop - missing)
+        if shot.stop - start < length:
+            break
+        first, missing = start, missing - (shot.stop - start)
+    return first
+
+
+def _shots_in_range(footage: Footage, frames: range) -> list[range]:
+    """Returns the shots within a range of frames."""
+    starts = [frames.start, *(t for t in footage.shots if frames.start < t < frames.stop), frames.stop]
+    return [range(start, stop) for start, stop in pairwise(starts) if start < stop]
