@@ -96,6 +96,13 @@ def add_new(commands: Commands) -> None:
         "the default depends on the task: see docs/guide/resolution.md",
     )
     new.add_argument(
+        "--storage",
+        default="",
+        choices=["lossless", "video"],
+        help="`video` stores the training clips as H.264 with downscaled optical flow, in a tenth of the space, "
+        "and gives a street or person a plain model; default: `video` for videos whose frames would exceed 1 GB",
+    )
+    new.add_argument(
         "--gpus",
         type=int,
         metavar="N",

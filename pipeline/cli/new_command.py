@@ -71,6 +71,8 @@ def _check_recipe_options(args: Namespace, task: str | None) -> None:
         raise InputError("--resolution only works with --task street, person, face, edges, depth or pairs")
     if args.resolution and args.cut_out:
         raise InputError("--resolution generates whole frames, and --cut-out reuses real pixels: choose one")
+    if args.storage and (task in WITHOUT_CHOICES or args.cut_out):
+        raise InputError("--storage only works with --task street, person, face, edges, depth or pairs, without a mask")
     if args.gpus is not None and task in WITHOUT_CHOICES and args.like not in add_dataset.GPU_ENTRIES:
         raise InputError(
             "--gpus only works with --task street, person, face, edges, depth or pairs, "
@@ -97,6 +99,7 @@ def _parse_choices(args: Namespace) -> choices.Choices:
         gpus=args.gpus,
         stills=args.stills,
         edges=args.edges,
+        storage=args.storage,
     )
 
 

@@ -13,17 +13,18 @@ from pipeline.engine.workers import pool
 from pipeline.errors import InputError
 from pipeline.params.extra_maps import INPUT
 from pipeline.params.file import load
+from pipeline.params.sources import is_sampled
 from pipeline.preprocessing.clips import raw_files
 from pipeline.preprocessing.clips.sources import find_sequences
 from pipeline.project import (
     check_data,
     estimates,
     for_diffusion,
-    frame_bytes,
     machine,
     new_dataset,
     new_from_footage,
     new_from_pairs,
+    storage,
 )
 from pipeline.project.choices import Choices
 from pipeline.runtime.progress import notice_all
@@ -75,7 +76,7 @@ def from_footage(name: str, path: Path, task: Any, choices: Choices, *, quick: b
         new_from_pairs.run(name, path, quick=quick, **given)
     elif choices.for_diffusion:
         for_diffusion.run(name, path, task=task, quick=quick, **given)
-    elif choices.keeps_all or choices.resolution:
+    elif choices.keeps_all or choices.resolution or choices.storage == "video":
         new_from_footage.run(name, path, task=task, quick=quick, **given)
     else:
         new_from_footage.function_for_task(task)(name, path, quick=quick, **given)
@@ -112,9 +113,10 @@ def print_next_steps(name: str, choices: Choices, *, is_copy: bool = False) -> N
 
     `is_copy`: the entry is from `--like`, which has not opened the files, and so has not named bad ones.
     """
-    only_dataset, hashes_later = choices.keeps_all, choices.for_diffusion
     all_params = load(paths.PARAMS)
     entry = all_params.entry(name)
+    only_dataset = choices.keeps_all
+    hashes_later = choices.for_diffusion or (is_sampled(entry.source) and not is_copy)
     # the segmentation model may be that of another data set
     if entry.segmentation.weights_from != name:
         raw_scan.scan(entry.segmentation.weights_from)
@@ -131,7 +133,8 @@ def print_next_steps(name: str, choices: Choices, *, is_copy: bool = False) -> N
             if hashes_later:
                 notice_all(copies.notices(name))
             notice_all(split_leaks.warnings(name, entry.source, sequences, hashes))
-            notice_all(frame_bytes.notices(name, entry, sequences))
+            if not (choices.storage or hashes_later):
+                notice_all(storage.notices(name, entry, sequences))
             sequences = copies.used
             if is_copy:
                 notice_all(check_data.file_warnings(entry, sequences, sizes))

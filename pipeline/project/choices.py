@@ -9,7 +9,7 @@ from pydantic import ValidationError
 
 from pipeline import params
 from pipeline.errors import InputError
-from pipeline.project.clip_length import FEWEST
+from pipeline.preprocessing.clips.planning import FEWEST
 from pipeline.project.resolution import LOW, SMALLEST_SIDE, SOURCE
 
 SHORTEST_CLIP = 3
@@ -43,6 +43,10 @@ class Choices:
     gpus: int | None = None
     stills: bool = False
     edges: bool | None = None
+    storage: str = ""
+    """A value of `clips.storage`."""
+    sample_from: int | None = None
+    """Long footage of at least this many videos is only sampled. None = it is read whole, as applications need."""
 
     def __post_init__(self) -> None:
         if self.clip_frames is not None and self.clip_frames < SHORTEST_CLIP:
@@ -82,6 +86,7 @@ class Choices:
             "--frames": self.frames,
             "--labels": self.labels,
             "--palette": self.palette,
+            "--storage": self.storage,
             "--caption": self.caption,
             "--estimate-depth": self.estimate_depth,
             "--no-edges": self.edges is False,

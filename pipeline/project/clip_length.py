@@ -9,17 +9,16 @@ from statistics import median_high
 from pipeline import params
 from pipeline.errors import BadFootage, InputError, format_names
 from pipeline.preprocessing.clips import scene_cuts
-from pipeline.preprocessing.clips.clips import plan_clips
+from pipeline.preprocessing.clips.planning import FEWEST, plan_clips
 from pipeline.preprocessing.clips.sources import Footage
 from pipeline.project.recipes import Budget
 
-CLIP_FRAMES = (range(40, 19, -1), range(19, 9, -1))
+CLIP_FRAMES = (range(40, 19, -1), range(19, FEWEST - 1, -1))
 """Possible lengths of training clips. The shorter ones are for footage without room for a longer one."""
 
-FEWEST = CLIP_FRAMES[-1][-1]
-"""The frames of the shortest training clip."""
 FEWEST_OF_SNIPPETS = 6
-"""The same if all sequences are shorter, as in Vimeo-90K. A training step needs two past frames and four others."""
+"""The frames of the shortest clip if all sequences are shorter than FEWEST, as in Vimeo-90K.
+A training step needs two past frames and four others."""
 STILL_FRAMES = 8
 """The length of the clip that a still becomes."""
 SHORT = 5 * CLIP_FRAMES[0][-1]

@@ -17,6 +17,8 @@ CORE_SPEED = 64.0
 RGB_BYTES = 2.3
 FLOW_BYTES = 0.5
 """What a stored pixel takes, of lossless frames and of the cheap optical flow."""
+VIDEO_BYTES = 0.25
+"""The same for frames as video, with their edges. Grain and a moving camera can double it."""
 STATES_BYTES = 200e6
 """Of the saved states and checkpoints of a generator with 16 channels."""
 CAPTION_SECONDS = 16
@@ -82,7 +84,12 @@ def expected_bytes(entry: params.Entry, num_frames: int, test_frames: int) -> fl
     """Estimates the disk space of all stages. `num_frames` includes the `test_frames`, which are also generated."""
     pictures = 1 + len(entry.extra_maps)
     flow = FLOW_BYTES * (1 if entry.optical_flow.scale < 1 else 2 * len(entry.optical_flow.strides))
-    per_pixel = num_frames * (pictures * RGB_BYTES + flow) + test_frames * pictures * RGB_BYTES
+    lossless = pictures * RGB_BYTES + flow
+    training = lossless
+    if entry.clips.storage == "video":
+        flow_share = entry.optical_flow.scale**2 if entry.optical_flow.store_scaled else 1
+        training = VIDEO_BYTES + (pictures - 1) * RGB_BYTES + flow * min(1, flow_share)
+    per_pixel = (num_frames - test_frames) * training + test_frames * (lossless + pictures * RGB_BYTES)
     states = STATES_BYTES * (entry.train.generator.width / 16) ** 2
     return (entry.clips.width * entry.clips.height * per_pixel + states) * Store(paths.store()).num_copies()
 

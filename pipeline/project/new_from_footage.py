@@ -1,6 +1,6 @@
 """`vid2vid new PATH --task TASK`: looks at the footage, and adds a data set with settings that suit it."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from itertools import chain
@@ -17,23 +17,25 @@ from pipeline.io import captions
 from pipeline.io.file_order import frames_after_gaps
 from pipeline.params.captions import SMOLVLM2
 from pipeline.params.file import Params, load, merge
-from pipeline.params.sources import cuts_out, has_stills
+from pipeline.params.sources import cuts_out, has_stills, is_sampled
 from pipeline.params.training import RefinerTraining
 from pipeline.preprocessing.clips import raw_files, repeats, scene_cuts
-from pipeline.preprocessing.clips.clips import plan_clips
 from pipeline.preprocessing.clips.fit import cropped_share
 from pipeline.preprocessing.clips.given_maps.files import find_all_maps
+from pipeline.preprocessing.clips.planning import FEWEST, plan_clips
 from pipeline.preprocessing.clips.sources import Footage, SourceSequence, find_sequences
-from pipeline.project import machine, new_dataset, recipes, resolution, summary, task_maps
+from pipeline.project import machine, new_dataset, recipes, resolution, storage, summary, task_maps
 from pipeline.project.choices import Choices
-from pipeline.project.clip_length import FEWEST, STILL_FRAMES, choose_clips_and_test_frames, choose_training_clips
-from pipeline.project.raw_data import footage_sizes, footage_source, maps_beside, sequence_table
+from pipeline.project.clip_length import STILL_FRAMES, choose_clips_and_test_frames, choose_training_clips
+from pipeline.project.raw_data import footage_sample, footage_sizes, footage_source, maps_beside, sequence_table
 from pipeline.project.recipes import BUDGETS, Budget, FootageTask, Sections, Tag
 from pipeline.project.resolution import Resolution
 from pipeline.runtime.progress import track
 
 GREY_LEVELS = 4
 """In compressed grey footage, the channels of a pixel differ by at most this."""
+UNSEEN_DAMAGE = 0.2
+"""The share of sampled videos that may turn out to be damaged, besides those whose headers show it."""
 
 
 @dataclass
@@ -121,7 +123,7 @@ def function_for_task(task: str) -> Callable[..., None]:
 
 def run(name: str, path: Path, task: FootageTask, **options: Any) -> None:
     """Adds the data set to params.yaml and prints what was chosen."""
-    add(make_draft(name, path, task, **options))
+    add(make_draft(name, path, task, **options, is_plain=True))
 
 
 def make_draft(
@@ -132,10 +134,12 @@ def make_draft(
     quick: bool,
     weights_from: str | None = None,
     choices: Choices | None = None,
+    is_plain: bool = False,
 ) -> Draft:
     """Looks at the footage, and chooses its source, its maps and the size of its frames.
 
     `weights_from`: a data set or a finished model that labels a street.
+    `is_plain`: neither an application nor pairs will take the draft. These need to know the shots.
     """
     all_params, path = load(paths.PARAMS), paths.as_setting(path)
     choices = choices or Choices()
@@ -147,6 +151,7 @@ def make_draft(
     if choices.caption:
         preflight.require_in_project(["captions"])
     choices = replace(choices, few_sequences=quick and not choices.keeps_all, keep_unlabelled=bool(weights_from))
+    choices = replace(choices, sample_from=1 if is_plain else _fewest_videos_of_plain_model(task, budget))
     source, left_out = footage_source.find(name, path, files, task, all_params, choices)
     if isinstance(source, params.Frames) and source.stills:
         source = source.model_copy(update={"stills": budget.limit_stills(source.stills)})
@@ -167,6 +172,10 @@ def make_draft(
         len(frames_after_gaps([*sequence.files])) for sequence in usable
     )  # the same scene goes on after a gap
     num_cuts = sum(len(opened.shots) for opened in footage.values()) - after_gaps
+    if is_sampled(source) and not choices.for_diffusion:
+        sizes = footage_sizes.without_bars(sizes, usable, root)
+        if task == "street" and not weights_from:
+            num_cuts = footage_sample.estimate_cuts([*footage.values()])
     tags: set[Tag] = set()
     sections: Sections = {"segmentation": {"weights_from": name}}
     if pretrained:
@@ -198,6 +207,13 @@ def make_draft(
     if task == "street":
         _complete_street(draft, usable, all_params)
     return draft
+
+
+def _fewest_videos_of_plain_model(task: FootageTask, budget: Budget) -> int | None:
+    """Returns from how many videos on the application of a task gives way to a plain model. None = it never does."""
+    if task == "street" and resolution.default_for(task, budget) != resolution.LOW:
+        return 1
+    return 2 if task == "person" else None
 
 
 def _complete_street(draft: Draft, sequences: list[SourceSequence], all_params: Params) -> None:
@@ -255,6 +271,9 @@ def _choose_budget(*, quick: bool, gpus: int | None) -> Budget:
 def add(draft: Draft) -> None:
     """Plans the clips of a draft, writes it to params.yaml, and prints a summary."""
     clips, test_frames = draft.clips()
+    is_estimated = is_sampled(draft.source) and not draft.choices.for_diffusion
+    if is_estimated:
+        clips = clips.model_copy(update={"skip_short" if draft.choices.keeps_all else "fit_to_shots": True})
     left_out, planned = dict(draft.left_out), {}
     for name, footage in draft.footage.items():
         try:
@@ -262,19 +281,23 @@ def add(draft: Draft) -> None:
         except BadFootage:
             left_out[name] = _why_no_room(name, footage, clips.frames, test_frames)
     used = {name: footage for name, footage in draft.footage.items() if name not in left_out}
-    if not used.keys() - draft.tested:
+    all_clips = [*chain.from_iterable(planned.values())]
+    if not used.keys() - draft.tested or (is_estimated and all(split != "train" for split, _ in all_clips)):
         raise _too_short_error(draft, [*left_out.values()])
     if Path(draft.source.path).is_dir():
-        share = len(left_out) / (len(left_out) + len(used))
+        share = len(left_out) / (len(left_out) + len(used)) + (UNSEEN_DAMAGE if is_estimated else 0)
         clips = clips.model_copy(update={"max_left_out": min(1.0, round(share + new_dataset.MAX_LEFT_OUT, 2))})
     if not draft.is_application:  # an application needs all frames that it has planned
         share = repeats.FOR_TRAINERS if draft.choices.keeps_all else repeats.FOR_ANIMATION
         clips = clips.model_copy(update={"max_repeated": share})
     may_be_grey = not (draft.is_application or draft.choices.keeps_all or cuts_out(draft.source))
-    if may_be_grey and _is_grey(draft.training_footage):
+    if may_be_grey and _is_grey(draft):
         draft.change(train={"generator": {"grey": True}})
     if _needs_footage_size(draft):
         draft.change(synthesize={"footage_size": [*draft.size]})
+    if not draft.is_application:
+        num_frames = sum(len(frames) for _, frames in all_clips)
+        draft.change(**storage.choose(draft.settings(), draft.source, draft.tags, draft.choices, num_frames))
     settings = draft.settings()
     settings["source"] = draft.source.as_settings() | {"test_frames": test_frames}
     settings["clips"] = clips.model_dump(exclude_none=True, exclude_defaults=True) | settings["clips"]
@@ -300,11 +323,20 @@ def _needs_footage_size(draft: Draft) -> bool:
     return decoder_scales or cropped_share(draft.size, draft.resolution.size) > 0
 
 
-def _is_grey(footage: dict[str, Footage]) -> bool:
-    pictures = chain.from_iterable(sequence.pictures() for sequence in footage.values())
-    num_frames = sum(sequence.num_frames for sequence in footage.values())
-    shown = track(pictures, "looking for colour" if num_frames > scene_cuts.LONG else "", num_frames)
-    return all(np.ptp(rgb[::8, ::8], axis=2).max() <= GREY_LEVELS for rgb in shown)
+def _is_grey(draft: Draft) -> bool:
+    """Returns whether the training footage has no colour. Empty frames do not show that."""
+    footage: Sequence[Footage] = [*draft.training_footage.values()]
+    num_frames = sum(sequence.num_frames for sequence in footage)
+    title = "looking for colour" if num_frames > scene_cuts.LONG else ""
+    if is_sampled(draft.source):
+        footage = footage_sample.spread(footage)
+    pictures = chain.from_iterable(sequence.pictures() for sequence in footage)
+    has_content = False
+    for rgb in track(pictures, title, None if is_sampled(draft.source) else num_frames):
+        if np.ptp(rgb[::8, ::8], axis=2).max() > GREY_LEVELS:
+            return False
+        has_content |= bool(np.ptp(rgb[::8, ::8]) > GREY_LEVELS)
+    return has_content
 
 
 def _too_short_error(draft: Draft, reasons: list[str]) -> InputError:

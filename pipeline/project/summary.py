@@ -9,6 +9,7 @@ from pipeline.io import captions, palettes
 from pipeline.params.extra_maps import INPUT
 from pipeline.params.file import load
 from pipeline.params.preprocessing import has_similar_shape
+from pipeline.params.sources import is_sampled
 from pipeline.preprocessing.clips.clips import MOST_ENLARGED
 from pipeline.preprocessing.clips.sources import Footage
 from pipeline.project.estimates import expected_bytes, expected_caption_time, expected_time, is_worth_a_trial
@@ -85,7 +86,7 @@ def _footage_lines(entry: params.Entry, footage: Mapping[str, Footage]) -> Lines
     if isinstance(source, params.Frames | params.VideoFiles) and source.frames_per_second:
         rate = f", {source.frames_per_second:g} frames per second"
     frames = sum(sequence.num_frames for sequence in footage.values())
-    if isinstance(source, params.VideoFiles) and source.single_pass:
+    if is_sampled(source):
         yield "footage", f"about {frames} frames are used{rate}"
         yield "", "the run looks for cuts, bars, fades and damage, which may change the numbers below"
     elif isinstance(source, params.Frames) and source.stills:
@@ -191,14 +192,17 @@ def _describe_packing(packing: params.Packing) -> str:
 def _clip_lines(entry: params.Entry, clips: list[tuple[str, range]], num_sequences: int) -> Lines:
     assert isinstance(entry.source, params.Frames | params.VideoFiles)
     p, count = entry.clips, sum(split == "train" for split, _ in clips)
-    yield "training", f"{count} {'clip' if count == 1 else 'clips'} of {p.frames} frames, at {p.width}x{p.height}"
+    about = "about " if p.fit_to_shots else ""
+    yield "training", f"{about}{with_unit(count, 'clip')} of {p.frames} frames, at {p.width}x{p.height}"
+    if p.video_format_of("train") == 2:
+        yield "", "stored as video, and test clips without loss; --storage lossless takes ten times the space"
     if p.stride and p.stride > p.frames:
         yield "", "frames between the clips are skipped to save time: to keep all, set clips.stride to null"
     if p.keep_rest and p.max_repeated is not None:
         yield "", "fewer if some are frozen: see clips.max_repeated"
     if entry.source.test_frames:
         of_each = " of each sequence" if num_sequences > 1 else ""
-        yield "testing", f"the last {entry.source.test_frames} frames{of_each}"
+        yield "testing", f"{about}the last {entry.source.test_frames} frames{of_each}"
         if p.max_test_frames and (scored := max(p.max_test_frames, p.frames)) < entry.source.test_frames:
             yield "", f"only the first {scored} of them are scored: to score all, remove clips.max_test_frames"
     elif count == len(clips):
@@ -209,7 +213,7 @@ def _clip_lines(entry: params.Entry, clips: list[tuple[str, range]], num_sequenc
             limit = (
                 f": only the first {max(p.max_test_frames, p.frames)} of each sequence, as clips.max_test_frames says"
             )
-        yield "testing", f"{sum(len(frames) for split, frames in clips if split == 'test')} frames{limit}"
+        yield "testing", f"{about}{sum(len(frames) for split, frames in clips if split == 'test')} frames{limit}"
 
 
 def _coverage_lines(footage: Mapping[str, Footage], planned: Mapping[str, list[tuple[str, range]]]) -> Lines:

@@ -7,7 +7,7 @@ from pipeline.engine.stages import has_own_model
 from pipeline.errors import InputError
 from pipeline.io import palettes
 from pipeline.params.file import Params
-from pipeline.params.sources import has_stills
+from pipeline.params.sources import has_stills, is_sampled
 from pipeline.preprocessing.clips.sources import SourceSequence
 from pipeline.project import new_dataset
 from pipeline.project.choices import Choices
@@ -36,7 +36,7 @@ def choose_labels(
         return {"labels"}, {"weights_from": labeller, **lines, **votes}
     if num_cuts > MOST_CUTS and not weights_from:
         notice(
-            f"The footage shows {num_cuts + 1} shots. "
+            f"The footage shows {'about ' if is_sampled(source) else ''}{num_cuts + 1} shots. "
             "Labels can only be predicted for a place that the camera shows for a while, "
             f"so {name} will learn from edges alone. To predict labels all the same, add --weights-from {name}."
         )

@@ -56,7 +56,7 @@ def _person_source(source: params.Source, footage: Sequence[Footage], mask: Path
     If the footage has no single background, says so and returns None.
     """
     reason = "The footage is not one video without cuts"
-    if isinstance(source, params.Videos) and len(footage) == 1:
+    if isinstance(source, params.Videos) and len(footage) == 1 and not source.single_pass:
         path = paths.raw(source.path)
         video = raw_files.root(path) / find_sequences(source, raw_files.names(path))[0].files[0]
         marked = read_given_mask(mask, video, footage[0]) if mask else None

@@ -1,16 +1,16 @@
 """Opens the sequences of a new dataset, to find their lengths and sizes."""
 
-from collections import Counter
+from collections import Counter, defaultdict
 from functools import partial
 from pathlib import Path
-from statistics import median_high
+from statistics import median_high, mode
 
 from pipeline.errors import BadFootage
 from pipeline.io import video
 from pipeline.io.images import read_size
 from pipeline.params.preprocessing import has_similar_shape
 from pipeline.preprocessing.clips.sources import Footage, SourceSequence, image_files, open_sequence
-from pipeline.project.raw_data import footage_source
+from pipeline.project.raw_data import footage_sample, footage_source
 from pipeline.runtime.progress import track
 
 
@@ -28,8 +28,9 @@ def open_sequences(
     for sequence in track(sequences, title, len(sequences)):
         try:
             if sequence.parameters.get("single_pass"):
-                header = video.estimate_properties(root / sequence.files[0], sequence.parameters["frames_per_second"])
-                footage[sequence.name] = Footage(iter(()), header.num_frames, header.frames_per_second)
+                path = root / sequence.files[0]
+                header = video.estimate_properties(path, sequence.parameters["frames_per_second"])
+                footage[sequence.name] = footage_sample.open_video(path, header, len(sequences))
                 sizes[sequence.name] = header.width, header.height
                 continue
             if sequence.is_still:  # there may be thousands, so only the header is read
@@ -45,6 +46,24 @@ def open_sequences(
         except BadFootage as error:
             left_out[sequence.name] = str(error)
     return footage, sizes
+
+
+def without_bars(
+    sizes: dict[str, tuple[int, int]], sequences: list[SourceSequence], root: Path
+) -> dict[str, tuple[int, int]]:
+    """Estimates the sizes that sampled videos have between their black bars.
+
+    A video outside the sample is taken to be like the most of those in it that have its size.
+    """
+    found: dict[str, tuple[int, int]] = {}
+    by_size = defaultdict[tuple[int, int], list[tuple[int, int]]](list)
+    for sequence in footage_sample.spread(sequences):
+        if sampled := footage_sample.find_picture(root / sequence.files[0]):
+            box, rgb = sampled
+            footage_source.notice_if_labels(sequence.name, rgb[box.slices])
+            found[sequence.name] = box.width, box.height
+            by_size[sizes[sequence.name]].append(found[sequence.name])
+    return {name: found.get(name) or mode(by_size[size] or [size]) for name, size in sizes.items()}
 
 
 def usual_size(sizes: list[tuple[int, int]]) -> tuple[int, int]:

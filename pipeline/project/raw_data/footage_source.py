@@ -25,6 +25,7 @@ from pipeline.project.choices import Choices
 from pipeline.project.raw_data import (
     file_patterns,
     folder_layout,
+    footage_sample,
     frames_source,
     known_datasets,
     label_names,
@@ -64,9 +65,10 @@ def find(
     overlooked_depth.check(source, files, task, choices or Choices())
     if isinstance(source, params.Frames) and (source.stills or not source.scene_threshold):
         return source, {}  # stills and published datasets are used as they are
-    if choices and choices.for_diffusion and isinstance(source, params.Videos):  # the stage looks at the frames
-        return source.model_copy(update=dict.fromkeys(("single_pass", "cut_bars", "skip_fades"), True)), {}
-    sequences = find_sequences(source.model_copy(update={"scene_threshold": None}), files)
+    if isinstance(source, params.Videos) and source.single_pass:  # the stage looks at the frames
+        return source.model_copy(update={"cut_bars": True, "skip_fades": True}), {}
+    as_in_stage = {"accurate_colours": False} if isinstance(source, params.Videos) else {}  # which is faster, too
+    sequences = find_sequences(source.model_copy(update={"scene_threshold": None, **as_in_stage}), files)
     trims, damaged = [], {}
     for sequence in track(sequences, FINDING_TITLE if len(sequences) > FEW_SEQUENCES else "", len(sequences)):
         try:
@@ -91,12 +93,16 @@ def _find_trim(sequence: SourceSequence, root: Path, progress_title: str) -> tri
     trim = trimming.find(track(footage.pictures(), progress_title, footage.num_frames), finds_credits=True)
     trim.say_which_bars_stay(sequence.name)
     from_first_kept = islice(footage.pictures(), int(trim.kept.argmax()), None)
-    if _looks_like_labels(next(trimming.crop_frames(from_first_kept, trim.picture))):
+    notice_if_labels(sequence.name, next(trimming.crop_frames(from_first_kept, trim.picture)))
+    return trim
+
+
+def notice_if_labels(name: str, rgb: UInt8[np.ndarray, "h w 3"]) -> None:
+    if _looks_like_labels(rgb):
         notice(
-            f"{sequence.name} has a few flat colours, as label images do, but is taken for footage. "
+            f"{name} has a few flat colours, as label images do, but is taken for footage. "
             "If these are labels, put them into labels/ and their frames into images/, and use --task street."
         )
-    return trim
 
 
 def _choose_source(
@@ -231,8 +237,11 @@ def _video_source(
     videos = footage_files(source, files)
     rows = [SequenceRow(video, split) for video, split in published_splits.splits_of_files(root, files, videos).items()]
     table = sequence_table.choose(name, rows, path, is_chosen=False, few=choices.few_sequences)
-    rate = choices.frames_per_second or rate_to_use([root / row.sequence for row in rows if row.split != "none"])
-    return source.model_copy(update={"frames_per_second": rate, "sequences": table})
+    used = [root / row.sequence for row in rows if row.split != "none"]
+    may_sample = choices.sample_from is not None and len(used) >= choices.sample_from
+    is_sampled = choices.for_diffusion or (may_sample and footage_sample.is_long(used))
+    rate = choices.frames_per_second or rate_to_use(used, estimate=is_sampled)
+    return source.model_copy(update={"frames_per_second": rate, "sequences": table, "single_pass": is_sampled})
 
 
 def _relative_folder(folder: str, path: Path) -> str:

@@ -21,7 +21,7 @@ from pipeline.io.store import Store
 from pipeline.io.video import decoding, stored
 from pipeline.params.file import load
 from pipeline.preprocessing.clips import raw_files
-from pipeline.project import frame_bytes
+from pipeline.project import storage
 from tests.conftest import IN_PROCESS, change_params
 from tests.support.new_project import empty_project, new  # noqa: F401
 from tests.support.raw_videos import write
@@ -153,7 +153,7 @@ def test_the_frames_of_another_encoder_get_new_maps(monkeypatch):
 @pytest.mark.slow
 def test_new_says_how_much_lossless_frames_will_need(monkeypatch, capsys):
     write("a", pan(27))
-    monkeypatch.setattr(frame_bytes, "MANY_BYTES", 1000)
+    monkeypatch.setattr(storage, "MANY_BYTES", 1000)
     new(SMALL.replace("--for diffusion", ""))
     kilobytes = re.search(r"about (\S+) kB.*datasets.x.clips.storage", capsys.readouterr().err)[1]
     cut()

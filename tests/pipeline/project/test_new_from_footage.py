@@ -11,7 +11,7 @@ from pipeline import __main__, paths
 from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.params.file import load
-from pipeline.preprocessing.clips.clips import plan_clips
+from pipeline.preprocessing.clips.planning import plan_clips
 from pipeline.preprocessing.clips.sources import Footage
 from pipeline.project import new_from_footage
 from pipeline.project.clip_length import choose_clips_and_test_frames
