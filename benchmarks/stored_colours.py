@@ -42,10 +42,11 @@ def measured(path: Path, file: Path, python: str) -> Iterator[list[str]]:
     """Stores the first frames of a video in `file`. Yields a row for each way to do so."""
     rgb = np.stack([fitted(frame) for frame in islice(video.frames(path), FRAMES)])
     for reading in (0, 1):
-        with stored.writing(file, Fraction(16), portable=bool(reading)) as append:
+        index: dict[str, object] = {}
+        with stored.writing(file, Fraction(16), index, portable=bool(reading)) as append:
             for frame in rgb:
                 append(frame)
-        clip, ours = stored.StoredVideo(file.parent, stored.build_index(file)), np.empty_like(rgb)
+        clip, ours = stored.StoredVideo(file.parent, index), np.empty_like(rgb)
         for t, frame in enumerate(ours):
             clip.read_into(t, frame)
         other = np.frombuffer(subprocess.check_output([python, "-c", READER, file]), np.uint8)

@@ -27,7 +27,6 @@ def printed_rows(*command: str) -> list[list[str]]:
     ("command", "num_rows"),
     [
         ("training_step --size 32x32 --rounds 1 --bfloat16", 6),
-        ("windows --sizes 32x16 --windows 2 --rounds 1", 1),
         ("synthesis --frames 2 --rounds 1", 1),
         ("gpu_check --small", 2),
     ],

@@ -1,0 +1,187 @@
+"""CPU time and bytes of preprocessing, against a one-pass script, another checkout and lossless storage.
+
+Each option adds its rows. Videos are looped to the length that a row needs. Needs the program ffmpeg.
+"""
+
+import argparse
+import json
+import resource
+import shutil
+import subprocess
+import sys
+import time
+from collections.abc import Iterator
+from contextlib import chdir
+from dataclasses import dataclass
+from itertools import chain
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+import cv2
+
+from benchmarks.data_set_cost import FFMPEG, Rows, set_in_params
+from benchmarks.measure import print_table
+from flows import environment
+from pipeline import paths
+from pipeline.engine.checks.disk_space import folder_bytes
+from pipeline.io import manifest, video
+from pipeline.preprocessing.clips.sources.cityscapes import SNIPPET, TRAIN
+
+HERE = Path(__file__).parent
+EDGES = "--task", "edges", "--gpus", "1"
+QUICK = "--quick", "--resolution", "480p"
+SNIPPETS = 6
+
+
+@dataclass
+class Project:
+    """A project with the dataset `mine`, and the time that its commands have taken."""
+
+    folder: Path
+    checkout: Path = paths.CHECKOUT
+    cpu_seconds: float = 0
+    wall_seconds: float = 0
+
+    def python(self, *arguments: object) -> str:
+        self.folder.mkdir(exist_ok=True)
+        variables = environment.variables(PYTHONPATH=str(self.checkout), PYTHONSAFEPATH="1", PREFECT_API_URL="")
+        cpu, wall = cpu_of_children(), time.monotonic()
+        printed = subprocess.check_output([sys.executable, *map(str, arguments)], cwd=self.folder, env=variables)
+        self.cpu_seconds += cpu_of_children() - cpu
+        self.wall_seconds += time.monotonic() - wall
+        return printed.decode()
+
+    def new(self, footage: Path, *options: str, workers: int = 1) -> "Project":
+        self.python("-m", "pipeline", "new", footage, "--name", "mine", *options)
+        with chdir(self.folder):  # a single worker is then the command's own process, so its CPU time is counted
+            set_in_params(["machine"], workers=workers, threads=1, stall_seconds=None)
+        return self
+
+    def run(self, stage: str = "dataset") -> "Project":
+        self.python("-m", "pipeline", "run", "mine", "--stage", stage)
+        return self
+
+    def output(self, stage: str) -> Path:
+        return self.folder / paths.stage("mine", stage)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(prog="python -m benchmarks.preprocessing", description=__doc__)
+    for option, help_text in {
+        "--speed": "720p videos for the time and bytes of `--task edges`; the first also for two workers",
+        "--hour": "a video for `new` on an hour",
+        "--face": "a video of a face",
+        "--street": "a video of a street",
+        "--cityscapes": "a folder of PNG images, which are upscaled to snippets of Cityscapes",
+        "--batches": "a 720p video for reading training batches",
+        "--scores": "a video to train on with both storages",
+    }.items():
+        parser.add_argument(option, type=lambda path: Path(path).resolve(), nargs="+", default=[], help=help_text)
+    parser.add_argument("--checkout", type=Path, help="the other side of --face, --street, --cityscapes and --batches")
+    parser.add_argument("--frames", type=int, default=3000, help="for --speed; default: 3000")
+    asked = parser.parse_args()
+    if not asked.checkout and (asked.face or asked.street or asked.cityscapes or asked.batches):
+        parser.error("--face, --street, --cityscapes and --batches need --checkout")
+    other = (asked.checkout or paths.CHECKOUT).resolve()
+    groups = [
+        *(speed(file, asked.frames, with_two_workers=file == asked.speed[0]) for file in asked.speed),
+        *map(new_on_an_hour, asked.hour),
+        *(against_checkout(file, other, "face") for file in asked.face),
+        *(against_checkout(file, other, "street") for file in asked.street),
+        *(cityscapes(folder, other) for folder in asked.cityscapes),
+        *(batches(file, other) for file in asked.batches),
+        *map(scores, asked.scores),
+    ]
+    print_table(["what", "ours", "other side", "ratio"], chain.from_iterable(map(in_temporary_folder, groups)))
+
+
+def in_temporary_folder(rows: Rows) -> Rows:
+    with TemporaryDirectory() as folder, chdir(folder):
+        yield from rows
+
+
+def speed(file: Path, num_frames: int, *, with_two_workers: bool) -> Rows:
+    footage, script = looped(file, num_frames), Project(Path("script"))
+    num_frames = int(script.python(HERE / "one_pass.py", footage, "out"))
+    ours = Project(Path("one")).new(footage, *EDGES).run()
+    speed = f"{num_frames / ours.cpu_seconds:.1f} frames a second"
+    yield row(
+        f"{file.stem}: CPU seconds to `dataset` ({speed}), against one pass", ours.cpu_seconds, script.cpu_seconds
+    )
+    clips = manifest.clips(ours.output("clips"), "train")
+    folders = [ours.output(stage) / clip["clip"] for stage in ("clips", "optical_flow", "edges") for clip in clips]
+    kilobytes = sum(map(folder_bytes, folders)) / sum(clip["num_frames"] for clip in clips) / 1000
+    yield row("kB of a training frame with its maps", kilobytes, folder_bytes(script.folder) / num_frames / 1000)
+    if with_two_workers:
+        two = Project(Path("two")).new(footage, *EDGES, workers=2).run()
+        yield row("wall seconds with two workers, against one", two.wall_seconds, ours.wall_seconds)
+
+
+def new_on_an_hour(file: Path) -> Rows:
+    rate = video.Video(file).frames_per_second
+    hour, short = (Project(Path(f"of{s}")).new(looped(file, round(s * rate)), *EDGES) for s in (3600, 10))
+    yield row("CPU seconds of `new` on an hour, against ten seconds", hour.cpu_seconds, short.cpu_seconds)
+
+
+def against_checkout(file: Path, checkout: Path, task: str) -> Rows:
+    ours, other = (project.new(file, "--task", task, *QUICK).run() for project in both_sides(checkout))
+    yield row(f"{task}: CPU seconds to `dataset`, against the other checkout", ours.cpu_seconds, other.cpu_seconds)
+
+
+def cityscapes(images: Path, checkout: Path) -> Rows:
+    city = Path("raw", TRAIN, "aachen").absolute()
+    city.mkdir(parents=True)
+    for t, file in enumerate(sorted(images.glob("*.png"))[:SNIPPET]):
+        large = cv2.resize(cv2.imread(str(file)), (2048, 1024), interpolation=cv2.INTER_CUBIC)  # type: ignore[arg-type]
+        cv2.imwrite("frame.png", large, [cv2.IMWRITE_PNG_COMPRESSION, 3])
+        for number in range(SNIPPETS):
+            shutil.copyfile("frame.png", city / f"aachen_{number:06d}_{t:06d}_leftImg8bit.png")
+    seconds = []
+    for project in both_sides(checkout):
+        project.new(Path("raw").absolute(), "--like", "cityscapes").cpu_seconds = 0
+        project.python("-m", "pipeline", "stage", "clips", "--dataset", "mine")
+        seconds.append(project.cpu_seconds)
+    yield row("`cityscapes`: CPU seconds of `clips`, against the other checkout", *seconds)
+
+
+def batches(file: Path, checkout: Path) -> Rows:
+    ours, other = both_sides(checkout)
+    ours.new(file, *EDGES, "--storage", "video").run()
+    other.new(file, *EDGES).run()
+    new, old = (json.loads(project.python(HERE / "batch_reading.py")) for project in (ours, other))
+    for phase in new:
+        yield row(f"CPU milliseconds to read a batch, against the other checkout: {phase}", new[phase], old[phase])
+
+
+def scores(file: Path) -> Rows:
+    results = []
+    for storage in ("video", "lossless"):
+        project = Project(Path(storage)).new(file, "--task", "edges", *QUICK, "--storage", storage).run("evaluate")
+        results.append(json.loads((project.output("evaluate") / "metrics.json").read_text())["vid2vid"])
+    for metric in ("resnet_distance", "warping_error", "psnr"):
+        yield row(f"`{metric}` after training on video, against lossless clips", *(one[metric] for one in results))
+
+
+def both_sides(checkout: Path) -> Iterator[Project]:
+    yield Project(Path("ours"))
+    yield Project(Path("other"), checkout)
+
+
+def looped(file: Path, num_frames: int) -> Path:
+    result = Path(f"looped{num_frames}.mp4").absolute()
+    arguments = "-stream_loop", "-1", "-i", file, "-an", "-frames:v", num_frames, "-c", "copy", result
+    subprocess.run([*FFMPEG, *map(str, arguments)], check=True)
+    return result
+
+
+def cpu_of_children() -> float:
+    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return usage.ru_utime + usage.ru_stime
+
+
+def row(title: str, ours: float, other: float) -> list[str]:
+    return [title, f"{ours:.3g}", f"{other:.3g}", f"{ours / other:.2f}"]
+
+
+if __name__ == "__main__":
+    main()
