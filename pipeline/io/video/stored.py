@@ -48,25 +48,24 @@ AppendFrame = Callable[[Picture | Yuv420], None]
 def writing(
     path: Path, rate: Fraction, index: dict[str, Any], *, portable: bool, format: int = 1
 ) -> Iterator[AppendFrame]:
-    """Yields a function that appends a frame of a clip. All must be of the same kind.
+    """Yields a function that appends a frame of a clip. If the first is a decoder's planes, the file gets their matrix.
 
     At the end, `index` gets the JSON values that `StoredVideo` needs. `portable`: see `encoding_frames`.
     """
     x264 = {"preset": PRESET, "g": str(GROUPS[format])}
+    encode: AppendFrame | None = None
+    size: Sequence[int] = ()
     with ExitStack() as stack:
-        encode: Callable[[Any], None] | None = None
-        size: Sequence[int] = ()
 
         def append(frame: Picture | Yuv420) -> None:
             nonlocal encode, size
-            if encode is None and isinstance(frame, Yuv420):
-                encoder = encoding(path, rate, CRF, generated=False, format=Format(matrix=frame.matrix), x264=x264)
-                encode, size = stack.enter_context(encoder), frame.luma.shape
-            elif encode is None and not isinstance(frame, Yuv420):
-                encoder = encoding_frames(path, rate, CRF, portable=portable, x264=x264)
-                encode, size = stack.enter_context(encoder), frame.shape[:2]
-            assert encode
-            encode(frame.to_frame() if isinstance(frame, Yuv420) else frame)
+            if encode is None:
+                matrix, size = (
+                    (frame.matrix, frame.luma.shape) if isinstance(frame, Yuv420) else (None, frame.shape[:2])
+                )
+                encoder = encoding_frames(path, rate, CRF, portable=portable, x264=x264, planes_matrix=matrix)
+                encode = stack.enter_context(encoder)
+            encode(frame)
 
         yield append
     index |= _build_index(path, size, format)
@@ -74,23 +73,35 @@ def writing(
 
 @contextmanager
 def encoding_frames(
-    path: Path, rate: Fraction, crf: int, *, portable: bool, x264: dict[str, str] | None = None
-) -> Iterator[Callable[[Picture], None]]:
+    path: Path,
+    rate: Fraction,
+    crf: int,
+    *,
+    portable: bool,
+    x264: dict[str, str] | None = None,
+    planes_matrix: int | None = None,
+) -> Iterator[AppendFrame]:
     """Yields a function that appends a frame of a data set. An odd width or height repeats the last column or row.
 
     `portable`: use BT.601, because older readers assume it whatever the file says.
     Also say that swscale samples chroma in the centre, because H.264's default is half a pixel to the left.
     False gives the files of data sets without `source.reading`.
+    `planes_matrix` overrides `portable`. Planes with this matrix are encoded as they are.
     """
-    format = Format(matrix=BT601 if portable else BT709)
-    colorspace = Colorspace.ITU601 if portable else Colorspace.ITU709
-    location = {"chroma_sample_location": "center"} if portable else {}
-    with encoding(path, rate, crf, generated=False, format=format, x264=location | (x264 or {})) as encode:
+    matrix = planes_matrix or (BT601 if portable else BT709)
+    colorspace = Colorspace.ITU601 if matrix == BT601 else Colorspace.ITU709
+    location = {"chroma_sample_location": "center"} if portable and not planes_matrix else {}
+    options = location | (x264 or {})
+    with encoding(path, rate, crf, generated=False, format=Format(matrix=matrix), x264=options) as encode:
 
-        def append(rgb: Picture) -> None:
-            frame = av.VideoFrame.from_ndarray(with_even_size(rgb), format="rgb24")
-            encode(reformat(frame, "yuv420p", dst_colorspace=colorspace, interpolation=TO_YUV))
+        def append(frame: Picture | Yuv420) -> None:
             heartbeat()
+            if isinstance(frame, Yuv420):
+                if frame.matrix == matrix:
+                    return encode(frame.to_frame())
+                frame = frame.rgb(*(slice(0, side) for side in frame.luma.shape))  # joined files can change the matrix
+            rgb = av.VideoFrame.from_ndarray(with_even_size(frame), format="rgb24")
+            encode(reformat(rgb, "yuv420p", dst_colorspace=colorspace, interpolation=TO_YUV))
 
         yield append
 

@@ -115,5 +115,5 @@ def test_compact_training_clips_read_and_export_as_lossless_ones_do():
     assert np.median(train["optical_flow_1"][1:].numpy(), axis=(0, 1, 2)) == pytest.approx([1, 0], abs=0.15)
 
     main(["export-dataset", "x", "out", "--for", "diffusion"])
-    exported = as_older_readers(Path(f"out/video/{first['clip']}.mp4"))
+    exported = as_older_readers(Path(f"out/train/video/{first['clip']}.mp4"))
     assert np.abs(exported[:4].astype(int) - rgb[:4]).mean() < 2.5

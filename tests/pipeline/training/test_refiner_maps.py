@@ -67,7 +67,7 @@ def test_crops_need_only_the_regions_that_compact_storage_reads(folder, monkeypa
     p = p.model_copy(update={"augmentation": p.augmentation.model_copy(update={"flip": 0.5})})
     data = parts.TrainingData.read(**folder.stages, p=p.validation)
     inputs = (folder.stages[name] for name in ("clips", "optical_flow", "maps"))
-    windows = RefinerWindows(*inputs, data.index, p.refiner_settings(), past_frames=1)
+    windows = RefinerWindows(*inputs, data.training, p.refiner_settings(), past_frames=1)
     steps = range(p.generator_steps, p.total_steps)
     expected = [windows[number]["real"] for number in steps]
 

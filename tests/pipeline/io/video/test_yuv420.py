@@ -1,6 +1,7 @@
 """Training clips of `clips.video_format: 2`, from the decoder's planes and from RGB."""
 
 import hashlib
+from fractions import Fraction
 from pathlib import Path
 
 import av
@@ -10,6 +11,7 @@ import pytest
 
 from pipeline.context import StageContext
 from pipeline.io import arrays, video
+from pipeline.io.video import stored
 from pipeline.io.video.display import BT709
 from pipeline.io.video.planes import BT601
 from pipeline.io.video.yuv420 import Yuv420
@@ -78,3 +80,15 @@ def test_a_clip_shows_what_a_player_shows(tmp_path, options, scale, matrix):
     assert clip.video.is_portable() == (matrix == BT601)
     small = clip["rgb"].take_for_size([5], (12, 8))[0]
     assert np.abs(small - cv2.resize(clip["rgb"][5], (12, 8), interpolation=cv2.INTER_AREA).astype(int)).mean() < 1.5
+
+
+def test_frames_of_one_clip_may_differ_in_their_matrix(tmp_path):
+    luma, blue, red = (
+        np.full(shape, level, np.uint8) for shape, level in (((16, 16), 120), ((8, 8), 90), ((8, 8), 170))
+    )
+    planes = [Yuv420(luma, blue, red, matrix) for matrix in (BT709, BT601)]
+    expected = [one.rgb(slice(0, 16), slice(0, 16)) for one in planes]
+    with stored.writing(tmp_path / "a.mp4", Fraction(25), {}, portable=True, format=2) as append:
+        for frame in (*planes, *expected):
+            append(frame)
+    np.testing.assert_allclose(np.array([*video.frames(tmp_path / "a.mp4")], int), 2 * expected, atol=3)
