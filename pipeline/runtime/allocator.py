@@ -4,8 +4,11 @@ import atexit
 import ctypes
 import gc
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
+from typing import TypeVar
+
+T = TypeVar("T")
 
 
 def keep_memory(largest: int = 2**30) -> None:
@@ -21,6 +24,21 @@ def keep_memory(largest: int = 2**30) -> None:
 def release_memory() -> None:
     """Gives the memory that `keep_memory` has kept back to the system."""
     gc.collect()
+    _trim()
+
+
+def trimming_heap(values: Iterable[T], every: int = 32) -> Iterator[T]:
+    """Yields the values, and gives free pages back to the system now and then.
+
+    With `keep_memory`, glibc may fail to reuse the aligned buffers of FFmpeg, and then grows by one for each frame.
+    """
+    for number, value in enumerate(values, start=1):
+        if number % every == 0:
+            _trim()
+        yield value
+
+
+def _trim() -> None:
     with suppress(AttributeError):
         ctypes.CDLL(None).malloc_trim(0)
 

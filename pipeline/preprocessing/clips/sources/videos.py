@@ -28,6 +28,7 @@ from pipeline.preprocessing.clips.previews import Previews
 from pipeline.preprocessing.clips.sources import Footage, SourceFrame, SourceSequence, first_frames, sequence_name
 from pipeline.preprocessing.clips.sources.sequence_parameters import SequenceParameters, TestFrames, copy_settings
 from pipeline.preprocessing.clips.trimming import Trim
+from pipeline.runtime.allocator import trimming_heap
 from pipeline.runtime.progress import notice, notice_all, track
 from pipeline.vision.boxes import Box
 
@@ -108,18 +109,18 @@ class VideoReader:
         return (display.rgb(frame, accurate=self.accurate) for frame, display in self._decode(numbers))
 
     def frames(
-        self, box: Box, may_shrink: bool, numbers: Sequence[int], least: tuple[int, int] | None, num_planar: int
+        self, box: Box, may_shrink: bool, numbers: Sequence[int], least: tuple[int, int] | None, num_unconverted: int
     ) -> Iterator[SourceFrame]:
         """Yields the `box` of these frames. The decoder `may_shrink` them, as long as they cover the size `least`.
 
-        The first `num_planar` frames keep the decoder's planes, if these give the size `least` without a crop.
+        The first `num_unconverted` frames keep the decoder's planes, if these give the size `least` without a crop.
         """
         size = box.width, box.height
         shrinks = may_shrink and least is not None and covering_size(box, *least)[0] < box.width
         if shrinks and least:
             size = covering_size(box, *least)
         for t, (frame, display) in enumerate(self._decode(numbers)):
-            is_ready = t < num_planar and size == least and display.size == (box.height, box.width)
+            is_ready = t < num_unconverted and size == least and display.size == (box.height, box.width)
             if is_ready and (planes := Yuv420.as_shown(frame, display, size)):
                 yield SourceFrame(np.zeros((0, 0, 3), np.uint8), planes=planes)
             elif shrinks:
@@ -128,7 +129,7 @@ class VideoReader:
                 yield fit(SourceFrame(display.rgb(frame, accurate=self.accurate)), box, *size)
 
     def _decode(self, numbers: Sequence[int]) -> Iterator[tuple[Any, DisplayProperties]]:
-        return video.decoded_at(self.path, self.frames_per_second, numbers, jumps=self.jumps)
+        return trimming_heap(video.decoded_at(self.path, self.frames_per_second, numbers, jumps=self.jumps))
 
 
 def _open_with_transitions(
