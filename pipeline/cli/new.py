@@ -99,7 +99,7 @@ def add_new(commands: Commands) -> None:
         "--storage",
         default="",
         choices=["lossless", "video"],
-        help="`video` stores the training clips as H.264 with downscaled optical flow, in a tenth of the space, "
+        help="`video` stores the training clips as H.264, and their optical flow as small as it is computed, "
         "and gives a street or person a plain model; default: `video` for videos whose frames would exceed 1 GB",
     )
     new.add_argument(

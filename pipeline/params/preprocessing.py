@@ -75,7 +75,7 @@ class Clips(Section):
     2 = only training clips are, and test clips stay lossless. It is faster, and allows odd sizes."""
     fit_to_shots: bool = False
     """Choose the clips when the shots of a video are known. Test frames come from its last shots that fill a clip, and
-    are at most half of them. If the shots are too short for both splits, clips have 10 frames."""
+    at least half of the usable frames stay for training. Short shots get shorter clips, down to 10 frames."""
     skip_short: bool = False
     """`left_out.csv` lists each shot that is shorter than a clip, and none counts for `max_left_out`."""
     same_orientation: bool = False

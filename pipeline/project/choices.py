@@ -45,7 +45,7 @@ class Choices:
     edges: bool | None = None
     storage: str = ""
     """A value of `clips.storage`."""
-    sample_from: int | None = None
+    min_videos_to_sample: int | None = None
     """Long footage of at least this many videos is only sampled. None = it is read whole, as applications need."""
 
     def __post_init__(self) -> None:

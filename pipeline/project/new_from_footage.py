@@ -30,7 +30,7 @@ from pipeline.project.clip_length import STILL_FRAMES, choose_clips_and_test_fra
 from pipeline.project.raw_data import footage_sample, footage_sizes, footage_source, maps_beside, sequence_table
 from pipeline.project.recipes import BUDGETS, Budget, FootageTask, Sections, Tag
 from pipeline.project.resolution import Resolution
-from pipeline.runtime.progress import track
+from pipeline.runtime.progress import notice, track
 
 GREY_LEVELS = 4
 """In compressed grey footage, the channels of a pixel differ by at most this."""
@@ -151,7 +151,7 @@ def make_draft(
     if choices.caption:
         preflight.require_in_project(["captions"])
     choices = replace(choices, few_sequences=quick and not choices.keeps_all, keep_unlabelled=bool(weights_from))
-    choices = replace(choices, sample_from=1 if is_plain else _fewest_videos_of_plain_model(task, budget))
+    choices = replace(choices, min_videos_to_sample=1 if is_plain else _fewest_videos_of_plain_model(task, budget))
     source, left_out = footage_source.find(name, path, files, task, all_params, choices)
     if isinstance(source, params.Frames) and source.stills:
         source = source.model_copy(update={"stills": budget.limit_stills(source.stills)})
@@ -210,7 +210,7 @@ def make_draft(
 
 
 def _fewest_videos_of_plain_model(task: FootageTask, budget: Budget) -> int | None:
-    """Returns from how many videos on the application of a task gives way to a plain model. None = it never does."""
+    """Returns the number of videos that rules out the task's application. None = no number does."""
     if task == "street" and resolution.default_for(task, budget) != resolution.LOW:
         return 1
     return 2 if task == "person" else None
@@ -293,6 +293,8 @@ def add(draft: Draft) -> None:
     may_be_grey = not (draft.is_application or draft.choices.keeps_all or cuts_out(draft.source))
     if may_be_grey and _is_grey(draft):
         draft.change(train={"generator": {"grey": True}})
+        if is_estimated:
+            notice("The sampled frames are grey. If others have colour, set train.generator.grey to false.")
     if _needs_footage_size(draft):
         draft.change(synthesize={"footage_size": [*draft.size]})
     if not draft.is_application:

@@ -195,7 +195,7 @@ def _clip_lines(entry: params.Entry, clips: list[tuple[str, range]], num_sequenc
     about = "about " if p.fit_to_shots else ""
     yield "training", f"{about}{with_unit(count, 'clip')} of {p.frames} frames, at {p.width}x{p.height}"
     if p.video_format_of("train") == 2:
-        yield "", "stored as video, and test clips without loss; --storage lossless takes ten times the space"
+        yield "", "stored as video, and test clips without loss: see --storage"
     if p.stride and p.stride > p.frames:
         yield "", "frames between the clips are skipped to save time: to keep all, set clips.stride to null"
     if p.keep_rest and p.max_repeated is not None:

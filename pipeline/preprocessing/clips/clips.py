@@ -22,7 +22,7 @@ from pipeline.preprocessing.clips import camera_moves, clip_files, overlaps, rep
 from pipeline.preprocessing.clips.fit import centre_crop, fit
 from pipeline.preprocessing.clips.overlaps import NumberedFrames
 from pipeline.preprocessing.clips.parts import PART_FRAMES, divide
-from pipeline.preprocessing.clips.planning import Planned, clips_of_sequence, shots_by_split
+from pipeline.preprocessing.clips.planning import Planned, clip_length, clips_of_sequence, shots_by_split
 from pipeline.preprocessing.clips.sources import Footage, SourceFrame, SourceSequence, open_sequence
 from pipeline.runtime.hashing import file_sha256, key_of
 from pipeline.runtime.progress import notice, track, with_heartbeats
@@ -98,9 +98,10 @@ def _read_planned(footage: Footage, planned: Planned, p: params.Clips) -> Number
     if not footage.read_part:
         return enumerate(footage.covering(*size) if footage.covering and size else footage.frames)
     used = sorted({t for _, frames in planned for t in frames})
-    planar = {t for split, frames in planned if p.video_format_of(split) == 2 for t in frames}  # they come first
+    # Training clips come before test clips, so these are the first of the used frames.
+    unconverted = {t for split, frames in planned if p.video_format_of(split) == 2 for t in frames}
     numbers = footage.numbers or range(footage.num_frames)
-    return zip(used, footage.read_part([numbers[t] for t in used], size, len(planar)), strict=False)
+    return zip(used, footage.read_part([numbers[t] for t in used], size, len(unconverted)), strict=False)
 
 
 def _join_parts(folders: list[Path], out: Path, left_out: list[Row]) -> list[Row]:
@@ -192,8 +193,10 @@ def _write_planned(
                 attributes["simulated_motion"] = True
             if footage.picture or boxes:
                 attributes["crop"] = {"picture": footage.picture, "boxes": boxes}
-            as_video = p.video_format_of(split)
-            labelled = clip_files.write(fitted, folder, footage, attributes, video_format=as_video, portable=portable)
+            video_format = p.video_format_of(split)
+            labelled = clip_files.write(
+                fitted, folder, footage, attributes, video_format=video_format, portable=portable
+            )
             if not sequence.is_still and (frozen := _why_frozen(repeat_counter, row["clip"], p)):
                 shutil.rmtree(folder)
                 left_out.append({**row, "reason": frozen})
@@ -203,7 +206,7 @@ def _write_planned(
                 arrays.write(folder / "whole.zip", row | bars, rgb=[whole.rgb])
             if footage.write_more:
                 footage.write_more(folder, frames, split == "test")
-            if as_video:  # another encoder gives other frames, which need maps of their own
+            if video_format:  # another encoder gives other frames, which need maps of their own
                 video = file_sha256(folder / clip_files.VIDEO)
                 row["key"] = key_of({"item": made_by["key"], "clip": row["clip"], "video": video})
             row["has_repeats"] = repeat_counter.has_repeats()
@@ -241,11 +244,12 @@ def _unused_rows(sequence: SourceSequence, footage: Footage, planned: Planned, p
 def _short_shot_rows(sequence: SourceSequence, footage: Footage, planned: Planned, p: params.Clips) -> Iterator[Row]:
     """Yields a row for each shot that is left out, because it is shorter than a clip."""
     used = {frames.start for _, frames in planned}
-    length = min([p.frames, *(len(frames) for split, frames in planned if split == "train")])
+    length = clip_length(footage, sequence.parameters["test_frames"], p)
+    limit = f"clips.frames, which is {length}" if length == p.frames else f"the video's clips of {length} frames"
     for split, shots in shots_by_split(footage, sequence.parameters["test_frames"], p).items():
         for shot in shots:
             if len(shot) < length and shot.start not in used:
-                reason = f"the shot is shorter than clips.frames, which is {p.frames}"
+                reason = f"the shot is shorter than {limit}"
                 yield _clip_row(sequence, footage, split, shot) | {"reason": reason}
 
 

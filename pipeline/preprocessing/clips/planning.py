@@ -26,15 +26,15 @@ def clips_of_sequence(sequence: SourceSequence, footage: Footage, p: params.Clip
 def plan_clips(footage: Footage, test_frames: TestFrames, p: params.Clips, name: str) -> Planned:
     """Returns the split and frames of each clip. A shot is the part between two cuts, and clips never cross a cut.
 
-    Training clips have `clips.frames` frames. Each test clip is a whole shot.
-    If the video has several shots, those shorter than `clips.frames` are not used.
+    Training clips have `clip_length` frames. Each test clip is a whole shot.
+    If the video has several shots, those shorter than a training clip are not used.
     """
     may_be_empty = p.skip_short or p.fit_to_shots
     if test_frames != "all" and test_frames > footage.num_frames and not may_be_empty:
         most = max(0, footage.num_frames - p.frames)  # leaves room for a training clip
         advice = f": set it to {most} or less" if most else ""
         raise BadFootage(f"{name}: has {footage.num_frames} frames, but source.test_frames is {test_frames}{advice}")
-    shots, length = shots_by_split(footage, test_frames, p), _clip_length(footage, test_frames, p)
+    shots, length = shots_by_split(footage, test_frames, p), clip_length(footage, test_frames, p)
     train = _training_clips(shots["train"], length, p)
     test = [shot for shot in shots["test"] if len(shot) >= length or not footage.shots]
     for split, clips in {"train": train, "test": test}.items():
@@ -48,20 +48,28 @@ def plan_clips(footage: Footage, test_frames: TestFrames, p: params.Clips, name:
     return [*(("train", frames) for frames in train), *(("test", frames) for frames in test)]
 
 
-def _clip_length(footage: Footage, test_frames: TestFrames, p: params.Clips) -> int:
-    """Returns `clips.frames`. With `clips.fit_to_shots`, FEWEST if the shots lack room for a clip of each split."""
-    if not p.fit_to_shots:
+def clip_length(footage: Footage, test_frames: TestFrames, p: params.Clips) -> int:
+    """Returns `clips.frames`, or less if `clips.fit_to_shots` finds the shots too short for it.
+
+    It is then the longest length that gives each split a clip, and keeps half of the frames that FEWEST would keep.
+    """
+    if not p.fit_to_shots or p.frames <= FEWEST:
         return p.frames
-    num_clips = sum(len(shot) // p.frames for shot in _shots_in_range(footage, range(footage.num_frames)))
-    needed = 1 if test_frames in (0, "all") else 2
-    return p.frames if num_clips >= needed else min(p.frames, FEWEST)
+    shots = [len(shot) for shot in _shots_in_range(footage, range(footage.num_frames))]
+    needed_clips = 1 if test_frames in (0, "all") else 2
+    needed_frames = sum(shot // FEWEST for shot in shots) * FEWEST / 2
+    for length in range(p.frames, FEWEST, -1):
+        num_clips = sum(shot // length for shot in shots)
+        if num_clips >= needed_clips and num_clips * length >= needed_frames:
+            return length
+    return FEWEST
 
 
 def _training_clips(shots: list[range], length: int, p: params.Clips) -> list[range]:
     stride = p.stride or p.frames
     step = length if p.fit_to_shots else stride
     clips = [range(t, t + length) for shot in shots for t in range(shot.start, shot.stop - length + 1, step)]
-    if p.fit_to_shots:  # the stride counts across cuts, or each of many short shots would get a clip
+    if p.fit_to_shots:  # keep the share frames / stride of all clips, or each of many short shots would get one
         clips = [clip for number, clip in enumerate(clips) if number * p.frames % stride < p.frames]
     if p.keep_rest:
         ends = [shot[-length:] for shot in shots if len(shot) > length]
@@ -83,7 +91,7 @@ def shots_by_split(footage: Footage, test_frames: TestFrames, p: params.Clips) -
     if test_frames == "all":
         first_test = 0
     elif p.fit_to_shots:
-        first_test = _first_test_frame(footage, test_frames, _clip_length(footage, test_frames, p))
+        first_test = _first_test_frame(footage, test_frames, clip_length(footage, test_frames, p))
     else:
         first_test = max(0, footage.num_frames - test_frames)
     return {

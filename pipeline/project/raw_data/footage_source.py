@@ -238,7 +238,7 @@ def _video_source(
     rows = [SequenceRow(video, split) for video, split in published_splits.splits_of_files(root, files, videos).items()]
     table = sequence_table.choose(name, rows, path, is_chosen=False, few=choices.few_sequences)
     used = [root / row.sequence for row in rows if row.split != "none"]
-    may_sample = choices.sample_from is not None and len(used) >= choices.sample_from
+    may_sample = choices.min_videos_to_sample is not None and len(used) >= choices.min_videos_to_sample
     is_sampled = choices.for_diffusion or (may_sample and footage_sample.is_long(used))
     rate = choices.frames_per_second or rate_to_use(used, estimate=is_sampled)
     return source.model_copy(update={"frames_per_second": rate, "sequences": table, "single_pass": is_sampled})
