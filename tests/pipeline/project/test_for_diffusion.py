@@ -154,6 +154,7 @@ def test_the_frames_of_another_encoder_get_new_maps(monkeypatch):
 def test_new_says_how_much_lossless_frames_will_need(monkeypatch, capsys):
     write("a", pan(27))
     monkeypatch.setattr(storage, "MANY_BYTES", 1000)
+    monkeypatch.setattr(storage, "choose", lambda *_: {})  # lossless without being asked, as for pairs and --like
     new(SMALL.replace("--for diffusion", ""))
     kilobytes = re.search(r"about (\S+) kB.*datasets.x.clips.storage", capsys.readouterr().err)[1]
     cut()
