@@ -18,7 +18,7 @@ RGB_BYTES = 2.3
 FLOW_BYTES = 0.5
 """What a stored pixel takes, of lossless frames and of the cheap optical flow."""
 VIDEO_BYTES = 0.25
-"""The same for frames as video, with their edges. Grain and a moving camera can double it."""
+"""The same for frames as video, with their edges."""
 STATES_BYTES = 200e6
 """Of the saved states and checkpoints of a generator with 16 channels."""
 CAPTION_SECONDS = 16

@@ -326,7 +326,7 @@ def _needs_footage_size(draft: Draft) -> bool:
 
 
 def _is_grey(draft: Draft) -> bool:
-    """Returns whether the training footage has no colour. Empty frames do not show that."""
+    """Returns whether the training footage has no colour. Returns False if all frames are empty."""
     footage: Sequence[Footage] = [*draft.training_footage.values()]
     num_frames = sum(sequence.num_frames for sequence in footage)
     title = "looking for colour" if num_frames > scene_cuts.LONG else ""

@@ -69,7 +69,7 @@ def _training_clips(shots: list[range], length: int, p: params.Clips) -> list[ra
     stride = p.stride or p.frames
     step = length if p.fit_to_shots else stride
     clips = [range(t, t + length) for shot in shots for t in range(shot.start, shot.stop - length + 1, step)]
-    if p.fit_to_shots:  # keep the share frames / stride of all clips, or each of many short shots would get one
+    if p.fit_to_shots:  # apply the stride across cuts, so that short shots do not exceed the budget
         clips = [clip for number, clip in enumerate(clips) if number * p.frames % stride < p.frames]
     if p.keep_rest:
         ends = [shot[-length:] for shot in shots if len(shot) > length]

@@ -46,7 +46,7 @@ def is_long(videos: Sequence[Path]) -> bool:
 
 
 def spread(values: Sequence[T]) -> Sequence[T]:
-    """Returns those of the videos that are in the sample."""
+    """Returns at most EXCERPTS evenly spaced values: the videos to sample."""
     return values[:: max(1, ceil(len(values) / EXCERPTS))]
 
 

@@ -53,7 +53,7 @@ def without_bars(
 ) -> dict[str, tuple[int, int]]:
     """Estimates the sizes that sampled videos have between their black bars.
 
-    A video outside the sample is taken to be like the most of those in it that have its size.
+    A video outside the sample gets the most common result of the sampled videos of its size.
     """
     found: dict[str, tuple[int, int]] = {}
     by_size = defaultdict[tuple[int, int], list[tuple[int, int]]](list)
