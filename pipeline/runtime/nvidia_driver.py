@@ -19,6 +19,8 @@ INSTALL_FOR_CUDA_12 = (
     f"{shlex.quote(sys.executable)} -m pip install --force-reinstall 'torch<2.16' torchvision "
     "--index-url https://download.pytorch.org/whl/cu126"
 )
+BLACKWELL = 10
+"""From this compute capability on, the build for CUDA 12.6 has no kernels."""
 
 
 @dataclass(frozen=True)
@@ -32,13 +34,22 @@ def first_gpu() -> ListedGpu | None:
     """Returns None without a driver, or if CUDA_VISIBLE_DEVICES hides all GPUs."""
     if os.environ.get("CUDA_VISIBLE_DEVICES") in ("", "-1"):
         return None
-    command = ["nvidia-smi", "--query-gpu=name,driver_version", "--format=csv,noheader"]
+    name, _, driver = _query_first_gpu("name,driver_version").rpartition(",")
+    return ListedGpu(name, version) if (version := _major_version(driver)) else None
+
+
+def _query_first_gpu(fields: str) -> str:
+    """Returns a line of CSV. It is empty if there is no driver, or the driver is too old for a field."""
+    command = ["nvidia-smi", f"--query-gpu={fields}", "--format=csv,noheader"]
     try:
-        listed = subprocess.check_output(command, stderr=subprocess.DEVNULL, text=True, timeout=10)
-        name, _, driver = listed.partition("\n")[0].rpartition(",")
-        return ListedGpu(name, int(driver.partition(".")[0]))
+        return subprocess.check_output(command, stderr=subprocess.DEVNULL, text=True, timeout=10).partition("\n")[0]
     except (OSError, ValueError, subprocess.SubprocessError):
-        return None
+        return ""
+
+
+def _major_version(version: str) -> int:
+    major = version.strip().partition(".")[0]
+    return int(major) if major.isdecimal() else 0
 
 
 @cache
@@ -57,7 +68,8 @@ def why_torch_does_not_match(gpu: ListedGpu) -> str:
     if gpu.driver >= (needed := MIN_DRIVER.get(cuda, 0)):
         return ""
     problem = f"the NVIDIA driver has version {gpu.driver}, but this build of torch needs {needed}: update the driver"
-    return f"{problem}, or run `{INSTALL_FOR_CUDA_12}`" if gpu.driver >= MIN_DRIVER[12] else problem
+    suits_cuda_12 = gpu.driver >= MIN_DRIVER[12] and _major_version(_query_first_gpu("compute_cap")) < BLACKWELL
+    return f"{problem}, or run `{INSTALL_FOR_CUDA_12}`" if suits_cuda_12 else problem
 
 
 def suggest_unused_gpu(device: str, command: str = "this command") -> None:

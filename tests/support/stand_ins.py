@@ -13,15 +13,29 @@ from torchvision.models import detection
 PYOPENPOSE = '''
 """The documented API of pyopenpose. It finds PEOPLE, FACE and HANDS in every image."""
 
+import weakref
+
 import numpy as np
 
 OPTIONS, IMAGES = {}, []
 PEOPLE = []  # as in OpenPose's JSON
 FACE = None  # people 70 3
-HANDS = None  # left and right: people 21 3
+HANDS = [None, None]  # left and right: people 21 3
 
 class Datum:
-    cvInputData = poseKeypoints = faceKeypoints = handKeypoints = None
+    poseKeypoints = faceKeypoints = None
+    handKeypoints = [None, None]
+
+    @property
+    def cvInputData(self):
+        assert self._image() is not None, "the image has been freed"
+        return self._image()
+
+    @cvInputData.setter
+    def cvInputData(self, image):
+        """The real binding keeps only the address of the pixels, and ignores their strides."""
+        assert image.flags.c_contiguous
+        self._image = weakref.ref(image)
 
 class VectorDatum(list):
     pass

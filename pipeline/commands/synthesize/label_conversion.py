@@ -7,8 +7,8 @@ from pathlib import Path
 import numpy as np
 import scipy  # loads ndimage on first use, which is slow
 
-from pipeline.io import palettes
-from pipeline.io.annotations.street_palettes import RENDERED, alternative_to_rendered, better_palette
+from pipeline.io.annotations import street_palettes
+from pipeline.io.annotations.street_palettes import RENDERED, STREETS, alternative_to_rendered, better_palette
 from pipeline.io.palettes import VOID, Palette, class_lists
 from pipeline.io.palettes.class_names import canonical, closest_class
 from pipeline.preprocessing.clips.sources import SourceFrame
@@ -17,18 +17,25 @@ from pipeline.runtime.progress import notice
 
 def choose_palette(labels: Sequence[Path], own: Palette, chosen: str) -> Palette:
     """Returns the palette of the label images: the `chosen` one, one that fits better, or the model's `own`."""
+    if chosen == own.name:
+        return own
     if chosen:
-        return own if chosen == own.name else class_lists.load(chosen)
+        return street_palettes.load_for_conversion(labels, chosen) if chosen in STREETS else class_lists.load(chosen)
     if better := better_palette(labels, own.name):
         notice(
             f"The labels have the ids of {better}, and are converted to those of the model; "
             f"--palette {own.name} keeps them"
         )
-        return palettes.load(better)
+        return street_palettes.load_for_conversion(labels, better)
     if own.name == RENDERED and (other := alternative_to_rendered(labels)):
         notice(
             f"warning: the labels are read as {own.name}, but also fit {other}, whose vehicles would be drawn as "
             f"road markings, windows or wheels: add --palette {other}, or confirm with --palette {own.name}"
+        )
+    elif street_palettes.lacks_street(labels, own.name):
+        notice(
+            f"warning: the labels are read as {own.name}, but show no street in it or in another built-in palette: "
+            f"name their palette or their list of classes with --palette, or confirm with --palette {own.name}"
         )
     return own
 

@@ -1,8 +1,9 @@
 """Reads label images, which have the id or the colour of a class at each pixel.
 
 In an image with a colour table, the indices may be ids. But some programs number the colours of each file anew, and
-then only the colours show the classes. So a few images of the sequence are compared first. Simulators and panoptic data
-sets have the id in one colour channel, and may have the number of the object in the others.
+then only the colours show the classes. So a few images of the sequence are compared first. GIF encoders renumber the
+table alike in all files, so their indices are never used. Simulators and panoptic data sets have the id in one colour
+channel, and may have the number of the object in the others.
 """
 
 from collections.abc import Iterable, Sequence
@@ -18,6 +19,7 @@ from PIL import Image
 
 from pipeline.errors import InputError
 from pipeline.io.images import read_exact, read_mode
+from pipeline.io.images.files import GIF
 from pipeline.io.palettes import VOID, Palette
 from pipeline.io.palettes.colours import voc_colour
 
@@ -70,7 +72,8 @@ class LabelImages:
         """
         has_channel = read_mode(path) in ("RGB", "RGBA") and self.coding in CHANNELS
         image = _open(path, "RGBA").getchannel(CHANNELS.index(self.coding)) if has_channel else _open(path)
-        if image.mode in ("P", "RGB") and (self.coding == "colour" or (self.coding == "index" and image.mode == "RGB")):
+        has_no_indices = image.mode == "RGB" or _is_gif(path)
+        if image.mode in ("P", "RGB") and (self.coding == "colour" or (self.coding == "index" and has_no_indices)):
             return self._labels_of_colours(image, path)
         ids = self._ids(image, path)
         return ids if ids.min() == VOID else self.palette.store_labels(ids, str(path), self.new_ids)
@@ -190,6 +193,8 @@ class LabelImages:
     def _labels_of_colours(self, image: Image.Image, path: Path) -> UInt8[np.ndarray, "h w"]:
         label_of: dict[Colour, int] = {BLACK: VOID}
         label_of.update((c.colour, c.id) for c in reversed(self.palette.classes))
+        if _is_gif(path) and self._have_voc_colours:
+            label_of = self._labels_of_voc_colours
         colours = {colour for _, colour in _used_colours(image, path)}
         if unknown := colours - label_of.keys():
             number = "" if len(unknown) == 1 else f", like {len(unknown) - 1} others,"
@@ -200,6 +205,18 @@ class LabelImages:
         as_one_number = np.array([1 << 16, 1 << 8, 1])
         place = np.searchsorted(order @ as_one_number, np.asarray(image.convert("RGB")) @ as_one_number)
         return np.array([label_of[colour] for colour in order], np.uint8)[place]
+
+    @cached_property
+    def _have_voc_colours(self) -> bool:
+        """Most programs give ids the colours of Pascal VOC. In a GIF file, only these colours tell the ids."""
+        if self.unknown_colours:
+            return self.unknown_colours <= self._labels_of_voc_colours.keys()
+        return all(c.colour == voc_colour(c.id) for c in self.palette.classes if c.id)  # 0 is not drawn black
+
+    @cached_property
+    def _labels_of_voc_colours(self) -> dict[Colour, int]:
+        ids = (self.new_ids or {c.id: c.id for c in self.palette.classes}) | dict.fromkeys(self.palette.void, VOID)
+        return {voc_colour(old): new for old, new in ids.items()}
 
     @cached_property
     def _all_have_one_bit(self) -> bool:
@@ -217,6 +234,10 @@ def sample_files(files: Sequence[Path]) -> Sequence[Path]:
 
 def _open(path: Path, *more_modes: str) -> Image.Image:
     return read_exact(path, (*MODES, *more_modes), RULE)
+
+
+def _is_gif(path: Path) -> bool:
+    return path.suffix.lower() == GIF
 
 
 def _grey_values(colours: Iterable[Colour]) -> set[int]:

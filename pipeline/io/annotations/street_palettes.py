@@ -6,6 +6,7 @@ label ids. But only the right palette puts the road at the bottom of the picture
 
 from collections.abc import Sequence
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 
 import numpy as np
@@ -16,7 +17,7 @@ from pipeline.io import palettes
 from pipeline.io.annotations.label_files import LabelImages, sample_files
 from pipeline.io.palettes import Palette
 
-STREETS = ("camvid", "cityscapes_train", "cityscapes", "carla", "carla_old")
+STREETS = ("camvid", "cityscapes_train", "cityscapes", "carla", "carla_ue5", "carla_old")
 RENDERED = "sample_street"
 """The palette of the bundled models. It is never guessed, because its first ids are Cityscapes' training ids."""
 RENDERED_PARTS = range(13, 21)
@@ -30,6 +31,8 @@ ABOVE = {"sky", "building", "vegetation", "tree", "window", "roof"}
 def looks_like_street(labels: Sequence[UInt8[np.ndarray, "_ _"]], palette: Palette) -> bool:
     below = [c.id for c in palette.classes if c.name in BELOW]
     above = [c.id for c in palette.classes if c.name in ABOVE]
+    if palette.name == "carla_old":
+        above.append(0)  # before version 0.9.10, the sky is unlabelled
     labelled = [label for label in labels if label.min() < label.max()]
     if not labelled:
         return False
@@ -46,15 +49,36 @@ def better_palette(files: Sequence[Path], name: str) -> str | None:
     if name not in (*STREETS, RENDERED) or _shows_street(files, name):
         return None
     streets = [other for other in STREETS if other != name and _shows_street(files, other)]
-    if name == RENDERED and not streets and not _read_sample(files, name):
-        choices = " or ".join(f"--palette {other}" for other in STREETS if _read_sample(files, other))
-        if choices:
-            raise InputError(f"{files[0].parent}: the labels do not have the ids of the model: add {choices}")
+    if name == RENDERED and not streets and _fit_only_other_palettes(files, name):
+        raise InputError(
+            f"{files[0].parent}: the labels do not have the ids of the model, and show no street in a built-in "
+            "palette: name their palette or their list of classes with --palette"
+        )
     # The palettes of Cityscapes and CARLA agree on what a colour means, so any of them will do.
     by_colour = (
         other for other in streets if LabelImages(sample_files(files), palettes.load(other)).coding == "colour"
     )
     return next(by_colour, None) or single_palette(streets, files[0].parent)
+
+
+def _fit_only_other_palettes(files: Sequence[Path], name: str) -> bool:
+    return not _read_sample(files, name) and any(_read_sample(files, other) for other in STREETS)
+
+
+def lacks_street(files: Sequence[Path], name: str) -> bool:
+    """Returns whether the images can be read with this palette of streets, but then show none."""
+    return name in (*STREETS, RENDERED) and bool(_read_sample(files, name)) and not _shows_street(files, name)
+
+
+def load_for_conversion(files: Sequence[Path], name: str) -> Palette:
+    """Loads a palette. Of CARLA's, it loads the version that suits these images."""
+    palette = palettes.load("carla_ue5" if name == "carla" else name)  # it only adds a class
+    if name == "carla_old":
+        unlabelled, *others = palette.classes
+        sky = next(c.id for c in others if c.name == "sky")
+        if not any(sky in label for label in _read_sample(files, name)):
+            return replace(palette, classes=(replace(unlabelled, name="sky"), *others))
+    return palette
 
 
 def alternative_to_rendered(files: Sequence[Path]) -> str | None:
@@ -65,6 +89,7 @@ def alternative_to_rendered(files: Sequence[Path]) -> str | None:
 
 def single_palette(names: Sequence[str], folder: Path) -> str | None:
     """Returns the palette in which the labels look like a street, or None. Raises InputError for several `names`."""
+    names = [name for name in names if name != "carla_ue5" or "carla" not in names]
     if len(names) > 1:
         choices = " or ".join(f"--palette {name}" for name in names)
         raise InputError(

@@ -31,10 +31,14 @@ def canonical(name: str) -> str:
 
 
 def closest_class(name: str, palette: Palette) -> Class | None:
-    """Returns the class with this name, or else with another spelling of it, a synonym, or a fallback."""
+    """Returns the class with this name, or else with another spelling of it, a synonym, or a fallback.
+
+    A name such as Mapillary's `Lane Marking - Dashed Line` also matches the class before the dash.
+    """
     matches = [c for key in (str, _normalize, canonical) for c in palette.classes if key(c.name) == key(name)]
     matches += [c for fallback in _fallbacks(name) for c in palette.classes if canonical(c.name) == fallback]
-    return next(iter(matches), None)
+    general, dash, _ = name.partition(" - ")
+    return next(iter(matches), closest_class(general, palette) if dash else None)
 
 
 def allowed_labels(name: str, palette: Palette, *, match_synonyms: bool = False) -> list[int]:

@@ -22,6 +22,9 @@ def load(name: str) -> Palette:
             f"palette {name}: there is no such palette; built in are {built_in}, or give the path of a .yaml file"
         )
     written = yaml_file.values(tables.read_text(path), path)
+    if path.parent == Path(__file__).parent and "extends" in written:
+        base = load(written["extends"])
+        written = {"classes": [*base.classes, *written["classes"]], "void": base.void}
     if not isinstance(written, dict) or written.keys() != {"classes", "void"}:
         raise InputError(f"{path}: a palette has the keys classes and void")
     try:

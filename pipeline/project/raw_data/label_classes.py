@@ -112,7 +112,8 @@ def find_street_reading(survey: LabelSurvey, packing: params.Packing | None) -> 
                 return reading
             if is_street:
                 streets[name] = reading
-    fitting = [name for name in streets if not streets[name].unknown or len(streets) == 1]
+    is_unambiguous = len(streets) == 1 or streets.keys() == {"carla", "carla_ue5"}
+    fitting = [name for name in streets if not streets[name].unknown] or ([*streets][:1] if is_unambiguous else [])
     if chosen := single_palette(fitting, survey.examples[0].parent):
         notice(
             f"The labels show a street in the palette {chosen}, so the classes get its names. "

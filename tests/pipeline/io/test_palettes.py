@@ -64,8 +64,8 @@ def test_invalid_palette_file_raises(tmp_path, text, problem):
 
 def test_unknown_palette_raises_with_the_built_in_names():
     names = (
-        "apolloscape, bdd100k_tracking, camvid, carla, carla_old, cityscapes, cityscapes_train, mots, object, "
-        "sample_street, synthia, voc"
+        "apolloscape, bdd100k_tracking, camvid, carla, carla_old, carla_ue5, cityscapes, cityscapes_train, mots, "
+        "object, sample_street, synthia, voc"
     )
     with pytest.raises(InputError, match=f"built in are {names}"):
         palettes.load("citys")

@@ -167,6 +167,17 @@ def test_correlations_in_chunks_equal_those_of_ptlflow_and_keep_their_positions_
     assert torch.equal(translated, original["iter_translated_spatial_correlation_sample"](*exact, flow, patch_size=9))
 
 
+@pytest.mark.slow
+def test_flownet2_keeps_its_positions_when_it_warps_with_bfloat16():
+    from ptlflow.models.flownet.flownet2 import FlowNet2
+
+    ptlflow.import_ptlflow()
+    columns = torch.arange(2048.0).expand(1, 1, 3, 2048)
+    with torch.autocast("cpu", torch.bfloat16):
+        warped = FlowNet2.warp(None, columns, torch.zeros(1, 2, 3, 2048, dtype=torch.bfloat16))
+    torch.testing.assert_close(warped[..., 1, 1:-1], columns[..., 1, 1:-1], atol=0.01, rtol=0)
+
+
 def test_a_network_gets_one_pair_at_a_time():
     def network(source, target):
         assert len(source) == 1

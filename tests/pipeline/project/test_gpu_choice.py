@@ -32,9 +32,10 @@ def new_project(project, monkeypatch):
 def install_driver(tmp_path_factory, monkeypatch):
     """Puts an nvidia-smi on PATH that prints its documented CSV format."""
 
-    def install(version):
+    def install(version, capability="7.5"):
         program = tmp_path_factory.mktemp("bin") / "nvidia-smi"
-        program.write_text(f"#!/bin/sh\necho 'Tesla T4, {version}'\n")
+        answers = f"*=compute_cap) echo {capability};; *=name,driver_version) echo 'Tesla T4, {version}';; *) exit 2"
+        program.write_text(f"#!/bin/sh\ncase $1 in {answers};; esac\n")
         program.chmod(0o755)
         monkeypatch.setenv("PATH", str(program.parent), prepend=os.pathsep)
         monkeypatch.setattr(nvidia_driver, "cuda_of_torch", lambda: 13)
@@ -110,14 +111,15 @@ def test_the_option_holds_for_one_run_and_writes_nothing(monkeypatch, command):
 
 
 @pytest.mark.parametrize(
-    ("version", "advice"),
+    ("version", "capability", "advice"),
     [
-        ("550.54.15", "/whl/cu126`\n"),
-        ("470.57.02", "version 470, but this build of torch needs 580: update the driver\n"),
+        ("550.54.15", "7.5", "/whl/cu126`\n"),
+        ("570.86.16", "12.0", "version 570, but this build of torch needs 580: update the driver\n"),
+        ("470.57.02", "7.5", "version 470, but this build of torch needs 580: update the driver\n"),
     ],
 )
-def test_an_old_driver_is_named(install_driver, monkeypatch, capsys, version, advice):
-    install_driver(version)
+def test_an_old_driver_is_named(install_driver, monkeypatch, capsys, version, capability, advice):
+    install_driver(version, capability)
     monkeypatch.setattr("torch.cuda.is_available", lambda: False)
     assert machine.count_gpus() == 0
     assert capsys.readouterr().err.endswith(advice)

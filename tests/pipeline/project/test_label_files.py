@@ -5,12 +5,14 @@ from pathlib import Path
 
 import numpy as np
 import pytest
+from PIL import Image
 
 from flows import driver
 from pipeline import paths
 from pipeline.errors import InputError
 from pipeline.io import manifest, palettes
 from pipeline.io.palettes import class_lists
+from pipeline.io.palettes.colours import voc_colour
 from tests.conftest import change_params
 from tests.support import streets
 from tests.support.new_project import empty_project, new  # noqa: F401
@@ -44,6 +46,21 @@ def test_labels_with_a_suffix_or_as_gif_belong_to_their_images(image, label, cap
     new(STILLS)
     streets.assert_labels_fit({name: [10 * t] for t, name in zip(range(4), streets.read(), strict=True)})
     assert "left out" not in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("has_black_map", [False, True])
+def test_gif_files_keep_their_ids_although_the_encoder_renumbers_them(has_black_map):
+    labels = [np.uint8([0, 2, 10, 2, 0, 10])[streets.kinds(10 * t)] for t in range(4)]
+    labels[2] *= not has_black_map
+    Path("raw/labels").mkdir(parents=True)
+    for name, label in zip("abcd", labels, strict=True):
+        streets.write(f"raw/images/{name}.png", streets.frame, [0])
+        image = Image.fromarray(label)
+        image.putpalette([value for id_ in range(256) for value in voc_colour(id_)])
+        image.save(f"raw/labels/{name}.gif")
+    Path("list.txt").write_text("0: ground\n1: wall\n2: tree\n10: car\n")
+    new(f"{STILLS} --palette list.txt")
+    np.testing.assert_array_equal([frames[0].label for frames in streets.read().values()], labels)
 
 
 @pytest.mark.parametrize(

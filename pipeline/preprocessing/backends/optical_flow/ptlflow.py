@@ -48,19 +48,29 @@ def _load(file: Path, model: str, device: str) -> nn.Module:
 
 @cache
 def import_ptlflow() -> Any:
-    """Imports ptlflow, which takes seconds, and replaces the correlations that it uses in place of compiled ones."""
+    """Imports ptlflow, which takes seconds, and replaces its correlations and FlowNet's warping."""
     # its other networks warn in three ways about libraries that they lack
     logging.getLogger("dinov2").setLevel(logging.ERROR)
     with warnings.catch_warnings(action="ignore"), redirect_stdout(StringIO()):
         import ptlflow
         from ptlflow.models.flownet import submodules as flownet
+        from ptlflow.models.flownet.flownet2 import FlowNet2
+        from ptlflow.models.flownet.flownetcs import FlowNetCS
+        from ptlflow.models.flownet.flownetcss import FlowNetCSS
         from ptlflow.utils import correlation
 
     if flownet.spatial_correlation_sample is correlation.iter_spatial_correlation_sample:
         flownet.spatial_correlation_sample = _in_chunks(flownet.spatial_correlation_sample)
     for name in ("iter_spatial_correlation_sample", "iter_translated_spatial_correlation_sample"):
         setattr(correlation, name, _in_chunks(getattr(correlation, name)))
+    for network in (FlowNet2, FlowNetCS, FlowNetCSS):
+        network.warp = _with_float32_flow(network.warp)
     return ptlflow
+
+
+def _with_float32_flow(warp: Callable[..., Tensor]) -> Callable[..., Tensor]:
+    """On a CPU, positions get the type of the flow. In bfloat16, they would be up to 5 pixels off."""
+    return lambda network, image, flow: warp(network, image, flow.float())
 
 
 def _in_chunks(correlate: Callable[..., Tensor]) -> Callable[..., Tensor]:

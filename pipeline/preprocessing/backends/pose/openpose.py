@@ -31,7 +31,8 @@ def build(folder_weights: str, net_resolution: str = "-1x368", face: bool = True
 
 def _people(wrapper: Any, rgb: UInt8[np.ndarray, "h w 3"]) -> list[Person]:
     datum = pyopenpose.Datum()
-    datum.cvInputData = np.ascontiguousarray(rgb[..., ::-1])  # BGR
+    bgr = np.ascontiguousarray(rgb[..., ::-1])  # the datum keeps only a pointer, so this variable must outlive the call
+    datum.cvInputData = bgr
     wrapper.emplaceAndPop(pyopenpose.VectorDatum([datum]))
     keypoints = np.zeros((len(_points(datum.poseKeypoints)), POINTS, 3), np.float32)
     left, right = datum.handKeypoints if datum.handKeypoints is not None else (None, None)

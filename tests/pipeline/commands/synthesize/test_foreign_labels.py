@@ -68,8 +68,36 @@ def test_a_class_list_names_the_ids():
 
 
 def test_maps_that_show_no_street_need_a_palette():
-    with pytest.raises(InputError, match="add --palette cityscapes or --palette carla$"):
+    with pytest.raises(InputError, match="show no street in a built-in palette: name their palette"):
         convert(streets.label(0)[::-1])
+
+
+def test_maps_that_fit_the_model_but_show_no_street_get_a_warning(capsys):
+    convert(streets.kinds(0) + 2)
+    assert "warning: the labels are read as sample_street, but show no street" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("sky", [0, 13])
+def test_carla_with_and_without_a_class_for_the_sky(sky):
+    np.testing.assert_array_equal(convert(np.where(STREET == 10, sky, streets.label(0, "carla_old"))), STREET)
+
+
+@pytest.mark.parametrize("as_colours", [False, True])
+def test_carla_with_rocks(as_colours, capsys):
+    label = streets.label(0, "carla")
+    colours = palettes.load("carla").paint(label)
+    label[14:18, 60:64], colours[14:18, 60:64] = 29, (180, 130, 70)
+    np.testing.assert_array_equal(convert(colours if as_colours else label), STREET)
+    assert "rock -> nearest label" in capsys.readouterr().err
+
+
+def test_the_names_of_mapillary_match(capsys):
+    names = ["Lane Marking - Dashed Line", "Lane Marking (only) - Other", "Traffic Light - General (Upright)"]
+    names += ["Person Group", "Utility Pole"]
+    Path("list.txt").write_text("".join(f"{id_}: {name}\n" for id_, name in enumerate(names)))
+    label = convert(np.uint8([[0, 1, 2, 3, 4]]).repeat(8, axis=0).repeat(8, axis=1), "carla", "list.txt")
+    found = [palettes.load("carla").names()[id_] for id_ in label[0, ::8]]
+    assert found == ["road line", "road line", "traffic light", "person", "pole"]
 
 
 @pytest.mark.slow

@@ -9,6 +9,7 @@ from PIL import Image
 from pipeline.errors import InputError
 from pipeline.io import palettes
 from pipeline.io.annotations.label_files import LabelImages
+from pipeline.io.palettes.colours import voc_colour
 from pipeline.older_releases.conversions import label_conversion
 
 CITYSCAPES, CAMVID = palettes.load("cityscapes"), palettes.load("camvid")
@@ -69,6 +70,12 @@ def test_colours_become_the_classes_of_the_palette(tmp_path, mode):
     black = {**COLOURS, 255: (0, 0, 0)}
     images = [with_table(label, black, renumber=True) for label in labels]
     np.testing.assert_array_equal(read(tmp_path, [image.convert(mode) for image in images], classes), labels)
+
+
+def test_gif_files_with_the_colours_of_voc(tmp_path):
+    labels = [*LABELS, 0 * LABELS[0]]
+    images = [with_table(label, {n: voc_colour(n) for n in range(256)}, renumber=False) for label in labels]
+    np.testing.assert_array_equal(read(tmp_path, images, ending="gif"), labels)
 
 
 def test_frame_without_labels(tmp_path):
