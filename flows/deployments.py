@@ -1,135 +1,123 @@
-"""The Prefect flows preprocess, train and evaluate. Each runs all stages up to a target, independent ones in parallel.
-
-driver.py prepares the run, as for `vid2vid run`. Each stage runs in a thread, and stage_flow.py shows it as a subflow.
-"""
+"""The Prefect flows preprocess, train and evaluate. Each runs all stages up to a target, as `vid2vid run` does."""
 
 import logging
 import os
 import select
 import signal
 import time
-import traceback
-from collections import Counter
-from collections.abc import Iterator
-from concurrent.futures import Future, ThreadPoolExecutor, wait
-from contextlib import ExitStack, contextmanager, nullcontext, suppress
-from dataclasses import dataclass
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager, suppress
 from itertools import zip_longest
 from pathlib import Path
-from threading import Lock, Thread
-from typing import Any, Literal
+from threading import Thread
+from typing import Any, ParamSpec
 from uuid import UUID
 
-from prefect import State, flow
+from prefect import Flow, State, flow
 from prefect.exceptions import CancelledRun, FailedRun, TerminationSignal
 from prefect.runtime import flow_run
 from prefect.states import Cancelled, Completed, Failed
 
-from flows import driver, environment, stage_flow, stage_locks
+from flows import driver, environment, recomputing, stage_flow, stage_locks
 from flows.artifacts import Artifacts
-from flows.logged_run import SUPERSEDED, logged
+from flows.logged_run import DRY_RUN, SUPERSEDED, logged
 from flows.run_display import RunDisplay
-from flows.stage_locks import FilesInUse
+from flows.scheduler import Scheduler, StageEnding
 from pipeline import paths
-from pipeline.engine.dry_run import StageForecast, table
-from pipeline.engine.plan import job_maker
-from pipeline.engine.runner import StageSummary
+from pipeline.engine import final_messages
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target, all_up_to, with_upstream
-from pipeline.engine.unused_stages import is_unused
-from pipeline.errors import InputError, one_line, with_unit
-from pipeline.io.manifest import WHOLE, Row
-from pipeline.io.store import Store
-from pipeline.params.file import load
+from pipeline.errors import InputError, with_unit
+from pipeline.io.manifest import Row
 from pipeline.runtime import log, subprocesses
+
+P = ParamSpec("P")
 
 MAX_ERROR_LINES = 20
 """Only the last lines of a longer error message are shown."""
 OUTAGE_SECONDS = 24 * 3600.0
 """How long a run that has ended waits for its server to come back."""
 CANCELLED = "Cancelled, or interrupted by SIGTERM; finished work is kept"
-BUSY_RETRIES, BUSY_SECONDS = 60, 5.0
-"""Number of retries, and the delay between them, for a stage whose files another run or DVC command uses."""
-
-GPUS = Lock()
-"""Stages that compute on the GPUs take turns, because each fills all of them. Other stages run beside them."""
-
-# Prefect logs a failed or cancelled state twice: as a message, and as an "unexpected exception" with a traceback.
-logging.getLogger("prefect.flow_runs").addFilter(
-    lambda record: not (record.exc_info and isinstance(record.exc_info[1], FailedRun | CancelledRun))
-)
-
-
-@dataclass(frozen=True)
-class StageEnding:
-    """How a stage has ended."""
-
-    result: Literal["ran", "unchanged", "failed", "cancelled", "not run"]
-    """`not run`: an upstream stage has failed or was cancelled."""
-    counts: str = ""
-    """How many clips were computed, reused and failed."""
-    errors: str = ""
-
-    @classmethod
-    def from_summary(cls, summary: StageSummary | None) -> "StageEnding":
-        if summary is None:
-            return cls("unchanged")
-        errors = "\n".join(summary.errors().splitlines()[-MAX_ERROR_LINES:])
-        return cls("failed" if summary.failed else "ran", summary.counts(), errors)
-
-
-@flow(flow_run_name="preprocess {dataset}")
-def preprocess(dataset: str, path: str | None = None, trial: bool = False, sync: bool = False) -> State[Any]:
-    """Turns raw video into the data set that a model is trained on.
+PARAMETERS = """
 
     Args:
         dataset: The name of a dataset in params.yaml.
         path: Folder of the raw files. Needed once, to add a dataset of the catalog to params.yaml.
         trial: Only rehearse the run on a few clips, to find faults and to estimate time, memory and disk space.
         sync: Pull with git and DVC before the run. Commit and push its results afterwards.
-    """
-    return run_up_to(all_up_to("dataset"), dataset, path, trial, sync=sync)
+        dry: Only list the stages that would run, and why.
+        recompute: A stage to compute again, with all later ones. It changes params.yaml.
+"""
 
 
-@flow(flow_run_name="train {dataset}")
-def train(dataset: str, path: str | None = None, trial: bool = False, sync: bool = False) -> State[Any]:
-    """Runs all stages up to the trained networks.
-
-    Args:
-        dataset: The name of a dataset in params.yaml.
-        path: Folder of the raw files. Needed once, to add a dataset of the catalog to params.yaml.
-        trial: Only rehearse the run on a few clips, to find faults and to estimate time, memory and disk space.
-        sync: Pull with git and DVC before the run. Commit and push its results afterwards.
-    """
-    return run_up_to(["train", "train_image_generator"], dataset, path, trial, sync=sync)
+def _repeats_the_log(record: logging.LogRecord) -> bool:
+    """Prefect logs the message of the last state, and that of a failed or cancelled one also with a traceback."""
+    if getattr(record, "flow_name", "") in ("preprocess", "train", "evaluate"):
+        is_ending = record.exc_info and isinstance(record.exc_info[1], FailedRun | CancelledRun)
+        return bool(is_ending) or record.getMessage().startswith("Finished in state")
+    return False
 
 
-@flow(flow_run_name="evaluate {dataset}")
-def evaluate(
-    dataset: str, path: str | None = None, trial: bool = False, sync: bool = False, allow_training: bool = True
-) -> State[Any]:
-    """Runs all stages up to the scores and the report.
-
-    Args:
-        dataset: The name of a dataset in params.yaml.
-        path: Folder of the raw files. Needed once, to add a dataset of the catalog to params.yaml.
-        trial: Only rehearse the run on a few clips, to find faults and to estimate time, memory and disk space.
-        sync: Pull with git and DVC before the run. Commit and push its results afterwards.
-        allow_training: With false, a model that is out of date is an error.
-    """
-    return run_up_to(["report"], dataset, path, trial, sync=sync, allow_training=allow_training)
+logging.getLogger("prefect.flow_runs").addFilter(lambda record: not _repeats_the_log(record))
 
 
-def run_up_to(
-    stages: list[str],
+def _as_flow(function: Callable[P, State[Any]]) -> Flow[P, State[Any]]:
+    """Prefect's form takes the description of each parameter from the docstring."""
+    summary, _, more_parameters = (function.__doc__ or "").partition("\n\n    Args:\n")
+    function.__doc__ = summary + PARAMETERS + more_parameters
+    return flow(flow_run_name=f"{function.__name__} {{dataset}}")(function)
+
+
+@_as_flow
+def preprocess(
     dataset: str,
     path: str | None = None,
     trial: bool = False,
-    *,
+    sync: bool = False,
+    dry: bool = False,
+    recompute: str | None = None,
+) -> State[Any]:
+    """Turns raw video into the data set that a model is trained on."""
+    return run_up_to(all_up_to("dataset"), dataset, path, trial, sync=sync, dry=dry, recompute=recompute)
+
+
+@_as_flow
+def train(
+    dataset: str,
+    path: str | None = None,
+    trial: bool = False,
+    sync: bool = False,
+    dry: bool = False,
+    recompute: str | None = None,
+) -> State[Any]:
+    """Runs all stages up to the trained networks."""
+    return run_up_to(["train", "train_image_generator"], dataset, path, trial, sync=sync, dry=dry, recompute=recompute)
+
+
+@_as_flow
+def evaluate(
+    dataset: str,
+    path: str | None = None,
+    trial: bool = False,
     sync: bool = False,
     allow_training: bool = True,
+    dry: bool = False,
+    recompute: str | None = None,
 ) -> State[Any]:
-    """Runs these stages and all that they depend on. Returns a failed state if any stage fails."""
+    """Runs the stages that the report needs. The quality page is not among them.
+
+    Args:
+        allow_training: With false, a model that is out of date is an error.
+    """
+    return run_up_to(
+        ["report"], dataset, path, trial, sync=sync, dry=dry, recompute=recompute, allow_training=allow_training
+    )
+
+
+def run_up_to(
+    stages: list[str], dataset: str, path: str | None = None, trial: bool = False, **options: Any
+) -> State[Any]:
+    """Runs these stages and all that they depend on. `options` are the other parameters of a flow."""
     display = RunDisplay(flow_run.name, environment.api_urls()[0], UUID(flow_run.id) if flow_run.id else None)
     if display.flow_run:
         display.start()
@@ -137,11 +125,15 @@ def run_up_to(
             Thread(target=_discard_output_once_closed, args=[descriptor], daemon=True).start()
     try:
         with logged(dataset, f"the flow run {flow_run.name} of Prefect, {flow_run.id}") as ending:
-            folder = Path(path) if path else None
-            state = _run(stages, dataset, folder, display, trial=trial, sync=sync, allow_training=allow_training)
-            if state.is_failed():
-                log.note(state.message, logging.ERROR)
-            ending.result = "Succeeded" if state.name == "Completed" else str(state.name)
+            try:
+                targets = [Target(stage, dataset) for stage in stages]
+                state = _run(targets, Path(path) if path else None, display, trial=trial, **options)
+            except InputError as error:
+                log.error(error)
+                state = Failed(message=str(error))
+            except TerminationSignal:
+                state = Cancelled(message=CANCELLED)
+            ending.result = "Succeeded" if state.name in ("Completed", DRY_RUN) else str(state.name)
     finally:
         if display.flow_run:
             display.finish()
@@ -167,33 +159,33 @@ def _wait_for_server(display: RunDisplay) -> None:
 
 
 def _run(
-    stages: list[str],
-    dataset: str,
+    targets: list[Target],
     path: Path | None,
     display: RunDisplay,
     *,
     trial: bool,
-    sync: bool,
-    allow_training: bool,
+    sync: bool = False,
+    dry: bool = False,
+    recompute: str | None = None,
+    allow_training: bool = True,
 ) -> State[Any]:
-    try:
+    dataset = targets[0].dataset
+    driver.check_options(dataset, path, recompute, dry=dry, trial=trial, sync=sync)
+    if dry:
+        count = driver.show_dry_run(
+            targets, recomputing.with_request(recompute, targets), allow_training=allow_training
+        )
+        return Completed(name=DRY_RUN, message=f"{with_unit(count, 'stage')} would run")
+    if not sync:  # the pull may bring the dataset
+        driver.add_missing(dataset, path)
+    subprocesses.terminate_when(display.cancelled.is_set)
+    deployment = f"{flow_run.flow_name}/{dataset}"
+    with stage_locks.taking_turn(deployment, f"an earlier run of {deployment}"):
         if trial:
-            driver.require_added(dataset, path, "a trial")
-        if sync:  # the pull may bring the dataset
-            driver.reject_path(dataset, path, "a synced run")
-        else:
-            driver.add_missing(dataset, path)
-        subprocesses.terminate_when(display.cancelled.is_set)
-        deployment = f"{flow_run.flow_name}/{dataset}"
-        with stage_locks.taking_turn(deployment, f"an earlier run of {deployment}"):
-            if trial:
-                return _rehearse(stages, dataset, display)
-            run = _run_synced if sync else _run_stages
-            return run([Target(stage, dataset) for stage in stages], display, allow_training=allow_training)
-    except InputError as error:
-        return Failed(message=str(error))
-    except TerminationSignal:
-        return Cancelled(message=CANCELLED)
+            return _rehearse([target.stage for target in targets], dataset, display)
+        if recompute:
+            recomputing.save_request(recompute, targets, allow_training=allow_training)
+        return (_run_synced if sync else _run_stages)(targets, display, allow_training=allow_training)
 
 
 def _run_synced(targets: list[Target], display: RunDisplay, *, allow_training: bool) -> State[Any]:
@@ -222,7 +214,7 @@ def _showing_transfer(name: str, dataset: str, display: RunDisplay) -> Iterator[
     if not display.flow_run:
         yield
         return
-    with stage_flow.open_display(Target(name, dataset), environment.api_urls()[0], display) as transfer:
+    with stage_flow.open_display(Target(name, dataset), environment.api_urls()[0], display, None) as transfer:
         subprocesses.terminate_when(transfer.cancelled.is_set)
         yield
 
@@ -230,22 +222,26 @@ def _showing_transfer(name: str, dataset: str, display: RunDisplay) -> Iterator[
 def _run_stages(targets: list[Target], display: RunDisplay, *, allow_training: bool) -> State[Any]:
     with stage_locks.using_workspace():
         prepared = driver.prepare(targets, allow_training=allow_training)
-        for line in prepared.rerun_messages():
-            log.say(line)
-        rows = _stage_table(prepared, _run_all(prepared, display) if prepared.steps else {})
-    _show_artifacts(rows, prepared.targets[0], display)
-    if display.cancelled.is_set():
-        return Cancelled(message=CANCELLED)
-    if failed := [f"{row['stage']}: {row['why']}" for row in rows.values() if row["result"] == "failed"]:
-        return Failed(message="\n".join(failed))
-    results = Counter(row["result"] for row in rows.values())
-    if results["cancelled"]:
-        return Cancelled(message=CANCELLED)
-    if prepared.steps:
-        prepared.remember_success()
-    ran = f"{with_unit(results['ran'], 'stage')} ran"
-    unchanged = f"{results['unchanged']} {'was' if results['unchanged'] == 1 else 'were'} up to date"
-    return Completed(message=f"{ran}, {unchanged}")
+        pull = Target("pull", targets[0].dataset)
+        for target in (step.target for step in prepared.steps):
+            display.upstream[target] = {pull, *with_upstream([target], prepared.all_params)} - {target}
+        scheduler = Scheduler(prepared, environment.api_urls()[0], display)
+        # SIGTERM cancels the stages, so that a training saves its state. Prefect's handler would wait for their end.
+        signal.signal(signal.SIGTERM, lambda *_: display.cancelled.set())
+        with suppress(KeyboardInterrupt):
+            scheduler.run()
+    _show_artifacts(endings := scheduler.endings(), targets[0], display)
+    if scheduler.has_succeeded and not display.cancelled.is_set():
+        final_messages.show_result(targets, prepared.all_params)
+        log.say(summary := scheduler.summary())
+        return Completed(message=summary)
+    scheduler.show_table()
+    failed = "\n".join(f"{target}: {_last_lines(end.why)}" for target, end in endings.items() if end.result == "failed")
+    return Failed(message=failed) if failed and not display.cancelled.is_set() else Cancelled(message=CANCELLED)
+
+
+def _last_lines(text: str) -> str:
+    return "\n".join(text.splitlines()[-MAX_ERROR_LINES:])
 
 
 def _rehearse(stages: list[str], dataset: str, display: RunDisplay) -> State[Any]:
@@ -263,99 +259,17 @@ def _rehearse(stages: list[str], dataset: str, display: RunDisplay) -> State[Any
     return Completed(message="\n".join([*findings.warnings, findings.summary()]))
 
 
-def _show_artifacts(rows: dict[Target, Row], last: Target, display: RunDisplay) -> None:
+def _show_artifacts(endings: dict[Target, StageEnding], last: Target, display: RunDisplay) -> None:
     """Shows the table of stages, and the pages and scores that they have made."""
-    display.show(Artifacts.show_table, *last, "stages", rows=list(rows.values()), description=f"Stages up to {last}")
-    for target, row in rows.items():
-        if row["result"] not in ("ran", "unchanged"):
-            continue
+    rows: list[Row] = [
+        {"stage": str(target), "result": ending.result, "clips": ending.clips, "why": _last_lines(ending.why)}
+        for target, ending in endings.items()
+    ]
+    display.show(Artifacts.show_table, *last, "stages", rows=rows, description=f"Stages up to {last}")
+    for target in (target for target, ending in endings.items() if ending.has_output):
         if STAGES[target.stage].page_title and (target.folder / "index.html").is_file():
             display.show(Artifacts.show_page, *target)
         if target.stage == "segmentation_scores":
             display.show(Artifacts.show_label_scores, target.dataset)
         if target.stage == "evaluate":
             display.show(Artifacts.show_scores, target.dataset)
-
-
-def _run_all(prepared: driver.PreparedRun, display: RunDisplay) -> dict[Target, StageEnding]:
-    """Runs each stage in a thread, after the stages that it reads.
-
-    SIGTERM cancels the stages, so that a training saves its state. Prefect's own handler would wait for their end.
-    """
-    signal.signal(signal.SIGTERM, lambda *_: display.cancelled.set())
-    pull = Target("pull", prepared.targets[0].dataset)
-    futures: dict[Target, Future[StageEnding]] = {}
-    with prepared.running(), ThreadPoolExecutor(len(prepared.steps)) as threads:
-        for step in prepared.steps:
-            display.upstream[step.target] = {pull, *with_upstream([step.target], prepared.all_params)} - {step.target}
-            inputs = [futures[target] for target in step.target.reads(prepared.all_params)]
-            futures[step.target] = threads.submit(_run_after, inputs, step, prepared=prepared, display=display)
-        try:
-            wait(futures.values())
-        except KeyboardInterrupt:
-            display.cancelled.set()
-    return {target: future.result() for target, future in futures.items()}
-
-
-def _run_after(
-    inputs: list[Future[StageEnding]], step: StageForecast, *, prepared: driver.PreparedRun, display: RunDisplay
-) -> StageEnding:
-    """Waits for the stages that this one reads, and runs it if they have succeeded."""
-    if any(future.result().result not in ("ran", "unchanged") for future in inputs):
-        return StageEnding("not run")
-    try:
-        return _run_when_free(step, prepared, display)
-    except InputError as error:
-        subflow = display.children.get(step.target, display)
-        if display.cancelled.is_set() or subflow.cancelled.is_set():
-            return StageEnding("cancelled")
-        return StageEnding("failed", errors=str(error))
-    except Exception as error:  # independent stages still run
-        log.error(traceback.format_exc())
-        return StageEnding("failed", errors=one_line(error))
-
-
-def _run_when_free(step: StageForecast, prepared: driver.PreparedRun, display: RunDisplay) -> StageEnding:
-    """Runs a stage once its GPUs and files are free. Its subflow starts only then."""
-    retries = 0
-    while True:
-        try:
-            with GPUS if step.missing and _uses_gpus(*step.target) else nullcontext():
-                if display.cancelled.is_set():
-                    return StageEnding("cancelled")
-                return StageEnding.from_summary(prepared.run_stage(step, environment.api_urls()[0], display))
-        except FilesInUse as error:
-            if retries == BUSY_RETRIES:
-                raise
-            if retries == 0:
-                log.say(f"{step.target} is waiting for its files: {error}")
-        retries += 1
-        display.cancelled.wait(BUSY_SECONDS)
-
-
-def _uses_gpus(stage: str, dataset: str) -> bool:
-    with suppress(InputError):  # the stage reports it
-        all_params = load(paths.PARAMS)
-        if all_params.machine.device == "cuda" and not is_unused(stage, dataset, all_params):
-            make_job = job_maker(STAGES[stage], dataset, all_params, Store(paths.store()))
-            names = all_params.entry(dataset).extra_maps or [""]  # each has its own back-end
-            return any(make_job(WHOLE, {"map": name}, {}).uses_gpu for name in names)
-    return False
-
-
-def _stage_table(prepared: driver.PreparedRun, ended: dict[Target, StageEnding]) -> dict[Target, Row]:
-    """Returns the table in the UI, with a row for each stage that is used or has failed."""
-    causes = {step.target: table.why(step) for step in prepared.steps}
-    rows = {}
-    for stage in with_upstream(prepared.targets, prepared.all_params):
-        ending = ended.get(stage, StageEnding("unchanged"))
-        if ending.result == "failed":
-            rows[stage] = {"stage": str(stage), "result": "failed", "clips": ending.counts, "why": ending.errors}
-        elif not is_unused(*stage, prepared.all_params):
-            rows[stage] = {
-                "stage": str(stage),
-                "result": ending.result,
-                "clips": ending.counts,
-                "why": causes.get(stage, ""),
-            }
-    return rows

@@ -1,4 +1,4 @@
-"""Runs stages, for `vid2vid run` and the deployments alike.
+"""Plans a run, and runs a single stage of it. scheduler.py decides when.
 
 A dry run finds the stages that are out of date. Workers compute their jobs, and DVC records each finished stage.
 """
@@ -8,6 +8,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from functools import cached_property, partial
 from pathlib import Path
+from threading import Event
 from typing import TYPE_CHECKING
 
 from flows import stage as stage_command
@@ -19,7 +20,7 @@ from pipeline.engine.checks import detector_classes, preflight
 from pipeline.engine.declaration import Stage
 from pipeline.engine.dry_run import DryRun, StageForecast, causes, table
 from pipeline.engine.runner import StageSummary
-from pipeline.engine.stages import SCAN, STAGES, TRAININGS
+from pipeline.engine.stages import SCAN, STAGES, TRAININGS, require_stage
 from pipeline.engine.targets import Target, with_upstream
 from pipeline.engine.unused_stages import is_unused, skip_if_unused
 from pipeline.engine.workers import pool
@@ -30,7 +31,7 @@ from pipeline.params.file import Params, load
 from pipeline.preprocessing import backends
 from pipeline.project import add_dataset, demos, new_dataset, stage_files
 from pipeline.project.create import create_if_missing
-from pipeline.runtime import allocator, log
+from pipeline.runtime import allocator, log, progress
 
 if TYPE_CHECKING:
     from flows.dvc_records import Recorder
@@ -46,20 +47,30 @@ def add_missing(dataset: str, path: Path | None) -> None:
     if dataset in demos.DEMOS:
         return demos.add_missing(dataset)
     all_params = load(paths.PARAMS)
+    if dataset in all_params.datasets() and dataset in add_dataset.GPU_ENTRIES:
+        add_dataset.warn_of_cpu(dataset)
     if dataset in all_params.datasets() or dataset not in all_params.catalog():
         return new_dataset.require_path(dataset, path)
     add_dataset.add_from_catalog(dataset, path)
 
 
-def require_added(dataset: str, path: Path | None, option: str) -> None:
-    """Raises InputError if the data set or its path would have to be added, which this option does not do."""
-    load(paths.PARAMS).require(dataset)
-    reject_path(dataset, path, option)
-
-
-def reject_path(dataset: str, path: Path | None, option: str) -> None:
-    if path:
-        raise InputError(f"{option} changes no setting: leave out --path, or set datasets.{dataset}.source.path")
+def check_options(
+    dataset: str, path: Path | None, recompute: str | None, *, dry: bool, trial: bool, sync: bool
+) -> None:
+    """Raises InputError if the options of a run, or the parameters of a deployment, do not go together."""
+    if recompute:
+        require_stage(recompute)
+    if dry or trial:
+        load(paths.PARAMS).require(dataset)
+        if path:
+            option = "--dry" if dry else "--trial"
+            raise InputError(f"{option} changes no setting: leave out --path, or set datasets.{dataset}.source.path")
+        if recompute and not dry:
+            raise InputError("--trial recomputes its sample anyway: leave out --recompute")
+        if sync:
+            progress.notice("--dry and --trial pull nothing, so they show the state of this clone")
+    elif sync and (recompute or path):
+        raise InputError("--sync needs committed settings, but --recompute and --path change them: omit --sync")
 
 
 @dataclass(frozen=True)
@@ -71,10 +82,6 @@ class PreparedRun:
     last_run: LastRun
     steps: list[StageForecast] = field(default_factory=list)
     """In an order in which they can run. Empty if nothing has changed since the same run."""
-
-    def rerun_messages(self) -> list[str]:
-        """Returns a sentence with the cause for each stage that is computed again."""
-        return [line for step in self.steps if (line := table.rerun_message(step))]
 
     @cached_property
     def _recorder(self) -> "Recorder":
@@ -103,7 +110,7 @@ class PreparedRun:
                 recorder.write()
 
     def run_stage(
-        self, step: StageForecast, server: str = "", parent: "RunDisplay | None" = None
+        self, step: StageForecast, server: str = "", parent: "RunDisplay | None" = None, cancelled: Event | None = None
     ) -> StageSummary | None:
         """Runs a stage and records it, unless it fails. Returns None if it is up to date, or not used.
 
@@ -116,18 +123,15 @@ class PreparedRun:
             with self._recorder.recording(target):
                 if skip_if_unused(*target) or (step.is_kept and stage_command.forecast(target).is_kept):
                     return None
-                summary = stage_command.run_and_report(target, server, parent=parent, is_checked=True)
+                summary = stage_command.run_and_report(
+                    target, server, parent=parent, cancelled=cancelled, is_checked=True
+                )
                 if summary.failed:
                     raise _StageFailed
         except _StageFailed:
             return summary
         self._recorder.write()
         return summary
-
-    def remember_success(self) -> None:
-        """Lets the same run end at once next time, unless somebody has deleted outputs meanwhile."""
-        if all(stage_outputs.is_whole(STAGES[step.target.stage], step.target.dataset) for step in self.steps):
-            self.last_run.remember()
 
 
 class _StageFailed(Exception):
@@ -173,15 +177,6 @@ def _warn_of_stored_results(stages: list[Target], all_params: Params) -> None:
             detector_classes.warn_of_dropped_masks(target.dataset, all_params)
 
 
-def record_cached(targets: list[Target]) -> bool:
-    """Records the stages from cached results. Returns False, and changes nothing, if any would compute."""
-    if any(step.missing or step.rows is None for step in dry_run(targets)):
-        return False
-    prepared = prepare(targets)
-    with prepared.running():
-        return not any(summary and summary.failed for summary in map(prepared.run_stage, prepared.steps))
-
-
 def require_trained(steps: list[StageForecast]) -> None:
     """Raises InputError with the cause if a run of these steps would train a generator."""
     for step in steps:
@@ -222,7 +217,7 @@ def _preflight_in_worker(steps: list[StageForecast], all_params: Params) -> Iter
             check.result()
 
 
-def require_runnable(steps: list[StageForecast], all_params: Params) -> None:
+def require_runnable(steps: list[StageForecast], all_params: Params, *, allow_training: bool = True) -> None:
     """Raises InputError if one of the stages that are out of date would stop. It imports their back-ends."""
     outdated = [step for step in steps if step.is_used and step.is_outdated]
     if problem := next((step.problem for step in outdated if step.needs_footage), None):
@@ -232,6 +227,8 @@ def require_runnable(steps: list[StageForecast], all_params: Params) -> None:
         preflight.require(stages, dataset, all_params)
     if problem := next((step.problem for step in outdated if step.problem), None):
         raise InputError(problem)
+    if not allow_training:
+        require_trained(steps)
 
 
 def dry_run(
@@ -244,3 +241,11 @@ def dry_run(
     files = {dataset: raw_scan.list_raw_files(dataset, dry=True) for dataset in datasets}
     _warn_of_stored_results(stages, all_params)
     return DryRun(all_params, files, count_clips=count_clips).steps(stages)
+
+
+def show_dry_run(targets: list[Target], all_params: Params, *, allow_training: bool) -> int:
+    """Prints the steps, and returns how many would run. Raises InputError if the run would be refused."""
+    steps = dry_run(targets, all_params, count_clips=True)
+    table.show(steps, targets[0], all_params)
+    require_runnable(steps, all_params, allow_training=allow_training)
+    return sum(step.is_used and step.is_outdated for step in steps)

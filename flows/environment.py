@@ -4,6 +4,7 @@ import os
 import sys
 import tomllib
 import urllib.request
+from http.client import HTTPException
 from pathlib import Path
 from typing import Any
 
@@ -18,6 +19,9 @@ API_URL = "PREFECT_API_URL"
 
 DEFAULT_API_URL = "http://127.0.0.1:4200/api"
 """The same as in pyproject.toml, where Prefect reads it."""
+
+DEFAULT_OWNER_URL = "http://127.0.0.1:4201/.project"
+"""If `vid2vid server` has started the default server, it answers here with the folder of its project."""
 
 REPORTS_URL = "V2V_REPORTS_URL"
 """Where `make server` serves reports/."""
@@ -97,18 +101,30 @@ def _toml(path: Path) -> dict[str, Any]:
 def url_for_display() -> str:
     """Returns the address of the server that is to show this run, or an empty string.
 
-    The default one is used only if it is running.
+    The default one is used only if it is running, and if no other project has started it.
     """
     url = api_urls()[0]
-    is_expected = url != DEFAULT_API_URL or API_URL in os.environ
-    return url if is_expected or server_answers(url) else ""
+    if url != DEFAULT_API_URL or API_URL in {**dotenv_values(".env"), **os.environ}:
+        return url
+    if not server_answers(url):
+        return ""
+    owner = os.fsdecode(_read(DEFAULT_OWNER_URL))
+    if not owner.startswith("/") or Path(owner) == Path(os.environ.get("DVC_ROOT", ".")).resolve():
+        return url
+    if "DVC_STAGE" not in os.environ:  # each stage would repeat it
+        notice(f"The Prefect server at {url} belongs to {owner}, so it does not show this run: see {API_URL}")
+    return ""
 
 
 def server_answers(api_url: str) -> bool:
     """Returns whether a Prefect server runs at this address."""
+    return _read(f"{api_url.rstrip('/')}/health") == b"true"  # another program may use the port
+
+
+def _read(url: str) -> bytes:
     os.environ.update(without_proxy())
     try:
-        with urllib.request.urlopen(f"{api_url.rstrip('/')}/health", timeout=3) as response:
-            return bool(response.read(10) == b"true")  # another program may use the port
-    except (OSError, ValueError):
-        return False
+        with urllib.request.urlopen(url, timeout=3) as response:
+            return bytes(response.read(4096))
+    except (OSError, ValueError, HTTPException):
+        return b""

@@ -26,6 +26,8 @@ from pipeline.runtime import fingerprint, log, machine_variables, progress, sour
 
 SUPERSEDED = "Superseded"
 """State of a synced run whose results have not reached its branch. It triggers no deployment."""
+DRY_RUN = "DryRun"
+"""State of a deployment's dry run. It triggers no deployment either."""
 MAX_NAME = 100
 SIGNAL_OF_STATUS: dict[object, signal.Signals] = {128 + number: number for number in (signal.SIGTERM, signal.SIGHUP)}
 """During a run, these signals raise SystemExit with this status."""
@@ -74,7 +76,8 @@ def logged(name: str, command: str = "", leader: psutil.Process | None = None) -
             level = logging.ERROR if has_failed else logging.INFO
             log.note(f"{ending.prefix}{ending.result} after {progress.as_time(time.monotonic() - start)}.", level)
             if has_worked and not problem:
-                print(run_log.last_line(), file=progress.STDERR, flush=True)
+                log.LOGGER.removeHandler(run_log)  # the file need not name itself
+                log.write(logging.INFO, run_log.last_line(), "stderr")
 
 
 def describe_interruption(stop: KeyboardInterrupt | SystemExit) -> str:

@@ -16,9 +16,11 @@ from pipeline.project import edit_params
 from pipeline.runtime.progress import notice
 
 
-def with_request(stage: str, targets: list[Target]) -> Params:
-    """Returns the settings with which a run of these targets computes the stage again."""
+def with_request(stage: str | None, targets: list[Target]) -> Params:
+    """Returns the settings with which a run of these targets computes the stage again, if one is given."""
     all_params, dataset = load(paths.PARAMS), targets[0].dataset
+    if not stage:
+        return all_params
     if is_unused(stage, dataset, all_params):
         raise InputError(f"--recompute {stage}: {dataset} does not use this stage")
     if Target(stage, dataset) not in with_upstream(targets, all_params):
@@ -35,9 +37,6 @@ def save_request(stage: str, targets: list[Target], *, allow_training: bool = Tr
         notice("Slurm has requeued this job, so it resumes the stages that --recompute has begun")
         return
     requested, dataset = with_request(stage, targets), targets[0].dataset
-    steps = driver.dry_run(targets, requested)
-    driver.require_runnable(steps, requested)
-    if not allow_training:
-        driver.require_trained(steps)
+    driver.require_runnable(driver.dry_run(targets, requested), requested, allow_training=allow_training)
     numbers = requested.entry(dataset).recompute
     edit_params.edit(lambda text: edit_params.put_nested(text, ["datasets", dataset], "recompute", numbers))

@@ -26,7 +26,7 @@ from prefect.utilities.annotations import freeze
 
 from flows import environment
 from flows.deployments import evaluate, preprocess, train
-from flows.logged_run import SUPERSEDED
+from flows.logged_run import DRY_RUN, SUPERSEDED
 from flows.run_display import HEARTBEAT
 from pipeline import paths
 from pipeline.errors import InputError, one_line
@@ -35,16 +35,14 @@ from pipeline.params.file import load
 FLOWS: tuple[Flow[..., Any], ...] = (preprocess, train, evaluate)
 POLL_SECONDS = 3.0
 """How often to ask the server for new runs, and to read params.yaml."""
+FINAL_STATES = ("Completed", SUPERSEDED, DRY_RUN, "Failed", "Cancelled", "Crashed")
 
 CRASH_DETECTION = AutomationCore(
     name="Mark killed runs of vid2vid as crashed",
     description="A killed process cannot report its end: after 90 seconds without a heartbeat, its run has crashed.",
     trigger=EventTrigger(
         after={HEARTBEAT},
-        expect={
-            HEARTBEAT,
-            *(f"prefect.flow-run.{state}" for state in ("Completed", SUPERSEDED, "Failed", "Cancelled", "Crashed")),
-        },
+        expect={HEARTBEAT, *(f"prefect.flow-run.{state}" for state in FINAL_STATES)},
         match={"prefect.resource.id": "prefect.flow-run.*"},
         # other flows may send fewer heartbeats
         match_related={"prefect.resource.id": f"prefect.tag.{environment.TAG}"},
@@ -76,8 +74,10 @@ async def serve(names: DeploymentNaming, command: str) -> None:
     `command` is how the user calls Prefect for this server.
     """
     async with get_client() as client:
-        if not await client.read_automations_by_name(CRASH_DETECTION.name):
+        if not (stored := await client.read_automations_by_name(CRASH_DETECTION.name)):
             await client.create_automation(CRASH_DETECTION)
+        elif DRY_RUN not in str(stored[0].trigger):  # it is from an older release
+            await client.update_automation(stored[0].id, CRASH_DETECTION)
     runner = Runner(pause_on_shutdown=False, query_seconds=POLL_SECONDS, limit=None)  # waiting runs would count
     # SIGTERM has the effect of Ctrl-C, so that the flow runs are cancelled: see below.
     runner.handle_sigterm = lambda *_: signal.raise_signal(signal.SIGINT)  # type: ignore[method-assign]

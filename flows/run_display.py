@@ -29,6 +29,7 @@ from flows.training_view import TrainingView
 from pipeline.engine.targets import Target
 from pipeline.runtime import log, progress
 
+CANCELLED = "Cancelled; finished work is kept"
 POLL_SECONDS = 2.0
 """How often to look for news of a training, and whether somebody has cancelled the run."""
 HEARTBEAT = "prefect.flow-run.heartbeat"
@@ -79,7 +80,8 @@ class RunDisplay(logging.Handler):
         return [self.children[ancestor] for ancestor in ancestors - indirect]
 
     def emit(self, record: logging.LogRecord) -> None:
-        self._records.append(record)
+        if not getattr(record, "is_repeated", False):
+            self._records.append(record)
 
     def show(self, method: Callable[..., None], *arguments: Any, **named: Any) -> None:
         """Queues a call of a method of `Artifacts`."""
@@ -178,7 +180,7 @@ class RunDisplay(logging.Handler):
         state = self._client.read_flow_run(self.flow_run).state
         assert state
         if state.is_cancelling():  # Prefect's runner may miss this after an outage
-            self._set_state(Cancelled(message="Cancelled; finished work is kept"))
+            self._set_state(Cancelled(message=CANCELLED))
         if (state.is_cancelling() or state.is_cancelled()) and not self.cancelled.is_set():
             log.write(logging.INFO, f"{self._title}: cancelled; finished work is kept", "stderr")
             self.cancelled.set()

@@ -22,7 +22,7 @@ from threading import Event, Thread
 import uvicorn
 from starlette.applications import Starlette
 from starlette.requests import Request
-from starlette.responses import HTMLResponse
+from starlette.responses import HTMLResponse, PlainTextResponse
 from starlette.routing import Mount, Route
 from starlette.staticfiles import StaticFiles
 
@@ -59,17 +59,13 @@ def serve(port: int, host: str, existing: bool = False, prefix: str = "", only: 
     for_command = ({} if is_in_files else {environment.API_URL: url}) | environment.without_proxy()
     command = " ".join([*(f"{name}={shlex.quote(value)}" for name, value in for_command.items()), "prefect"])
     os.environ.update(environment.variables(**{environment.API_URL: url, environment.REPORTS_URL: reports}))
+    settings = {"host": host, "port": port + 1, "log_level": "error"}
+    Thread(target=uvicorn.run, args=[_reports(has_own_server=not existing)], kwargs=settings, daemon=True).start()
     with suppress(KeyboardInterrupt), nullcontext() if existing else _prefect_server(port, host):
         from flows import connection, run_deployments  # they import Prefect, which reads the environment
 
         if problem := connection.check(url):
             raise InputError(problem)
-        Thread(
-            target=uvicorn.run,
-            args=[_reports()],
-            kwargs={"host": host, "port": port + 1, "log_level": "error"},
-            daemon=True,
-        ).start()
         names = run_deployments.DeploymentNaming(prefix, is_shared=existing, only=only)
         asyncio.run(run_deployments.serve(names, command))
 
@@ -139,14 +135,15 @@ class _ServerProcess:
                 self._process = self._start()
 
 
-def _reports() -> Starlette:
+def _reports(*, has_own_server: bool) -> Starlette:
     """Returns an application that serves reports/.
 
     Starlette supports range requests, which browsers need to seek in videos; http.server does not.
     """
     # There may be no reports yet, and their files may be links into DVC's cache.
     files = StaticFiles(directory=paths.REPORTS, html=True, check_dir=False, follow_symlink=True)
-    return Starlette(routes=[Route("/", _list_of_reports), Mount("/", files)])
+    owner = PlainTextResponse(os.fsencode(Path.cwd()) if has_own_server else "")  # see environment.DEFAULT_OWNER_URL
+    return Starlette(routes=[Route("/", _list_of_reports), Route("/.project", owner), Mount("/", files)])
 
 
 def _list_of_reports(_request: Request) -> HTMLResponse:

@@ -11,6 +11,7 @@ import sys
 from collections.abc import Callable
 from contextlib import nullcontext
 from itertools import pairwise
+from threading import Event
 from typing import TYPE_CHECKING
 
 import psutil  # type: ignore[import-untyped]
@@ -108,29 +109,34 @@ def run_and_report(
     server: str,
     *,
     parent: "RunDisplay | None" = None,
+    cancelled: Event | None = None,
     is_checked: bool = False,
     abandoned: Callable[[], bool] | None = None,
 ) -> "StageSummary":
     """Runs a stage, and prints its summary and its errors. `server`: the address of a Prefect server that shows it.
 
+    `cancelled` is set to end the whole run.
     With `abandoned`, this process belongs to the stage, and ends when that is true or the stage is cancelled.
     """
+    with allocator.fast_imports():
+        from pipeline.engine.workers.dispatch import Observer
+
     if not server:
         if abandoned:
             subprocesses.terminate_when(abandoned)
-        return _run_and_report(target, None, is_checked=is_checked)
+        return _run_and_report(target, Observer(cancelled), is_checked=is_checked)
     environment.disable_telemetry()
     with allocator.fast_imports():
         from flows import stage_flow
 
-    with stage_flow.open_display(target, server, parent) as display:
+    with stage_flow.open_display(target, server, parent, cancelled) as display:
         if abandoned:
             subprocesses.terminate_when(lambda: abandoned() or display.is_cancelled())
         display.summary = _run_and_report(target, display, is_checked=is_checked)
     return display.summary
 
 
-def _run_and_report(target: Target, observer: "Observer | None", *, is_checked: bool) -> "StageSummary":
+def _run_and_report(target: Target, observer: "Observer", *, is_checked: bool) -> "StageSummary":
     with allocator.fast_imports():
         from pipeline.engine import run_log, runner
         from pipeline.project import machine

@@ -7,6 +7,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from functools import partial
 from math import ceil
+from threading import Event
 from typing import Any
 from uuid import UUID, uuid4
 
@@ -18,7 +19,7 @@ from prefect.states import Cancelled, Completed, Crashed, Failed, Pending, Retry
 from flows import environment
 from flows.artifacts import Artifacts
 from flows.logged_run import describe_interruption
-from flows.run_display import RunDisplay
+from flows.run_display import CANCELLED, RunDisplay
 from flows.training_view import TrainingView
 from pipeline.engine import run_log, runner
 from pipeline.engine.plan import Job
@@ -36,9 +37,9 @@ MAX_TASKS = 100
 
 
 @contextmanager
-def open_display(target: Target, url: str, parent: RunDisplay | None) -> Iterator["StageDisplay"]:
+def open_display(target: Target, url: str, parent: RunDisplay | None, stop: Event | None) -> Iterator["StageDisplay"]:
     """Shows the block as a flow run on this server. A stage sets `summary`. `parent`: the run of a deployment."""
-    display = StageDisplay(*target, url, parent)
+    display = StageDisplay(*target, url, parent, stop)
     display.start()
     state: State[Any]
     try:
@@ -50,7 +51,7 @@ def open_display(target: Target, url: str, parent: RunDisplay | None) -> Iterato
                 display.show(Artifacts.show_page, *target)
             state = Failed(message=summary.errors()) if summary.failed else Completed(message=str(summary))
     except TerminationSignal:
-        state = Cancelled(message="Cancelled; finished work is kept")
+        state = Cancelled(message=CANCELLED)
         raise
     except (KeyboardInterrupt, SystemExit) as stop:
         state = Cancelled(message=f"{describe_interruption(stop)}; finished work is kept")
@@ -60,7 +61,7 @@ def open_display(target: Target, url: str, parent: RunDisplay | None) -> Iterato
         raise
     finally:
         if display.is_cancelled() and not state.is_completed():
-            state = Cancelled(message="Cancelled; finished work is kept")
+            state = Cancelled(message=CANCELLED)
         display.finish(state)
 
 
@@ -74,12 +75,23 @@ class JobGroup:
     begun: set[str] = field(default_factory=set)
     outcomes: dict[str, Outcome] = field(default_factory=dict)
 
+    def final_state(self) -> State[Any]:
+        """Unusable footage does not fail a task run, because the stage may go on without it."""
+        failed = [outcome for outcome in self.outcomes.values() if outcome.state == "failed"]
+        message = "\n".join(map(str, failed)) or f"{len(self.names)} computed"
+        if all(outcome.is_bad_footage for outcome in failed):
+            return Completed(name="Unusable" if failed else "Completed", message=message)
+        return Failed(message=message)
+
 
 class StageDisplay(RunDisplay, Observer):
     """Sends the progress of one stage to a Prefect server. A training is also shown in the run of the deployment."""
 
-    def __init__(self, stage: str, dataset: str, url: str, parent: RunDisplay | None = None) -> None:
-        super().__init__(f"{stage}@{dataset}", url)
+    def __init__(
+        self, stage: str, dataset: str, url: str, parent: RunDisplay | None = None, stop: Event | None = None
+    ) -> None:
+        RunDisplay.__init__(self, f"{stage}@{dataset}", url)
+        Observer.__init__(self, stop)
         self._stage, self._dataset, self._parent = stage, dataset, parent
         self.summary: StageSummary | None = None
         self._group_of: dict[str, JobGroup] = {}
@@ -126,7 +138,7 @@ class StageDisplay(RunDisplay, Observer):
         return self._title if name == WHOLE else f"{self._title} {name}"
 
     def is_cancelled(self) -> bool:
-        return self.cancelled.is_set() or bool(self._parent and self._parent.cancelled.is_set())
+        return self.cancelled.is_set() or super().is_cancelled()
 
     def _create(self) -> None:
         flow = Flow(lambda stage, dataset: None, name=f"{self._stage} stage")  # the server stores only its name
@@ -167,14 +179,10 @@ class StageDisplay(RunDisplay, Observer):
     def _show_end(self, group: JobGroup, outcome: Outcome) -> None:
         task_run = self._task_run(group)
         group.outcomes[outcome.name] = outcome
-        if outcome.state == "failed":
-            self._client.create_logs(
-                [self._as_log(logging.ERROR, f"{outcome}\n{outcome.trace}", time.time(), task_run)]
-            )
+        if outcome.trace:
+            self._client.create_logs([self._as_log(logging.ERROR, outcome.trace, time.time(), task_run)])
         if len(group.outcomes) == len(group.names):
-            errors = "\n".join(str(ended) for ended in group.outcomes.values() if ended.state == "failed")
-            state: State[Any] = Failed(message=errors) if errors else Completed(message=f"{len(group.names)} computed")
-            self._client.set_task_run_state(task_run, state, force=True)
+            self._client.set_task_run_state(task_run, group.final_state(), force=True)
 
     def _end_unfinished(self, group: JobGroup, state: State[Any]) -> None:
         if group.task_run and len(group.outcomes) < len(group.names):

@@ -23,6 +23,13 @@ class BadFootage(InputError):
     """A video or sequence is damaged, empty or too short. A data set may leave it out: see `clips.max_left_out`."""
 
 
+class Interrupted(InputError):
+    """A stage was cancelled."""
+
+    def __str__(self) -> str:
+        return "interrupted; finished work is kept"
+
+
 @contextmanager
 def as_input_error(problem: str, if_damaged: type[InputError] = InputError) -> Iterator[None]:
     """Converts any exception in the block to an InputError that begins with `problem`.

@@ -9,6 +9,7 @@ import json
 import shutil
 from pathlib import Path
 from typing import Any
+from unittest.mock import Mock
 
 import numpy as np
 import pandas as pd
@@ -134,7 +135,7 @@ def assert_shows_test_clips(page: Path, stored: Stored) -> None:
 @pytest.mark.slow
 def test_a_run_ends_with_the_main_scores_beside_a_baseline(project, monkeypatch, capsys):
     open_copy(PAIRS)
-    monkeypatch.setattr("flows.run._run_stages", lambda *_: [])  # the copy has no DVC repository
+    monkeypatch.setattr("flows.run.Scheduler", lambda *_: Mock(has_succeeded=True))  # the copy has no DVC repository
     assert run("pairs", "report") == 0
     table = capsys.readouterr().out.partition("Scores on 10 test frames")[2].splitlines()
     scores = json.loads((paths.stage("pairs", "evaluate") / "metrics.json").read_text())

@@ -10,6 +10,7 @@ trigger:
     - prefect.flow-run.heartbeat
     - prefect.flow-run.Completed
     - prefect.flow-run.Superseded
+    - prefect.flow-run.DryRun
     - prefect.flow-run.Failed
     - prefect.flow-run.Cancelled
     - prefect.flow-run.Crashed

@@ -9,6 +9,7 @@ from typing import Literal
 
 from flows import driver, stage_locks
 from flows.last_run import LOCK_FILES
+from flows.scheduler import Scheduler
 from flows.sync import git, transfer
 from flows.sync.unattended import SyncError
 from pipeline import params, paths
@@ -176,12 +177,20 @@ class SyncedRun:
             UNFINISHED.unlink(missing_ok=True)
             try:
                 self._pull()
-                if not driver.record_cached(self._targets):
+                if not self._record_cached():
                     break
             except InputError as error:
                 raise InputError(f"{error}. The results are {where}") from None
         self.is_superseded = True
         return f"The results are {where}, because {upstream} has changes that need another run"
+
+    def _record_cached(self) -> bool:
+        """Records the stages from cached results. Returns False, and changes nothing, if any would compute."""
+        if any(step.missing or step.rows is None for step in driver.dry_run(self._targets)):
+            return False
+        scheduler = Scheduler(driver.prepare(self._targets))
+        scheduler.run()
+        return scheduler.has_succeeded
 
     def _push_to_upstream(self, commit: str) -> Literal["pushed", "moved", "rejected"]:
         if self._branch.fetch() != git.head():

@@ -1,6 +1,7 @@
 """Plans the jobs of a stage, for a run, a dry run and a trial alike. job_kinds.py has what differs between stages."""
 
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
@@ -19,6 +20,7 @@ from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import input_folders
 from pipeline.errors import InputError
 from pipeline.io import manifest
+from pipeline.io.manifest import WHOLE
 from pipeline.io.store import Store
 from pipeline.params.file import Params
 from pipeline.params.tasks import require_ability
@@ -126,6 +128,16 @@ def _raw_hashes(dataset: str) -> dict[str, str]:
     if hashes and not any(hashes.values()):  # `new` has only listed the files of long footage
         hashes, _ = raw_files.raw_and_label_hashes(raw_scan.list_raw_files(dataset))
     return hashes
+
+
+def uses_gpus(stage: Stage, dataset: str, all_params: Params) -> bool:
+    """Returns whether any job of the stage computes on a GPU. False for wrong settings, which the stage reports."""
+    with suppress(InputError):
+        if all_params.machine.device == "cuda":
+            make_job = job_maker(stage, dataset, all_params, Store(paths.store()))
+            names = all_params.entry(dataset).extra_maps or [""]  # each has its own back-end
+            return any(make_job(WHOLE, {"map": name}, {}).uses_gpu for name in names)
+    return False
 
 
 def job_maker(

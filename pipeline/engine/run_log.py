@@ -17,8 +17,8 @@ from pipeline.runtime import log, progress
 
 COLLECT_SECONDS = 1.0
 """How often the records of the workers are read."""
-SILENT_SECONDS = progress.LOG_SECONDS + 10
-"""If no bar has logged its progress for this long, a line says that the run is still alive."""
+SILENT_SECONDS = progress.LOG_SECONDS + 5
+"""If no bar has advanced for this long, a line says that the run is still alive."""
 
 
 class RunLog(logging.Handler):
@@ -105,7 +105,8 @@ class RunLog(logging.Handler):
         while not ended.wait(COLLECT_SECONDS):
             self.collect()
             if self.has_begun and time.monotonic() - self._last_line > SILENT_SECONDS:
-                log.note(f"Still running, after {progress.as_time(time.time() - self._start)}.")
+                alive = f"Still running, after {progress.as_time(time.time() - self._start)}."
+                log.note(" ".join([alive, "; ".join(progress.open_bars())]).strip())
 
     @contextmanager
     def recording(self) -> Iterator[None]:

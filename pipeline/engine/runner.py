@@ -127,7 +127,7 @@ def _plan_and_check(target: Target, store: Store, *, is_checked: bool) -> tuple[
 
 def _log_causes(planned: StagePlan, target: Target) -> None:
     last = RunRecord.last(planned.keys.stage, target.dataset, planned.keys.store)
-    if last and (changes := causes.list_changes(planned.keys, last, RunRecord.from_plan(planned), {})):
+    if last and (changes := causes.list_changes(planned, last, RunRecord.from_plan(planned), {})):
         log.note(f"{target} runs again, because {format_names(changes)}")
 
 
@@ -182,7 +182,7 @@ def _plan_again(begun: StagePlan) -> StagePlan:
         now = plan(stage, dataset, all_params, begun.keys.store)
         if now.results == begun.results:
             return now
-        reasons = causes.list_changes(now.keys, RunRecord.from_plan(begun), RunRecord.from_plan(now), {})
+        reasons = causes.list_changes(now, RunRecord.from_plan(begun), RunRecord.from_plan(now), {})
         change = format_names(reasons) or "its inputs or its version are different"
     except InputError as error:
         change = one_line(error)

@@ -1,20 +1,24 @@
 """The work of `vid2vid new`: adds a data set to params.yaml, and tells what to do next."""
 
+import logging
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 from pipeline import params, paths
-from pipeline.engine import absent_footage, raw_scan
+from pipeline.engine import absent_footage, raw_scan, run_log
 from pipeline.engine.checks import duplicates, file_roles, preflight, sequence_checks, split_leaks
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import all_up_to
 from pipeline.engine.workers import pool
-from pipeline.errors import InputError
+from pipeline.errors import InputError, with_unit
+from pipeline.io import video
+from pipeline.io.images import read_size
 from pipeline.params.extra_maps import INPUT
 from pipeline.params.file import load
 from pipeline.params.sources import is_sampled
 from pipeline.preprocessing.clips import raw_files
+from pipeline.preprocessing.clips.clips import MOST_ENLARGED
 from pipeline.preprocessing.clips.sources import find_sequences
 from pipeline.project import (
     check_data,
@@ -27,7 +31,9 @@ from pipeline.project import (
     storage,
 )
 from pipeline.project.choices import Choices
-from pipeline.runtime.progress import notice_all
+from pipeline.runtime import log
+from pipeline.runtime.machine_variables import setting_name
+from pipeline.runtime.progress import notice, notice_all
 
 GPU_ENTRIES = ("cityscapes", "cityscapes-fast", "apolloscape", "faceforensics", "dance")
 
@@ -42,23 +48,58 @@ def copy_entry(
         raise InputError(f"{path}: no such folder or file")
     if not path and like in all_params.datasets():
         _require_footage(like, all_params.entry(like))
+    if like in GPU_ENTRIES and not gpus:
+        warn_of_cpu(name)
     if like not in (*all_params.datasets(), *all_params.catalog()) and Path(like, "generator.json").is_file():
         new_dataset.add_from_model(name, path, Path(like))
     else:
         new_dataset.run(name, path, like, weights_from, palette, wanted_gpus or gpus)
     machine.use_gpus(replace_single_gpu=gpus > 1, wanted=wanted_gpus)
-    print(f"{paths.PARAMS} has {name} now.")
+    log.say(f"{paths.PARAMS} has {name} now.")
     if like in GPU_ENTRIES:
         _print_training_length(name)
 
 
 def add_from_catalog(name: str, path: Path | None) -> None:
     """Adds an entry under its own name, for `run --path` and the deployments. Only GPU_ENTRIES change `machine`."""
-    if name not in GPU_ENTRIES or not path:
-        return new_dataset.run(name, path, like=name)
-    # Probing a GPU leaves a CUDA context, which would keep its memory during the run, or lock the workers out.
-    with pool.borrowed_worker(None, (), is_reusable=False) as worker:
-        worker.submit(copy_entry, name, path, name, None, "").result()
+    if name in GPU_ENTRIES and path:
+        # Probing a GPU leaves a CUDA context, which would keep its memory during the run, or lock the workers out.
+        with pool.borrowed_worker(None, (), is_reusable=False) as worker:
+            worker.submit(copy_entry, name, path, name, None, "").result()
+        run_log.collect()
+    else:
+        new_dataset.run(name, path, like=name)
+        log.say(f"{paths.PARAMS} has {name} now.")
+    if path:
+        with suppress(InputError):  # the run reports it
+            _say_what_was_found(load(paths.PARAMS).entry(name), path.expanduser())
+
+
+def warn_of_cpu(name: str) -> None:
+    """Warns if this entry, which is one of GPU_ENTRIES or a copy, would run on the CPU."""
+    if load(paths.PARAMS).machine.device == "cpu":
+        notice(
+            f"The recipe of {name} is made for GPUs, but {setting_name('device')} is cpu: set it to cuda on a machine "
+            "with a GPU. `vid2vid new FOLDER --quick` writes a recipe for a CPU.",
+            logging.WARNING,
+        )
+
+
+def _say_what_was_found(entry: params.Entry, path: Path) -> None:
+    """Counts the sequences, and compares the size of the first one with that of the clips."""
+    sequences = find_sequences(entry.source, raw_files.names(path))
+    videos = [sequence for sequence in sequences if sequence.is_video and sequence.files]
+    images = f" and {with_unit(len(sequences) - len(videos), 'labelled image')}" if videos != sequences else ""
+    log.say(f"{path} has {with_unit(len(videos), 'video')}{images}.")
+    if videos:
+        first, clips = raw_files.root(path) / videos[0].files[0], entry.clips
+        header = video.estimate_properties(first) if isinstance(entry.source, params.VideoFiles) else None
+        width, height = (header.width, header.height) if header else read_size(first)
+        if max(clips.width / width, clips.height / height) > MOST_ENLARGED:
+            notice(
+                f"warning: {videos[0].name} has frames of {width}x{height}, but the recipe is for "
+                f"{clips.width}x{clips.height}, so they are upscaled: `vid2vid new {path}` writes one for their size"
+            )
 
 
 def _require_footage(like: str, entry: params.Entry) -> None:
@@ -81,29 +122,31 @@ def from_footage(name: str, path: Path, task: Any, choices: Choices, *, quick: b
     else:
         new_from_footage.function_for_task(task)(name, path, quick=quick, **given)
         if task == "face":
-            print("For the video of one person, --task portrait is faster, and has the size of the footage.")
+            log.say("For the video of one person, --task portrait is faster, and has the size of the footage.")
         if task in ("street", "person", "face") and "mask" not in given:
             _print_other_resolution(name, task)
     if choices.size and not choices.for_diffusion:
-        print("--size is for other trainers. To train here at a high resolution, with a test split, use --resolution.")
+        log.say(
+            "--size is for other trainers. To train here at a high resolution, with a test split, use --resolution."
+        )
 
 
 def _print_other_resolution(name: str, task: str) -> None:
     if load(paths.PARAMS).entry(name).train.refiner:
-        print("For a small and faster model without a refiner, add --resolution low.")
+        log.say("For a small and faster model without a refiner, add --resolution low.")
     elif task != "face":
-        print("For a model that generates large frames itself, and holds no photographs, add --resolution 480p.")
+        log.say("For a model that generates large frames itself, and holds no photographs, add --resolution 480p.")
 
 
 def _print_training_length(name: str) -> None:
     entry = load(paths.PARAMS).entry(name)
     train, image = entry.train, entry.train_image_generator
     image_steps = f", and its model for the first frames {image.apply_to(train).total_steps:,}" if image.enabled else ""
-    print(f"vid2vid takes {train.total_steps:,} steps{image_steps}.")
-    print(f"For a hundredth of them, set datasets.{name}.train.step_share to {train.step_share / 100:g}.")
+    log.say(f"vid2vid takes {train.total_steps:,} steps{image_steps}.")
+    log.say(f"For a hundredth of them, set datasets.{name}.train.step_share to {train.step_share / 100:g}.")
     labeller = entry.segmentation_model
     if entry.segmentation.backend == "trained" and entry.segmentation.weights_from == name and labeller.needs_labels:
-        print(
+        log.say(
             f"Before that, the segmentation model takes {labeller.steps:,} steps: lower segmentation_model.steps, too."
         )
 
@@ -143,10 +186,10 @@ def print_next_steps(name: str, choices: Choices, *, is_copy: bool = False) -> N
     try:
         sequence_checks.check_sequences(sequences, name, all_params)
         preflight.check(STAGES["clips"], name, all_params, ["dataset"] if only_dataset else all_up_to("report"))
-        print(f"Next: {command}")
+        log.say(f"Next: {command}")
         if choices.for_diffusion:
-            print(f"Then: vid2vid export-dataset {name} FOLDER --for diffusion")
+            log.say(f"Then: vid2vid export-dataset {name} FOLDER --for diffusion")
     except InputError as missing:
-        print(f"Before it can run: {missing}\nThen: {command}")
+        log.say(f"Before it can run: {missing}\nThen: {command}")
     if is_copy and estimates.is_worth_a_trial(entry, 0, all_params.machine):
-        print(f"To rehearse the run first, and find faults, time and memory: vid2vid run {name} --trial")
+        log.say(f"To rehearse the run first, and find faults, time and memory: vid2vid run {name} --trial")

@@ -21,6 +21,7 @@ from pipeline.preprocessing.clips.sources.videos import footage_files
 from pipeline.project.choices import Choices
 from pipeline.project.raw_data import file_patterns, folder_layout, sequence_table
 from pipeline.project.raw_data.sequence_table import SequenceRow
+from pipeline.runtime import log
 from pipeline.runtime.progress import notice
 
 Changes = dict[str, dict[str, Any]]
@@ -157,7 +158,7 @@ def split_settings(name: str, source: params.Frames | params.VideoFiles, clip_fr
             row.leave_out("because the paper tests on val")
     table = None if source.splits else sequence_table.choose(name, rows, path, is_chosen=True, few=False)
     if table:
-        print("Sequences:", *sequence_table.describe(table), sep="\n  ")
+        log.say("\n  ".join(["Sequences:", *sequence_table.describe(table)]))
     if table and any(row.split == "test" for row in rows):
         no_test_share = {"test_share": 0.0} if isinstance(source, params.FaceForensics) else {}
         return {"sequences": table, "test_frames": 0} | no_test_share

@@ -4,7 +4,6 @@ import os
 import re
 import shutil
 import subprocess
-import sys
 from pathlib import Path
 
 from pipeline import paths
@@ -12,6 +11,7 @@ from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError
 from pipeline.preprocessing.backends import raised_versions
 from pipeline.project import machine, stage_files
+from pipeline.runtime import log
 
 IGNORED_BY_GIT = ("/.prefect/", "/.store", "/dvc_plots/", "/reports/*.backends/", "/runs/", ".env")
 IGNORED_BY_DVC = ("/.prefect", "/.store", "/runs")
@@ -63,9 +63,9 @@ def create_if_missing() -> None:
     paths.PARAMS.write_text(new_params(), encoding="utf-8")
     if new_repository:
         problem = _commit([str(paths.PARAMS), str(paths.DVC_YAML), ".gitignore", ".dvcignore", *new])
-    print(f"Created a project in {Path.cwd()}")
+    log.say(f"Created a project in {Path.cwd()}")
     if problem:
-        print(f"Only `dvc exp run` does not work yet, because it needs a commit. git says:\n{problem}", file=sys.stderr)
+        log.warn(f"Only `dvc exp run` does not work yet, because it needs a commit. git says:\n{problem}")
 
 
 def _commit(files: list[str]) -> str:

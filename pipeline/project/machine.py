@@ -16,7 +16,7 @@ from pipeline import params, paths
 from pipeline.errors import InputError, with_unit
 from pipeline.params.file import load, parse
 from pipeline.project import edit_params
-from pipeline.runtime import gpu_checks, nvidia_driver
+from pipeline.runtime import gpu_checks, log, nvidia_driver
 from pipeline.runtime.machine_variables import is_overridden, setting_name
 from pipeline.runtime.progress import notice
 
@@ -137,13 +137,13 @@ def fit_training(entry: dict[str, Any], example: params.Entry, gpus: int) -> Non
     entry["train"].update(batch_size=batch_size, step_share=step_share * before / batch_size)
     if example.train.refiner:
         entry["train"]["refiner"]["batch_size"] = batch_size
-        print(f"For {gpus} GPUs, batches have {batch_size} windows, and there are fewer steps.")
+        log.say(f"For {gpus} GPUs, batches have {batch_size} windows, and there are fewer steps.")
         return
     settings = "train.batch_size"
     if example.train_image_generator.enabled:
         entry["train_image_generator"]["batch_size"] = batch_size
         settings += " and train_image_generator.batch_size"
-    print(
+    log.say(
         f"For {gpus} GPUs, batches have {batch_size} windows, and there are fewer steps. This is not NVIDIA's recipe: "
         f"for that, set {settings} to {before}, and train.step_share to {step_share:g}."
     )

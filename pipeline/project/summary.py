@@ -14,6 +14,7 @@ from pipeline.preprocessing.clips.clips import MOST_ENLARGED
 from pipeline.preprocessing.clips.sources import Footage
 from pipeline.project.estimates import expected_bytes, expected_caption_time, expected_time, is_worth_a_trial
 from pipeline.project.raw_data import sequence_table
+from pipeline.runtime import log
 
 MUCH_LOST = 1 / 3
 """A crop that loses more than this share of the picture gets a warning."""
@@ -75,9 +76,9 @@ def show(
             ("left out", f"{len(left_out)} of {len(left_out) + len(footage)} sequences, as clips.max_left_out allows:")
         )
         lines += [("", left_out[sequence]) for sequence in sorted(left_out)]
-    print(f"{paths.PARAMS} has {name} now:")
+    log.say(f"{paths.PARAMS} has {name} now:")
     for heading, text in lines:
-        print(f"  {heading:10}{text}")
+        log.say(f"  {heading:10}{text}")
 
 
 def _footage_lines(entry: params.Entry, footage: Mapping[str, Footage]) -> Lines:

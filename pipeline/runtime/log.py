@@ -12,10 +12,12 @@ import socket
 import sys
 import warnings
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager, nullcontext, suppress
 from contextvars import ContextVar
 from pathlib import Path
 from typing import Any, Literal
+
+from tqdm import tqdm
 
 LOGGER = logging.getLogger("vid2vid")
 
@@ -26,6 +28,24 @@ Stream = Literal["stdout", "stderr"] | None
 """Where a message is printed. None = it is only for the log."""
 
 _stage = ContextVar("stage", default="")
+
+
+class _Stderr:
+    """Standard error. If the terminal or pipe was closed, the work goes on without output."""
+
+    def write(self, text: str) -> None:
+        with suppress(OSError):
+            sys.stderr.write(text)
+
+    def flush(self) -> None:
+        with suppress(OSError):
+            sys.stderr.flush()
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(sys.stderr, name)
+
+
+STDERR = _Stderr()
 
 
 def say(message: object) -> None:
@@ -75,12 +95,12 @@ class _LoggedWarnings:
 
 
 class _TerminalHandler(logging.Handler):
-    """Prints only the message. If the terminal or pipe was closed, the work goes on without output."""
+    """Prints only the message, above any bars. If the terminal or pipe was closed, the work goes on without output."""
 
     def emit(self, record: logging.LogRecord) -> None:
         stream = getattr(record, "stream", "stderr")
         if stream and (not getattr(record, "once", False) or _is_first_in_run(record.getMessage())):
-            with suppress(OSError):
+            with suppress(OSError), tqdm.external_write_mode(file=STDERR) if sys.stderr.isatty() else nullcontext():
                 print(record.getMessage(), file=getattr(sys, stream), flush=True)
 
 

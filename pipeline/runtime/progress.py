@@ -9,7 +9,7 @@ import re
 import sys
 import time
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager, nullcontext, suppress
+from contextlib import contextmanager
 from contextvars import ContextVar
 from ctypes import c_uint64
 from dataclasses import dataclass
@@ -20,6 +20,7 @@ from typing import Any, Generic, TypeVar
 from tqdm import tqdm
 
 from pipeline.runtime import log
+from pipeline.runtime.log import STDERR
 
 T = TypeVar("T")
 
@@ -28,26 +29,8 @@ LINE = "{desc}: {n}/{total}, {rate_fmt}, {left} left{postfix}"
 COUNT = "{desc}: {n}, {rate_fmt}"
 LOG_INTERVAL = "V2V_PROGRESS_SECONDS"
 """An environment variable: the seconds before the first such line, and between two of them."""
-LOG_SECONDS = 60.0
+LOG_SECONDS = 30.0
 """How often a bar adds such a line to the log of the run."""
-
-
-class _Stderr:
-    """Standard error. If the terminal or pipe was closed, the work goes on without output."""
-
-    def write(self, text: str) -> None:
-        with suppress(OSError):
-            sys.stderr.write(text)
-
-    def flush(self) -> None:
-        with suppress(OSError):
-            sys.stderr.flush()
-
-    def __getattr__(self, name: str) -> Any:
-        return getattr(sys.stderr, name)
-
-
-STDERR = _Stderr()
 
 heartbeats = c_uint64()
 """A worker process replaces this counter by one that its parent watches."""
@@ -219,8 +202,13 @@ class Bar(tqdm):  # type: ignore[misc]  # tqdm has no types
 
     def say(self, line: str) -> None:
         """Prints a line above the bars, and logs it."""
-        with self.external_write_mode(file=STDERR) if self._is_on_terminal else nullcontext():
-            log.write(logging.INFO, line, "stderr")
+        log.write(logging.INFO, line, "stderr")
+
+
+def open_bars() -> list[str]:
+    """Returns a line for each bar of this process."""
+    with Bar.get_lock():
+        return sorted(bar.as_line() for bar in list(Bar._instances) if isinstance(bar, Bar))
 
 
 tqdm.set_lock(RLock())  # its own lock is a semaphore, and Python warns about each one that a terminated worker leaves

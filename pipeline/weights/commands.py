@@ -4,6 +4,7 @@ from pathlib import Path
 
 from pipeline import paths
 from pipeline.errors import InputError
+from pipeline.runtime import log
 from pipeline.weights import hub
 from pipeline.weights.cache_folder import copy_checked, download, writable_folder
 from pipeline.weights.lookup import path_of, sha256_of
@@ -23,15 +24,15 @@ def fetch(names: list[str]) -> None:
     A file that fails does not stop the others.
     """
     for model in filter(hub.is_pinned, names):
-        print(f"{model}: in {path_of(model)}")
+        log.say(f"{model}: in {path_of(model)}")
     problems = []
     for entry in [named(name) for name in names if not hub.is_pinned(name)]:
         if entry.is_downloaded():
-            print(f"{entry.name}: already in {entry.file}")
+            log.say(f"{entry.name}: already in {entry.file}")
             continue
         try:
             download(entry)
-            print(f"{entry.name}: saved as {entry.file}")
+            log.say(f"{entry.name}: saved as {entry.file}")
         except InputError as error:
             problems.append(str(error))
     if problems:

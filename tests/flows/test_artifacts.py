@@ -18,6 +18,7 @@ from prefect.client.schemas.objects import Artifact
 
 from flows import artifacts, deployments, environment
 from flows.run_display import RunDisplay
+from flows.scheduler import StageEnding
 from flows.training_view import TrainingView
 from pipeline import paths
 from pipeline.context import TrainingContext
@@ -104,7 +105,7 @@ def test_scores_are_shown_even_if_they_are_up_to_date(
     run, _ = new_run()
     display = RunDisplay("evaluate a", f"{server.url}/api", run)
     display.start()
-    deployments._show_artifacts({evaluate: {"result": "unchanged"}}, evaluate, display)
+    deployments._show_artifacts({evaluate: StageEnding("unchanged")}, evaluate, display)
     display.finish()
     (table,) = (artifact for artifact in artifacts_of(run) if artifact.key == "scores-a")
     assert table.type == "table"

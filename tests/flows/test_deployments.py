@@ -117,7 +117,7 @@ def test_a_bad_clip_fails_its_stage_and_prevents_those_that_depend_on_it(served:
     assert run.final_state().message == f"{SEGMENTATION}: two: the labels are upside down"
     rows = {row["stage"]: (row["result"], row["clips"].partition(" in ")[0]) for row in run.table()}
     assert rows[SEGMENTATION] == ("failed", "2 computed, 0 reused, 1 failed")
-    assert rows[TRAINING_DATA] == ("not run", "")
+    assert rows[TRAINING_DATA] == ("skipped", "")
     assert {rows[stage][0] for stage in (CLIPS, OPTICAL_FLOW, PAGE)} == {"ran"}
     assert {row["stage"]: row["why"] for row in run.table()}[OPTICAL_FLOW] == "clips has new results"
 

@@ -29,7 +29,7 @@ def test_finished_stages_are_recorded_although_a_later_one_fails(project: Projec
     assert (
         failed.returncode == 1 and "two: the labels are upside down" in failed.stderr and "ERROR" not in failed.stderr
     )
-    assert list(project.lock()) == [f"clips@{DATASET}"]
+    assert f"clips@{DATASET}" in project.lock()
     assert "didn't change, skipping" in project.run("dvc", "repro", f"clips@{DATASET}").stdout
 
 

@@ -21,6 +21,7 @@ OPTIONS, IMAGES = {}, []
 PEOPLE = []  # as in OpenPose's JSON
 FACE = None  # people 70 3
 HANDS = [None, None]  # left and right: people 21 3
+ERROR = ""  # of its threads, which only `stop` raises
 
 class Datum:
     poseKeypoints = faceKeypoints = None
@@ -47,13 +48,20 @@ class WrapperPython:
     def start(self):
         pass
 
+    def stop(self):
+        if ERROR:
+            raise RuntimeError(ERROR)
+
     def emplaceAndPop(self, data):
         assert isinstance(data, VectorDatum)
+        if ERROR:
+            return False
         for datum in data:
             IMAGES.append(datum.cvInputData.copy())
             if PEOPLE:
                 datum.poseKeypoints = np.float32([person["pose_keypoints_2d"] for person in PEOPLE]).reshape(-1, 25, 3)
                 datum.faceKeypoints, datum.handKeypoints = FACE, HANDS
+        return True
 '''
 
 

@@ -15,6 +15,7 @@ from pipeline.io.video.writing import describe_losses
 from pipeline.params.file import load
 from pipeline.preprocessing.clips import raw_files, trimming
 from pipeline.project import machine, new_dataset
+from pipeline.runtime import log
 from pipeline.runtime.progress import notice, notice_all, track
 from pipeline.vision import visualize
 from vid2vid_apps.edit import new_things, recipes
@@ -78,13 +79,13 @@ def run(
     if not quick:
         machine.use_gpus()
     rate = f"; its rate is source.frames_per_second, now {DEFAULT_RATE}" if isinstance(recording, FrameFolder) else ""
-    print(f"{paths.PARAMS} has {name} now:")
-    print(f"  footage   {len(recording)} frames of {recording.width}x{recording.height}{rate}")
-    print(f"  keyframes {keyframes_summary}")
+    log.say(f"{paths.PARAMS} has {name} now:")
+    log.say(f"  footage   {len(recording)} frames of {recording.width}x{recording.height}{rate}")
+    log.say(f"  keyframes {keyframes_summary}")
     if things:
-        return print(f"  things    {things_summary}")
+        return log.say(f"  things    {things_summary}")
     time = recipes.expected_edit_time(recipe.train, len(recording), recording.size)
-    print(
+    log.say(
         f"  time      {time}" + (" for a look, such as colouring; paint and grades need no training" if folder else "")
     )
 

@@ -12,6 +12,7 @@ from pipeline.preprocessing.clips.sources import find_sequences, open_sequence
 from pipeline.project import estimates, new_dataset, recipes
 from pipeline.project.clip_length import choose_clips_and_test_frames
 from pipeline.project.raw_data import footage_source
+from pipeline.runtime import log
 
 LARGEST = 1024
 PORTRAIT_TRAINING: dict[str, Any] = {
@@ -46,7 +47,7 @@ def run(name: str, path: Path, *, quick: bool) -> None:
         raise InputError(
             f"{path} has {len(sequences)} videos, but a portrait is made of one: name that file, or use --task face"
         )
-    print("finding the face", flush=True)
+    log.say("finding the face")
     footage = open_sequence(sequences[0], raw_files.root(path))
     budget = QUICK_PORTRAIT if quick else GOOD_PORTRAIT
     assert footage.box
@@ -63,10 +64,10 @@ def run(name: str, path: Path, *, quick: bool) -> None:
         "train": PORTRAIT_TRAINING,
     }
     new_dataset.add(name, settings)
-    print(
+    log.say(
         f"{paths.PARAMS} has {name} now:\n  footage   {footage.num_frames} frames; "
         f"the last {test_frames} are for testing"
     )
     seconds = 140 + min(footage.num_frames, budget.train_frames) * (0.1 + 0.2 * side**2 / 1e6)
-    print(f"  result    {side}x{side}\n  time      {estimates.describe_time_on_two_cores(seconds)}")
-    print("A portrait holds photographs of a real person: ask for their consent.")
+    log.say(f"  result    {side}x{side}\n  time      {estimates.describe_time_on_two_cores(seconds)}")
+    log.say("A portrait holds photographs of a real person: ask for their consent.")

@@ -20,6 +20,7 @@ from pipeline.preprocessing.clips.published_splits.lists import LISTS
 from pipeline.preprocessing.clips.published_splits.names import WORD
 from pipeline.preprocessing.clips.sources import VIDEOS, SourceSequence, frames
 from pipeline.preprocessing.clips.sources.videos import footage_files
+from pipeline.runtime import log
 from pipeline.runtime.progress import notice_all
 
 FOOTAGE = "footage"
@@ -60,10 +61,10 @@ def show(
             shows_file = len(group) == 1 and role in (LEFT_OUT, UNUSED)
             rows.append((path_forms.as_pattern(group[0]) if shows_file else pattern, f"{len(group):,}", role))
     widths = [max((len(row[column]) for row in rows), default=0) for column in (0, 1)]
-    print(f"The files in {source.path}:")
+    log.say(f"The files in {source.path}:")
     words = {FOOTAGE: "targets", LEFT_OUT: "targets that are left out"} if INPUT in entry.extra_maps else {}
     for pattern, count, role in rows:
-        print(f"  {pattern:{widths[0]}}  {count:>{widths[1]}}  {words.get(role, role)}")
+        log.say(f"  {pattern:{widths[0]}}  {count:>{widths[1]}}  {words.get(role, role)}")
     if with_options:
         _show_twins(source, roles)
     notice_all(_unread_splits(source, roles.get(UNUSED, []), files))
@@ -74,12 +75,12 @@ def _show_twins(source: Source, roles: Roles) -> None:
     footage = [file for file in (*roles.get(FOOTAGE, ()), *left_out) if file.lower().endswith(VIDEOS)]
     unused = [file for file in roles.get(UNUSED, ()) if file.lower().endswith(VIDEOS)]
     if options := _twin_options(footage):
-        print("warning: these groups of videos have the same names, and all of them are footage now.")
+        log.say("warning: these groups of videos have the same names, and all of them are footage now.")
     elif footage and (options := _twin_options(footage + unused)):
-        print("These groups of videos have the same names, and only one of them is footage.")
+        log.say("These groups of videos have the same names, and only one of them is footage.")
     if options:
-        print("To choose one, run `new` with another --name and one of these lines, or edit source.footage:")
-        print(*(f"  {option}" for option in options.values()), sep="\n")
+        log.say("To choose one, run `new` with another --name and one of these lines, or edit source.footage:")
+        log.say("\n".join(f"  {option}" for option in options.values()))
 
 
 def warnings(source: params.Source, sequences: Sequence[SourceSequence], files: Iterable[str]) -> Iterator[str]:

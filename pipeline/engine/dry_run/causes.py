@@ -15,7 +15,8 @@ from pipeline.engine.cache.keys import StageKeys
 from pipeline.engine.cache.records import RunRecord
 from pipeline.engine.checkpoints.model_records import count_training_videos
 from pipeline.engine.declaration import Stage
-from pipeline.engine.job_kinds import Inputs
+from pipeline.engine.job_kinds import Inputs, SequenceJobs
+from pipeline.engine.plan import StagePlan
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target
 from pipeline.errors import format_names, with_unit
@@ -28,11 +29,12 @@ LOST = "a file of its output is lost or changed"
 NOT_PULLED = "its output is missing, but `dvc pull` may have it"
 
 
-def list_changes(keys: StageKeys, last: RunRecord, now: RunRecord, inputs_before: dict[str, Inputs]) -> list[str]:
+def list_changes(plan: StagePlan, last: RunRecord, now: RunRecord, inputs_before: dict[str, Inputs]) -> list[str]:
     """Compares two records of a stage, and returns what has changed.
 
     `inputs_before`: the inputs that the jobs have before the run.
     """
+    keys = plan.keys
     causes = [*changed_settings(keys.stage, keys.entry, last), *raised_version(keys, inputs_before, kept=False)]
     if last.inputs is None:
         return causes
@@ -40,17 +42,17 @@ def list_changes(keys: StageKeys, last: RunRecord, now: RunRecord, inputs_before
     modules = sorted(last.edited | now.edited)
     edited = [module for module in modules if last.edited.get(module) != now.edited.get(module)]
     causes += _clause([*changed_files, *map(_module_path, edited)], "has changed", "have changed")
-    causes += _changed_inputs(keys, last.inputs, now.inputs or {})
+    causes += _changed_inputs(plan, last.inputs, now.inputs or {})
     return causes
 
 
-def changed_sequences(now: RunRecord, missing: list[str], clips: list[Row]) -> list[str]:
+def changed_sequences(plan: StagePlan, now: RunRecord, missing: list[str], clips: list[Row]) -> list[str]:
     """Returns which sequences are new or gone, if the stage `clips` has no record.
 
     `missing`: the sequences to cut. `clips`: the manifest before the run.
     """
     sequences = {row["sequence"] for row in clips}
-    added = _clause([name for name in missing if name not in sequences], "is new", "are new")
+    added = _clause(_file_names(plan, [name for name in missing if name not in sequences]), "is new", "are new")
     return added + _clause(sorted(sequences - set(now.inputs or ())), "is gone", "are gone")
 
 
@@ -155,12 +157,19 @@ def _format_value(value: Any) -> str:
     return json.dumps(value, default=lambda section: section.key_fields(), ensure_ascii=False)
 
 
-def _changed_inputs(keys: StageKeys, before: dict[str, str], now: dict[str, str]) -> list[str]:
+def _file_names(plan: StagePlan, sequences: list[str]) -> list[str]:
+    """Returns the file of each video, and the name of any other sequence."""
+    if isinstance(plan.kind, SequenceJobs) and isinstance(plan.keys.entry.source, params.VideoFiles):
+        return [plan.kind.sequences[name].files[0] for name in sequences]
+    return sequences
+
+
+def _changed_inputs(plan: StagePlan, before: dict[str, str], now: dict[str, str]) -> list[str]:
     changed = [name for name in now if before.get(name, now[name]) != now[name]]
     added = [name for name in now if name not in before]
     removed = [name for name in before if name not in now]
-    if keys.stage.per == "sequence":
-        causes = _clause(added, "is new", "are new") + _clause(removed, "is gone", "are gone")
+    if plan.keys.stage.per == "sequence":
+        causes = _clause(_file_names(plan, added), "is new", "are new") + _clause(removed, "is gone", "are gone")
         if changed:
             causes.append(f"raw files of {format_names(changed)} have changed")
         return causes
@@ -170,7 +179,7 @@ def _changed_inputs(keys: StageKeys, before: dict[str, str], now: dict[str, str]
     if "given" in changed:
         causes.append("the given maps have changed")
     if "own_labels" in names + removed:
-        causes.append(f"{paths.own_labels(keys.dataset)} has changed")
+        causes.append(f"{paths.own_labels(plan.keys.dataset)} has changed")
     return causes
 
 

@@ -214,12 +214,12 @@ class DryRun:
             is_begun = len(step.missing) < len(plan.inputs)
             return ["it has not finished yet" if is_begun else "it has no results yet"]
         inputs_before = self._inputs_before(step.target, plan)
-        changes = causes.list_changes(plan.keys, step.record, now, inputs_before)
+        changes = causes.list_changes(plan, step.record, now, inputs_before)
         if step.record.inputs is None and before is not None:  # only the old settings are known
             changing = [name for name, earlier in self._upstream_forecasts(step.target).items() if earlier.changes]
             changes += causes.new_results(changing)
             if isinstance(plan.kind, SequenceJobs):
-                changes += causes.changed_sequences(now, list(step.missing), before)
+                changes += causes.changed_sequences(plan, now, list(step.missing), before)
         if changes:
             return changes
         if before is None:

@@ -1,22 +1,42 @@
 """Formats the result of a dry run: a line for each stage, and why it runs again."""
 
-from pipeline import applications, params
+from collections.abc import Sequence
+
+from pipeline import applications, params, paths
 from pipeline.engine.cache.training_keys import TrainingKeys
 from pipeline.engine.checkpoints import resuming
 from pipeline.engine.dry_run.placeholders import PLACEHOLDER
 from pipeline.engine.dry_run.steps import StageForecast
 from pipeline.engine.job_kinds import job_kind
 from pipeline.engine.stages import STAGES
+from pipeline.engine.targets import Target
+from pipeline.engine.unused_stages import is_unused
 from pipeline.errors import format_names, one_line, with_unit
+from pipeline.params.file import Params
+from pipeline.runtime import log
 
 MOST_CAUSES = 5
 
 
 def lines(steps: list[StageForecast]) -> list[str]:
     """Returns a line for each stage that is used: its name, what it would do, and why."""
-    rows = [(str(step.target), _describe_work(step), why(step)) for step in steps if step.is_used]
-    first, second = (max((len(row[column]) for row in rows), default=0) for column in (0, 1))
-    return [f"{name:{first}}  {work:{second}}  {cause}".rstrip() for name, work, cause in rows]
+    return aligned([(step.target, _describe_work(step), why(step)) for step in steps if step.is_used])
+
+
+def aligned(rows: Sequence[tuple[Target, str, str]]) -> list[str]:
+    first, second = (max((len(str(row[column])) for row in rows), default=0) for column in (0, 1))
+    return [f"{target!s:{first}}  {work:{second}}  {cause}".rstrip() for target, work, cause in rows]
+
+
+def show(steps: list[StageForecast], target: Target, all_params: Params) -> None:
+    """Prints what a run up to this target would do, and which stages it leaves out."""
+    log.say("\n".join([*lines(steps), *lost_steps(steps)]))
+    if is_unused(*target, all_params):
+        log.say(f"{target} is not used: see {paths.PARAMS}")
+    listed = {step.target.stage for step in steps}
+    others = [name for name, stage in STAGES.items() if name not in listed and stage.dvc_file == paths.DVC_YAML]
+    if used := [name for name in others if not is_unused(name, target.dataset, all_params)]:
+        log.say(f"Not part of this run: {', '.join(used)}; see --stage")
 
 
 def lost_steps(steps: list[StageForecast]) -> list[str]:

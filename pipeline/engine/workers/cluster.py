@@ -27,7 +27,7 @@ from pipeline.engine.plan import Job
 from pipeline.engine.workers import pool
 from pipeline.engine.workers.worker import Outcome
 from pipeline.engine.workers.worker_process import Worker
-from pipeline.errors import InputError, one_line
+from pipeline.errors import InputError, Interrupted, one_line
 from pipeline.io.store import InUse
 from pipeline.runtime import fingerprint, hashing, log, source_code
 from pipeline.runtime.progress import notice
@@ -91,7 +91,7 @@ def compute_all(
 def _as_completed(futures: list[Any], is_cancelled: Callable[[], bool]) -> Iterator[Any]:
     """Yields the futures as they end.
 
-    Raises InputError if the stage is cancelled. Dask then cancels its tasks, because their client ends.
+    Raises Interrupted if the stage is cancelled. Dask then cancels its tasks, because their client ends.
     """
     ended: SimpleQueue[Any] = SimpleQueue()
     for future in futures:
@@ -99,7 +99,7 @@ def _as_completed(futures: list[Any], is_cancelled: Callable[[], bool]) -> Itera
     for _ in futures:
         while ended.empty():
             if is_cancelled():
-                raise InputError("interrupted; finished work is kept")
+                raise Interrupted
             time.sleep(0.05)
         yield ended.get()
 

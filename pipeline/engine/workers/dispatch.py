@@ -7,6 +7,7 @@ from collections.abc import Generator, Iterator
 from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
+from threading import Event
 
 from pipeline import params, paths
 from pipeline.engine.checks.disk_space import DiskForecast
@@ -20,6 +21,9 @@ from pipeline.runtime.machine_variables import setting_name
 class Observer:
     """Receives the events of a stage, and ignores them. flows/ has a subclass that shows them in the Prefect UI."""
 
+    def __init__(self, run_cancelled: Event | None = None) -> None:
+        self._run_cancelled = run_cancelled or Event()
+
     def planned(self, jobs: list[Job]) -> None:
         """Is called with the jobs that will be computed."""
 
@@ -31,7 +35,7 @@ class Observer:
 
     def is_cancelled(self) -> bool:
         """Returns whether the stage is to end without its remaining jobs."""
-        return False
+        return self._run_cancelled.is_set()
 
 
 def compute(

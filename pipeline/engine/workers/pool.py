@@ -1,26 +1,31 @@
 """Shares the jobs of a stage among worker processes on this machine, and keeps these for the next stage."""
 
 import os
+from collections import deque
 from collections.abc import Callable, Collection, Generator, Iterator
-from concurrent.futures import ThreadPoolExecutor, as_completed
-from contextlib import ExitStack, contextmanager
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import contextmanager, nullcontext, suppress
 from functools import partial
+from itertools import count
 from pathlib import Path
-from queue import SimpleQueue
-from threading import Event, Lock, Timer
+from queue import Empty, SimpleQueue
+from threading import Event, Lock
 
 from pipeline import params
 from pipeline.engine.declaration import Stage
 from pipeline.engine.plan import Job
+from pipeline.engine.workers import shares
 from pipeline.engine.workers.worker import Outcome, compute
 from pipeline.engine.workers.worker_process import Worker
-from pipeline.errors import InputError, prefix_name
+from pipeline.errors import Interrupted, prefix_name
 from pipeline.runtime import log, torchrun
 
 OnStart = Callable[[str], None]
 """Is called with the name of a job before each attempt."""
 HEAD_START_SECONDS = 2.0
 """Workers that have not imported torch join a stage after this delay, because the import outlasts a short stage."""
+SHARE_SECONDS = 0.1
+"""How often a stage asks for a share of `machine.workers`."""
 
 
 class _Pool:
@@ -30,6 +35,7 @@ class _Pool:
         self.keeps_workers = False
         self.idle: list[Worker] = []
         self.lock = Lock()
+        self.stage_numbers = count()
 
 
 _pool = _Pool()
@@ -110,41 +116,85 @@ def compute_all(
     if computes_here(jobs, machine):
         yield from (with_retry(compute, job, on_start) for job in jobs)
         return
-    number, is_reusable, stopped = num_workers(jobs, machine), _can_reuse_worker(jobs[0]), Event()
-    idle: SimpleQueue[Worker] = SimpleQueue()
-
-    def compute_in_idle_worker(job: Job) -> Outcome:
-        worker = idle.get()
+    team, number = _Team(jobs, machine, on_start, is_cancelled), num_workers(jobs, machine)
+    with ThreadPoolExecutor(number) as threads:
         try:
-            attempt = partial(worker.compute, machine.stall_seconds, lambda: stopped.is_set() or is_cancelled())
-            return with_retry(attempt, job, on_start)
+            for rank in range(number):
+                threads.submit(team.work, rank).add_done_callback(team.note_error)
+            for _ in jobs:
+                yield team.next_outcome()
         finally:
-            idle.put(worker)
+            team.stop()
 
-    with ExitStack() as workers:
-        gpus = [None if jobs[0].processes > 1 else visible_gpu(index, machine) for index in range(number)]
-        borrow = partial(borrowed_worker, libraries=jobs[0].libraries, is_reusable=is_reusable)
-        team = [workers.enter_context(borrow(gpu)) for gpu in gpus]
-        for worker in team:
-            joining = Timer(_delay(worker, team, jobs[0]), idle.put, [worker])
-            joining.start()
-            workers.callback(joining.cancel)
-        threads = ThreadPoolExecutor(number)
+
+class _Team:
+    """The workers of a stage. Each is watched by a thread, which calls `work`."""
+
+    def __init__(
+        self, jobs: list[Job], machine: params.Machine, on_start: OnStart, is_cancelled: Callable[[], bool]
+    ) -> None:
+        self._kind, self._waiting, self._number = jobs[0], deque(jobs), next(_pool.stage_numbers)
+        self._machine, self._on_start, self._is_cancelled = machine, on_start, is_cancelled
+        self._ended: SimpleQueue[Outcome | BaseException] = SimpleQueue()
+        self._stopped, self._all_begun = Event(), Event()
+        gains_by_torch = "torch" in self._kind.libraries and not self._kind.uses_gpu
+        self._num_ready = sum("torch" in worker.libraries for worker in list(_pool.idle)) if gains_by_torch else 0
+
+    def work(self, rank: int) -> None:
+        """Computes jobs while any wait. Returns its worker to the pool while other stages need its share."""
+        if 0 < self._num_ready <= rank:
+            self._all_begun.wait(HEAD_START_SECONDS)
+        request = shares.Request(rank, self._number)
+        gpu = None if self._kind.processes > 1 else visible_gpu(rank, self._machine)
+        with nullcontext() if self._kind.uses_gpu else shares.requesting(request):
+            while not self._all_begun.is_set():
+                if self._may_work(request):
+                    with borrowed_worker(
+                        gpu, self._kind.libraries, is_reusable=_can_reuse_worker(self._kind)
+                    ) as worker:
+                        while self._compute_next(worker) and self._may_work(request):
+                            continue
+                self._all_begun.wait(SHARE_SECONDS)
+
+    def _may_work(self, request: shares.Request) -> bool:
+        return self._kind.uses_gpu or shares.may_work(request, self._machine.workers)
+
+    def _compute_next(self, worker: Worker) -> bool:
+        """Returns False if no job is left."""
         try:
-            for future in as_completed([threads.submit(compute_in_idle_worker, job) for job in jobs]):
-                if is_cancelled():
-                    raise InputError("interrupted; finished work is kept")
-                yield future.result()
+            job = self._waiting.popleft()
+        except IndexError:
+            return False
         finally:
-            stopped.set()
-            threads.shutdown(cancel_futures=True)
+            if not self._waiting:
+                self._all_begun.set()
+        attempt = partial(worker.compute, self._machine.stall_seconds, self._is_stopped)
+        self._ended.put(with_retry(attempt, job, self._on_start))
+        return True
 
+    def _is_stopped(self) -> bool:
+        return self._stopped.is_set() or self._is_cancelled()
 
-def _delay(worker: Worker, team: list[Worker], job: Job) -> float:
-    """Returns the seconds after which the worker joins a stage."""
-    ready = [other for other in team if "torch" in other.libraries]
-    must_import = "torch" in job.libraries and worker not in ready
-    return HEAD_START_SECONDS if ready and must_import and not job.uses_gpu else 0.0
+    def note_error(self, work: Future[None]) -> None:
+        if error := work.exception():
+            self._ended.put(error)
+
+    def next_outcome(self) -> Outcome:
+        """Waits for a job to end. Raises Interrupted if the stage is cancelled, and any error of a thread."""
+        ended = None
+        while ended is None:
+            with suppress(Empty):
+                ended = self._ended.get(timeout=1)
+            if self._is_cancelled():
+                raise Interrupted
+        if isinstance(ended, BaseException):
+            raise ended
+        return ended
+
+    def stop(self) -> None:
+        self._waiting.clear()
+        self._stopped.set()
+        self._all_begun.set()
 
 
 def _can_reuse_worker(job: Job) -> bool:

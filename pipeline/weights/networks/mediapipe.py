@@ -18,7 +18,7 @@ from jaxtyping import Float, Float32, UInt8
 
 from pipeline import weights
 from pipeline.errors import as_input_error
-from pipeline.runtime import progress
+from pipeline.runtime import log
 
 MIN_OVERLAP = 0.3
 """Detections show the same object if the intersection over union of their boxes is at least this."""
@@ -70,7 +70,7 @@ def _hide_stderr_lines(beginning: bytes) -> Iterator[None]:
             written.seek(0)
             for line in written:
                 if not line.startswith(beginning):
-                    progress.STDERR.write(line.decode(errors="replace"))
+                    log.STDERR.write(line.decode(errors="replace"))
 
 
 class Network:

@@ -4,6 +4,7 @@ Most tests have a mask for each frame of the first shot, so that they need no SA
 """
 
 from pathlib import Path
+from unittest.mock import Mock
 
 import av
 import cv2
@@ -214,7 +215,7 @@ def test_masks_of_nearly_all_get_a_notice_and_those_of_all_are_refused(project, 
 @pytest.mark.slow
 def test_a_blur_of_an_older_release_gets_a_warning_until_the_update(project, monkeypatch, capsys):
     new("--blur")
-    monkeypatch.setattr("flows.run._run_stages", lambda *_: [])
+    monkeypatch.setattr("flows.run.Scheduler", lambda *_: Mock(has_succeeded=True))
     paths.stage("shot", "report").mkdir(parents=True)
     (paths.stage("shot", "report") / "index.html").touch()
     change_params(paths.PARAMS, {"versions": {"report": 2}})

@@ -59,6 +59,8 @@ def _masks(predictor: DefaultPredictor, rgb: UInt8[np.ndarray, "h w 3"]) -> list
 
 
 def _load(file: Path, config: str, score: float, shortest_side: int | None, device: str) -> DefaultPredictor:
+    if not config.endswith(".yaml"):
+        raise InputError(f"instances.options.config: {config} is not supported: choose a .yaml file of the model zoo")
     with as_input_error(f"instances.options.config: detectron2 has no {config}"):
         settings = model_zoo.get_config(config)
     if not settings.MODEL.MASK_ON:

@@ -18,7 +18,8 @@ def build(folder_weights: str, net_resolution: str = "-1x368", face: bool = True
 
     `folder_weights`: the folder `models` of OpenPose.
 
-    `net_resolution`: input size of the network as WIDTHxHEIGHT, in multiples of 16; -1 = keep the shape of the frame.
+    `net_resolution`: input size of the network as WIDTHxHEIGHT, in multiples of 16; -1 = that of the frame's shape,
+    up to 16:9.
     `face`, `hands`: whether to find their keypoints, too.
     """
     wrapper = load_once(_start, path_of(folder_weights), net_resolution, face, hands)
@@ -33,7 +34,9 @@ def _people(wrapper: Any, rgb: UInt8[np.ndarray, "h w 3"]) -> list[Person]:
     datum = pyopenpose.Datum()
     bgr = np.ascontiguousarray(rgb[..., ::-1])  # the datum keeps only a pointer, so this variable must outlive the call
     datum.cvInputData = bgr
-    wrapper.emplaceAndPop(pyopenpose.VectorDatum([datum]))
+    if not wrapper.emplaceAndPop(pyopenpose.VectorDatum([datum])):
+        wrapper.stop()  # raises the error of OpenPose's own threads, such as a lack of memory
+        raise RuntimeError("OpenPose has stopped")
     keypoints = np.zeros((len(_points(datum.poseKeypoints)), POINTS, 3), np.float32)
     left, right = datum.handKeypoints if datum.handKeypoints is not None else (None, None)
     for where, result in (
@@ -54,15 +57,8 @@ def _points(result: np.ndarray | None) -> Float32[np.ndarray, "person n 3"]:
 
 def _start(models: Path, net_resolution: str, face: bool, hands: bool) -> Any:
     wrapper = pyopenpose.WrapperPython()
-    wrapper.configure(
-        {
-            "model_folder": f"{models}/",
-            "model_pose": "BODY_25",
-            "net_resolution": net_resolution,
-            "face": face,
-            "hand": hands,
-        }
-    )
-    with as_input_error(f"OpenPose does not start with {models}"):
+    options = {"model_folder": f"{models}/", "model_pose": "BODY_25", "net_resolution": net_resolution}
+    with as_input_error(f"OpenPose does not start with {models} and the net_resolution {net_resolution}"):
+        wrapper.configure(options | {"face": face, "hand": hands})
         wrapper.start()
     return wrapper

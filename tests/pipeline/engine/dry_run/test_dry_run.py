@@ -12,6 +12,7 @@ from flows.run import run
 from pipeline import paths
 from pipeline.engine import raw_scan, runner
 from pipeline.engine.cache import store_admin
+from pipeline.engine.dry_run.table import rerun_message
 from pipeline.engine.targets import Target
 from pipeline.errors import InputError
 from pipeline.io import video
@@ -96,12 +97,11 @@ def test_a_new_test_video_trains_nothing(drive, dry):  # noqa: F811
     write_video("third.mp4")
     change(source={"test_videos": ["third.mp4"]})
     table = dry()
-    assert table["clips"][0] == "up to 2 of 6 clips, from 1 sequence" and table["clips"][1].endswith("third is new")
+    assert table["clips"][0] == "up to 2 of 6 clips, from 1 sequence" and table["clips"][1].endswith("third.mp4 is new")
     assert table["edges"][0] == "up to 2 of 6 clips"
     assert table["train"] == UP_TO_DATE
-    assert (
-        "edges@drive may run again, because clips has new results"
-        in driver.prepare([Target("edges", "drive")]).rerun_messages()
+    assert "edges@drive may run again, because clips has new results" in map(
+        rerun_message, driver.prepare([Target("edges", "drive")]).steps
     )
 
 
@@ -111,7 +111,7 @@ def test_raw_files_are_named_also_after_a_scan_and_an_earlier_stage_also_after_i
     write_video("second.mp4", "second.mp4")
     Path("footage/first.mp4").rename("footage/third.mp4")
     raw_scan.scan("drive")
-    assert dry()["clips"][1] == "third is new; first is gone; raw files of second have changed"
+    assert dry()["clips"][1] == "third.mp4 is new; first is gone; raw files of second have changed"
     compute("clips")
     assert dry()["edges"] == ("4 of 4 clips", "clips has new results")
 

@@ -5,12 +5,13 @@ from pathlib import Path
 import pytest
 import torch
 
-from flows import deployments
 from pipeline import paths
 from pipeline.engine import runner
+from pipeline.engine.plan import uses_gpus
 from pipeline.engine.stages import STAGES
 from pipeline.engine.workers import pool
 from pipeline.errors import InputError
+from pipeline.params.file import load
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
 from tests.support.listed_gpu import pretend_gpu
 from tests.support.processes import MAX_SECONDS
@@ -91,7 +92,9 @@ def test_each_worker_gets_one_gpu(run_edges, monkeypatch, visible, gpus):
     assert run_edges("pass", clips=5, device="cuda", devices=2, workers=6, workers_per_gpu=2).computed == 6
     assert workers() == [f"cuda {gpu}" for gpu in gpus]
     taking_turns = [
-        stage for stage in ("clips", "edges", "pose", "quality", "train") if deployments._uses_gpus(stage, "smoke")
+        stage
+        for stage in ("clips", "edges", "pose", "quality", "train")
+        if uses_gpus(STAGES[stage], "smoke", load(paths.PARAMS))
     ]
     assert taking_turns == ["edges", "train"]
 

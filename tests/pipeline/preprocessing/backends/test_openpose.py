@@ -3,6 +3,7 @@
 import json
 
 import numpy as np
+import pytest
 from PIL import Image
 
 from pipeline import params
@@ -38,3 +39,14 @@ def test_bodies_faces_and_hands_are_converted(shared_data, tmp_path, monkeypatch
         "hand": True,
     }
     assert expected == openpose.OPTIONS
+
+
+def test_an_error_of_openpose_is_not_taken_for_an_empty_frame(tmp_path, monkeypatch):
+    options = {"folder_weights": str(tmp_path)}
+    p = params.Pose(backend="openpose", options=options, people=1, batch_size=1, carry=0, missing="cut")
+    with pyopenpose(tmp_path, monkeypatch) as openpose:
+        poses, frames = backends.load(p, clips=tmp_path, device="cpu"), np.zeros((1, 8, 8, 3), np.uint8)
+        assert poses.find(frames) == [[]]
+        openpose.ERROR = "out of memory"
+        with pytest.raises(RuntimeError, match="out of memory"):
+            poses.find(frames)
