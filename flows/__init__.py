@@ -1,4 +1,4 @@
-"""Runs the stages with DVC and Prefect: `vid2vid run`, the deployments and the server. Begin with driver.py."""
+"""Runs the stages with DVC and Prefect: `vid2vid run`, the deployments and the server. Begin with run.py."""
 
 import getpass
 import os

@@ -52,10 +52,9 @@ PARAMETERS = """
 
 def _repeats_the_log(record: logging.LogRecord) -> bool:
     """Prefect logs the message of the last state, and that of a failed or cancelled one also with a traceback."""
-    if getattr(record, "flow_name", "") in ("preprocess", "train", "evaluate"):
-        is_ending = record.exc_info and isinstance(record.exc_info[1], FailedRun | CancelledRun)
-        return bool(is_ending) or record.getMessage().startswith("Finished in state")
-    return False
+    is_own = getattr(record, "flow_name", "") in ("preprocess", "train", "evaluate")
+    is_traceback = record.exc_info and isinstance(record.exc_info[1], FailedRun | CancelledRun)
+    return bool(is_traceback) or (is_own and record.getMessage().startswith("Finished in state"))
 
 
 logging.getLogger("prefect.flow_runs").addFilter(lambda record: not _repeats_the_log(record))

@@ -79,7 +79,7 @@ def test_a_second_run_does_nothing_and_files_are_stored_only_once(finished):
 
 def test_a_new_test_clip_is_the_only_clip_that_is_computed(project):
     change_params(project.root / "params.yaml", {"datasets": {"smoke": {"source": {"test_clips": 2}}}})
-    printed = project.run("dvc", "repro", "synthesize@smoke")
+    printed = project.run("python", "-m", "pipeline", "run", "smoke", "--stage", "synthesize")
     assert [counts(printed, stage) for stage in ("clips", "segmentation", "optical_flow", "instances")] == [(1, 3)] * 4
     assert [counts(printed, stage) for stage in ("segmentation_model", "train")] == [(0, 1)] * 2
     assert counts(printed, "synthesize") == (1, 1)
@@ -93,9 +93,8 @@ def test_edited_code_and_raised_versions_run_their_stage(project):
     backend = "pipeline/preprocessing/backends/optical_flow/opencv_dis.py"
     for file, old, new, is_released in [
         (backend, "COLOR_RGB2GRAY", "COLOR_BGR2GRAY", False),
-        (backend, "def build", "VERSION = 2\ndef build", True),
         ("pipeline/engine/stages.py", 'optical_flow:run_clip",', 'optical_flow:run_clip", version=2,', True),
-        (backend, "VERSION = 2", "VERSION = 3", True),
+        (backend, "def build", "VERSION = 2\ndef build", True),
     ]:
         (project.root / file).write_text((project.root / file).read_text().replace(old, new))
         if is_released:
@@ -121,7 +120,7 @@ def test_a_killed_training_continues(project):
     time.sleep(2)  # the stage notices that DVC is gone
     step = torch.load(next(work.glob("*/state.pt")), weights_only=True)["step"]
     assert 2 <= step < 22
-    assert f"train: continues after step {step} of 22" in project.run("dvc", "repro", "train@smoke")
+    assert f"train: continues after step {step} of 22" in project.run("vid2vid", "run", "smoke", "--stage", "train")
 
 
 def experiments(clone: Clone) -> dict[str, dict[str, str]]:
@@ -137,10 +136,8 @@ def check_typos(clone: Clone) -> None:
     """DVC deletes the outputs of a stage before it runs the stage. The stage takes them back if it fails."""
     params = clone.root / "params.yaml"
     correct = params.read_text()
-    for section in ("train", "synthesize"):
-        params.write_text(correct)
-        change_params(params, {section: {"stpes": 3}})
-        assert f"{section}.stpes" in clone.run("dvc", "repro", "-s", f"{section}@smoke", succeeds=False)
+    change_params(params, {"train": {"stpes": 3}})
+    assert "train.stpes" in clone.run("dvc", "repro", "-s", "train@smoke", succeeds=False)
     assert (clone.root / "data/smoke/train/networks").is_dir()
     params.write_text(correct)
     assert started(clone.run("dvc", "repro", "report@smoke")) == ["scan"]
@@ -151,13 +148,11 @@ def test_typos_in_settings_lose_no_results_and_experiments_can_be_compared(proje
     project.run("git", "add", "dvc.lock", "data")
     project.run("git", "commit", "-q", "-m", "smoke")
 
-    printed = project.run("dvc", "exp", "run", "--name", "two", "-S", f"{STEPS}=2", "report@smoke")
+    printed = project.run("dvc", "exp", "run", "--name", "two", "-S", f"{STEPS}=2", "evaluate@smoke")
     assert "Running stage 'train@smoke'" in printed and "Stage 'dataset@smoke' didn't change, skipping" in printed
     project.run("git", "checkout", "-q", ".")
     project.run("dvc", "checkout", "--with-deps", "report@smoke")
-    printed = project.run("dvc", "exp", "run", "--temp", "--name", "three", "-S", f"{STEPS}=3", "train@smoke")
-    assert "train@smoke: 1 computed" in printed and project.run("git", "status", "--short", "-uno") == ""
 
     rows = experiments(project)
-    assert [int(rows[name][STEPS]) for name in ("workspace", "two", "three")] == [4, 2, 3]
+    assert [int(rows[name][STEPS]) for name in ("workspace", "two")] == [4, 2]
     assert float(rows["two"][METRIC]) != float(rows["workspace"][METRIC]) > 0

@@ -137,7 +137,7 @@ def test_cityscapes_has_labels_for_one_frame_of_each_snippet():
     for part, city, first in ((TRAIN, "hamburg", 100), (TRAIN, "hamburg", 131), (VAL, "lindau", 0)):
         write_snippet(part, city, first)
     add_tiny_cityscapes()
-    run("city")
+    run("city", "clips", "segmentation_model", "segmentation", "segmentation_scores")
 
     clips = {clip["clip"]: clip["split"] for clip in manifest.clips(paths.stage("city", "clips"))}
     assert clips == {

@@ -61,7 +61,7 @@ class Machine(Section):
     """Number of GPUs. Each worker gets one of them. Training splits its batches between them: it uses fewer GPUs if a
     batch size is no multiple of this number. For several machines see docs/guide/gpu-and-servers.md."""
     workers: Count
-    """Number of processes that work on clips at the same time."""
+    """Number of processes that work on clips at the same time. Stages on the CPU share them."""
     task_runner: Literal["local", "dask"]
     """Where stages compute: on this machine, or on the Dask cluster at DASK_SCHEDULER_ADDRESS."""
     workers_per_gpu: Count | None = None

@@ -2,10 +2,8 @@
 
 import logging
 from collections.abc import Iterator
-from contextlib import suppress
 from functools import partial
-from subprocess import CompletedProcess
-from typing import Any, NamedTuple
+from typing import Any
 
 import psutil
 import pytest
@@ -14,6 +12,7 @@ from prefect.client.schemas.sorting import FlowRunSort
 from prefect.states import Cancelling, Crashed
 
 from flows.deployments import preprocess
+from tests.conftest import change_params
 from tests.flows.conftest import Server
 from tests.flows.deployment_run import Run, start, wait_for_slow_clip, write_slow_clip
 from tests.flows.tiny_project import DATASET, IN_CATALOG, STAGES, Project
@@ -34,22 +33,8 @@ def cancel(run: Any) -> None:
         client.set_flow_run_state(run.id, Cancelling())
 
 
-def kill_stage(run: Run) -> None:
-    """Kills its workers, also the one that tries the clip again."""
-
-    def kill_workers() -> bool:
-        with suppress(psutil.Error, ValueError):  # a process has just ended
-            for process in run.processes()[1:]:
-                if "--multiprocessing-fork" in process.cmdline():
-                    process.kill()
-        return run.state().is_final()
-
-    wait_for(kill_workers)
-
-
 ENDINGS = {
     "kill-flow": (lambda run: run.processes()[0].kill(), ("CRASHED", "CRASHED")),
-    "kill-stage": (kill_stage, ("FAILED", "FAILED")),
     "cancel-flow": (cancel, ("CANCELLED", "CANCELLED")),
     "sigterm": (lambda run: run.processes()[0].terminate(), ("CANCELLED", "CANCELLED")),
     "cancel-stage": (lambda run: cancel(run.stages()[CLIPS]), ("CANCELLED", "CANCELLED")),
@@ -63,20 +48,14 @@ def shows_running_clips(run: Run) -> bool:
     return stage is not None and bool(Run(stage.id).tasks())
 
 
-class Ended(NamedTuple):
-    run: Run
-    again: CompletedProcess[str]
-    """The next `dvc repro`."""
-
-
 @pytest.fixture(scope="module")
-def ended(server: Server) -> dict[str, Ended]:
+def ended(server: Server) -> dict[str, Run]:
     """The server needs 90 seconds to notice a kill. So these runs come first, and their states are looked at last."""
     runs = {}
     for name, (end, _) in ENDINGS.items():
         write_slow_clip(server.project)
         try:
-            run = start()
+            runs[name] = run = start()
             wait_for_slow_clip(server.project)
             wait_for(partial(shows_running_clips, run))
             processes = run.processes()
@@ -84,16 +63,12 @@ def ended(server: Server) -> dict[str, Ended]:
             assert_ended(processes, 60)
         finally:
             (server.project.root / "go").touch()
-        runs[name] = Ended(run, server.project.run("dvc", "repro", CLIPS))
     return runs
 
 
 @pytest.mark.server
-@pytest.mark.parametrize("name", ENDINGS)
-def test_a_cancelled_or_killed_run_ends_its_processes_and_keeps_finished_clips(
-    ended: dict[str, Ended], name: str
-) -> None:
-    again = ended[name].again
+def test_a_cancelled_or_killed_run_ends_its_processes_and_keeps_finished_clips(ended, served: Project) -> None:
+    again = served.run("dvc", "repro", CLIPS)
     assert f"{CLIPS}: 1 computed, 1 reused, 0 failed" in again.stdout, again.stderr
 
 
@@ -106,7 +81,26 @@ def test_a_deployment_gives_the_same_results_as_dvc_repro(served: Project, proje
     assert watched.returncode == 0, watched.stdout + watched.stderr
     assert served.lock() == project.lock()
     assert f"{SEGMENTATION}: 2 computed" in " ".join(watched.stdout.split())  # in the log
-    assert start().final_state().message == "0 stages ran, 5 were up to date"
+
+
+@pytest.mark.server
+def test_a_dry_run_changes_nothing_and_a_recomputation_counts_unusable_videos(served: Project) -> None:
+    params = served.root / "params.yaml"
+    before = params.read_text()
+    try:
+        change_params(params, {"datasets": {DATASET: {"clips": {"max_left_out": 0.5}}}})
+        served.raw(one="1", broken="unusable")
+        settings, dry = params.read_text(), start(dry=True, recompute="optical_flow")
+        assert (dry.final_state().name, dry.state().message) == ("DryRun", "5 stages would run")
+        assert "broken.txt is new" in str(dry.logs()) and params.read_text() == settings and not dry.stages()
+
+        run = start(recompute="optical_flow")
+        summary = f"5 stages ran, 0 were up to date; 1 video left out, see data/{DATASET}/clips/left_out.csv"
+        assert (run.final_state().name, run.state().message) == ("Completed", summary)
+        assert run.table()[2]["clips"].startswith("1 computed, 0 reused") and summary in served.logs()[-1]
+        assert Run(run.stages()[CLIPS].id).tasks()["broken"].state_name == "Unusable"
+    finally:
+        params.write_text(before)
 
 
 @pytest.mark.server
@@ -127,6 +121,7 @@ def test_a_bad_clip_fails_its_stage_and_prevents_those_that_depend_on_it(served:
         assert (logging.WARNING, "warning: the labels are odd\nin two lines") in shown.logs()
     assert not any("odd" in message for _, message in Run(stages[OPTICAL_FLOW].id).logs())
     assert "WARNING warning: the labels are odd" in served.logs()[-1]
+    assert str(run.logs()).count("upside down") == served.logs()[-1].count("upside down") == 1
     completed = dict.fromkeys((CLIPS, OPTICAL_FLOW, PAGE), "COMPLETED")
     assert {name: state_of(stage) for name, stage in stages.items()} == {**completed, SEGMENTATION: "FAILED"}
 
@@ -157,8 +152,8 @@ def test_runs_for_the_same_data_set_wait_for_each_other(served: Project) -> None
 
 @pytest.mark.server
 @pytest.mark.parametrize("name", ENDINGS)
-def test_the_ui_shows_how_a_run_and_its_stage_have_ended(ended: dict[str, Ended], name: str) -> None:
-    run, states = ended[name].run, ENDINGS[name][1]
+def test_the_ui_shows_how_a_run_and_its_stage_have_ended(ended: dict[str, Run], name: str) -> None:
+    run, states = ended[name], ENDINGS[name][1]
     wait_for(lambda: (state_of(run), state_of(run.stages()[CLIPS])) == states)
     if "CANCELLED" in states:
         stage = Run(run.stages()[CLIPS].id)
@@ -167,6 +162,7 @@ def test_the_ui_shows_how_a_run_and_its_stage_have_ended(ended: dict[str, Ended]
         assert run.table()[0]["result"] == "cancelled"
 
 
+@pytest.mark.server
 @pytest.mark.parametrize(
     ("dataset", "message"),
     [
@@ -200,8 +196,11 @@ def test_sigterm_of_vid2vid_run_is_shown_as_cancelled(served: Project) -> None:
     write_slow_clip(served)
     process = served.start_run("clips")
     wait_for_slow_clip(served)
+    running = psutil.Process(process.pid).children(recursive=True)
     process.terminate()
-    process.communicate()
+    assert "To continue, run the same command again." in process.communicate()[1] and process.returncode == 143
+    assert_ended(running)
+    assert "Interrupted by SIGTERM after" in served.logs()[-1]
     with get_client(sync_client=True) as client:
         newest_first = client.read_flow_runs(sort=FlowRunSort.EXPECTED_START_TIME_DESC)
     state = next(run.state for run in newest_first if run.name == CLIPS)

@@ -1,4 +1,4 @@
-"""`vid2vid run` and the deployments compute the same stages, and `--dry` names exactly these."""
+"""`vid2vid run` and `dvc repro` compute the stages that are out of date, and `--dry` names exactly these."""
 
 import json
 import re
@@ -94,24 +94,16 @@ def folders(finished, tmp_path):
 
 
 @pytest.fixture
-def check(request, folders):
+def check(folders):
     """Returns a function that compares a dry run and a real one with the expected stages and cause."""
 
-    def run_and_compare(dataset, stages, cause, way="vid2vid run"):
+    def run_and_compare(dataset, stages, cause):
         dry = re.findall(rf"^(\w+)@{dataset}  +(.*?)(?:  +(.*))?$", folders.run(dataset, "--dry"), re.MULTILINE)
         assert [stage for stage, *_ in dry] == ["clips", "edges", "dataset"]
         named = {stage: why for stage, work, why in dry if work not in ("up to date", "taken from the store")}
         assert list(named) == stages and all(named[stage] == cause for stage in stages[:1])
 
-        if way == "deployment":
-            server = request.getfixturevalue("server")
-            printed = folders.python("-c", DEPLOYMENT, dataset, **server.project.variables)
-            ran, unchanged = re.search(r"^(\d+) stages? ran, (\d+) w\w+ up to date$", printed, re.MULTILINE).groups()
-            assert int(ran) >= len(stages) and int(ran) + int(unchanged) == 5, "unused stages do not count"
-            assert (folders.project / f"reports/{dataset}.quality/index.html").is_file()
-            printed = re.sub(rf"quality(_page)?@{dataset}.*", "", printed)  # only a deployment makes the page, too
-        else:
-            printed = folders.run(dataset)
+        printed = folders.run(dataset)
         assert re.findall(rf"(\w+)@{dataset}: [1-9]\d* computed", printed) == stages
         assert re.findall(rf"(\w+)@{dataset} runs again, because (.*)", printed) == list(named.items())
         assert "To track the changes" not in printed and "Running stage" not in printed
@@ -119,13 +111,13 @@ def check(request, folders):
     return run_and_compare
 
 
-@pytest.mark.parametrize(("where", "way"), [("in the clone", "deployment"), ("outside", "vid2vid run")])
-def test_edited_code(folders, check, where, way):
+@pytest.mark.parametrize("where", ["in the clone", "outside"])
+def test_edited_code(folders, check, where):
     if where == "in the clone":
         folders.project = folders.code
     with (folders.code / CANNY).open("a") as file:
         file.write("\n\ndef build():\n    return lambda rgb: rgb[..., :1] * 0 + 7\n")
-    check("smoke", ["edges", "dataset"], f"{CANNY} has changed", way)
+    check("smoke", ["edges", "dataset"], f"{CANNY} has changed")
     assert folders.edges("smoke") == {7}
 
 
@@ -154,7 +146,7 @@ def test_a_drive_without_locks(folders, check, tmp_path):
     store = (folders.project / ".store").rename(tmp_path / "store")  # it needs locks
     folders.variables = {"NO_LOCKS_IN": str(folders.project), "V2V_STORE": str(store)}
     change_params(folders.project / "params.yaml", {"datasets": {"own": {"dataset": {"min_frames": 7}}}})
-    check("own", ["dataset"], "dataset.min_frames is 7 (was 8)", "deployment")
+    check("own", ["dataset"], "dataset.min_frames is 7 (was 8)")
     assert "hardlink_lock = true" in (folders.project / ".dvc/config.local").read_text()
 
 

@@ -53,16 +53,17 @@ def test_one_clone_preprocesses_another_trains_and_a_third_evaluates(server, tmp
     assert computed(printed) == {"train"} and printed.count("raw has no footage on this machine") == 1
 
     third = clone("third")
-    assert computed(run(third, deployment("evaluate"), *PUSH)) == {"synthesize", "evaluate", "report"}
-    assert not computed(run(third, "vid2vid run m"))
+    assert computed(run(third, "vid2vid run m", *PUSH)) == {"synthesize", "evaluate", "report"}
     run(third, "dvc pull", "dvc checkout", "dvc metrics show", "dvc metrics diff", "dvc plots diff")
-    run(third, "dvc exp run --temp --name one -S ++datasets.m.report.clips=1", "dvc exp apply one")
 
     run(first, "git pull -q origin HEAD", "dvc pull")
     assert computed(run(first, "vid2vid run m --recompute evaluate", *PUSH)) == {"evaluate", "report"}
     assert not computed(run(second, "git pull -q", "dvc pull", "vid2vid run m"))
     manifests = [(folder / "data/m/evaluate/manifest.csv").read_text() for folder in (first, second, third)]
     assert manifests[0] == manifests[1] != manifests[2]
+
+    change_params(second / "params.yaml", {"datasets": {"m": {"edges": {"options": {"low": 50.0}}}}})
+    assert "The quality page is out of date: vid2vid run m --stage quality_page" in run(second, deployment("evaluate"))
 
     change_params(second / "params.yaml", {"datasets": {"m": {"clips": {"width": 48}}}})
     assert "clips@m needs the footage, because clips.width is 48 (was 64)" in sh(second, "! dvc repro clips@m")

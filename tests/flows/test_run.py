@@ -23,46 +23,66 @@ def test_a_wrong_folder_does_not_become_a_project(tmp_path: Path, monkeypatch: p
 
 
 @pytest.mark.slow
-def test_finished_stages_are_recorded_although_a_later_one_fails(project: Project) -> None:
+def test_a_failure_skips_only_the_stages_that_depend_on_it(project: Project) -> None:
     project.raw(one="1", two="bad")
     failed = project.run_up_to("dataset")
-    assert (
-        failed.returncode == 1 and "two: the labels are upside down" in failed.stderr and "ERROR" not in failed.stderr
-    )
-    assert f"clips@{DATASET}" in project.lock()
-    assert "didn't change, skipping" in project.run("dvc", "repro", f"clips@{DATASET}").stdout
+    assert failed.returncode == 1 and failed.stderr.count("two: the labels are upside down") == 1
+    *table, summary = failed.stdout.splitlines()[-6:]
+    results = {"clips": "ran", "segmentation": "failed", "optical_flow": "ran", "quality_page": "ran"}
+    assert dict(re.findall(r"(\w+)@\S+ +(\w+)", "\n".join(table))) == results | {"dataset": "skipped"}
+    assert table[-1].endswith(f"it needs {SEGMENTATION}") and table[-1] in project.logs()[0]
+    assert summary == "3 stages ran, 0 were up to date, 1 failed, 1 skipped"
+    assert list(project.lock()) == [f"{stage}@{DATASET}" for stage in results if stage != "segmentation"]
+    assert len(set((project.root / "workers.txt").read_text().split())) <= 2
 
 
 @pytest.mark.slow
 @pytest.mark.spawn
-def test_the_workers_of_one_stage_compute_the_next(project: Project) -> None:
+def test_the_workers_end_with_a_killed_run_and_serve_all_stages_of_the_next(project: Project) -> None:
     project.raw(one="slow")
-    process = project.start_run("optical_flow")
-    wait_for((project.root / "slow").exists, 60)
-    workers_of_clips = {child.pid for child in psutil.Process(process.pid).children()}
-    (project.root / "go").touch()
-    _, errors = process.communicate()
+    for is_killed in (True, False):
+        (project.root / "slow").unlink(missing_ok=True)
+        process = project.start_run("optical_flow")
+        wait_for((project.root / "slow").exists, 60)
+        workers_of_clips = psutil.Process(process.pid).children(recursive=True)
+        process.kill() if is_killed else (project.root / "go").touch()
+        _, errors = process.communicate()
+        assert_ended(workers_of_clips)
     assert process.returncode == 0, errors
-    assert int((project.root / "workers.txt").read_text()) in workers_of_clips
+    assert int((project.root / "workers.txt").read_text()) in [worker.pid for worker in workers_of_clips]
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGKILL])
 @pytest.mark.spawn
-def test_the_workers_end_with_the_run_and_no_lock_stays(project: Project, number: int) -> None:
+def test_ctrl_c_ends_a_recomputation_beside_a_gpu_and_a_plain_run_resumes_it(project: Project) -> None:
+    """With a GPU, the stages run in threads."""
     project.raw(one="slow")
-    process = project.start_run("clips")
+    (project.root / "go").touch()
+    assert project.run_up_to("segmentation").returncode == 0
+    for file in ("go", "slow"):
+        (project.root / file).unlink()
+    options = "--stage segmentation --device cuda"
+    process = project.start("tests.flows.tiny_pipeline", "run", DATASET, *options.split(), "--recompute=clips")
     wait_for((project.root / "slow").exists, 60)
     running = psutil.Process(process.pid).children(recursive=True)
-    process.send_signal(number)
+    for each in (*running, process):  # as a terminal does
+        each.send_signal(signal.SIGINT)
     said = process.communicate()[1]
-    assert running
     assert_ended(running)
-    if number != signal.SIGKILL:
-        assert process.returncode == 128 + number and "To continue, run the same command again.\nNo warnings." in said
-        assert re.search(r"INFO +Interrupted by (SIGTERM|Ctrl-C) after [\d:]+\.\n$", project.logs()[0])
+    assert process.returncode == 130 and "Traceback" not in said
+    assert f"run `vid2vid run {DATASET} {options}`, without --recompute.\nNo warnings." in said
+    assert re.search(r"INFO +Interrupted by Ctrl-C after [\d:]+\.\n$", project.logs()[-1])
     (project.root / "go").touch()
-    assert project.run_up_to("clips").returncode == 0
+    assert project.run_up_to("segmentation").stdout.count(": 1 computed") == 2
+    assert len(list(project.root.glob(".store/??/*"))) == 4, "the earlier results are still there"
+
+
+@pytest.mark.slow
+def test_with_a_gpu_a_stage_runs_beside_a_slow_one(project: Project) -> None:
+    project.raw(one="waits")
+    done = project.run("tests.flows.tiny_pipeline", "run", DATASET, "--stage=dataset", "--device=cuda")
+    assert done.returncode == 0, done.stderr
+    assert done.stdout.index("optical_flow@") < done.stdout.index(SEGMENTATION)
 
 
 @pytest.mark.slow
@@ -162,20 +182,3 @@ def test_an_empty_lock_file_of_dvc_blocks_no_run_whose_first_stage_is_up_to_date
     (project.root / ".dvc/tmp/rwlock").write_text("")
     done = project.run_up_to("segmentation")
     assert done.returncode == 0 and f"{SEGMENTATION}: 1 computed" in done.stdout, done.stderr
-
-
-@pytest.mark.slow
-@pytest.mark.spawn
-def test_an_interrupted_recomputation_goes_on_with_a_plain_run(project: Project) -> None:
-    project.raw(one="slow")
-    (project.root / "go").touch()
-    assert project.run_up_to("segmentation").returncode == 0
-    for file in ("go", "slow"):
-        (project.root / file).unlink()
-    process = project.start("tests.flows.tiny_pipeline", "run", DATASET, "--stage=segmentation", "--recompute=clips")
-    wait_for((project.root / "slow").exists, 60)
-    process.send_signal(signal.SIGINT)
-    assert f"run `vid2vid run {DATASET} --stage segmentation`, without --recompute." in process.communicate()[1]
-    (project.root / "go").touch()
-    assert project.run_up_to("segmentation").stdout.count(": 1 computed") == 2
-    assert len(list(project.root.glob(".store/??/*"))) == 4, "the earlier results are still there"

@@ -67,6 +67,21 @@ def test_the_server_prints_the_address_of_the_ui_and_then_a_command(server: Serv
 
 
 @pytest.mark.server
+def test_the_default_server_shows_only_runs_of_its_project(server: Server, project, monkeypatch, capsys) -> None:
+    url, port = f"{server.url}/api", httpx.URL(server.url).port
+    monkeypatch.setattr(environment, "DEFAULT_API_URL", url)
+    monkeypatch.setattr(environment, "DEFAULT_OWNER_URL", environment.DEFAULT_OWNER_URL.replace("4201", str(port + 1)))
+    monkeypatch.delenv(environment.API_URL, raising=False)
+    monkeypatch.chdir(server.project.root)
+    assert environment.url_for_display() == url
+
+    monkeypatch.chdir(project.root)
+    assert environment.url_for_display() == "" and f"belongs to {server.project.root}" in capsys.readouterr().err
+    (project.root / ".env").write_text(f"{environment.API_URL}={url}")
+    assert environment.url_for_display() == url
+
+
+@pytest.mark.server
 def test_reports_are_served_with_range_requests_for_videos(server: Server) -> None:
     folder = server.project.root / "reports" / DATASET
     folder.mkdir(parents=True, exist_ok=True)

@@ -83,8 +83,8 @@ def test_deployments_are_served_there_and_its_end_costs_only_the_display(project
     (project.root / "prefect.toml").write_text('api.auth_string = "me:dummy"')
     serving, printed = start(project, *serve)
     wait_for(lambda: f"preprocess/my-{DATASET}" in printed(), message=printed)
-    watched = project.run("prefect", "deployment", "run", f"preprocess/my-{DATASET}", "--watch")
-    assert watched.returncode == 0 and project.manifest("dataset").is_file(), watched.stdout
+    watched = project.run("prefect", "deployment", "run", f"preprocess/my-{DATASET}", "--watch", "--param", "dry=true")
+    assert watched.returncode == 0 and "it has no results yet" in " ".join(watched.stdout.split()), watched.stdout
     serving.send_signal(signal.SIGINT)
     assert serving.wait() == 0 and environment.server_answers(url)
     other = Project(Path(shutil.copytree(project.root, tmp_path / "other")), project.variables)

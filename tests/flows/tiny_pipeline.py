@@ -4,6 +4,8 @@ With `run` in place of a stage, it is like `vid2vid run`.
 
 Each text file is a clip. Its text can make a stage wait or fail:
     slow ...    `clips` waits until a file `go` exists
+    waits       `segmentation` waits until `optical_flow` has an output
+    unusable    `clips` raises BadFootage
     bad         `segmentation` raises InputError
     unlucky     `segmentation` raises RuntimeError, but only the first time
     odd ...     `segmentation` gives a notice with a warning, and a warning of Python
@@ -27,10 +29,11 @@ from pipeline.context import StageContext
 from pipeline.engine import job_kinds, stages
 from pipeline.engine.checks import preflight
 from pipeline.engine.declaration import Need, Stage
-from pipeline.errors import InputError
+from pipeline.errors import BadFootage, InputError
 from pipeline.preprocessing.clips.sources import SourceSequence
 from pipeline.runtime import fingerprint
 from pipeline.runtime.progress import notice
+from tests.support.processes import wait_for
 
 
 def clips(sequence: SourceSequence, root: Path, context: StageContext) -> None:
@@ -39,6 +42,8 @@ def clips(sequence: SourceSequence, root: Path, context: StageContext) -> None:
         Path("slow").touch()
         while not Path("go").exists():
             time.sleep(0.1)
+    if text == "unusable":
+        raise BadFootage(f"{sequence.files[0]}: is no video")
     _write(context.out / sequence.name, text)
     row = {
         "clip": sequence.name,
@@ -53,6 +58,8 @@ def clips(sequence: SourceSequence, root: Path, context: StageContext) -> None:
 
 def segmentation(clips: Path, context: StageContext) -> None:
     text = _read(clips)
+    if text == "waits":
+        wait_for(lambda: any(Path().glob("data/*/optical_flow/manifest.csv")), 60)
     if text == "bad":
         raise InputError("the labels are upside down")
     if text.startswith("odd"):

@@ -107,6 +107,17 @@ def test_the_papers_archive_wins(capsys):
     assert (entry.source.single_images, entry.train.step_share) == (False, 1)
 
 
+@pytest.mark.slow
+def test_the_first_run_says_that_it_lacks_a_gpu_and_logs_what_it_has_found(capfd):
+    write_usual_download(RAW)
+    with pytest.raises(SystemExit, match="still needs"):
+        main(["run", "cityscapes", "--path", str(RAW), "--stage", "dataset"])
+    assert capfd.readouterr().err.startswith("The recipe of cityscapes is made for GPUs, but machine.device is cpu")
+    (text,) = (file.read_text() for file in paths.RUNS.glob("*.log"))
+    for line in ("made for GPUs", "has cityscapes now", "90,000 steps", "raw has 3 videos", "recipe is for 2048x1024"):
+        assert text.count(line) == 1, line
+
+
 def test_without_videos_new_names_the_archive_to_add(capsys):
     write_usual_download(RAW, demo_videos=0)
     expected = "has the files of leftImg8bit_trainvaltest.zip and gtFine_trainvaltest.zip: unpack leftImg8bit_demoVideo"

@@ -273,8 +273,8 @@ def test_carla_keeps_its_names_despite_a_rock(option, capsys):
     write("raw/images/{}.png", frame)
     write("raw/labels/{}.png", of_kinds([(id_, 0, 0) for id_ in (1, 3, 9, 11, 29, 14)]))
     new(f"--task street {option}")
-    assert "id 29, so it is called class 29" in capsys.readouterr().err
-    assert_read("images", [*STREET[:4], "class 29", "car"])
+    assert ("id 29, so it is called class 29" in capsys.readouterr().err) == bool(option)
+    assert_read("images", [*STREET[:4], "class 29" if option else "rock", "car"])
 
 
 def test_own_classes_in_the_folders_of_davis_with_a_test_split_of_first_frames():

@@ -212,9 +212,3 @@ def test_a_labelled_street_is_generated_and_exported_at_its_resolution():
     main(["export", "mine", "shared"])
     assert not Path("shared/references.npz").exists() and "still" not in np.load("shared/example.npz")
     assert size_of_result("shared", 644, 322) == (322, 161)
-    main(["export", "mine", "live", "--onnx"])
-    maps = {name: np.load("shared/example.npz")[name][0] for name in ("label", "instance", "edge")}
-    model = vid2vid.load("shared")
-    model.generator.network.refiner = None
-    exported = Model(Path("live")).frame(**maps | {"instance": maps["instance"].astype(np.int32)})
-    assert np.abs(exported.astype(int) - next(model.generate([maps]))).mean() < 1

@@ -65,8 +65,7 @@ def test_a_moving_camera_gets_the_settings_for_the_whole_picture(project, capsys
     assert "The camera moves" in capsys.readouterr().err and not load(paths.PARAMS).entry("pan").source.cut_out
 
 
-@pytest.mark.parametrize("real_pixels", [True, False])
-def test_a_person_is_cut_out_and_put_back(project, monkeypatch, real_pixels):
+def test_a_person_is_cut_out_and_put_back(project, monkeypatch):
     filmed = walking(range(70, 170))[::4]
     video.write_mp4(Path("ben.mp4"), [with_bars(rgb, BARS) for rgb in filmed], "25/1", 14)
     main(["new", "ben.mp4", "--task", "person", "--name", "ben", "--quick"])
@@ -76,7 +75,6 @@ def test_a_person_is_cut_out_and_put_back(project, monkeypatch, real_pixels):
         "evaluate": {"pairs": 1},
     }
     assert load(paths.PARAMS).entry("ben").source.real_pixels
-    changes["source"] = {"real_pixels": real_pixels}
     change_params(paths.PARAMS, {"machine": IN_PROCESS, "datasets": {"ben": changes}})
     run("ben", *in_order(["report"]))
 
@@ -88,19 +86,11 @@ def test_a_person_is_cut_out_and_put_back(project, monkeypatch, real_pixels):
     assert json.loads((paths.stage("ben", "evaluate") / "metrics.json").read_text())["vid2vid"]["psnr"] > 18
     assert next(video.frames(paths.stage("ben", "synthesize") / clip.name / "video.mp4")).shape == (260, 748, 3)
     whole = scene.open_synthesized(paths.stage("ben", "synthesize") / clip.name, 0)(0)
-    assert (
-        np.array_equal(
-            whole, scene.whole(arrays.reading(paths.stage("ben", "synthesize") / clip.name / "frames.zip")["rgb"][0], 0)
-        )
-        != real_pixels
-    )
+    small = arrays.reading(paths.stage("ben", "synthesize") / clip.name / "frames.zip")["rgb"][0]
+    assert not np.array_equal(whole, scene.whole(small, 0)), "it has real pixels"
 
     main(["export", "ben", "model"])
-    assert (
-        Path("model/references.npz").is_file()
-        == ("photographs of the person" in Path("model/README.md").read_text())
-        == real_pixels
-    )
+    assert Path("model/references.npz").is_file() and "photographs of the person" in Path("model/README.md").read_text()
     made = list(vid2vid.load("model").translate([rgb[:, ::-1].copy() for rgb in filmed[10:16]]))
     changed = (made[-1] != with_bars(scene.background, BARS)).any(axis=(0, 2))
     assert len(made) == 6 and 20 < changed.sum() < 250

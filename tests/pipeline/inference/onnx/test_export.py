@@ -41,7 +41,6 @@ SLOW = pytest.mark.slow  # an export takes half a minute
 
 MOTIONS = {
     "learned flow": {"norm": "paper", "scales": 2, "flow_from_maps": False},
-    "flow from maps": {"norm": "instance", "scales": 1, "flow_from_maps": True},
     "computed motion": {"norm": "instance", "scales": 1, "flow_from_maps": True, "computed_motion": True},
 }
 

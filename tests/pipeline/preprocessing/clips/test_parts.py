@@ -44,6 +44,7 @@ def write_film(name: str = "film.mp4", options: dict[str, str] = OPEN_GOP, *, ra
 
 class Names(Observer):
     def __init__(self) -> None:
+        super().__init__()
         self.parts: list[str] = []
 
     def started(self, name: str) -> None:
