@@ -51,11 +51,8 @@ def describe_error(url: str, error: BaseException) -> str:
 def is_busy(error: BaseException, attempt: int) -> bool:
     """Returns whether the server is only busy, so that the request should be repeated at once.
 
-    A server with SQLite answers 503 while another request writes.
-
-    So does a proxy whose server is gone, but without Prefect's message. That counts only at the first attempt.
-
-    Prefect Cloud answers 429 at its rate limit.
+    A server with SQLite answers 503 while another request writes. So does a proxy whose server is gone, but without
+    Prefect's message. That counts only at the first attempt. Prefect Cloud answers 429 at its rate limit.
     """
     if isinstance(error, httpx.HTTPStatusError) and error.response.status_code == httpx.codes.TOO_MANY_REQUESTS:
         return True

@@ -33,8 +33,6 @@ from pipeline.runtime import log, subprocesses
 
 P = ParamSpec("P")
 
-MAX_ERROR_LINES = 20
-"""Only the last lines of a longer error message are shown."""
 OUTAGE_SECONDS = 24 * 3600.0
 """How long a run that has ended waits for its server to come back."""
 CANCELLED = "Cancelled, or interrupted by SIGTERM; finished work is kept"
@@ -235,12 +233,8 @@ def _run_stages(targets: list[Target], display: RunDisplay, *, allow_training: b
         log.say(summary := scheduler.summary())
         return Completed(message=summary)
     scheduler.show_table()
-    failed = "\n".join(f"{target}: {_last_lines(end.why)}" for target, end in endings.items() if end.result == "failed")
+    failed = "\n".join(f"{target}: {end.why}" for target, end in endings.items() if end.result == "failed")
     return Failed(message=failed) if failed and not display.cancelled.is_set() else Cancelled(message=CANCELLED)
-
-
-def _last_lines(text: str) -> str:
-    return "\n".join(text.splitlines()[-MAX_ERROR_LINES:])
 
 
 def _rehearse(stages: list[str], dataset: str, display: RunDisplay) -> State[Any]:
@@ -260,10 +254,7 @@ def _rehearse(stages: list[str], dataset: str, display: RunDisplay) -> State[Any
 
 def _show_artifacts(endings: dict[Target, StageEnding], last: Target, display: RunDisplay) -> None:
     """Shows the table of stages, and the pages and scores that they have made."""
-    rows: list[Row] = [
-        {"stage": str(target), "result": ending.result, "clips": ending.clips, "why": _last_lines(ending.why)}
-        for target, ending in endings.items()
-    ]
+    rows: list[Row] = [{"stage": str(target), **ending._asdict()} for target, ending in endings.items()]
     display.show(Artifacts.show_table, *last, "stages", rows=rows, description=f"Stages up to {last}")
     for target in (target for target, ending in endings.items() if ending.has_output):
         if STAGES[target.stage].page_title and (target.folder / "index.html").is_file():

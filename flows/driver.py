@@ -92,9 +92,7 @@ class PreparedRun:
 
     @contextmanager
     def running(self) -> Iterator[None]:
-        """Starts the workers and DVC for the block.
-
-        Within the block, `run_stage` can be called.
+        """Starts the workers and DVC for the block, in which `run_stage` can be called.
 
         Raises InputError first if a stage that has work to do would stop.
         """
@@ -172,9 +170,8 @@ def prepare(targets: list[Target], *, allow_training: bool = True) -> PreparedRu
 
 def _warn_of_stored_results(stages: list[Target], all_params: Params) -> None:
     """The preflight sees only stages with work to do, but these warnings also concern finished ones."""
-    for target in stages:
-        if target.stage == "instances":
-            detector_classes.warn_of_dropped_masks(target.dataset, all_params)
+    for dataset in (target.dataset for target in stages if target.stage == "instances"):
+        detector_classes.warn_of_dropped_masks(dataset, all_params)
 
 
 def require_trained(steps: list[StageForecast]) -> None:

@@ -56,9 +56,7 @@ def run(
         with using_device(device):
             if recompute:
                 recomputing.save_request(recompute, targets, allow_training=allow_training)
-                options = "".join(
-                    f" --{name} {value}" for name, value in [("stage", stage), ("device", device)] if value
-                )
+                options = (f" --stage {stage}" if stage else "") + (f" --device {device}" if device else "")
                 to_continue = f"`vid2vid run {dataset}{options}`, without --recompute"
             if sync:
                 status = _run_synced(targets, ending, allow_training=allow_training)

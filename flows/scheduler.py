@@ -25,6 +25,7 @@ from pipeline.runtime import log
 if TYPE_CHECKING:
     from flows.run_display import RunDisplay
 
+MAX_ERROR_LINES = 20
 BUSY_RETRIES, BUSY_SECONDS = 60, 5.0
 """How often and how long a deployment waits for files that another run or DVC command uses."""
 
@@ -133,5 +134,5 @@ class Scheduler:
             self._cancelled.wait(BUSY_SECONDS)
             return self._run_when_free(step, retries + 1)
         if summary and summary.failed:
-            return StageEnding("failed", summary.counts(), summary.errors())
+            return StageEnding("failed", summary.counts(), "\n".join(summary.errors().splitlines()[-MAX_ERROR_LINES:]))
         return StageEnding("ran" if summary else "unchanged", summary.counts() if summary else "", table.why(step))

@@ -191,13 +191,8 @@ class StageDisplay(RunDisplay, Observer):
 
 def _summary_table(summary: StageSummary) -> list[dict[str, object]]:
     """Returns the table for the UI: the number of clips with each result, then those that failed or were left out."""
-    left_out = summary.left_out + len(summary.bad_footage)
-    counts = {
-        "computed": summary.computed,
-        "reused": summary.reused,
-        "failed": len(summary.failed),
-        "left out": left_out,
-    }
+    counts = {"computed": summary.computed, "reused": summary.reused, "failed": len(summary.failed)}
+    counts["left out"] = summary.left_out + len(summary.bad_footage)
     rows: list[dict[str, object]] = [{"result": result, "clips": count, "why": ""} for result, count in counts.items()]
     for result, outcomes in {"failed": summary.failed, "left out": summary.bad_footage}.items():
         rows += [{"result": result, "clips": outcome.name, "why": outcome.problem} for outcome in outcomes]

@@ -1,12 +1,16 @@
-"""Runs all stages of the data set `smoke` in this process, to see quickly whether they fit together."""
+"""Runs all stages of the data set `smoke` in this process, to see whether they fit together."""
 
 from graphlib import TopologicalSorter
+
+import pytest
 
 from pipeline import paths
 from pipeline.engine import runner
 from pipeline.engine.stages import STAGES
 from pipeline.preprocessing.clips import raw_files
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
+
+pytestmark = pytest.mark.slow
 
 
 def test_all_stages_work_and_a_second_run_reuses_their_results(project):

@@ -10,6 +10,8 @@ from pipeline.engine.targets import Target
 from tests.flows.tiny_project import DATASET
 from tests.support.stored_projects import REFINED
 
+pytestmark = pytest.mark.slow
+
 STORED = (REFINED.folder / "dvc.lock").read_text().partition("  optical_flow@")[0]
 ANCHORS = "  a:\n    cmd: &id001\n    - echo\n  b:\n    cmd: *id001\n"
 

@@ -24,8 +24,9 @@ from tests.support.experiments import (
 from tests.support.stored_projects import BASE, as_released, open_copy  # noqa: F401
 from tests.support.teams import sh
 
+pytestmark = pytest.mark.slow
 
-@pytest.mark.slow
+
 def test_a_loss_counts_only_where_it_is_named_and_has_a_weight(capsys):
     assert "Next: vid2vid run other" in printed(capsys, "new --like base --name other")
     assert load(paths.PARAMS).entry("other").source == load(paths.PARAMS).entry("base").source
@@ -42,14 +43,12 @@ def test_a_loss_counts_only_where_it_is_named_and_has_a_weight(capsys):
         ({"options": {"powr": 2}}, r"gradients.py: build\(power: float = 1.0\) does not fit .* 'powr'"),
     ],
 )
-@pytest.mark.slow
 def test_a_wrong_loss_is_refused_by_a_dry_run(settings, error):
     change(losses={"gradients": LOSS["gradients"] | settings})
     with pytest.raises(SystemExit, match=error):
         main(["run", "base", "--dry"])
 
 
-@pytest.mark.slow
 def test_an_older_model_keeps_its_scores_and_has_an_unknown_record(capsys):
     assert "warning" not in printed(capsys, "export base shared")
     card = Path("shared/README.md").read_text()
@@ -79,7 +78,6 @@ def test_many_long_names_fit_the_terminal():
     assert max(map(len, lines)) <= 100 and "".join(lines).count("1*") == 1
 
 
-@pytest.mark.slow
 def test_a_loss_is_tried_compared_exported_and_trained_again(capsys, monkeypatch, tmp_path):
     paths.PARAMS.rename("stored.yaml")
     create.create_if_missing()

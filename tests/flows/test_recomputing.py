@@ -12,6 +12,8 @@ from pipeline.errors import InputError
 from pipeline.params.file import load
 from tests.support.stored_projects import BASE, as_released, open_copy  # noqa: F401
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(autouse=True)
 def base(tmp_path, monkeypatch):

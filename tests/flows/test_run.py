@@ -27,11 +27,11 @@ def test_a_failure_skips_only_the_stages_that_depend_on_it(project: Project) -> 
     project.raw(one="1", two="bad")
     failed = project.run_up_to("dataset")
     assert failed.returncode == 1 and failed.stderr.count("two: the labels are upside down") == 1
-    *table, summary = failed.stdout.splitlines()[-6:]
-    results = {"clips": "ran", "segmentation": "failed", "optical_flow": "ran", "quality_page": "ran"}
+    *table, summary = failed.stdout.splitlines()[-5:]
+    results = {"clips": "ran", "segmentation": "failed", "optical_flow": "ran"}
     assert dict(re.findall(r"(\w+)@\S+ +(\w+)", "\n".join(table))) == results | {"dataset": "skipped"}
     assert table[-1].endswith(f"it needs {SEGMENTATION}") and table[-1] in project.logs()[0]
-    assert summary == "3 stages ran, 0 were up to date, 1 failed, 1 skipped"
+    assert summary == "2 stages ran, 0 were up to date, 1 failed, 1 skipped"
     assert list(project.lock()) == [f"{stage}@{DATASET}" for stage in results if stage != "segmentation"]
     assert len(set((project.root / "workers.txt").read_text().split())) <= 2
 

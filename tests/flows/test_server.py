@@ -20,6 +20,8 @@ from tests.flows.tiny_project import DATASET, IN_CATALOG
 from tests.support.clone import free_port
 from tests.support.processes import assert_ended, wait_for
 
+pytestmark = pytest.mark.slow
+
 
 def test_a_port_in_use_is_an_error() -> None:
     with socket.socket() as taken:

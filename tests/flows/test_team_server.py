@@ -24,6 +24,8 @@ from tests.flows.tiny_project import DATASET, IN_CATALOG, Project
 from tests.support.clone import free_port
 from tests.support.processes import wait_for
 
+pytestmark = pytest.mark.slow
+
 FILES = {
     ".env": "export PREFECT_API_URL='http://127.0.0.1:1/api'",
     "prefect.toml": 'api.url = "http://127.0.0.1:2/api"',
@@ -140,7 +142,6 @@ def show_whole_stage(url: str) -> None:
     display.finish(Completed())
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "response", [httpx.Response(503, json={"exception_message": "Service Unavailable"}), httpx.Response(429)]
 )
@@ -156,7 +157,6 @@ def test_a_busy_server_still_learns_how_a_stage_has_ended(monkeypatch, capsys, r
     ] and not capsys.readouterr().err
 
 
-@pytest.mark.slow
 def test_a_proxy_without_its_server_is_not_waited_for(monkeypatch, capsys):
     request = httpx.Request("POST", "http://127.0.0.1:1/api")
     gone = httpx.HTTPStatusError("", request=request, response=httpx.Response(503, text="no healthy upstream"))
@@ -167,7 +167,6 @@ def test_a_proxy_without_its_server_is_not_waited_for(monkeypatch, capsys):
     assert create.call_count == 2 and "answers with the status 503" in capsys.readouterr().err
 
 
-@pytest.mark.slow
 def test_stages_that_ran_during_an_outage_keep_their_arrow(monkeypatch):
     client = create_autospec(SyncPrefectClient, instance=True)
     client.create_flow_run.return_value.id = uuid4()

@@ -22,6 +22,8 @@ from tests.flows.tiny_project import DATASET, STAGES, Project
 from tests.support.processes import wait_for
 from tests.support.teams import sh
 
+pytestmark = pytest.mark.slow
+
 EXAMPLES = REPOSITORY / "docs/prefect"
 
 

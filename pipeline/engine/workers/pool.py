@@ -144,7 +144,7 @@ class _Team:
         """Computes jobs while any wait. Returns its worker to the pool while other stages need its share."""
         if 0 < self._num_ready <= rank:
             self._all_begun.wait(HEAD_START_SECONDS)
-        request = shares.Request(rank, self._number)
+        request = shares.WorkerRequest(rank, self._number)
         gpu = None if self._kind.processes > 1 else visible_gpu(rank, self._machine)
         with nullcontext() if self._kind.uses_gpu else shares.requesting(request):
             while not self._all_begun.is_set():
@@ -156,7 +156,7 @@ class _Team:
                             continue
                 self._all_begun.wait(SHARE_SECONDS)
 
-    def _may_work(self, request: shares.Request) -> bool:
+    def _may_work(self, request: shares.WorkerRequest) -> bool:
         return self._kind.uses_gpu or shares.may_work(request, self._machine.workers)
 
     def _compute_next(self, worker: Worker) -> bool:

@@ -9,7 +9,7 @@ from threading import Lock
 from typing import NamedTuple
 
 
-class Request(NamedTuple):
+class WorkerRequest(NamedTuple):
     """A stage asks for a worker. Lower values come first."""
 
     rank: int
@@ -19,12 +19,12 @@ class Request(NamedTuple):
 
 
 _lock = Lock()
-_requests: set[Request] = set()
-_working: set[Request] = set()
+_requests: set[WorkerRequest] = set()
+_working: set[WorkerRequest] = set()
 
 
 @contextmanager
-def requesting(request: Request) -> Iterator[None]:
+def requesting(request: WorkerRequest) -> Iterator[None]:
     with _lock:
         _requests.add(request)
     try:
@@ -35,7 +35,7 @@ def requesting(request: Request) -> Iterator[None]:
             _working.discard(request)
 
 
-def may_work(request: Request, workers: int) -> bool:
+def may_work(request: WorkerRequest, workers: int) -> bool:
     """Returns whether the worker may begin a job. It counts as working until the next call."""
     with _lock:
         _working.discard(request)

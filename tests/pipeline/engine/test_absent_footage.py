@@ -16,6 +16,8 @@ from tests.support.dry_runs import UP_TO_DATE, dry, outdated  # noqa: F401
 from tests.support.stored_projects import BASE, FILM, STORED, as_released, open_copy  # noqa: F401
 from tests.support.training_runs import files
 
+pytestmark = pytest.mark.slow
+
 WITH_LOCK = [stored for stored in STORED if (stored.folder / "dvc.lock").is_file()]
 
 
@@ -29,7 +31,6 @@ def base(project):
     notice.cache_clear()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("stored", WITH_LOCK, ids=str)
 def test_all_kinds_of_source_go_on_from_their_clips(dry, stored):  # noqa: F811
     open_copy(stored)
@@ -60,7 +61,6 @@ def test_an_empty_subfolder_is_refused_until_it_is_removed(base):
     assert len(raw_scan.scan("base")) == 3
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("way", [{}, {"dry": True}, {"trial": True}], ids=str)
 @pytest.mark.parametrize(
     ("sections", "cause"),
@@ -113,7 +113,6 @@ def test_footage_that_dvc_lacks_gets_a_reminder(base, capsys):
     assert "run `dvc add footage/film` before you push" in capsys.readouterr().err
 
 
-@pytest.mark.slow
 def test_a_trial_takes_stored_clips_and_their_given_maps(project, capsys):
     """The test clips are so short that it takes two."""
     open_copy(FILM)

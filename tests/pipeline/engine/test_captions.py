@@ -28,6 +28,8 @@ from tests.support.documents import examples
 from tests.support.new_project import empty_project, new  # noqa: F401
 from tests.support.trainer_folders import write
 
+pytestmark = pytest.mark.slow
+
 OPTIONS = "--task edges --for diffusion --size 96x48 --clip-frames 9"
 BACKEND = """
 def build(model: str):
@@ -68,7 +70,6 @@ def test_new_counts_the_clips_without_a_caption(two_videos, capsys):
         main(["new", "raw", "--name", "z", "--caption", "--task", "edit"])
 
 
-@pytest.mark.slow
 def test_only_missing_captions_are_computed_and_nothing_else(two_videos, capsys):
     new(OPTIONS)
     run()
@@ -116,7 +117,6 @@ def test_an_answer_without_a_whole_sentence_gets_a_warning(two_videos, capsys):
     assert captions()["b"] == ("", "") and "no whole sentence for b_000000" in capsys.readouterr().err
 
 
-@pytest.mark.slow
 def test_a_trial_counts_clips_and_shows_a_caption(two_videos):
     write("c.mp4", times=[*range(9), *range(9, 0, -1)])
     new(OPTIONS)

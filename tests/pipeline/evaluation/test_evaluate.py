@@ -15,6 +15,8 @@ from tests.support import mapped_clips
 from tests.support.mapped_clips import CAR, PALETTE, SKY
 from tests.support.synthesized_clips import EVALUATION, FRAMES, SynthesizedClips
 
+pytestmark = pytest.mark.slow
+
 
 def evaluated(clips: SynthesizedClips) -> dict:
     out = clips.folder("evaluate")
@@ -28,14 +30,12 @@ def scores(tmp_path_factory) -> dict:
     return evaluated(SynthesizedClips(tmp_path_factory.mktemp("clips")))
 
 
-@pytest.mark.slow
 def test_real_video_has_perfect_scores(scores):
     expected = {"resnet_distance": 0, "flow_distance": 0, "warping_error": 0, "sharpness": 1, "psnr": None}
     assert {name: scores["real"][name] for name in expected} == pytest.approx(expected, abs=1e-9)
     assert scores["copy_first_frame"]["own_flicker"] == 0 < scores["real"]["own_flicker"] < 0.001
 
 
-@pytest.mark.slow
 def test_slightly_noisy_frames_have_better_scores_than_trivial_methods(scores):
     for method in ("copy_first_frame", "mean_colour_per_label"):
         assert scores["vid2vid"]["resnet_distance"] < scores[method]["resnet_distance"]
@@ -70,7 +70,6 @@ def test_test_clips_do_not_keep_files_open(tmp_path):
     assert len(found) == 2 and psutil.Process().num_fds() == before
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("learned", [True, False])
 def test_miou_ignores_labels_that_the_segmentation_model_does_not_learn(learned, tmp_path, monkeypatch):
     """The model predicts sky everywhere, so the IoU of sky is its share of the pixels, and that of other

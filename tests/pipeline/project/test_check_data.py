@@ -9,8 +9,9 @@ from pipeline.errors import InputError
 from pipeline.project import check_data
 from tests.support.labelled_footage import footage  # noqa: F401
 
+pytestmark = pytest.mark.slow
 
-@pytest.mark.slow
+
 def test_valid_folder_without_test_sequences(footage, capsys):  # noqa: F811
     assert check_data.run("mine") == 0
     printed = capsys.readouterr().out
@@ -27,7 +28,6 @@ def test_first_ten_problems_are_listed(footage, capsys):  # noqa: F811
     assert "labels/seq00/x.png" in lines[0] and lines[10] == "and 2 more"
 
 
-@pytest.mark.slow
 def test_empty_and_unreadable_files_are_listed(footage, capsys):  # noqa: F811
     (footage / "frames/seq00/0.png").write_bytes(b"")
     (footage / "frames/seq01/0.png").write_bytes(b"no image")
@@ -46,7 +46,6 @@ def test_clips_longer_than_the_footage(footage, capsys):  # noqa: F811
     assert f"{problem}\n" in capsys.readouterr().out
 
 
-@pytest.mark.slow
 def test_recordings_and_crops_that_do_not_fit(footage, capsys):  # noqa: F811
     for t in range(10):  # two recordings in one folder
         (footage / f"frames/seq00/{t}.png").rename(footage / f"frames/seq00/drive{t // 5}_{t % 5:04d}.png")

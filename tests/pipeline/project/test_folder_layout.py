@@ -20,6 +20,8 @@ from tests.support.new_project import (
 )
 from tests.support.streets import assert_labels_fit, frame, kinds, label, objects, read, write
 
+pytestmark = pytest.mark.slow
+
 ALL = range(20)
 
 
@@ -31,7 +33,6 @@ def in_channel(t: int, palette: str, channel: int = 0, with_objects: int | None 
     return rgba
 
 
-@pytest.mark.slow
 def test_imaginaire():
     for split in ("train", "val"):
         write(f"raw/{split}/images/seq1/{{:06d}}.jpg", frame)
@@ -41,7 +42,6 @@ def test_imaginaire():
     assert_labels_fit({"train-seq1": ALL, "val-seq1": ALL})
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("task", ["street", "edges"])
 def test_vspw_has_a_folder_for_each_video(task, capsys):
     for video in ("10_abc", "11_def"):
@@ -56,7 +56,6 @@ def test_vspw_has_a_folder_for_each_video(task, capsys):
         assert "The label images in data/*/mask are not used" in capsys.readouterr().err
 
 
-@pytest.mark.slow
 def test_labels_in_two_splits_belong_to_the_frames_for_training(capsys):
     for sequence, split in (("0000", "train"), ("0002", "val")):
         write(f"raw/training/image_02/{sequence}/{{:06d}}.png", frame)
@@ -67,7 +66,6 @@ def test_labels_in_two_splits_belong_to_the_frames_for_training(capsys):
     assert re.search(r"testing/image_02/{name}/{frame}.png +42  not used", capsys.readouterr().out)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("palette", "channel"), [("carla", 0), ("carla_old", 0), ("carla", 2)])
 def test_carla_has_ids_in_one_channel(palette, channel, capsys):
     write("raw/rgb/{:06d}.png", frame)
@@ -78,7 +76,6 @@ def test_carla_has_ids_in_one_channel(palette, channel, capsys):
     assert "depth, from the files beside the footage" in capsys.readouterr().out
 
 
-@pytest.mark.slow
 def test_cameras_that_drop_frames_are_paired_by_their_numbers(capsys):
     write("raw/cam0/rgb_{:06d}.png", frame, set(range(40)) - {12})
     write("raw/cam1/seg2_{:06d}.png", label, set(range(40)) - {25})
@@ -88,7 +85,6 @@ def test_cameras_that_drop_frames_are_paired_by_their_numbers(capsys):
     assert entry.segmentation.backend == "given" and "2 files are left out" in capsys.readouterr().err
 
 
-@pytest.mark.slow
 def test_labels_inside_the_folder_of_their_frames():
     write("raw/{:03d}.png", frame)
     write("raw/gt/{:03d}.png", label)
@@ -115,7 +111,6 @@ def test_labels_never_become_footage(files, problem):
     assert "x" not in load(paths.PARAMS).datasets()
 
 
-@pytest.mark.slow
 def test_ids_that_make_a_street_in_two_palettes_need_a_choice():
     """8 is a car in CamVid and a sidewalk in CARLA's older tags, and 1 is a building in both."""
     write("raw/images/{}.png", frame)
@@ -127,7 +122,6 @@ def test_ids_that_make_a_street_in_two_palettes_need_a_choice():
 
 @pytest.mark.parametrize("palette", ["cityscapes_train", "cityscapes"])
 @pytest.mark.parametrize("nothing", [0, 255])
-@pytest.mark.slow
 def test_paired_folders_have_either_ids_and_either_background(palette, nothing):
     write("raw/train_B/a/{}.png", frame)
     write("raw/train_A/a/{}.png", partial(label, palette=palette))
@@ -160,7 +154,6 @@ def test_files_that_may_count_from_another_number_need_a_choice():
         read()
 
 
-@pytest.mark.slow
 def test_no_clip_crosses_a_gap():
     numbers = [*range(12), *range(20, 24), 38, 39, *range(45, 57)]
     write("raw/images/{}.png", frame, numbers)

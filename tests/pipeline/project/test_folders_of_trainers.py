@@ -18,6 +18,8 @@ from tests.support.small_datasets import build
 from tests.support.streets import frame
 from tests.support.trainer_folders import roles, write
 
+pytestmark = pytest.mark.slow
+
 OPTIONS = "--task edges --size 96x48 --clip-frames 9 --fps 16"
 NO_FLOW = {"optical_flow": {"backend": None}}
 
@@ -27,7 +29,6 @@ def captions():
     return dict(zip(clips["sequence"], clips["caption"], strict=True))
 
 
-@pytest.mark.slow
 def test_a_table_gives_captions_and_controls_but_a_stored_entry_only_gets_notices(capsys):
     write("a.mp4", "a_depth.mp4", "b.mp4", "c.mp4")
     Path("raw/metadata.csv").write_text("video,control_video,prompt\na.mp4,c.mp4,007\nb.mp4,,old")
@@ -73,7 +74,6 @@ def test_hmdb_has_the_split_as_a_number(capsys):
     assert "is not used: walk_test_split2.txt;" in capsys.readouterr().err
 
 
-@pytest.mark.slow
 def test_videos_with_similar_names_keep_names_of_their_own():
     write("Walk (1).mp4", "Walk [1].mp4", "clip.mp4", "clip.mov", "other.mp4")
     new(OPTIONS)
@@ -89,7 +89,6 @@ def test_new_says_how_much_a_crop_loses(capsys):
     assert "loses 75% of wide" in printed and "--size 48x24" in printed
 
 
-@pytest.mark.slow
 def test_a_gap_ends_a_shot_and_a_frozen_clip_is_listed(capsys):
     write("still.mp4", times=[0] * 9)
     with av.open("raw/stall.mkv", "w") as out:
@@ -110,7 +109,6 @@ def test_a_gap_ends_a_shot_and_a_frozen_clip_is_listed(capsys):
     assert "mostly repeat their frames: still_000000." in capsys.readouterr().out
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", ["rgb", "caption", "edge"])
 def test_a_data_set_that_changes_while_it_is_open_is_an_error(name):
     write("a.mp4")

@@ -29,6 +29,8 @@ from tests.support.small_datasets import build
 from tests.support.tiny_datasets import TINY_TRAINING
 from tests.support.video_frames import as_older_readers, pan
 
+pytestmark = pytest.mark.slow
+
 SMALL = "--task edges --for diffusion --size 96x48 --clip-frames 9"
 CLIPS = paths.stage("x", "clips")
 
@@ -65,7 +67,6 @@ def test_new_reads_a_header_and_the_stage_decodes_twice(decoded):
     assert cv2.PSNR(arrays.reading(CLIPS / "a_000011/frames.zip")["rgb"][:].ravel(), expected.ravel()) > 36
 
 
-@pytest.mark.slow
 def test_one_pass_finds_bars_black_frames_and_cuts_and_lists_short_shots():
     shots = [0 * pan(3), pan(9, seed=1), pan(6, seed=2), pan(9, seed=3)]
     write("a", np.pad(np.concatenate(shots), ((0, 0), (64, 64), (0, 0), (0, 0))))
@@ -88,7 +89,6 @@ def test_the_size_follows_most_footage_and_only_poses_are_made():
     assert entry.pose.backend == entry.evaluate.pck_backend == "detr_mediapipe"
 
 
-@pytest.mark.slow
 def test_the_printed_command_makes_a_data_set_of_the_other_videos(capsys):
     write("wide", pan(9))
     write("tall", pan(9, width=48, height=96))
@@ -98,7 +98,6 @@ def test_the_printed_command_makes_a_data_set_of_the_other_videos(capsys):
     assert "--size 48x96" in manifest.read_left_out(CLIPS)[0]["reason"]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("reading", [0, 1])
 def test_the_export_has_the_stored_file_and_warns_of_older_colours(capsys, reading):
     write("a", pan(9))
@@ -109,7 +108,6 @@ def test_the_export_has_the_stored_file_and_warns_of_older_colours(capsys, readi
     assert ("set source.reading to 1" in capsys.readouterr().out) == (reading == 0)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("storage", "reading"), [("video", 1), ("lossless", 0)])
 def test_older_readers_get_the_colours_of_an_export(storage, reading):
     write("a", np.full((9, 48, 96, 3), (40, 160, 60), np.uint8))
@@ -121,7 +119,6 @@ def test_older_readers_get_the_colours_of_an_export(storage, reading):
     np.testing.assert_allclose(colour, (40, 160, 60), atol=4)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("storage", ["video", "lossless"])
 def test_reading_changes_only_the_keys_of_stored_video(storage):
     write("a", pan(9))
@@ -135,7 +132,6 @@ def test_reading_changes_only_the_keys_of_stored_video(storage):
     assert len(keys) == (2 if storage == "video" else 1)
 
 
-@pytest.mark.slow
 def test_the_frames_of_another_encoder_get_new_maps(monkeypatch):
     write("a", pan(9))
     new(SMALL)
@@ -150,7 +146,6 @@ def test_the_frames_of_another_encoder_get_new_maps(monkeypatch):
     assert runner.run("edges", "x").computed == 1
 
 
-@pytest.mark.slow
 def test_new_says_how_much_lossless_frames_will_need(monkeypatch, capsys):
     write("a", pan(27))
     monkeypatch.setattr(storage, "MANY_BYTES", 1000)
@@ -161,7 +156,6 @@ def test_new_says_how_much_lossless_frames_will_need(monkeypatch, capsys):
     assert float(kilobytes) * 1000 == pytest.approx(folder_bytes(CLIPS), rel=0.1)
 
 
-@pytest.mark.slow
 def test_two_runs_train_the_same_model():
     write("a", pan(20))
     new(SMALL.replace("frames 9", "frames 10"))

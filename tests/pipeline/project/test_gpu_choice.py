@@ -19,6 +19,8 @@ from pipeline.runtime.progress import notice
 from tests.support import listed_gpu
 from tests.support.pairs import colour, new, save
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(autouse=True)
 def new_project(project, monkeypatch):
@@ -52,7 +54,6 @@ def four_gpus(monkeypatch):
     monkeypatch.setattr(deployments.subprocesses, "terminate_when", lambda _: None)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", ["cityscapes", "cityscapes-fast"])
 def test_the_three_ways_to_add_an_entry_write_equal_settings(four_gpus, monkeypatch, name):
     monkeypatch.setattr(deployments, "RunDisplay", MagicMock(return_value=MagicMock(flow_run=None)))
@@ -70,7 +71,6 @@ def test_the_three_ways_to_add_an_entry_write_equal_settings(four_gpus, monkeypa
     assert (settings.entry(name).train.batch_size, settings.entry(name).train.precision) == (4, "float16")
 
 
-@pytest.mark.slow
 def test_a_run_leaves_other_entries_and_existing_ones_on_the_cpu(four_gpus, capsys):
     driver.add_missing("edges", Path("raw"))
     new_dataset.run("cityscapes-fast", Path("raw"), "cityscapes-fast")
@@ -80,7 +80,6 @@ def test_a_run_leaves_other_entries_and_existing_ones_on_the_cpu(four_gpus, caps
     assert "the frames of cityscapes-fast need a GPU" in capsys.readouterr().err
 
 
-@pytest.mark.slow
 def test_variables_win_over_the_gpus_that_are_found(four_gpus, monkeypatch):
     monkeypatch.setenv("V2V_MACHINE_DEVICE", "cpu")
     monkeypatch.setenv("V2V_MACHINE_DEVICES", "3")
@@ -89,7 +88,6 @@ def test_variables_win_over_the_gpus_that_are_found(four_gpus, monkeypatch):
     assert (train.batch_size, train.precision) == (3, "bfloat16") and "device: cpu" in paths.PARAMS.read_text()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("option", "device"), [("", "cpu"), ("--gpus 1", "cuda")])
 def test_the_quick_recipe_uses_a_gpu_only_if_asked(four_gpus, install_driver, capsys, option, device):
     install_driver("580.82.07")

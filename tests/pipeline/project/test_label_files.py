@@ -19,6 +19,8 @@ from tests.support.new_project import empty_project, new  # noqa: F401
 from tests.support.raw_folder import write
 from tests.support.tiny_datasets import run
 
+pytestmark = pytest.mark.slow
+
 STILLS = "--task street --quick --stills"
 
 

@@ -22,6 +22,8 @@ from pipeline.project import new_from_footage
 from pipeline.runtime.progress import notice
 from tests.conftest import REPOSITORY
 
+pytestmark = pytest.mark.slow
+
 NAMES = np.array(["background", "Straße", "race-car"])
 COLOURS = np.array([(0, 0, 0), (250, 50, 83), (36, 179, 83)], np.uint8)
 LABELMAP = "# label:color_rgb:parts:actions\nrace-car:36,179,83::\nbackground:0,0,0::\nStraße:250,50,83::\n"
@@ -73,7 +75,6 @@ def expected(frames) -> dict[int, list]:
     return {t: NAMES[truth(t)].tolist() for t in frames}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("inside", "encoding", "labelled"),
     [("", "utf-8", range(FRAMES)), ("job_7", "utf-16", SOME), ("", "cp1252", range(FRAMES - 1))],
@@ -89,7 +90,6 @@ def test_an_export_of_cvat(raw, inside, encoding, labelled):
     assert load(paths.PARAMS).entry("mine").segmentation.backend == ("given" if len(labelled) == FRAMES else "trained")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("folder", ["SegmentationClass", "SegmentationClassPNG"])
 def test_an_export_of_labelme(raw, folder):
     write_frames(raw / "JPEGImages")
@@ -107,7 +107,6 @@ def test_dvc_sees_an_edit_of_the_palette(raw):
     assert [row["path"] for row in raw_scan.scan("mine") if row not in before] == ["/palette/mine.palette.yaml"]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("folder", "as_image"), [("SegmentationClass", indexed), ("labels", np.asarray)])
 def test_names_are_not_guessed(raw, capsys, folder, as_image):
     write_frames(raw / "images")
@@ -117,7 +116,6 @@ def test_names_are_not_guessed(raw, capsys, folder, as_image):
     assert "class_names.txt" in capsys.readouterr().err
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("form", ["labels/{name}/frame {t}.png", "Masks/frame {t}_{name}.png"])
 @pytest.mark.parametrize("white", [1, 255])
 def test_one_mask_for_each_class(raw, form, white):
@@ -150,7 +148,6 @@ def write_tasks(folder: Path, task_of: dict[int, int]) -> None:
         save(np.full((32, 48), 255, np.uint8), folder / f"task-{task}-annotation-9-by-1-brush-race-car-0.png")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("frames", "masks", "short"), [("images", "labels", False), ("images", ".", True), (".", ".", False)]
 )
@@ -235,7 +232,6 @@ def test_exports_that_cannot_be_read(raw, frames, form, labelmap, sentence):
     assert "mine" not in load(paths.PARAMS).datasets()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("form", ["SegmentationClass/{t}.png", "labels/frame {t}_mask.png"])
 def test_label_images_need_only_the_numbers_of_their_frames(raw, form):
     write_frames(raw / "images")
@@ -245,7 +241,6 @@ def test_label_images_need_only_the_numbers_of_their_frames(raw, form):
     assert labels_read(raw) == expected(SOME)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("ending", "sentence"), [("png", "label images in painted are not used"), ("jpg", "painted has a few flat")]
 )

@@ -23,6 +23,8 @@ from tests.support.new_project import empty_project, new  # noqa: F401
 from tests.support.raw_videos import write
 from tests.support.video_frames import as_older_readers, pan
 
+pytestmark = pytest.mark.slow
+
 EDGES = "--task edges --quick"
 
 
@@ -96,7 +98,6 @@ def test_large_footage_is_stored_as_video_unless_it_is_asked_to_be_lossless(monk
     assert load(paths.PARAMS).entry("y").clips.storage == "lossless"
 
 
-@pytest.mark.slow
 def test_compact_training_clips_read_and_export_as_lossless_ones_do():
     rgb = pan(60, width=128, height=64)
     write("a", rgb)

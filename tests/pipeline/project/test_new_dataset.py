@@ -17,6 +17,8 @@ from pipeline.project import new_dataset
 from tests.conftest import REPOSITORY, change_params
 from tests.support.streets import frame
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def raw(project):

@@ -21,6 +21,8 @@ from tests.conftest import PARAMS_TEXT
 from tests.support.new_project import splits as used_splits
 from tests.support.pairs import colour, grey, new, run, save, save_splits
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(autouse=True)
 def settings(project):
@@ -32,7 +34,6 @@ def thermal(seed):
     return [8000 - cv2.resize(frame, (24, 16)).astype(np.uint16) for frame in grey(seed)]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("layout", "options"),
     [
@@ -54,7 +55,6 @@ def test_each_frame_gets_its_input(layout, options):
     assert abs(stored["input_video"][:][..., 0] - np.array(grey(0)[10:], float)).mean() < 3
 
 
-@pytest.mark.slow
 def test_grey_targets_and_inverted_inputs_are_recognised(capsys):
     save_splits(thermal, grey)
     save("test_A/alone", thermal(2))
@@ -87,7 +87,6 @@ def test_wrong_pairs_are_named(options, problem):
     assert paths.PARAMS.read_text() == PARAMS_TEXT
 
 
-@pytest.mark.slow
 def test_a_residual_model_begins_with_the_score_of_its_input():
     save_splits(grey)
     new()
@@ -98,7 +97,6 @@ def test_a_residual_model_begins_with_the_score_of_its_input():
     assert "unchanged input" in (paths.stage("mine", "report") / "index.html").read_text()
 
 
-@pytest.mark.slow
 def test_an_export_takes_a_video_of_16_bits_and_begins_anew_at_its_cut(capsys):
     save_splits(thermal, grey)
     new()
@@ -141,7 +139,6 @@ def convert_to_layered_exr(pattern):
         file.unlink()
 
 
-@pytest.mark.slow
 def test_check_finds_an_offset_in_the_chosen_exr_layer(capsys):
     frames = [np.roll(colour(0)[0], t, axis=1) for t in range(33)]
     save("A/s", frames[3:])
@@ -153,7 +150,6 @@ def test_check_finds_an_offset_in_the_chosen_exr_layer(capsys):
     assert "starts 3 frames later than its target" in capsys.readouterr().out
 
 
-@pytest.mark.slow
 def test_the_chosen_exr_layer_is_the_input_of_training_and_inference():
     save_splits(colour)
     convert_to_layered_exr("*_A/s/*.png")
@@ -185,7 +181,6 @@ def use_converted():
         ("{0}/{0}_blur/000", "{0}/{0}_sharp/000", "--input raw/train/train_blur --target raw/train/train_sharp"),
     ],
 )
-@pytest.mark.slow
 def test_folders_keep_their_published_split(inputs, targets, options, capsys):
     for seed, split in enumerate(["train", "val"]):
         save(inputs.format(split), grey(seed))
@@ -195,7 +190,6 @@ def test_folders_keep_their_published_split(inputs, targets, options, capsys):
     assert "warning" not in capsys.readouterr().err
 
 
-@pytest.mark.slow
 def test_the_lists_of_kaist_name_frames_without_their_camera(capsys):
     Path("raw/imageSets").mkdir(parents=True)
     for seed, (name, listing) in enumerate([("set00/V000", "train-all-02"), ("set06/V000", "test-all-20")]):
@@ -213,7 +207,6 @@ def save_kaist(*sets):
         save(f"set{number:02d}/V000/visible", colour(number))
 
 
-@pytest.mark.slow
 def test_kaist_without_lists_is_split_as_its_readme_says():
     save_kaist(5, 6)
     new("--task pairs --quick --input lwir --target visible")
@@ -221,7 +214,6 @@ def test_kaist_without_lists_is_split_as_its_readme_says():
     assert [*used_splits("mine").values()] == ["train", "test", "test"]
 
 
-@pytest.mark.slow
 def test_a_stored_kaist_dataset_keeps_its_split_and_gets_a_warning(capsys):
     save_kaist(0, 6)
     new("--task pairs --quick --input lwir --target visible")
@@ -246,7 +238,6 @@ def save_vimeo(inputs):
         file.rename(file.with_stem(f"im{int(file.stem) + 1}"))
 
 
-@pytest.mark.slow
 def test_only_the_listed_sequences_of_vimeo_need_an_input():
     save_vimeo(colour)
     new(VIMEO)
@@ -259,7 +250,6 @@ def test_only_the_listed_sequences_of_vimeo_need_an_input():
         new(VIMEO)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("inputs", [colour, grey])
 def test_the_septuplets_of_vimeo_train(inputs):
     save_vimeo(inputs)
@@ -270,7 +260,6 @@ def test_the_septuplets_of_vimeo_train(inputs):
 
 
 @pytest.mark.parametrize(("name", "path"), [("s", "raw"), ("it's.mp4", "raw"), ("s.mp4", "raw/s.mp4")])
-@pytest.mark.slow
 def test_clean_footage_gets_commands_that_make_inputs(name, path, run_ffmpeg_lines, capsys):
     save(name, colour(0))
     with pytest.raises(SystemExit, match="only clean footage") as error:
@@ -291,7 +280,6 @@ def test_identical_inputs_and_targets_get_a_warning(name, capsys):
     assert "are identical (1 of 1" in capsys.readouterr().out
 
 
-@pytest.mark.slow
 def test_side_by_side_images_get_commands_that_split_them(run_ffmpeg_lines):
     for seed, split in enumerate(["train", "test"]):
         save(split, [np.hstack([255 - frame, frame]) for frame in colour(seed)])
@@ -309,7 +297,6 @@ def test_side_by_side_images_get_commands_that_split_them(run_ffmpeg_lines):
     ("name", "input_start", "target_start", "words"),
     [("it's 1.mp4", 8, 0, "8 frames later"), ("s", 0, 2, "2 frames earlier")],
 )
-@pytest.mark.slow
 def test_an_offset_in_time_gets_commands_that_remove_it(
     name, input_start, target_start, words, run_ffmpeg_lines, capsys
 ):
@@ -353,7 +340,6 @@ def test_only_pairs_that_do_not_line_up_get_a_warning(inputs, targets, warns, ca
     assert printed.count("warning") == printed.count("do not line up") == warns
 
 
-@pytest.mark.slow
 def test_a_zoom_on_a_highway_is_not_an_offset(shared_data, capsys):
     highway = vid2vid.read_video(shared_data / "clips/street/highway_960x540.mp4")
     frames = [cv2.resize(rgb, (160, 90), interpolation=cv2.INTER_AREA) for rgb in islice(highway, 70, 134)]
@@ -365,7 +351,6 @@ def test_a_zoom_on_a_highway_is_not_an_offset(shared_data, capsys):
 
 
 @pytest.mark.parametrize(("name", "inputs", "targets"), [("s.mp4", 22, 20), ("s.mp4", 20, 22), ("s", 20, 22)])
-@pytest.mark.slow
 def test_a_few_extra_frames_at_the_end_are_dropped(name, inputs, targets, capsys):
     save(f"A/{name}", grey(0, inputs))
     save(f"B/{name}", colour(0, targets))
@@ -378,7 +363,6 @@ def test_a_few_extra_frames_at_the_end_are_dropped(name, inputs, targets, capsys
     assert abs(stored["input_video"][:][..., 0] - np.array(grey(0)[10:], float)).mean() < 3
 
 
-@pytest.mark.slow
 def test_a_longer_target_that_is_added_later_names_the_setting(capsys):
     for seed, num_frames in enumerate([20, 22]):
         save(f"A/{seed}.mp4", grey(seed))
@@ -389,7 +373,6 @@ def test_a_longer_target_that_is_added_later_names_the_setting(capsys):
     assert "source.last_frames, with the value 19" in capsys.readouterr().out
 
 
-@pytest.mark.slow
 def test_stuck_pixels_do_not_widen_the_range():
     def with_stuck_pixel(seed):
         frames = 7000 + np.array(grey(seed), np.uint16)
@@ -403,7 +386,6 @@ def test_stuck_pixels_do_not_widen_the_range():
     assert (stored["low"] - 7000, stored["high"] - 7000) == (np.min(grey(0)), np.max(grey(0)))
 
 
-@pytest.mark.slow
 def test_narrow_16_bit_targets_get_commands_that_stretch_them(run_ffmpeg_lines):
     save_splits(colour, thermal)
     for side in "AB":  # a dropped frame must not shift the names
@@ -416,7 +398,6 @@ def test_narrow_16_bit_targets_get_commands_that_stretch_them(run_ffmpeg_lines):
     assert abs(cv2.imread("converted/test_B/s/0004.png", cv2.IMREAD_UNCHANGED) - expected).max() <= 2
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("field", "options"), [("top", ",setfield=tff -flags +ildct+ilme"), ("bottom", ",setfield=prog")]
 )

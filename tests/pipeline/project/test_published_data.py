@@ -26,6 +26,8 @@ from tests.support.new_project import empty_project, new, splits  # noqa: F401
 from tests.support.raw_videos import write_video
 from tests.support.streets import frame, kinds, label, objects, read, write
 
+pytestmark = pytest.mark.slow
+
 KITTI, HD, CAMVID, SYNTHIA = (159, 48), (96, 54), (96, 72), (96, 57)
 FEW = range(10)
 
@@ -61,7 +63,6 @@ def write_kitti_step():
     write("raw/testing/image_02/0002/{:06d}.png", sized(frame, KITTI), range(12))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("task", ["street", "edges"])
 def test_kitti_step_as_downloaded(task, capsys):
     write_kitti_step()
@@ -72,7 +73,6 @@ def test_kitti_step_as_downloaded(task, capsys):
         assert_read("0002", STREET, [0, 0, 0, 0, 3, 300], KITTI)
 
 
-@pytest.mark.slow
 def test_classes_and_objects_reach_the_data_set():
     write_kitti_step()
     new()
@@ -85,7 +85,6 @@ def test_classes_and_objects_reach_the_data_set():
     assert {id_: one["class"] for id_, one in stored.attributes["objects"].items()} == {"3": 11, "300": 13}
 
 
-@pytest.mark.slow
 def test_a_test_split_without_labels_is_left_out(capsys):
     for name in ("train/0000", "val/0002", "test/0000"):
         write(f"raw/images/{name}/{{:06d}}.png", sized(frame, KITTI), FEW)
@@ -108,7 +107,6 @@ def test_bdd100k_has_flags_in_green_and_an_object_0():
     assert_read("val-b1c9c847-3bda4659", [*["background"] * 4, "pedestrian", "car"], [0, 0, 0, 0, 258, 65535], HD, t=1)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("names", "task"), [("real", "street"), ("own", "street"), ("own", "edges")])
 def test_camvid_has_a_folder_for_each_split(names, task):
     for split, name in {"train": "0006R0_f", "val": "0016E5_", "test": "Seq05VD_f"}.items():
@@ -120,7 +118,6 @@ def test_camvid_has_a_folder_for_each_split(names, task):
         assert_read("test", ["road", "building", "tree", "sky", "pedestrian", "car"], size=CAMVID)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("frames", "labels", "person"),
     [
@@ -146,7 +143,6 @@ def test_vspw_and_vipseg_have_lists_and_names(frames, labels, person):
     )
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("folder", "car"), [("GT/LABELS", "car"), ("truth", "class 8")])
 def test_synthia_has_colours_of_16_bits(folder, car):
     write("raw/SYNTHIA-SEQS-01-DAWN/RGB/Stereo_Left/Omni_F/{:06d}.png", sized(frame, SYNTHIA))
@@ -161,7 +157,6 @@ def test_synthia_has_colours_of_16_bits(folder, car):
     np.testing.assert_array_equal(np.dstack([frames[5].label, frames[5].instance]), values(5)[..., :2])
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("archive", ["raw", "raw/vkitti_2.0.3_{}"])
 def test_virtual_kitti_names_its_colours(archive):
     rgb, classes, text = (Path(archive.format(one), "Scene01/clone") for one in ("rgb", "classSegmentation", "textgt"))
@@ -180,7 +175,6 @@ def test_virtual_kitti_names_its_colours(archive):
     assert_read("Camera_0", colours, size=KITTI)
 
 
-@pytest.mark.slow
 def test_davis_has_masks_and_a_sequence_that_shows_a_train():
     Path("raw/ImageSets/480p").mkdir(parents=True)
     mask = sized(lambda t: np.uint8(255 * (t < 8)) * (kinds(t) == 5), HD)  # the object leaves
@@ -199,7 +193,6 @@ def test_davis_has_masks_and_a_sequence_that_shows_a_train():
     assert_read("cows", [*["background"] * 5, "object"], [0, 0, 0, 0, 0, 1], HD)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("draw", "names", "numbers"),
     [
@@ -245,7 +238,6 @@ def test_the_unsupervised_masks_of_davis_are_objects():
     assert_read("bear", [*["background"] * 4, "object", "object"], [0, 0, 0, 0, 2, 1])
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("frames", ["training/image_02", "images"])
 def test_the_ignored_regions_of_mots_have_no_label(frames):
     write(f"raw/{frames}/0002/{{:06d}}.png", frame)
@@ -254,7 +246,6 @@ def test_the_ignored_regions_of_mots_have_no_label(frames):
     assert_read("0002", ["background", None, "background", "background", "pedestrian", "car"], [0, 0, 0, 0, 2003, 1000])
 
 
-@pytest.mark.slow
 def test_vspw_keeps_its_names_despite_an_unknown_id_and_a_colour_table(capsys):
     for video in ("1_a", "2_b"):
         write(f"raw/data/{video}/origin/{{:08d}}.jpg", frame)
@@ -267,7 +258,6 @@ def test_vspw_keeps_its_names_despite_an_unknown_id_and_a_colour_table(capsys):
         assert_read(video, [None, "wall", None, None, "person"])
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("option", ["", "--palette carla"])
 def test_carla_keeps_its_names_despite_a_rock(option, capsys):
     write("raw/images/{}.png", frame)
@@ -286,7 +276,6 @@ def test_own_classes_in_the_folders_of_davis_with_a_test_split_of_first_frames()
     assert_read("val", STREET)
 
 
-@pytest.mark.slow
 def test_a_class_in_a_single_frame_is_found():
     write("raw/images/{:02d}.png", frame, range(44))
     write("raw/labels/{:02d}.png", lambda t: of_kinds([3, 1, 5, 0, 14 if t == 7 else 9, 8])(t), range(44))
@@ -298,7 +287,6 @@ def car(t):
     return [t, 28, t + 16, 28, t + 16, 38, t, 38]
 
 
-@pytest.mark.slow
 def test_coco_has_polygons_masks_and_a_file_for_each_split():
     write("raw/images/frame_{:06d}.png", frame, range(30))
     runs = coco_mask.encode(np.asfortranarray(kinds(0) == 4, np.uint8))
@@ -327,7 +315,6 @@ def test_an_unrelated_json_file_may_have_any_encoding():
     assert new().source.labels is None
 
 
-@pytest.mark.slow
 def test_yolo_has_no_file_for_a_frame_without_objects():
     for split in ("train", "valid"):
         write(f"raw/{split}/images/frame_{{:06d}}.png", frame, FEW)
@@ -343,7 +330,6 @@ def test_yolo_has_no_file_for_a_frame_without_objects():
     assert read()["valid"][9].label.min() == 1
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("track", [1, 2, 7])
 def test_yolo_lines_may_end_with_a_confidence_and_a_track(track):
     write("raw/images/{}.png", frame)
@@ -366,7 +352,6 @@ def write_videos(*names):
         write_video(Path("raw", name), 30)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("options", ["--task edges", "--like edges"])
 def test_folders_of_videos_give_the_split_and_copies_are_named(options, capsys):
     write_videos("Training/a.mp4", "Validation/b.mp4")
@@ -379,7 +364,6 @@ def test_folders_of_videos_give_the_split_and_copies_are_named(options, capsys):
     assert "x trains on Validation-b of the published split val" in capsys.readouterr().out
 
 
-@pytest.mark.slow
 def test_faceforensics_is_tested_on_val_as_in_the_paper():
     write_videos("train/original/a.mp4", "val/original/b.mp4", "test/original/c.mp4")
     new("--like faceforensics")
@@ -393,7 +377,6 @@ def test_a_test_split_alone_is_not_trained_on():
         new("--task edges")
 
 
-@pytest.mark.slow
 def test_the_usual_shape_decides(capsys):
     for name, size in {"a": (48, 96), "b": (96, 48), "c": (96, 48)}.items():
         write(f"raw/{name}/{{}}.png", sized(frame, size))
@@ -402,7 +385,6 @@ def test_the_usual_shape_decides(capsys):
     assert "cropped   to the shape of 96x48: a (48x96)" in capsys.readouterr().out
 
 
-@pytest.mark.slow
 def test_quick_neither_reads_nor_hashes_the_sequences_that_it_leaves_out(monkeypatch, capsys):
     monkeypatch.setattr("pipeline.project.raw_data.sequence_table.QUICK_SEQUENCES", {"train": 2, "test": 1})
     for number in range(9):

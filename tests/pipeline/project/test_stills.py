@@ -20,6 +20,8 @@ from tests.support.new_project import empty_project, new, splits  # noqa: F401
 from tests.support.raw_folder import write
 from tests.support.tiny_datasets import TINY_TRAINING, run
 
+pytestmark = pytest.mark.slow
+
 RAW = Path("raw")
 STILLS = "--task street --quick --stills"
 LABEL = np.repeat(np.arange(3, dtype=np.uint8), 40)[:, None].repeat(160, axis=1)
@@ -39,7 +41,6 @@ def stored(stage, clip, file=None):
     return arrays.reading(paths.stage("x", stage) / clip / f"{file or stage}.zip")
 
 
-@pytest.mark.slow
 def test_without_a_published_split_a_tenth_is_held_out():
     write_stills(".", 19)
     write(
@@ -70,7 +71,6 @@ def test_most_labels_are_not_held_out_as_a_video():
     assert Counter(splits().values()) == {"train": 10, "test": 2}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("shown", ["a/photo1.png", "another scene"])
 def test_a_test_video_that_contains_a_still_gets_a_warning(shown, capsys):
     write_stills("a", 3)
@@ -86,7 +86,6 @@ def test_lists_split_single_images():
     assert splits() == {"train-photo0": "train", "train-photo4": "train", "val-photo1": "test", "val-photo9": "test"}
 
 
-@pytest.mark.slow
 def test_real_videos_are_the_test_set_and_published_test_stills_are_not_trained_on():
     write_stills("train", 2)
     write_stills("test", 2)
@@ -99,7 +98,6 @@ def test_real_videos_are_the_test_set_and_published_test_stills_are_not_trained_
 
 
 @pytest.mark.parametrize("are_stills", [True, False])
-@pytest.mark.slow
 def test_new_suggests_the_option_only_for_unrelated_images(are_stills, capsys):
     for t in range(24):
         write(RAW, {f"images/{t}.png": scene(str(t * are_stills), t), f"labels/{t}.png": LABEL})
@@ -107,7 +105,6 @@ def test_new_suggests_the_option_only_for_unrelated_images(are_stills, capsys):
     assert ("add --stills" in capsys.readouterr().err) == are_stills
 
 
-@pytest.mark.slow
 def test_camvid_trains_on_its_stills_and_tests_on_its_video():
     for split in ("train", "val", "test"):
         for t in range(8):
@@ -117,7 +114,6 @@ def test_camvid_trains_on_its_stills_and_tests_on_its_video():
     assert splits() == {f"train-0016E5_{t:05d}": "train" for t in range(8)} | {"val": "test"}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("option", "edges"), [("", None), ("--edges", "canny"), ("--clip-frames 10", "canny")])
 def test_videos_with_a_published_test_split_default_to_labels_alone(option, edges):
     for split in ("train", "val"):
@@ -179,7 +175,6 @@ def add_rendered_cityscapes(*, with_demo):
     return frame.instance
 
 
-@pytest.mark.slow
 def test_stills_keep_their_ground_truth_and_only_videos_and_val_depend_on_the_segmentation_model():
     instance = add_rendered_cityscapes(with_demo=True)
     run("x", "clips", "segmentation_model", "segmentation", "optical_flow", "instances")
@@ -198,7 +193,6 @@ def test_stills_keep_their_ground_truth_and_only_videos_and_val_depend_on_the_se
     assert len(after) == 3 and [row["clip"] for row in after if row in before] == [still]
 
 
-@pytest.mark.slow
 def test_without_demo_videos_val_is_scored_and_the_report_says_that_the_motion_is_simulated():
     add_rendered_cityscapes(with_demo=False)
     run("x", *in_order(["segmentation_scores", "report"]))
@@ -209,7 +203,6 @@ def test_without_demo_videos_val_is_scored_and_the_report_says_that_the_motion_i
     assert scores["iou"]["car"] == pytest.approx((true & found).sum() / (true | found).sum(), abs=1e-5) != 1
 
 
-@pytest.mark.slow
 def test_a_trial_checks_the_instance_backend_although_the_stills_keep_their_ground_truth():
     add_rendered_cityscapes(with_demo=False)
     change_params(paths.PARAMS, {"machine": IN_PROCESS, "datasets": {"x": {"instances": {"min_pixels": 10}}}})

@@ -100,8 +100,8 @@ def test_a_log_has_plain_lines_for_a_bar_within_another(capsys):
     assert "train: 0/10" in (log := capsys.readouterr().err) and log.replace("\n", "").isprintable()
 
 
-def test_a_bar_logs_a_line_each_minute_without_printing_it(monkeypatch, capsys):
-    logged, clock = [], iter(range(0, 1000, 25))
+def test_a_bar_logs_a_line_twice_a_minute_without_printing_it(monkeypatch, capsys):
+    logged, clock = [], iter(range(0, 1000, 12))
     monkeypatch.delenv(progress.LOG_INTERVAL)
     monkeypatch.setattr(progress.log, "note", logged.append)
     monkeypatch.setattr(progress, "time", SimpleNamespace(monotonic=clock.__next__))

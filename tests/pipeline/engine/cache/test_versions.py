@@ -23,6 +23,8 @@ from tests.conftest import IN_PROCESS, change_params
 from tests.support.dry_runs import change
 from tests.support.stored_projects import DRIVE, as_released, open_copy  # noqa: F401
 
+pytestmark = pytest.mark.slow
+
 LOCK = Path("dvc.lock")
 WARNING = "warning: data/drive is not the version in dvc.lock: `dvc checkout --with-deps dataset@drive`"
 

@@ -22,6 +22,8 @@ from tests.support.dry_runs import dry  # noqa: F401
 from tests.support.stored_projects import TUNED, as_released, open_copy  # noqa: F401
 from tests.support.training_runs import call_in_step, files
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(autouse=True)
 def stopped(project):
@@ -46,7 +48,6 @@ def test_describe_lists_states_and_checkpoints(capsys):
         vid2vid.load("tuned@7")
 
 
-@pytest.mark.slow
 def test_the_latest_state_has_the_weights_of_its_checkpoint_and_leaves_no_file():
     before = files(paths.store())
     model = vid2vid.load("tuned@latest")
@@ -58,7 +59,6 @@ def test_the_latest_state_has_the_weights_of_its_checkpoint_and_leaves_no_file()
     assert files(paths.store()) == before
 
 
-@pytest.mark.slow
 def test_an_exported_step_takes_a_video_and_has_no_scores_of_another_model():
     shutil.copytree(paths.stage("base", "evaluate"), paths.stage("tuned", "evaluate"))
     main(["export", "tuned@6", "early"])
@@ -67,7 +67,6 @@ def test_an_exported_step_takes_a_video_and_has_no_scores_of_another_model():
     assert "PSNR" in Path("exported/README.md").read_text() and "PSNR" not in Path("early/README.md").read_text()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("changes", "work"),
     [
@@ -99,7 +98,6 @@ def test_stop_at_stays_out_of_the_key_of_pix2pix_hd():
     assert image_keys[0] == image_keys[1]
 
 
-@pytest.mark.slow
 def test_it_ends_at_a_checkpoint_and_then_goes_on_at_its_step(monkeypatch, capsys):
     (checkpoint,) = paths.store().glob("work/*/networks/checkpoints/0000006")
     change(stop_at=6)
@@ -136,7 +134,6 @@ def test_it_ends_at_a_checkpoint_and_then_goes_on_at_its_step(monkeypatch, capsy
     np.testing.assert_equal(load_file("data/tuned/train/networks/generator.safetensors"), expected)
 
 
-@pytest.mark.slow
 def test_a_training_from_its_own_output_is_refused_and_its_model_stays():
     change_params(paths.PARAMS, {"datasets": {"base": {"train": {"initial_weights": "data/base/train/networks"}}}})
     with pytest.raises(SystemExit, match="run `vid2vid export base base-start`, and set .* to base-start"):

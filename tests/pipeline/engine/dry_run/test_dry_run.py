@@ -26,6 +26,8 @@ from tests.support.dry_runs import (
 from tests.support.stored_projects import DRIVE, STORED, as_released, open_copy  # noqa: F401
 from tests.support.training_runs import call_in_step, files
 
+pytestmark = pytest.mark.slow
+
 STAGES = ["clips", "optical_flow", "edges", "dataset", "train", "synthesize", "evaluate", "report"]
 
 
@@ -60,7 +62,6 @@ def test_a_project_of_the_last_release_is_up_to_date_and_stays_as_it_is(drive, d
     assert {name for name in written if not name.startswith(".store/scans/")} == {"footage/third.mp4"}
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("stored", STORED, ids=str)
 def test_older_projects_are_up_to_date_up_to_the_training_and_raised_versions_are_named(dry, stored):  # noqa: F811
     open_copy(stored)
@@ -105,7 +106,6 @@ def test_a_new_test_video_trains_nothing(drive, dry):  # noqa: F811
     )
 
 
-@pytest.mark.slow
 def test_raw_files_are_named_also_after_a_scan_and_an_earlier_stage_also_after_its_run(drive, dry):  # noqa: F811
     compute("dataset")
     write_video("second.mp4", "second.mp4")
@@ -160,7 +160,6 @@ def test_a_model_that_was_pulled_without_its_clips_is_not_said_to_be_trained(dri
     assert table["train"][0] == "may be computed"
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kept", ["work", "phases"])
 def test_a_training_of_the_last_release_goes_on_with_other_threads(drive, dry, capsys, monkeypatch, kept):  # noqa: F811
     shutil.copytree(f"unfinished/{kept}", paths.store() / kept)
@@ -186,7 +185,6 @@ CHANGES = [
 ]
 
 
-@pytest.mark.slow
 def test_after_any_changes_a_run_computes_what_the_dry_run_has_named(drive):
     chance = random.Random(0)
     Path("dvc.lock").unlink()  # DVC does not run here

@@ -1,10 +1,10 @@
 from contextlib import ExitStack
 
-from pipeline.engine.workers.shares import Request, may_work, requesting
+from pipeline.engine.workers.shares import WorkerRequest, may_work, requesting
 
 
 def test_a_second_stage_gets_a_worker_of_the_first_when_its_job_ends():
-    long, short = [Request(rank, 0) for rank in range(3)], Request(0, 1)
+    long, short = [WorkerRequest(rank, 0) for rank in range(3)], WorkerRequest(0, 1)
     with ExitStack() as requests:
         for request in long:
             requests.enter_context(requesting(request))

@@ -21,6 +21,8 @@ from tests.support.raw_videos import write
 from tests.support.small_datasets import build
 from tests.support.video_frames import pan
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize(
     ("footage", "depth"),
@@ -73,7 +75,6 @@ def stored():
     return np.concatenate([clip["depth"][..., 0] for clip in vid2vid.open_dataset("x", frames=5)])
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "save",
     [
@@ -103,7 +104,6 @@ def test_scaling_invents_no_depth_and_unknown_pixels_are_black():
     assert control[[0, 12, 12, 23], [0, 0, 47, 0], 0].tolist() == [0, 0, 85, 255]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("pattern", ["raw/a/depth/{}.png", "raw/a/rgb/{}_depth.png"])
 def test_depth_images_are_no_footage(pattern):
     as_images("raw/a/rgb", pan(5))
@@ -131,7 +131,6 @@ def test_a_map_that_nobody_has_asked_for_does_not_stop_the_run(capsys):
     assert "the depth maps are not used: raw/a_depth.mp4: has 9 frames" in capsys.readouterr().err
 
 
-@pytest.mark.slow
 def test_a_video_of_10_bits_is_a_picture_of_the_depth():
     write("a", pan(5))
     ramp = np.tile(np.linspace(0, 255, 96).astype(np.uint8)[:, None], (48, 1, 3))
@@ -143,7 +142,6 @@ def test_a_video_of_10_bits_is_a_picture_of_the_depth():
     np.testing.assert_allclose(Maps.of_clip("x", "a_000000").picture(0).astype(int), ramp[1::2, 1::2], atol=4)
 
 
-@pytest.mark.slow
 def test_the_control_video_of_a_table_is_the_control_of_the_export():
     write("a", pan(5))
     write("other", pan(5, seed=1))
