@@ -180,7 +180,7 @@ def _run(
     with stage_locks.taking_turn(deployment, f"an earlier run of {deployment}"):
         if trial:
             return _rehearse([target.stage for target in targets], dataset, display)
-        if recompute:
+        if recompute and flow_run.run_count <= 1:  # a retry resumes the stages
             recomputing.save_request(recompute, targets, allow_training=allow_training)
         return (_run_synced if sync else _run_stages)(targets, display, allow_training=allow_training)
 

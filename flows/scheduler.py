@@ -113,7 +113,8 @@ class Scheduler:
                 raise  # the other run would fail at the next stage that this one takes
             if not (isinstance(error, Interrupted) or self._cancelled.is_set()):
                 problem = str(error) if isinstance(error, InputError) else storage_problem(error)
-                log.error(problem or traceback.format_exc())
+                with log.in_stage(step.target.stage):  # so that the subflows of other stages do not show it
+                    log.error(problem or traceback.format_exc())
                 self._endings[step.target] = StageEnding("failed", why=problem or one_line(error))
         finally:
             self._has_ended[step.target].set()

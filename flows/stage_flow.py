@@ -50,11 +50,9 @@ def open_display(target: Target, url: str, parent: RunDisplay | None, stop: Even
             if STAGES[target.stage].page_title and not summary.failed:
                 display.show(Artifacts.show_page, *target)
             state = Failed(message=summary.errors()) if summary.failed else Completed(message=str(summary))
-    except TerminationSignal:
-        state = Cancelled(message=CANCELLED)
-        raise
-    except (KeyboardInterrupt, SystemExit) as stop:
-        state = Cancelled(message=f"{describe_interruption(stop)}; finished work is kept")
+    except (KeyboardInterrupt, SystemExit, TerminationSignal) as signal:
+        reason = "Cancelled" if isinstance(signal, TerminationSignal) else describe_interruption(signal)
+        state = Cancelled(message=f"{reason}; finished work is kept")
         raise
     except BaseException as error:
         state = Failed(message=str(error)) if isinstance(error, InputError) else Crashed(message=one_line(error))
@@ -160,10 +158,7 @@ class StageDisplay(RunDisplay, Observer):
         ).id
 
     def _task_run(self, group: JobGroup) -> UUID:
-        """Creates the task run at the first call.
-
-        It is named after its clip, or after the first and the last of several.
-        """
+        """Creates the task run at the first call. It is named after its clip, or the first and the last of several."""
         if group.task_run is None:
             name = " .. ".join(dict.fromkeys([group.names[0], group.names[-1]])).replace(WHOLE, self._stage)
             task = Task(worker.compute, name="compute_clips")

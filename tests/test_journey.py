@@ -33,7 +33,7 @@ def finished(tmp_path_factory: pytest.TempPathFactory) -> Clone:
     values = yaml_file.read(clone.root / "params.yaml")
     values["datasets"] = {"smoke": values["datasets"]["smoke"]}  # each command of DVC makes the stages of all
     (clone.root / "params.yaml").write_text(json.dumps(values))
-    change_params(clone.root / "params.yaml", {"machine": IN_PROCESS})
+    change_params(clone.root / "params.yaml", {"machine": IN_PROCESS, "evaluate": {"pairs": 1}})
     for name, value in (("user.name", "Somebody"), ("user.email", "somebody@example.org")):
         clone.run("git", "config", name, value)
     clone.run("git", "commit", "-qam", "Keep only smoke")

@@ -18,6 +18,7 @@ SMALLER = {
     "clips": SIZE,
     "segmentation_model": {"architecture": "efficientnet_lite0", "steps": 4, "batch_size": 2},
     "train": {"step_share": 0.1},
+    "evaluate": {"pairs": 1},
 }
 
 

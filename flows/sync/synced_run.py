@@ -190,7 +190,9 @@ class SyncedRun:
             return False
         scheduler = Scheduler(driver.prepare(self._targets))
         scheduler.run()
-        return scheduler.has_succeeded
+        if not scheduler.has_succeeded:
+            raise InputError("the stages cannot be recorded on the new commit")
+        return True
 
     def _push_to_upstream(self, commit: str) -> Literal["pushed", "moved", "rejected"]:
         if self._branch.fetch() != git.head():

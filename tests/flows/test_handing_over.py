@@ -42,6 +42,7 @@ def test_one_clone_preprocesses_another_trains_and_a_third_evaluates(server, tmp
     sh(first, "vid2vid new raw --task edges --name m --quick", "echo /raw >> .gitignore", *AUTHOR)
     tiny = yaml_file.read(BASE.folder / "params.yaml")["datasets"]["base"]
     entry = {name: tiny[name] for name in ("clips", "optical_flow", "train")} | {"source": {"test_frames": 8}}
+    entry["evaluate"] = {"pairs": 1}
     change_params(first / "params.yaml", {"machine": IN_PROCESS, "datasets": {"m": entry}})
     sh(first, "git init -q --bare ../origin", "git remote add origin ../origin", "dvc remote add -d lab ../remote")
     printed = run(first, deployment("preprocess"), *PUSH)

@@ -1,6 +1,7 @@
 """Shares `machine.workers` among the stages that compute on the CPU at the same time.
 
-Each stage gets its first worker before any gets a second, so a short stage never waits for the end of a long one.
+Each stage gets its first worker before any gets a second, so a short stage need not wait for the end of a long one.
+Only if there are more stages than workers, the later ones wait.
 """
 
 from collections.abc import Iterator

@@ -215,8 +215,8 @@ class LabelImages:
 
     @cached_property
     def _labels_of_voc_colours(self) -> dict[Colour, int]:
-        ids = (self.new_ids or {c.id: c.id for c in self.palette.classes}) | dict.fromkeys(self.palette.void, VOID)
-        return {voc_colour(old): new for old, new in ids.items()}
+        ids = self.new_ids or {c.id: c.id for c in self.palette.classes}
+        return {voc_colour(old): new for old, new in (dict.fromkeys([*self.palette.void, VOID], VOID) | ids).items()}
 
     @cached_property
     def _all_have_one_bit(self) -> bool:

@@ -205,7 +205,7 @@ def test_a_labelled_street_is_generated_and_exported_at_its_resolution():
     save("labels/a", [frame.label for frame in frames])
     new("--task street --quick --resolution source --palette sample_street")
     labeller = {"architecture": "efficientnet_lite0", "steps": 2}
-    change_params(paths.PARAMS, {"datasets": {"mine": {"segmentation_model": labeller}}})
+    change_params(paths.PARAMS, {"datasets": {"mine": {"segmentation_model": labeller, "evaluate": {"pairs": 1}}}})
     run("report", **TINY, refiner=SHORT)
     report = (paths.stage("mine", "report") / "index.html").read_text()
     assert "also sees the edges of the real frames" in report and "DINOv2 Fréchet distance" in report

@@ -44,6 +44,7 @@ def trained(tmp_path_factory):
             "clips": {**SMALL, "reference_every": 7},
             "train": TINY_TRAINING,
             "segmentation_model": {"architecture": None},
+            "evaluate": {"pairs": 1},
         }
         change_params(paths.PARAMS, {"datasets": {"place": faster | {"tables": {"methods": ["vid2vid"]}}}})
         run("place", *gpu_cases.in_order(["train"]))
