@@ -1,4 +1,4 @@
-"""Plans a run, and runs a single stage of it. scheduler.py decides when.
+"""Plans a run, and runs its stages in the order that scheduler.py chooses.
 
 A dry run finds the stages that are out of date. Workers compute their jobs, and DVC records each finished stage.
 """
@@ -47,8 +47,6 @@ def add_missing(dataset: str, path: Path | None) -> None:
     if dataset in demos.DEMOS:
         return demos.add_missing(dataset)
     all_params = load(paths.PARAMS)
-    if dataset in all_params.datasets() and dataset in add_dataset.GPU_ENTRIES:
-        add_dataset.warn_of_cpu(dataset)
     if dataset in all_params.datasets() or dataset not in all_params.catalog():
         return new_dataset.require_path(dataset, path)
     add_dataset.add_from_catalog(dataset, path)
@@ -139,6 +137,8 @@ class _StageFailed(Exception):
 def prepare(targets: list[Target], *, allow_training: bool = True) -> PreparedRun:
     """Scans the raw files, and finds what is out of date."""
     all_params = load(paths.PARAMS)
+    if targets[0].dataset in add_dataset.GPU_ENTRIES:
+        add_dataset.warn_of_cpu(targets[0].dataset)
     stages = with_upstream(targets, all_params)
     preflight.require_in_project([stage.stage for stage in stages])
     datasets = sorted({stage.dataset for stage in stages})

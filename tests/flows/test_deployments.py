@@ -83,26 +83,7 @@ def test_a_deployment_gives_the_same_results_as_dvc_repro(served: Project, proje
     assert watched.returncode == 0, watched.stdout + watched.stderr
     assert served.lock() == project.lock()
     assert f"{SEGMENTATION}: 2 computed" in " ".join(watched.stdout.split())  # in the log
-
-
-@pytest.mark.server
-def test_a_dry_run_changes_nothing_and_a_recomputation_counts_unusable_videos(served: Project) -> None:
-    params = served.root / "params.yaml"
-    before = params.read_text()
-    try:
-        change_params(params, {"datasets": {DATASET: {"clips": {"max_left_out": 0.5}}}})
-        served.raw(one="1", broken="unusable")
-        settings, dry = params.read_text(), start(dry=True, recompute="optical_flow")
-        assert (dry.final_state().name, dry.state().message) == ("DryRun", "5 stages would run")
-        assert "broken.txt" in str(dry.logs()) and params.read_text() == settings and not dry.stages()
-
-        run = start(recompute="optical_flow")
-        summary = f"5 stages ran, 0 were up to date; 1 video left out, see data/{DATASET}/clips/left_out.csv"
-        assert (run.final_state().name, run.state().message) == ("Completed", summary)
-        assert run.table()[2]["clips"].startswith("1 computed, 0 reused") and summary in served.logs()[-1]
-        assert Run(run.stages()[CLIPS].id).tasks()["broken"].state_name == "Unusable"
-    finally:
-        params.write_text(before)
+    assert start().final_state().message == "0 stages ran, 5 were up to date"
 
 
 @pytest.mark.server
@@ -115,7 +96,7 @@ def test_a_bad_clip_fails_its_stage_and_prevents_those_that_depend_on_it(served:
     assert rows[SEGMENTATION] == ("failed", "2 computed, 0 reused, 1 failed")
     assert rows[TRAINING_DATA] == ("skipped", "")
     assert {rows[stage][0] for stage in (CLIPS, OPTICAL_FLOW, PAGE)} == {"ran"}
-    assert "clips has new results" in {row["stage"]: row["why"] for row in run.table()}[OPTICAL_FLOW]
+    assert {row["stage"]: row["why"] for row in run.table()}[OPTICAL_FLOW] == "clips has new results"
 
     assert run.graph() == {CLIPS: set(), SEGMENTATION: {CLIPS}, OPTICAL_FLOW: {CLIPS}, PAGE: {CLIPS}}
     stages = run.stages()
@@ -132,6 +113,26 @@ def test_a_bad_clip_fails_its_stage_and_prevents_those_that_depend_on_it(served:
 
     # Only the unexpected error is tried again.
     wait_for(lambda: clips() == {"one": ("COMPLETED", 1), "two": ("FAILED", 1), "three": ("COMPLETED", 2)}, 60, clips)
+
+
+@pytest.mark.server
+def test_a_dry_run_changes_nothing_and_a_recomputation_counts_unusable_videos(served: Project) -> None:
+    params = served.root / "params.yaml"
+    before = params.read_text()
+    try:
+        change_params(params, {"datasets": {DATASET: {"clips": {"max_left_out": 0.5}}}})
+        served.raw(one="1", broken="unusable")
+        settings, dry = params.read_text(), start(dry=True, recompute="optical_flow")
+        assert (dry.final_state().name, dry.state().message) == ("DryRun", "5 stages would run")
+        assert "broken.txt is new" in str(dry.logs()) and params.read_text() == settings and not dry.stages()
+
+        run = start(recompute="optical_flow")
+        summary = f"5 stages ran, 0 were up to date; 1 video left out, see data/{DATASET}/clips/left_out.csv"
+        assert (run.final_state().name, run.state().message) == ("Completed", summary)
+        assert run.table()[2]["clips"].startswith("1 computed, 0 reused") and summary in served.logs()[-1]
+        assert Run(run.stages()[CLIPS].id).tasks()["broken"].state_name == "Unusable"
+    finally:
+        params.write_text(before)
 
 
 @pytest.mark.server

@@ -115,6 +115,12 @@ def test_the_first_run_says_that_it_lacks_a_gpu_and_logs_what_it_has_found(capfd
     for line in ("made for GPUs", "has cityscapes now", "90,000 steps", "raw has 3 videos", "recipe is for 2048x1024"):
         assert text.count(line) == 1, line
 
+    for option, is_on_cpu in (("", True), ("--device cuda", False)):
+        notice.cache_clear()
+        with pytest.raises(SystemExit):
+            main(f"run cityscapes --stage dataset {option}".split())
+        assert ("made for GPUs" in capfd.readouterr().err) == is_on_cpu
+
 
 def test_without_videos_new_names_the_archive_to_add(capsys):
     write_usual_download(RAW, demo_videos=0)
