@@ -49,7 +49,7 @@ PARAMETERS = """
 
 
 def _repeats_the_log(record: logging.LogRecord) -> bool:
-    """Prefect logs the message of the last state, and that of a failed or cancelled one also with a traceback."""
+    """Returns whether the record is Prefect's copy of the final state, which the run has logged already."""
     is_own = getattr(record, "flow_name", "") in ("preprocess", "train", "evaluate")
     is_traceback = record.exc_info and isinstance(record.exc_info[1], FailedRun | CancelledRun)
     return bool(is_traceback) or (is_own and record.getMessage().startswith("Finished in state"))
@@ -59,7 +59,7 @@ logging.getLogger("prefect.flow_runs").addFilter(lambda record: not _repeats_the
 
 
 def _as_flow(function: Callable[P, State[Any]]) -> Flow[P, State[Any]]:
-    """Prefect's form takes the description of each parameter from the docstring."""
+    """Makes a flow, and adds PARAMETERS to its docstring, from which Prefect's form takes their descriptions."""
     summary, _, more_parameters = (function.__doc__ or "").partition("\n\n    Args:\n")
     function.__doc__ = summary + PARAMETERS + more_parameters
     return flow(flow_run_name=f"{function.__name__} {{dataset}}")(function)

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 MAX_ERROR_LINES = 20
 BUSY_RETRIES, BUSY_SECONDS = 60, 5.0
-"""How often and how long a deployment waits for files that another run or DVC command uses."""
+"""Number of retries, and the delay between them, if a deployment finds the files of a stage locked."""
 
 
 class StageEnding(NamedTuple):
@@ -55,7 +55,7 @@ class Scheduler:
         return all(ending.has_output for ending in self._endings.values())
 
     def endings(self) -> dict[Target, StageEnding]:
-        """Returns how each stage has ended that is used or has failed."""
+        """Returns the result of each stage. Unused stages are left out, unless they have failed."""
         stages = with_upstream(self._prepared.targets, self._params)
         every = {stage: self._endings.get(stage, StageEnding("unchanged")) for stage in stages}
         return {key: end for key, end in every.items() if end.result == "failed" or not is_unused(*key, self._params)}
@@ -83,7 +83,7 @@ class Scheduler:
         with self._prepared.running():
             if self._deployment or self._params.machine.device == "cuda":
                 self._run_in_threads(steps)
-            else:  # they would only share the same cores, and mix their output
+            else:  # parallel stages would share the same cores, and mix their output
                 for step in steps:
                     self._run_after_inputs(step)
         # The same run can end at once next time, unless somebody has deleted outputs meanwhile.
@@ -110,7 +110,7 @@ class Scheduler:
                 self._endings[step.target] = self._run_when_free(step)
         except Exception as error:
             if isinstance(error, FilesInUse) and not self._deployment:
-                raise  # the other run would fail at the next stage that this one takes
+                raise  # if this run continued, it would lock stages that the other run needs
             if not (isinstance(error, Interrupted) or self._cancelled.is_set()):
                 problem = str(error) if isinstance(error, InputError) else storage_problem(error)
                 with log.in_stage(step.target.stage):  # so that the subflows of other stages do not show it

@@ -120,7 +120,7 @@ def compute_all(
     with ThreadPoolExecutor(number) as threads:
         try:
             for rank in range(number):
-                threads.submit(team.work, rank).add_done_callback(team.note_error)
+                threads.submit(team.work, rank).add_done_callback(team.report_error)
             for _ in jobs:
                 yield team.next_outcome()
         finally:
@@ -133,31 +133,31 @@ class _Team:
     def __init__(
         self, jobs: list[Job], machine: params.Machine, on_start: OnStart, is_cancelled: Callable[[], bool]
     ) -> None:
-        self._kind, self._waiting, self._number = jobs[0], deque(jobs), next(_pool.stage_numbers)
+        self._first_job, self._waiting, self._stage_number = jobs[0], deque(jobs), next(_pool.stage_numbers)
         self._machine, self._on_start, self._is_cancelled = machine, on_start, is_cancelled
         self._ended: SimpleQueue[Outcome | BaseException] = SimpleQueue()
         self._stopped, self._all_begun = Event(), Event()
-        gains_by_torch = "torch" in self._kind.libraries and not self._kind.uses_gpu
-        self._num_ready = sum("torch" in worker.libraries for worker in list(_pool.idle)) if gains_by_torch else 0
+        prefers_torch = "torch" in self._first_job.libraries and not self._first_job.uses_gpu
+        self._num_with_torch = sum("torch" in worker.libraries for worker in list(_pool.idle)) if prefers_torch else 0
 
     def work(self, rank: int) -> None:
-        """Computes jobs while any wait. Returns its worker to the pool while other stages need its share."""
-        if 0 < self._num_ready <= rank:
+        """Computes jobs until none is left. Pauses, and frees its worker, while another stage needs its share."""
+        if 0 < self._num_with_torch <= rank:
             self._all_begun.wait(HEAD_START_SECONDS)
-        request = shares.WorkerRequest(rank, self._number)
-        gpu = None if self._kind.processes > 1 else visible_gpu(rank, self._machine)
-        with nullcontext() if self._kind.uses_gpu else shares.requesting(request):
+        request = shares.WorkerRequest(rank, self._stage_number)
+        gpu = None if self._first_job.processes > 1 else visible_gpu(rank, self._machine)
+        with nullcontext() if self._first_job.uses_gpu else shares.requesting(request):
             while not self._all_begun.is_set():
                 if self._may_work(request):
                     with borrowed_worker(
-                        gpu, self._kind.libraries, is_reusable=_can_reuse_worker(self._kind)
+                        gpu, self._first_job.libraries, is_reusable=_can_reuse_worker(self._first_job)
                     ) as worker:
                         while self._compute_next(worker) and self._may_work(request):
                             continue
                 self._all_begun.wait(SHARE_SECONDS)
 
     def _may_work(self, request: shares.WorkerRequest) -> bool:
-        return self._kind.uses_gpu or shares.may_work(request, self._machine.workers)
+        return self._first_job.uses_gpu or shares.may_work(request, self._machine.workers)
 
     def _compute_next(self, worker: Worker) -> bool:
         """Returns False if no job is left."""
@@ -175,7 +175,7 @@ class _Team:
     def _is_stopped(self) -> bool:
         return self._stopped.is_set() or self._is_cancelled()
 
-    def note_error(self, work: Future[None]) -> None:
+    def report_error(self, work: Future[None]) -> None:
         if error := work.exception():
             self._ended.put(error)
 
