@@ -200,8 +200,11 @@ def test_sigterm_of_vid2vid_run_is_shown_as_cancelled(served: Project) -> None:
     process = served.start_run("clips")
     wait_for_slow_clip(served)
     running = psutil.Process(process.pid).children(recursive=True)
-    process.terminate()
-    assert "To continue, run the same command again." in process.communicate()[1] and process.returncode == 143
+    for each in (*running, process):  # as Slurm does
+        each.terminate()
+    said = process.communicate()[1]
+    assert "To continue, run the same command again." in said and process.returncode == 143
+    assert "out of memory" not in said
     assert_ended(running)
     assert "Interrupted by SIGTERM after" in served.logs()[-1]
     with get_client(sync_client=True) as client:

@@ -7,6 +7,7 @@ limit the total time of a task, which would kill long videos.
 import os
 import signal
 import sys
+import time
 from collections.abc import Callable
 from concurrent.futures import Future, ProcessPoolExecutor, wait
 from concurrent.futures.process import BrokenProcessPool
@@ -26,6 +27,8 @@ T = TypeVar("T")
 
 EXIT_SECONDS = 5.0
 """A worker has this long to clean up before it is killed. A training first has `torchrun.SAVE_SECONDS`."""
+SIGNAL_SECONDS = 0.5
+"""Slurm and `timeout` send SIGTERM to all processes. The run has this long to notice it after a worker has ended."""
 
 
 class Worker:
@@ -79,6 +82,10 @@ class Worker:
             outcome = self._watch(self.submit(compute, job), job, stall_seconds, is_stopped)
             self.libraries.update(job.libraries)
         except BrokenProcessPool:
+            time.sleep(SIGNAL_SECONDS)
+            if is_stopped():
+                self.close()
+                return Outcome(job.name, "failed", "interrupted")
             problem = "its worker process was killed (out of memory?): see machine.workers"
             outcome = Outcome(job.name, "failed", problem, "no traceback: the process was killed")
         if outcome.trace:  # after an error of CUDA, for example, the process is of no more use
