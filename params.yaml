@@ -13,7 +13,7 @@ machine:
 clips:
   width: 256
   height: 128
-  crop: null             # [width, height]: cut out the centre of the source frames before scaling
+  crop: null             # [width, height] or [left, top, width, height]: crop the source frames before scaling
   frames: 30
   stride: null           # frames between the starts of two training clips; null = same as frames
 

@@ -153,6 +153,11 @@ def manifest(stage_folder: Path) -> Path:
     return stage_folder / "manifest.csv"
 
 
+def all_clips(clips_folder: Path) -> Path:
+    """Returns the manifest as it is before `clips.filters`. It exists only if they drop a clip."""
+    return clips_folder / "all_clips.csv"
+
+
 def clips_table(sequence_folder: Path) -> Path:
     """Returns the table of the clips of one sequence."""
     return sequence_folder / "clips.csv"

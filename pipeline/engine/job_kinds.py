@@ -21,7 +21,7 @@ from pipeline.io import captions, manifest
 from pipeline.io.manifest import WHOLE, Row
 from pipeline.io.store import Store
 from pipeline.params.file import Params
-from pipeline.preprocessing.clips import raw_files
+from pipeline.preprocessing.clips import filters, raw_files
 from pipeline.preprocessing.clips.given_maps import GivenMap
 from pipeline.preprocessing.clips.sources import SourceSequence, find_sequences
 from pipeline.preprocessing.clips.sources.sequence_parameters import SequenceParameters
@@ -98,8 +98,12 @@ class JobKind(ABC):
         return {"clip": name, "key": key}
 
     def rows(self, results: list[Row], store: Store) -> list[Row]:
-        """Returns the manifest of the output."""
+        """Returns a row for each item of the output."""
         return results
+
+    def apply_filters(self, rows: list[Row]) -> list[Row]:
+        """Returns those of `rows` that are the manifest, and so are seen by later stages."""
+        return rows
 
     def add_files(self, output: Path) -> None:  # noqa: B027
         """Writes the files of the output that are outside of all keys. The manifest is there already."""
@@ -205,21 +209,32 @@ class SequenceJobs(JobKind):
                 rows.append({"clip": row["clip"], "key": key, "item_key": item_key, **row})
         return rows
 
+    def apply_filters(self, rows: list[Row]) -> list[Row]:
+        is_trial = self.upstream.sample is not None  # its few clips may all be outside the limits
+        return rows if is_trial else filters.apply(rows, self.entry.clips.filters)
+
     def add_files(self, output: Path) -> None:
+        if self.entry.clips.statistics:
+            rows = manifest.clips(output)
+            filters.warn_of_upscaling(rows)
+            if not (self.entry.pose.backend or isinstance(self.entry.source, params.FaceForensics)):  # people may rest
+                filters.warn_of_still_tests(rows)
         if isinstance(source := self.entry.source, params.VideoFiles):
             videos = {name: sequence.files[0] for name, sequence in self.sequences.items()}
             files = [*self.upstream.raw] if source.caption_tables else []
             root = raw_files.root(paths.raw(source.path))
-            captions.write(output, root, videos=videos, files=files, frames_per_second=source.frames_per_second)
+            rates = {name: sequence.parameters["frames_per_second"] for name, sequence in self.sequences.items()}
+            captions.write(output, root, videos=videos, files=files, rates=rates)
             if not self.entry.captions.backend:
                 captions.warn_of_gaps(output)
 
     def warnings(self) -> list[str]:
         sequences = list(self.sequences.values())
         leaks = split_leaks.copies(sequences, self.upstream.raw) if self.entry.has_maps else ()
+        divided = split_leaks.divided_people(self.entry.source, sequences)
         no_training = sequence_checks.missing_split(sequences, self.dataset, ["training"])
         unforeseen = file_roles.warnings(self.entry.source, sequences, self.upstream.raw)
-        return list(filter(None, [*self._duplicates.notices(self.dataset), no_training, *leaks, *unforeseen]))
+        return list(filter(None, [*self._duplicates.notices(self.dataset), no_training, *leaks, *divided, *unforeseen]))
 
 
 class ClipJobs(JobKind):
@@ -261,11 +276,17 @@ class CaptionJobs(ClipJobs):
             return inputs
         corrections, given = self.entry.captions.corrections, captions.read(self.upstream.folders["clips"])
         clips = {row["clip"]: row for row in self.clips if "sequence" in row}  # the placeholders of a dry run have none
-        if len(clips) == len(self.clips) and (unknown := sorted(corrections.keys() - clips.keys())):
+        if len(clips) == len(self.clips) and (unknown := sorted(corrections.keys() - clips.keys() - self._filtered())):
             where = f"datasets.{self.dataset}.captions.corrections"
             raise InputError(f"{where}: remove {unknown[0]}, which is not a clip{did_you_mean(unknown[0], clips)}")
         done = {*corrections, *(name for name, row in clips.items() if captions.clip_caption(given, row))}
         return {name: inputs[name] for name in inputs if name not in done}
+
+    def _filtered(self) -> set[str]:
+        """Returns the clips that may be missing only because of `clips.filters`."""
+        folder = self.upstream.folders["clips"]
+        has_filters = self.entry.clips.filters.limits() and paths.manifest(folder).is_file()
+        return {row["clip"] for row in manifest.read_unfiltered(folder)} if has_filters else set()
 
     def add_files(self, output: Path) -> None:
         captions.write_stage_table(output, self.entry.captions)

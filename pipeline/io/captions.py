@@ -40,12 +40,17 @@ CUT_TOLERANCE = 2
 
 
 def write(
-    clips_folder: Path, root: Path, *, videos: Mapping[str, str], files: Sequence[str], frames_per_second: float | None
+    clips_folder: Path,
+    root: Path,
+    *,
+    videos: Mapping[str, str],
+    files: Sequence[str],
+    rates: Mapping[str, float | None],
 ) -> None:
     """Writes the captions of the clips in the manifest, unless there are none.
 
     Takes the video of each sequence, and the files among which tables are looked for. All are in `root`.
-    `frames_per_second` is the setting of the source.
+    `rates`: the frame rate to which each sequence is converted, or None.
     """
     scenes = video_tables.read(root, files).scenes
     clips: dict[str, list[Row]] = {}
@@ -55,7 +60,7 @@ def write(
     for sequence, file in videos.items():
         caption: Caption = _read_caption_file(root / file)
         if not caption and file in scenes and sequence in clips:
-            caption = _scene_captions(scenes[file], clips[sequence], root / file, frames_per_second)
+            caption = _scene_captions(scenes[file], clips[sequence], root / file, rates[sequence])
         if caption:
             captions[sequence] = caption
     with_scenes = {videos[name]: clips[name] for name, caption in captions.items() if not isinstance(caption, str)}

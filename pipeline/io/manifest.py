@@ -52,6 +52,11 @@ def read(folder: Path) -> list[Row]:
     return read_table(path)
 
 
+def read_unfiltered(folder: Path) -> list[Row]:
+    """Returns the rows of `read`, and those of the clips that `clips.filters` drops. Their files are there, too."""
+    return read_table(paths.all_clips(folder)) if paths.all_clips(folder).is_file() else read(folder)
+
+
 def read_table(path: Path) -> list[Row]:
     """Reads a table with the column `clip`. The columns in NUMBERS are converted to int."""
     with as_input_error(f"{path}: is damaged; run the stage again"), path.open(newline="", encoding="utf-8") as file:

@@ -19,11 +19,13 @@ NOT_LITERAL = re.compile(r"\{(?!name\}|frame\})\w*\}|[\x00-\x1f\x7f-\x9f\u2028\u
 """Text that a pattern must not have, or that cannot be copied from a terminal."""
 
 SUFFIXES = (rf".+({SEPARATOR}[^-_. /]+)", rf".+((?:{SEPARATOR}[^-_. /]+){{2}})")
-FOLDERS = (r"(?:.+/)?([^/]+/)[^/]+", r"([^/]+/).+")
+AFTER_HYPHEN = r".+(-[^-/]+)"
+"""A suffix of any number of words, as in drive-front and drive-left_repeater."""
+FOLDERS = (r"(?:.+/)?([^/]+/)[^/]+", r"([^/]+/).+", r"[^/]+/([^/]+/).+/.+", r"[^/]+/[^/]+/([^/]+/).+/.+")
 OTHER_PLACES = (rf"(?:.+/)?([^-_. /]+{SEPARATOR})[^/]+", r".+(/[^/]+)")
 """Where a path may say its kind, such as `src` or `depth`.
 
-That is in its last word or two, its last or first folder, its first word, or its file name.
+That is in its last word or two, its last or one of its first folders, its first word, or its file name.
 """
 MOST_KINDS = 6
 """More groups with the same names are classes or recordings whose files are numbered alike."""
@@ -98,16 +100,19 @@ def find_parallel_groups(paths: Collection[str]) -> dict[str, dict[str, str]]:
     """
     for kind in SUFFIXES:
         if groups := _complete_groups(paths, kind, least_names=1):
-            return groups
+            return max(
+                groups, _complete_groups(paths, AFTER_HYPHEN, least_names=2), key=lambda own: _likelihood(own)[0]
+            )
     candidates = [_complete_groups(paths, kind, least_names=1) for kind in FOLDERS]
     # With one name, my_dog and your_dog, or any two files in a folder, would be groups.
     candidates += [_complete_groups(paths, kind, least_names=2) for kind in OTHER_PLACES]
     return max(candidates, key=_likelihood)
 
 
-def _likelihood(groups: dict[str, dict[str, str]]) -> tuple[int, bool, int]:
+def _likelihood(groups: dict[str, dict[str, str]]) -> tuple[int, float, int]:
     """Ranks a way to group scene1/left, scene1/right, ... True kinds cover all paths, have no numbers, and are few."""
-    return sum(map(len, groups.values())), not any(map(NUMBER.search, groups)), -len(groups)
+    with_numbers = sum(bool(NUMBER.search(pattern)) for pattern in groups) / max(1, len(groups))
+    return sum(map(len, groups.values())), -with_numbers, -len(groups)
 
 
 def _complete_groups(paths: Collection[str], kind: str, *, least_names: int) -> dict[str, dict[str, str]]:

@@ -5,13 +5,13 @@ Only settings that are newer than the first release have a default here: see `Se
 
 # Import each name from the file that defines it, without an alias: runtime/source_code.py finds that file by the name.
 from pipeline.params.captions import Captions
+from pipeline.params.clips import STATISTICS, Clips, Filters
 from pipeline.params.edits import Carry, Edit, PaintLimit, Thing
 from pipeline.params.entry import MAPS, OPTIONAL_SECTIONS, SECTION_NAMES, SECTIONS, SHARED_SECTIONS, Entry, section_name
 from pipeline.params.extra_maps import DEPTH_MAPS, TAKEN_NAMES, ExtraMap, checked_map_name
 from pipeline.params.networks import Discriminator, FaceDiscriminator, Generator, ImageGenerator
 from pipeline.params.preprocessing import (
     Backend,
-    Clips,
     Dataset,
     Edges,
     Gaps,
@@ -73,6 +73,7 @@ __all__ = [
     "SECTION_NAMES",
     "SHARED_SECTIONS",
     "SOURCE_KINDS",
+    "STATISTICS",
     "TAKEN_NAMES",
     "Apolloscape",
     "Augmentation",
@@ -92,6 +93,7 @@ __all__ = [
     "FaceDiscriminator",
     "FaceForensics",
     "Few",
+    "Filters",
     "Fraction",
     "FrameRange",
     "Frames",

@@ -8,6 +8,7 @@ from pydantic import Field, NonNegativeInt, field_validator, model_validator
 
 from pipeline.params import preprocessing, results
 from pipeline.params.captions import Captions
+from pipeline.params.clips import Clips
 from pipeline.params.edits import Edit
 from pipeline.params.extra_maps import ExtraMap, MapName
 from pipeline.params.section import MayBeEmpty, Section
@@ -34,7 +35,7 @@ class Entry(Section):
     """`datasets.NAME` in params.yaml. Settings that it does not have come from the defaults at the top of the file."""
 
     source: Annotated[Source, Field(discriminator="kind")]
-    clips: preprocessing.Clips
+    clips: Clips
     segmentation_model: preprocessing.SegmentationModel
     segmentation: preprocessing.Segmentation
     instances: preprocessing.Instances
@@ -116,6 +117,8 @@ class Entry(Section):
         ]
         if self.application and self.clips.storage == "video":
             problems.append("clips.storage must be lossless for edits, portraits, source.cut_out and clips.full_size")
+        if self.application and self.clips.filters.limits():
+            problems.append("clips.filters must be empty for edits, portraits, source.cut_out and clips.full_size")
         if self.task == "edit" and self.has_set("captions"):
             problems.append("captions must be empty for an edit, whose clips do not store the footage")
         if problems:

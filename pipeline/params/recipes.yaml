@@ -2,12 +2,13 @@
 # Values that depend on the footage, such as its resolution, are chosen in pipeline/project/.
 
 # How much footage a dataset uses. `Budget` in pipeline/project/recipes.py explains the fields.
+# On GPUs, `train_frames` is only for stills and applications.
 budgets:
   quick: {pixels: 25_000, resolution: 480p, train_frames: 600, test_frames: 60, test_stills: 15,
           train_pixels: 100_000_000, test_pixels: 25_000_000}
   cpu: {pixels: 65_000, resolution: 720p, train_frames: 3000, test_frames: 150, test_stills: 37,
         train_pixels: 1_000_000_000}
-  gpu: {pixels: 260_000, resolution: 1080p, train_frames: 20_000, test_frames: 300}
+  gpu: {pixels: 260_000, resolution: 1080p, train_frames: 20_000, test_frames: 300, follows_training: true}
 
 single_frames: &single {window_frames: 1, sequence_frames: 1, batch_size: 1}
 
@@ -125,7 +126,7 @@ overlays:
   refiner, gpu:
     train:
       earlier_phases: [{steps: 15000, learning_rate: 0.002, <<: *single, batch_size: 2}]
-      refiner: {single_frame_steps: 5000, steps: 20000, crop: 256, crops: 4, width: 64}
+      refiner: {single_frame_steps: 5000, steps: 20000, crop: 256, crops: 4, width: 64, max_base_clips: 1000}
   refiner, large_frames:  # this flow takes a tenth of the time, and a quarter of the space
     optical_flow: {strides: [1], scale: 0.25, round_trip: false, binary_confidence: true}
   refiner, not restoring:  # it must invent detail; a higher image_gan leaves a regular pattern in flat areas

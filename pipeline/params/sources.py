@@ -66,7 +66,7 @@ class Packing(Section):
         return self
 
 
-READING = 2
+READING = 3
 """What `vid2vid new` writes as `source.reading`."""
 ALWAYS_RIGHT = ("accurate_colours", "ignore_flashes", "cut_at_gaps", "caption_tables", "use_numbers")
 """The settings that `reading: 1` turns on."""
@@ -75,6 +75,15 @@ ALWAYS_RIGHT = ("accurate_colours", "ignore_flashes", "cut_at_gaps", "caption_ta
 def checked_pattern(pattern: str) -> str:
     if unknown := [word for word in re.findall(r"\{\w*\}", pattern) if word not in ("{name}", "{frame}")]:
         raise ValueError(f"{unknown[0]} is unknown: a pattern may have {{name}}, {{frame}} and *")
+    return pattern
+
+
+GROUP = "{group}"
+
+
+def checked_group_pattern(pattern: str) -> str:
+    if set(re.findall(r"\{\w*\}", pattern)) != {GROUP}:
+        raise ValueError("it must have {group}, and may have *, as in '*/{group}' for the second folder")
     return pattern
 
 
@@ -93,7 +102,9 @@ class OwnFiles(Section):
     them, and footage with the same hash counts once.
     With `clips.storage: video`, the files say where colour is sampled, and older readers get their colours right.
     2 = also finds dissolves, wipes, dim cuts and rolling credits, never takes a flash for a cut, and divides a long
-    video among the workers, if its file allows exact jumps."""
+    video among the workers, if its file allows exact jumps.
+    3 = a video that is 1 to 5 % slower than `frames_per_second` keeps all its frames, and for a stream without
+    a rate, that setting states it."""
     footage: Patterns = []  # noqa: RUF012  # pydantic copies it
     """Patterns of the files in `path` that are footage, such as `'{name}_src.mp4'` or `'{name}/rgb/{frame}.png'`.
     One that begins with `!` leaves files out. Without any, all videos or images are footage."""
@@ -103,6 +114,11 @@ class OwnFiles(Section):
     last_frames: dict[str, CountOrZero] = {}  # noqa: RUF012
     """The last frame to use, counted from 0, by the name of a sequence. `vid2vid new` lists the targets that are a few
     frames longer than their input."""
+    group_by: Annotated[str, AfterValidator(checked_group_pattern)] | None = None
+    """The pattern that names the group of a sequence, such as its speaker. It matches the start of the path:
+    `'{group}'` is the first folder, `'*/{group}'` the second, and `'{group}_*'` the text before the first `_`."""
+    test_groups: list[str] = []  # noqa: RUF012
+    """Groups that are never trained on. Their sequences are for testing, also those that you add later."""
 
     @model_validator(mode="before")
     @classmethod
@@ -120,6 +136,12 @@ class OwnFiles(Section):
     def _maps_have_footage(self) -> "OwnFiles":
         if self.maps and not self.footage:
             raise ValueError("maps needs the pattern of the footage, too, such as footage: '{name}.mp4'")
+        return self
+
+    @model_validator(mode="after")
+    def _test_groups_have_a_pattern(self) -> "OwnFiles":
+        if self.test_groups and not self.group_by:
+            raise ValueError("test_groups needs the pattern of the groups, too, such as group_by: '{group}'")
         return self
 
     def as_settings(self) -> dict[str, Any]:
@@ -164,7 +186,7 @@ class Frames(OwnFiles):
     """Name of a built-in palette or path of a palette file; required if there are labels."""
     splits: str | None
     """CSV file in `path` with the columns sequence and split (train, test or none).
-    It replaces the next two settings."""
+    It replaces the settings that begin with `test`."""
     test_sequences: list[str]
     """Subfolders for testing."""
     test_frames: CountOrZero
@@ -287,6 +309,7 @@ class FaceForensics(VideoFiles):
     Use only one of raw, c23 and c40: they have the same videos."""
     test_share: Fraction
     """Fraction of the people for testing.
+    A person is a group of `group_by`, or else the id in the file's name.
     They are chosen by a hash, so the split does not change when videos are added."""
     face_every: Count
     """Run the face detector on every n-th frame."""

@@ -180,6 +180,9 @@ class RefinerSettings(Section):
     base_frames: Literal["generated", "degraded"] = "generated"
     """What it refines during training: the generator's frames, or degraded, downscaled real frames. With `generated`,
     it learns to correct the generator, and so erases invented detail. It has no effect without `coarse_side`."""
+    max_base_clips: Count | None = None
+    """With generated base frames, it trains on at most this many evenly spaced clips, because the base frames of each
+    are generated and stored first. null = all."""
     optimizer: Literal["adam", "muon"] = "muon"
     weights: dict[str, NonNegativeFloat] = Field(default={})
     """Loss weights that replace those of `train.weights`. The refiner uses `reconstruction`, `perceptual`,
@@ -220,6 +223,10 @@ class RefinerTraining(RefinerSettings):
     """It decays to 0 in the second half of `steps`."""
     discriminators: bool = False
     """Whether an image discriminator sees the perceptual network's features of the sequences. It sharpens them."""
+
+    @property
+    def generates_base_frames(self) -> bool:
+        return bool(self.coarse_side) and self.base_frames == "generated"
 
     def phases(self, scales: int) -> list[Phase]:
         """Returns its phases. `scales` are those of the generator."""
@@ -354,9 +361,9 @@ class Train(PhaseSettings):
     earlier_phases: list[Phase]
     """Phases before the last one. Each lists only the settings that differ from the last phase, which is described
     by this section and trains all scales."""
-    step_share: Annotated[float, Field(gt=0, le=1)] = 1.0
-    """Every phase takes only this share of its steps, also in `train_image_generator` and the tables.
-    It is for short runs, and for larger batches."""
+    step_share: Annotated[float, Field(gt=0, le=1000)] = 1.0
+    """Multiplies the steps of every phase, also in `train_image_generator` and the tables.
+    Below 1, it is for short runs and for larger batches. Above 1, it is for large datasets."""
     stop_at: Count | None = None
     """End after this step, counted over all phases, and make its generator the result. The steps up to it stay as they
     are, and the methods of the tables stop there, too. null = after the last step."""

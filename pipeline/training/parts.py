@@ -3,7 +3,7 @@
 import shutil
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from itertools import groupby
 from pathlib import Path
@@ -47,6 +47,13 @@ class TrainingData:
     ) -> "TrainingData":
         training, validation = hold_out(read_index(dataset, "train"), p)
         return cls(clips, maps, optical_flow, training, validation, read_index(dataset, "test"))
+
+    def with_at_most(self, count: int | None) -> "TrainingData":
+        """Returns the data with at most this many evenly spaced training clips."""
+        total = len(self.training)
+        if count is None or count >= total:
+            return self
+        return replace(self, training=self.training.iloc[[n * total // count for n in range(count)]])
 
     @cached_property
     def kind(self) -> MapKind:
@@ -149,7 +156,8 @@ def build(
         trainer = setup.generator_trainer(p, data.kind, devices, image.generator if image else None, network)
         generator = _part(trainer, CoarseWindows if p.refiner else reader, p.generator_settings(), data, devices)
     if p.trains_refiner:
-        if generator and p.refiner and p.refiner.coarse_side and p.refiner.base_frames == "generated":
+        if generator and p.refiner and p.refiner.coarse_side and p.refiner.generates_base_frames:
+            data = data.with_at_most(p.refiner.max_base_clips)
             own_clips = list(data.training["clip"])[devices.rank :: devices.world_size]
             folder = _folder_of_base_frames(work)
             base_frames = BaseFrames(folder, generator.trainer, data.maps, p.refiner.coarse_side, own_clips)

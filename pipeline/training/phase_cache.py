@@ -194,8 +194,8 @@ def _without_unused_losses(settings: Settings) -> Settings:
 
 def _settings_of_phase(phase: params.Phase) -> Settings:
     """A phase of the refiner also lists its default settings, by which `_read_phase` recognizes it."""
-    # Listing the default of `base_frames` would rename the folders of stored phases.
-    defaults = phase.model_dump(exclude={"base_frames"}) if isinstance(phase, RefinerPhase) else {}
+    # Listing the defaults of newer settings would rename the folders of stored phases.
+    defaults = phase.model_dump(exclude={"base_frames", "max_base_clips"}) if isinstance(phase, RefinerPhase) else {}
     return defaults | phase.key_fields()
 
 

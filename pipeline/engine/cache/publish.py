@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
-from pipeline import paths
+from pipeline import params, paths
 from pipeline.engine.job_kinds import SequenceJobs
 from pipeline.engine.plan import StagePlan
 from pipeline.engine.workers.worker import Outcome
@@ -14,6 +14,7 @@ from pipeline.errors import InputError
 from pipeline.io import manifest
 from pipeline.io.manifest import Row
 from pipeline.io.outputs import UNFINISHED
+from pipeline.preprocessing.clips import filters
 
 
 class AllLeftOut(InputError):
@@ -28,7 +29,7 @@ class AllLeftOut(InputError):
 def publish(plan: StagePlan, folder: Path, bad_footage: Sequence[Outcome] = ()) -> int:
     """Links the results to the folder, and writes its manifest. After an error, the folder is as before.
 
-    Returns the number of clips that could not be used. Raises AllLeftOut if no other remains.
+    Returns the number of clips that are unusable or filtered out. Raises AllLeftOut if no other remains.
     """
     kind, store = plan.kind, plan.keys.store
     problems = {outcome.name: outcome.problem for outcome in bad_footage}
@@ -39,9 +40,12 @@ def publish(plan: StagePlan, folder: Path, bad_footage: Sequence[Outcome] = ()) 
         if name in problems
     ]
     clips = [row for result in results for row in _clips_left_out(plan, result["key"])]
-    rows, left_out = kind.rows(results, store), [*sequences, *clips]
-    if left_out and not rows:
-        raise AllLeftOut(left_out)
+    all_rows = kind.rows(results, store)
+    if (sequences or clips) and not all_rows:
+        raise AllLeftOut([*sequences, *clips])
+    rows = kind.apply_filters(all_rows)
+    dropped = _dropped_clips(all_rows, kind.entry.clips.filters) if len(rows) < len(all_rows) else []
+    left_out = [*sequences, *clips, *dropped]
     left_out += [
         {"item_key": "", "clip": name, "split": "", "num_frames": 0, "reason": f"is a copy of {original}"}
         for name, original in kind.copies().items()
@@ -54,9 +58,20 @@ def publish(plan: StagePlan, folder: Path, bad_footage: Sequence[Outcome] = ()) 
                 table.unlink(missing_ok=True)
         if left_out:
             manifest.write_table(paths.left_out(new), left_out, list(left_out[0]))
+        if dropped:
+            manifest.write_table(paths.all_clips(new), all_rows, list(all_rows[0]))
         manifest.write(new, rows)
         kind.add_files(new)
-    return sum(not row["reason"].endswith(manifest.TRANSITION) for row in clips)
+    return len(dropped) + sum(not row["reason"].endswith(manifest.TRANSITION) for row in clips)
+
+
+def _dropped_clips(rows: list[Row], limits: params.Filters) -> list[Row]:
+    """Returns a row of left_out.csv for each clip that `clips.filters` drops."""
+    columns = "item_key", "clip", "split", "num_frames"
+    reasons = [filters.why_dropped(row, limits) for row in rows]
+    return [
+        {name: row[name] for name in columns} | {"reason": why} for row, why in zip(rows, reasons, strict=True) if why
+    ]
 
 
 def _clips_left_out(plan: StagePlan, key: str) -> list[Row]:

@@ -24,6 +24,8 @@ def read_rows(folder: Path) -> list[Row] | None:
     """Returns the manifest of an output folder. None if it is missing, or if a table there is damaged."""
     with suppress(InputError):
         manifest.read_left_out(folder)
+        if paths.all_clips(folder).is_file():
+            manifest.read_unfiltered(folder)
         return manifest.read(folder)
     return None
 
@@ -54,8 +56,8 @@ def unusable_sequences(folder: Path) -> set[str]:
 
 
 def rows_by_key(folder: Path) -> dict[str, list[Row]]:
-    """Returns the rows of the manifest for each result in an output folder. A sequence has any number of them."""
-    rows = read_rows(folder)
+    """Returns the rows of each result in an output folder, before `clips.filters`. A sequence has any number."""
+    rows = read_rows(folder) and manifest.read_unfiltered(folder)
     grouped: dict[str, list[Row]] = {key: [] for key in keys_in(folder)} if rows else {}
     for row in rows or ():
         grouped[row.get("item_key") or row["key"]].append(row)
@@ -150,6 +152,7 @@ def _write_tables(entry: Path, clips: list[Row], left_out: list[Row]) -> None:
     """Writes the tables of a sequence, which its output has only as rows of larger ones."""
     columns = [name for name in (clips[0] if clips else ["clip"]) if name != "item_key"]
     manifest.write_table(paths.clips_table(entry), clips, columns)
-    if left_out:
+    stored = {row["clip"] for row in clips}
+    if left_out := [row for row in left_out if row["clip"] not in stored]:  # `clips.filters` has dropped the others
         columns = [name for name in left_out[0] if name != "item_key"]
         manifest.write_table(paths.clips_left_out(entry), left_out, columns)

@@ -3,13 +3,14 @@
 import re
 import shlex
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from itertools import chain
 from pathlib import Path, PurePosixPath
 
 from pipeline import params, paths
 from pipeline.engine import extra_maps
-from pipeline.errors import format_names
-from pipeline.io import path_forms, patterns, video_tables
+from pipeline.errors import InputError, format_names
+from pipeline.io import path_forms, patterns, tables, video_tables
 from pipeline.io.images.files import IMAGES, subfolder
 from pipeline.io.palettes import class_lists
 from pipeline.io.path_forms import without_ending
@@ -67,7 +68,7 @@ def show(
         log.say(f"  {pattern:{widths[0]}}  {count:>{widths[1]}}  {words.get(role, role)}")
     if with_options:
         _show_twins(source, roles)
-    notice_all(_unread_splits(source, roles.get(UNUSED, []), files))
+    notice_all(_unread_splits(source, roles.get(UNUSED, []), files, sequences[0].listed_as if sequences else ""))
 
 
 def _show_twins(source: Source, roles: Roles) -> None:
@@ -183,18 +184,31 @@ def _has_classes(file: str, source: params.Frames) -> bool:
     return name in ("palette.yaml", *class_lists.LISTS) or (source.masks and name.endswith(".json"))
 
 
-def _unread_splits(source: Source, unused: list[str], files: list[str]) -> Iterator[str]:
+def _unread_splits(source: Source, unused: list[str], files: list[str], example: str) -> Iterator[str]:
     root = raw_files.root(paths.raw(source.path))
-    tables = [file for file in unused if file.lower().endswith(TABLES) and not PROSE.match(file.rpartition("/")[2])]
-    tables.sort(key=lambda file: (file.count("/"), file))
-    splits = [file for file in tables[:OPENED] if _looks_like_split(root, file)]
+    candidates = [file for file in unused if file.lower().endswith(TABLES) and not PROSE.match(file.rpartition("/")[2])]
+    candidates.sort(key=lambda file: (file.count("/"), file))
+    splits = [file for file in candidates[:OPENED] if _looks_like_split(root, file)]
     if isinstance(source, params.VideoFiles) and source.caption_tables:
         listed = video_tables.read(root, files)
         read = published_splits.used_lists(root, files, files) if source.sequences and listed.with_splits else set()
         splits += [f"a column of {file}" for file in sorted(listed.tables & listed.with_splits - read)]
     if splits:
-        advice = f"check the split in {source.sequences}" if source.sequences else "set source.splits to keep it"
+        advice = (
+            f"check the split in {source.sequences}" if source.sequences else _how_to_keep(root / splits[0], example)
+        )
         yield f"warning: this looks like a split, but is not used: {format_names(splits, 10)}; {advice}"
+
+
+def _how_to_keep(table: Path, example: str) -> str:
+    """Returns the advice for a table with a split. `example`: how `source.splits` has to name a sequence."""
+    with suppress(InputError, OSError):
+        tables.read(table, ("sequence", "split"))
+        return "set source.splits to keep it"
+    return (
+        f"to keep it, write a CSV file with the columns sequence (such as {example}) and split (train, test or none), "
+        "and set source.splits to its name. Ranges of frames and boxes are not read: cut the videos to them first"
+    )
 
 
 def _looks_like_split(root: Path, file: str) -> bool:

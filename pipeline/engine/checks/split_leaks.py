@@ -7,7 +7,7 @@ from pathlib import Path
 from pipeline import params
 from pipeline.engine.checks import duplicates
 from pipeline.errors import format_names
-from pipeline.preprocessing.clips import published_splits, raw_files
+from pipeline.preprocessing.clips import groups, published_splits, raw_files
 from pipeline.preprocessing.clips.sources import VIDEOS, SourceSequence
 
 SHARED_FRAMES = 5
@@ -37,6 +37,21 @@ def warnings(
                 "published ones: add the whole folder again with `vid2vid new --task`, or set source.splits"
             )
     yield from copies(sequences, hashes)
+    yield from divided_people(source, sequences)
+
+
+def divided_people(source: params.Source, sequences: Sequence[SourceSequence]) -> Iterator[str]:
+    """Yields a warning if `source.test_share` goes by the names of files, although folders may name the people."""
+    if not isinstance(source, params.FaceForensics) or not source.test_share or source.splits or source.group_by:
+        return
+    is_tested = {sequence.listed_as: sequence.parameters["test_frames"] == "all" for sequence in sequences}
+    pattern = groups.default_pattern(is_tested)
+    members = groups.by_group(is_tested, pattern) if len(source.folders) == 1 else {}  # several are datasets
+    if divided := [group for group, own in members.items() if len({is_tested[path] for path in own}) > 1]:
+        yield (
+            f"warning: source.test_share puts videos of {format_names(divided)} into both splits: "
+            f"if each folder shows one person, set source.group_by to '{pattern}', which retrains the model"
+        )
 
 
 def copies(sequences: Sequence[SourceSequence], hashes: Mapping[str, str]) -> Iterator[str]:

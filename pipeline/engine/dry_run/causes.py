@@ -136,8 +136,9 @@ def _differences(before: dict[str, Any], now: dict[str, Any]) -> dict[str, str]:
 
 def _changed_values(name: str, old: Any, new: Any) -> Iterator[tuple[str, Any, Any]]:
     if isinstance(old, params.Section) and isinstance(new, params.Section):
-        old = {field: value for field, value in old if field not in old.not_in_key}
-        new = {field: value for field, value in new if field not in new.not_in_key}
+        ignored = new.not_in_key - {"filters"}  # they change no result, but they change the manifest
+        old = {field: value for field, value in old if field not in ignored}
+        new = {field: value for field, value in new if field not in ignored}
     elif isinstance(old, list) and isinstance(new, list) and any(isinstance(x, params.Section) for x in old + new):
         if len(old) != len(new):
             yield f"the length of {name}", len(old), len(new)

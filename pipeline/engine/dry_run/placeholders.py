@@ -33,7 +33,7 @@ def clips(kind: SequenceJobs, results: list[Row], store: Store, *, count_clips: 
     title = "counting frames" if count_clips and len(uncut) > MANY_SEQUENCES else ""
     for key, sequence in track(uncut.items(), title, len(uncut)):
         known[key] = list(_placeholders(sequence, key, kind.entry, count_clips=count_clips))
-    return [row for key in keys for row in known[key]]
+    return kind.apply_filters([row for key in keys for row in known[key]])
 
 
 def _placeholders(sequence: SourceSequence, key: str, entry: params.Entry, *, count_clips: bool) -> Iterator[Row]:

@@ -84,6 +84,14 @@ def _own_properties(path: Path, size: int, mtime_ns: int) -> VideoProperties | N
     return VideoProperties(round(seconds * usual), height, width, f"{usual.numerator}/{usual.denominator}")
 
 
+def header_rate(path: Path) -> float | None:
+    """Returns the frame rate in the header. None for a bare stream without one, for which FFmpeg assumes 25."""
+    with decoding.open_video(path) as (container, stream):
+        if container.format.name in ("h264", "hevc") and not stream.codec_context.framerate:
+            return None
+        return float(stream.guessed_rate or stream.average_rate or 0)
+
+
 def excerpt(path: Path, position: float, length: int, *, most_skipped: int = 0) -> Iterator[Picture]:
     """Yields up to `length` frames from about `position`, a share of the duration. Ends early at any damage.
 

@@ -8,7 +8,7 @@ import numpy as np
 from jaxtyping import Float
 
 from pipeline import params
-from pipeline.preprocessing.clips.fit import centre_crop, fit
+from pipeline.preprocessing.clips.fit import crop_box, fit
 from pipeline.preprocessing.clips.sources import Footage, SourceFrame, SourceSequence
 
 WIDEST_VIEW = 0.97
@@ -41,7 +41,7 @@ def camera_move(name: str, size: tuple[int, int], num_frames: int) -> list[Float
 
 def _frames(footage: Footage, sequence: SourceSequence, p: params.Clips) -> Iterator[SourceFrame]:
     still = next(footage.frames)
-    whole = centre_crop(still.rgb.shape[1], still.rgb.shape[0], None, sequence.name)
+    whole = crop_box(still.rgb.shape[1], still.rgb.shape[0], None, sequence.name)
     size = whole.width, whole.height
     if not p.crop and min(whole.width / p.width, whole.height / p.height) > OVERSAMPLING:
         size = OVERSAMPLING * p.width, OVERSAMPLING * p.height

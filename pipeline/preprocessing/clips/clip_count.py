@@ -9,7 +9,7 @@ from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.io.images import read_size
 from pipeline.preprocessing.clips import trimming
-from pipeline.preprocessing.clips.fit import centre_crop
+from pipeline.preprocessing.clips.fit import crop_box
 from pipeline.preprocessing.clips.planning import clips_of_sequence
 from pipeline.preprocessing.clips.sources import VIDEOS, Footage, SourceSequence, open_sequence
 from pipeline.runtime.progress import track
@@ -59,7 +59,7 @@ def _plan_sequence(sequence: SourceSequence, root: Path, entry: params.Entry) ->
         num_frames = entry.clips.frames if sequence.is_still else len(sequence.files)
         width, height = read_size(root / sequence.files[0])
     if sequence.files:
-        centre_crop(width, height, entry.clips.crop, sequence.name)
+        crop_box(width, height, entry.clips.crop, sequence.name)
     footage = Footage(iter(()), num_frames, "", shots=tuple(sequence.parameters.get("shots", ())))
     footage = trimming.keep_frame_range(footage, sequence.parameters.get("frame_range"))
     return PlannedSequence(sequence, num_frames, clips_of_sequence(sequence, footage, entry.clips))

@@ -4,7 +4,7 @@ from fractions import Fraction
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from pipeline import paths
+from pipeline import params, paths
 from pipeline.errors import InputError
 from pipeline.io import manifest
 
@@ -30,7 +30,8 @@ def write(dataset: str) -> None:
     rows = manifest.read(paths.stage(dataset, "clips"))
     for row in rows:
         row["seconds"] = round(row["num_frames"] / float(Fraction(row["frames_per_second"])), 3)
-    manifest.write_table(paths.clip_list(dataset), rows, COLUMNS)
+    measured = [name for name in params.STATISTICS if rows and name in rows[0]]
+    manifest.write_table(paths.clip_list(dataset), rows, [*COLUMNS, *measured])
 
 
 def totals_per_split(rows: list[dict[str, Any]]) -> "pd.DataFrame":

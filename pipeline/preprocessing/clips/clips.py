@@ -17,9 +17,10 @@ from pipeline.errors import InputError
 from pipeline.io import arrays, manifest
 from pipeline.io.manifest import Row
 from pipeline.io.outputs import link_or_copy
-from pipeline.params.preprocessing import is_turned
+from pipeline.params.clips import MOST_ENLARGED, is_turned
 from pipeline.preprocessing.clips import camera_moves, clip_files, overlaps, repeats, telecine
-from pipeline.preprocessing.clips.fit import centre_crop, fit
+from pipeline.preprocessing.clips.clip_statistics import ClipMeter
+from pipeline.preprocessing.clips.fit import crop_box, fit
 from pipeline.preprocessing.clips.overlaps import NumberedFrames
 from pipeline.preprocessing.clips.parts import PART_FRAMES, divide
 from pipeline.preprocessing.clips.planning import Planned, clip_length, clips_of_sequence, shots_by_split
@@ -31,9 +32,6 @@ from pipeline.vision.boxes import Box
 COLUMNS = ["clip", "split", "sequence", "first_frame", "frames_per_second", "num_frames", "labelled", "height", "width"]
 """`sequence` is the name of the sequence, and `first_frame` the number of the clip's first frame in it.
 `labelled` is the number of frames with labels."""
-
-MOST_ENLARGED = 1.25
-"""If frames are enlarged by more than this factor, a message says so: it takes time and memory, and adds no detail."""
 
 WRITING = "writing clips"
 PART_ROWS = "rows.json"
@@ -182,33 +180,37 @@ def _write_planned(
                 continue
             repeat_counter = repeats.Repeats()
             clip = repeat_counter.counting(reader.read(frames, next_start=starts[number + 1]))
-            if footage.box:  # the first frame is also stored without the crop
-                whole = next(clip)
-                clip = chain([whole], clip)
+            first = next(clip)
+            clip = chain([first], clip)
             if tap:
                 clip = tap(number, clip, folder)
             fitted = (fit_to_clip(frame, p, sequence.name, boxes[t] if boxes else None) for t, frame in enumerate(clip))
+            meter = ClipMeter(len(frames), footage.frames_per_second)
             attributes = {**made_by, **row, "source_kind": sequence.kind}
             if sequence.is_still:
                 attributes["simulated_motion"] = True
             if footage.picture or boxes:
                 attributes["crop"] = {"picture": footage.picture, "boxes": boxes}
             video_format = p.video_format_of(split)
+            stored = meter.measuring(fitted) if p.statistics else fitted
             labelled = clip_files.write(
-                fitted, folder, footage, attributes, video_format=video_format, portable=portable
+                stored, folder, footage, attributes, video_format=video_format, portable=portable
             )
             if not sequence.is_still and (frozen := _why_frozen(repeat_counter, row["clip"], p)):
                 shutil.rmtree(folder)
                 left_out.append({**row, "reason": frozen})
                 continue
-            if footage.box:
+            if footage.box:  # the first frame is also stored without the crop
                 bars = {"bars": footage.bars} if footage.bars else {}
-                arrays.write(folder / "whole.zip", row | bars, rgb=[whole.rgb])
+                arrays.write(folder / "whole.zip", row | bars, rgb=[first.rgb])
             if footage.write_more:
                 footage.write_more(folder, frames, split == "test")
             if video_format:  # another encoder gives other frames, which need maps of their own
                 video = file_sha256(folder / clip_files.VIDEO)
                 row["key"] = key_of({"item": made_by["key"], "clip": row["clip"], "video": video})
+            if p.statistics:
+                upscaling = _upscaling(first, p, sequence.name, boxes[0] if boxes else None)
+                row |= meter.statistics() | {"upscaling": round(upscaling, 3)}
             row["has_repeats"] = repeat_counter.has_repeats()
             rows.append({**row, "labelled": labelled, "height": p.height, "width": p.width})
     return rows, left_out
@@ -264,20 +266,28 @@ def _why_frozen(repeat_counter: repeats.Repeats, clip: str, p: params.Clips) -> 
 
 
 def _write_tables(out: Path, rows: list[Row], left_out: list[Row]) -> None:
-    has_keys = any("key" in row for row in rows)
-    manifest.write_table(paths.clips_table(out), rows, [*COLUMNS, "key"] if has_keys else COLUMNS)
+    optional = [name for name in (*params.STATISTICS, "key") if any(name in row for row in rows)]
+    manifest.write_table(paths.clips_table(out), rows, [*COLUMNS, *optional])
     if left_out:
         manifest.write_table(paths.clips_left_out(out), left_out, ["clip", "split", "num_frames", "reason"])
 
 
 def fit_to_clip(frame: SourceFrame, p: params.Clips, name: str, box: Box | None = None) -> SourceFrame:
-    """Crops the frame to `box`, or to its centre, and scales it to the size of the clips."""
+    """Crops the frame to `box`, or as `clips.crop` says, and scales it to the size of the clips."""
     if frame.planes:
         return frame
-    box = box or centre_crop(frame.rgb.shape[1], frame.rgb.shape[0], p.crop, name)
-    if max(p.width / box.width, p.height / box.height) > MOST_ENLARGED:
+    box = box or crop_box(frame.rgb.shape[1], frame.rgb.shape[0], p.crop, name)
+    if not p.statistics and _upscaling(frame, p, name, box) > MOST_ENLARGED:  # statistics give a better warning
         notice(
             f"frames are upscaled to {p.width}x{p.height}, because the footage, or the face in it, is smaller: "
             "see clips.width"
         )
     return fit(frame, box, p.width, p.height, p.full_size)
+
+
+def _upscaling(frame: SourceFrame, p: params.Clips, name: str, box: Box | None) -> float:
+    """Returns the factor by which `fit_to_clip` upscales. It is at least 1: the decoder may have shrunk the frame."""
+    if frame.planes:
+        return 1.0
+    box = box or crop_box(frame.rgb.shape[1], frame.rgb.shape[0], p.crop, name)
+    return max(1.0, p.width / box.width, p.height / box.height)

@@ -103,16 +103,15 @@ def _scale_and_crop(
     return np.ascontiguousarray(image[top : top + height, left : left + width])
 
 
-def centre_crop(width: int, height: int, size: list[int] | None, name: str) -> Box:
-    """Returns the centre of a frame of `width` x `height` pixels.
-
-    `size` is width and height of the result; None = the whole frame.
-    """
-    if size is None:
+def crop_box(width: int, height: int, crop: list[int] | None, name: str) -> Box:
+    """Returns what the setting `clips.crop` keeps of a frame of `width` x `height` pixels."""
+    if crop is None:
         return Box(0, 0, width, height)
-    if size[0] > width or size[1] > height:
-        raise InputError(f"{name}: clips.crop is {size[0]}x{size[1]}, but the frames are only {width}x{height}")
-    return Box((width - size[0]) // 2, (height - size[1]) // 2, *size)
+    box = Box(*crop) if len(crop) == 4 else Box((width - crop[0]) // 2, (height - crop[1]) // 2, *crop)
+    if max(0, box.left) + box.width > width or max(0, box.top) + box.height > height:
+        wanted = f"{box.width}x{box.height}" + (f" at ({box.left}, {box.top})" if len(crop) == 4 else "")
+        raise InputError(f"{name}: clips.crop is {wanted}, but the frames are only {width}x{height}")
+    return box
 
 
 def covering_size(box: Box, width: int, height: int) -> tuple[int, int]:

@@ -40,12 +40,29 @@ def plan_clips(footage: Footage, test_frames: TestFrames, p: params.Clips, name:
     for split, clips in {"train": train, "test": test}.items():
         if shots[split] and not clips and not may_be_empty:
             longest = max(map(len, shots[split]))
+            if split == "train" and test_frames and test_frames != "all" and not footage.shots:
+                advice = "use a longer video, or lower source.test_frames"
+                raise BadFootage(f"{why_no_room(name, footage, p.frames, test_frames)}: {advice}")
             problem = f"the longest shot for the split {split} has {longest} frames, but clips.frames is {p.frames}"
             advice = f": set it to {longest} or less" if longest > 1 else ""
             raise BadFootage(f"{name}: {problem}{advice}")
     if p.max_test_frames:
         test = _limit_total_frames(test, max(p.max_test_frames, p.frames), length)
     return [*(("train", frames) for frames in train), *(("test", frames) for frames in test)]
+
+
+def why_no_room(name: str, footage: Footage, clip_frames: int, test_frames: int) -> str:
+    room = f"{clip_frames} frames"
+    if test_frames:
+        room = f"a training clip of {clip_frames} frames and {test_frames} test frames"
+    if footage.shots:
+        room += " between its cuts"
+    return f"{name}: has {describe_length(footage)}, and no room for {room}"
+
+
+def describe_length(footage: Footage) -> str:
+    """Returns the number of frames for a message. The file may have more."""
+    return f"{footage.num_frames} frames" + (" (empty frames and fades do not count)" if footage.numbers else "")
 
 
 def clip_length(footage: Footage, test_frames: TestFrames, p: params.Clips) -> int:

@@ -1,13 +1,16 @@
-"""Splits sequences into training and testing, by the table `source.splits` or `source.sequences`, if there is one."""
+"""Splits sequences into training and testing, by `source.splits`, or by `source.sequences` and the test groups."""
 
 from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 
 from pipeline import params, paths
-from pipeline.errors import InputError
+from pipeline.errors import InputError, format_names
 from pipeline.io import folders, tables
+from pipeline.io.patterns import normalize
+from pipeline.preprocessing.clips import groups
 from pipeline.preprocessing.clips.published_splits import HELD_OUT, splits_of_sequences
 from pipeline.preprocessing.clips.sources.sequence_parameters import TestFrames
+from pipeline.runtime.progress import notice
 
 Source = params.Videos | params.Frames | params.FaceForensics
 
@@ -27,7 +30,9 @@ def test_frames(
     `files`: all raw files. `files_by_sequence`: the files of each sequence, unless it is a video.
     """
     if not source.splits:
-        return _from_sequence_table(source, default, files, files_by_sequence) if source.sequences else default
+        listed = _from_sequence_table(source, default, files, files_by_sequence) if source.sequences else default
+        held_out = _in_test_groups(source, default)
+        return {name: "all" if name in held_out else frames for name, frames in listed.items()}
     path = paths.raw(source.path) / source.splits
     split_of = _read_split_table(path, default)
     if missing := [sequence for sequence in default if sequence not in split_of]:
@@ -40,6 +45,19 @@ def test_frames(
         )
     chosen = {sequence: SPLITS[split_of[sequence]] for sequence in default}
     return {sequence: frames for sequence, frames in chosen.items() if frames is not None}
+
+
+def _in_test_groups(source: Source, sequences: Collection[str]) -> set[str]:
+    if not (source.group_by and source.test_groups):
+        return set()
+    members, names = groups.by_group(sequences, source.group_by), [*map(normalize, source.test_groups)]
+    if unknown := [name for name in names if name not in members]:
+        problem = f"source.test_groups: there is no group {format_names(unknown)} in {source.path}"
+        problem += f": choose from {format_names([*members], most=10) or 'none'}"
+        if unknown == names:
+            raise InputError(problem)
+        notice(f"warning: {problem}")
+    return {sequence for name in names for sequence in members.get(name, ())}
 
 
 def _from_sequence_table(

@@ -1,6 +1,6 @@
-"""Makes the small video of a clip for the quality page: its frames beside each map, as an export draws it."""
+"""Makes small pictures of a clip for the quality page: a video of its frames beside each map, and thumbnails."""
 
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from fractions import Fraction
 from math import ceil
 from pathlib import Path
@@ -16,7 +16,6 @@ from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.preprocessing.dataset.export import flat_controls
 from pipeline.preprocessing.dataset.export.clips import ExportClip
 
-FILE = "preview.mp4"
 LONG_SIDE = 320
 """Of each picture in the video, in pixels."""
 FRAMES_PER_SECOND = 4
@@ -32,33 +31,31 @@ NUM_THUMBNAILS = 8
 """The number of evenly spaced frames of a clip that get a thumbnail."""
 
 
-@dataclass(frozen=True)
-class ClipPreview:
-    panels: list[str]
-    """The names of the pictures in the video, from left to right."""
-    flat_maps: list[str]
-    """The maps that are nearly one level."""
-    thumbnails: UInt8[np.ndarray, "n side side"]
-    """Some frames in grey, by which copies are found."""
-
-
-def write(clips: Path, maps: Maps, out: Path) -> ClipPreview:
-    """Writes FILE into `out`. `clips` is the folder of the clip's frames."""
+def write(clips: Path, maps: Maps, file: Path) -> list[str]:
+    """Writes the video. `clips` is the folder of the clip's frames. Returns the names of its panels, from the left."""
     clip = _sampled_clip(clips, maps)
-    scale = min(1, LONG_SIDE / max(clip.row["width"], clip.row["height"]))
-    size = [max(2, 2 * round(scale * clip.row[side] / 2)) for side in ("width", "height")]
     pictures = {"video": clip.read("rgb")} | {name: clip.pictures(name) for name in clip.controls}
-    panels = {name: np.stack([_shrink(rgb, size) for rgb in own]) for name, own in pictures.items()}
+    panels = [np.stack([_shrink(rgb) for rgb in own]) for own in pictures.values()]
     rate = clip.rate / clip.times.step
-    with writing_video(out / FILE, frames_per_second=rate, crf=CRF, generated=False, fast=True) as append:
-        for rgb in np.concatenate(list(panels.values()), axis=2):
+    with writing_video(file, frames_per_second=rate, crf=CRF, generated=False, fast=True) as append:
+        for rgb in np.concatenate(panels, axis=2):
             append(rgb)
-    # People and faces that are missing have findings of their own.
+    return list(pictures)
+
+
+def flat_maps(clips: Path, maps: Maps) -> list[str]:
+    """Returns the maps that are nearly one level. People and faces that are missing have findings of their own."""
+    clip = _sampled_clip(clips, maps)
+    few = replace(clip, times=clip.times[:: max(1, (len(clip.times) - 1) // 2)][:3])
     judged = [kind for kind in maps.kind if kind.title and not kind.shows_person]
-    flat = [kind.stage for kind in judged if flat_controls.is_flat(kind, _evenly_spaced(panels[kind.stage], 3))]
-    return ClipPreview(
-        list(panels), flat, np.stack([_thumbnail(rgb) for rgb in _evenly_spaced(panels["video"], NUM_THUMBNAILS)])
-    )
+    return [kind.stage for kind in judged if flat_controls.is_flat(kind, [*map(_shrink, few.pictures(kind.stage))])]
+
+
+def thumbnails(clips: Path, maps: Maps) -> UInt8[np.ndarray, "n side side"]:
+    """Returns some frames in grey, by which copies are found."""
+    times, frames = _sampled_clip(clips, maps).times, arrays.reading(clips / "frames.zip")["rgb"]
+    chosen = np.linspace(0, len(times) - 1, min(NUM_THUMBNAILS, len(times)), dtype=int)
+    return np.stack([_thumbnail(_shrink(frames[times[n]])) for n in chosen])
 
 
 def _sampled_clip(clips: Path, maps: Maps) -> ExportClip:
@@ -72,16 +69,13 @@ def _sampled_clip(clips: Path, maps: Maps) -> ExportClip:
     return replace(clip, skeleton=clip.usual_skeleton)
 
 
-def _shrink(rgb: Picture, size: list[int]) -> Picture:
-    """Scales to this width and height. Halving is several times as fast as averaging by another factor."""
+def _shrink(rgb: Picture) -> Picture:
+    """Scales to LONG_SIDE. Halving is several times as fast as averaging by another factor."""
+    scale = min(1, LONG_SIDE / max(rgb.shape[:2]))
+    size = [max(2, 2 * round(scale * side / 2)) for side in rgb.shape[1::-1]]
     while rgb.shape[1] >= 2 * size[0] and rgb.shape[0] >= 2 * size[1]:
         rgb = cv2.resize(rgb, (rgb.shape[1] // 2, rgb.shape[0] // 2), interpolation=cv2.INTER_AREA)
     return cv2.resize(rgb, size, interpolation=cv2.INTER_LINEAR)
-
-
-def _evenly_spaced(frames: UInt8[np.ndarray, "t h w 3"], count: int) -> list[Picture]:
-    """Returns up to `count` frames, from the first to the last."""
-    return [frames[t] for t in np.linspace(0, len(frames) - 1, min(count, len(frames)), dtype=int)]
 
 
 def _thumbnail(rgb: Picture) -> UInt8[np.ndarray, "side side"]:

@@ -62,7 +62,7 @@ def run_split(
 
 def included_clips(clips: Path, split: str, exclude: list[str]) -> list[dict[str, Any]]:
     """Returns the rows of the clips in manifest.csv, without their keys in the store."""
-    unknown = sorted(set(exclude) - manifest.keys(clips).keys())
+    unknown = sorted(set(exclude) - {row["clip"] for row in manifest.read_unfiltered(clips)})
     if unknown:
         raise InputError(f"dataset.exclude: there is no clip {unknown[0]}")
     rows = [row for row in manifest.clips(clips, split) if row["clip"] not in exclude]
@@ -70,7 +70,8 @@ def included_clips(clips: Path, split: str, exclude: list[str]) -> list[dict[str
         raise InputError(
             f"dataset: there are no {split} clips; check the source's test_... settings and dataset.exclude"
         )
-    return [{name: value for name, value in row.items() if name not in ("key", "item_key")} for row in rows]
+    columns = [name for name in rows[0] if name not in ("key", "item_key")]
+    return [{name: float(row[name]) if name in params.STATISTICS else row[name] for name in columns} for row in rows]
 
 
 def _select_frames(

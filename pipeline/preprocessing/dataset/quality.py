@@ -1,4 +1,4 @@
-"""Measures how far a clip's maps can be trusted, and makes its preview. Higher values are worse.
+"""Measures how far a clip's maps can be trusted. Higher values are worse.
 
 The results are attributes of quality.zip. FLAWS in pipeline/evaluation/report/quality_page.py explains each.
 """
@@ -43,18 +43,17 @@ class Finding:
 
 
 def run_clip(clips: Path, all_maps: Maps, optical_flow: Path | None, context: StageContext) -> None:
-    """Writes the preview and `quality.zip`, whose attribute `findings` has each flaw, and where it is worst."""
+    """Writes `quality.zip`, whose attribute `findings` has each flaw, and where it is worst."""
     num_frames, files = len(arrays.reading(clips / "frames.zip")["rgb"]), all_maps.files()
     findings = _compare_neighbours(optical_flow, files) if optical_flow else {}
     for name, stage in (("lost_faces", "edges"), ("lost_people", "pose")):
         attributes = files[stage].attributes if stage in files else {}
         if "missing" in attributes or "carried" in attributes:
             findings[name] = _count_lost(attributes, num_frames)
-    preview = clip_preview.write(clips, all_maps, context.out)
     as_dicts = {name: asdict(finding) for name, finding in findings.items()}
-    attributes = {**context.made_by, "findings": as_dicts, "panels": preview.panels, "flat_maps": preview.flat_maps}
+    attributes = {**context.made_by, "findings": as_dicts, "flat_maps": clip_preview.flat_maps(clips, all_maps)}
     attributes["transition"] = _strongest_transition(arrays.reading(clips / "frames.zip"))
-    arrays.write(context.out / "quality.zip", attributes, thumbnails=preview.thumbnails[None])
+    arrays.write(context.out / "quality.zip", attributes, thumbnails=clip_preview.thumbnails(clips, all_maps)[None])
 
 
 def _strongest_transition(frames: arrays.ArrayFile) -> dict[str, float]:

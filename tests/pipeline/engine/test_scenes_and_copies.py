@@ -32,7 +32,7 @@ def captions_of(folder, table, starts=(0, 10, 20), rate=None):
     about = {"sequence": "a", "num_frames": 10, "frames_per_second": "10/1"}
     clips = [{"clip": f"a_{first}", "first_frame": first, **about} for first in starts]
     manifest.write(folder, clips)
-    captions.write(folder, folder, videos={"a": "a.mp4"}, files=["a.mp4", name], frames_per_second=rate)
+    captions.write(folder, folder, videos={"a": "a.mp4"}, files=["a.mp4", name], rates={"a": rate})
     captions.warn_of_gaps(folder)
     return [captions.clip_caption(captions.read(folder), clip) for clip in clips]
 

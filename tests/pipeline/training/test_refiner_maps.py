@@ -159,3 +159,12 @@ def test_degraded_base_frames_show_the_real_crops_and_need_no_generator(tmp_path
     _, batch = next(training.batches([6]))
     assert training.refiner.windows.base_frames is None
     torch.testing.assert_close(batch.extra["base"], -batch.real)
+
+
+def test_base_frames_are_generated_for_a_bounded_number_of_clips(tmp_path):
+    folder = Folder(tmp_path, has=["labels"])
+    training = build(folder, tmp_path / "work", max_base_clips=1)
+    windows = training.refiner.windows
+    windows[1]
+    assert len(training.generator.windows.index) > 1
+    assert [file.stem for file in windows.base_frames.folder.glob("*.zip")] == [*windows.index["clip"]] == ["a"]

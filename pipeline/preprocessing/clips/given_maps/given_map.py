@@ -12,7 +12,7 @@ import numpy as np
 
 from pipeline import params, sample_world
 from pipeline.io import arrays, folders
-from pipeline.preprocessing.clips.fit import SAME_ASPECT, centre_crop, cropped_share, fit_map, fit_smoothly
+from pipeline.preprocessing.clips.fit import SAME_ASPECT, crop_box, cropped_share, fit_map, fit_smoothly
 from pipeline.preprocessing.clips.given_maps.paired_maps import PairedMaps, pair_with_frames
 from pipeline.preprocessing.clips.given_maps.reading import Values, clip_stuck_pixels
 from pipeline.preprocessing.clips.sources import Footage, SourceSequence, open_sequence
@@ -52,11 +52,11 @@ class GivenMap:
         size, maps = self._read(frames)
         crop = clip.attributes.get("crop") or self._find_crop(frames)
         picture = Box(*crop["picture"]) if crop["picture"] else Box(0, 0, *size)
-        centre = centre_crop(picture.width, picture.height, self.p.crop, self.sequence.name)
+        fixed = crop_box(picture.width, picture.height, self.p.crop, self.sequence.name)
         smoothly = cv2.INTER_CUBIC if bicubic else cv2.INTER_LINEAR
 
         def fit_to_clip(t: int, values: np.ndarray) -> np.ndarray:
-            box = (Box(*crop["boxes"][t]) if crop["boxes"] else centre).moved(picture.left, picture.top)
+            box = (Box(*crop["boxes"][t]) if crop["boxes"] else fixed).moved(picture.left, picture.top)
             interpolation = smoothly if smooth else cv2.INTER_NEAREST_EXACT
             if smooth and direct:
                 is_whole = box == Box(0, 0, *size) and not self.p.full_size

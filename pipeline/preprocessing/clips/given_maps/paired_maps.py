@@ -10,8 +10,8 @@ import numpy as np
 
 from pipeline.errors import InputError, with_unit
 from pipeline.io import folders, images, video
+from pipeline.params.clips import has_similar_shape
 from pipeline.params.extra_maps import INPUT
-from pipeline.params.preprocessing import has_similar_shape
 from pipeline.preprocessing.clips.given_maps.frame_names import numbers_of_maps
 from pipeline.preprocessing.clips.given_maps.reading import MapFiles, Values
 from pipeline.preprocessing.clips.sources import VIDEOS, SourceSequence

@@ -19,7 +19,7 @@ import numpy as np
 from pipeline import params
 from pipeline.context import InParts
 from pipeline.errors import InputError
-from pipeline.preprocessing.clips import scene_cuts, splits
+from pipeline.preprocessing.clips import groups, scene_cuts, splits
 from pipeline.preprocessing.clips.sources import Footage, SourceSequence, sequence_name, videos
 from pipeline.preprocessing.clips.sources.sequence_parameters import TestFrames, copy_settings
 from pipeline.runtime.progress import notice, track
@@ -37,7 +37,7 @@ PERSON = re.compile(r"[\w-]{11}(?=_\d+(?:_|$))|\d\d(?=__)", re.ASCII)
 
 def find_sequences(source: params.FaceForensics, files: list[str]) -> list[SourceSequence]:
     default: dict[str, TestFrames] = {
-        file: "all" if is_for_testing(file, source.test_share) else source.test_frames
+        file: "all" if is_for_testing(file, source.test_share, source.group_by) else source.test_frames
         for file in _original_videos(source, videos.footage_files(source, files))
     }
     face = copy_settings(source, {"face_every", "face_lost", "face_enlarge", "face_follow"})
@@ -49,7 +49,7 @@ def find_sequences(source: params.FaceForensics, files: list[str]) -> list[Sourc
         path = PurePosixPath(file)
         name = path.stem if stems[path.stem] == 1 else str(path.with_suffix(""))
         parameters = videos.parameters(source, file, test_frames) | face
-        sequences.append(SourceSequence(sequence_name(name), source.kind, (file,), parameters))
+        sequences.append(SourceSequence(sequence_name(name), source.kind, (file,), parameters, listed_as=file))
     return sequences
 
 
@@ -110,9 +110,11 @@ def person(file: str) -> str:
     return known[0] if known else stem
 
 
-def is_for_testing(file: str, test_share: float) -> bool:
+def is_for_testing(file: str, test_share: float, group_by: str | None = None) -> bool:
     """Decides by a hash of the person, so that all their videos are in one split, whichever videos are added."""
-    number = int.from_bytes(hashlib.sha256(person(file).encode()).digest()[:8])
+    group = groups.group_of(file, group_by) if group_by else None
+    name = person(file) if group is None or group == PurePosixPath(file).stem else group
+    number = int.from_bytes(hashlib.sha256(name.encode()).digest()[:8])
     return number < test_share * 2**64
 
 

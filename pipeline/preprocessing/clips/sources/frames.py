@@ -275,7 +275,8 @@ def _make_sequence(
     truth = {"label": label, "instance": label} if params.has_objects(source) else {"label": label}
     if pages:
         parameters["pages"] = pages
-    return SourceSequence(name, source.kind, tuple(order), parameters, truth, problem), [] if problem else unpaired
+    sequence = SourceSequence(name, source.kind, tuple(order), parameters, truth, problem, listed_as=folder)
+    return sequence, [] if problem else unpaired
 
 
 def _pairing_problem(

@@ -57,6 +57,8 @@ class SequenceParameters(TypedDict, total=False):
     """Flag: round accurately when frames are converted to RGB."""
     restore_bars: bool
     """Flag: results get the bars back that were cut off."""
+    stated_rate: float
+    """`source.frames_per_second`, for a stream that stores no rate."""
     cut_at_gaps: bool
     """Flag: a gap in the timestamps ends a shot."""
     single_pass: bool

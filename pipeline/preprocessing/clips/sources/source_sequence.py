@@ -25,6 +25,8 @@ class SourceSequence:
     """Where the files of `truth` are, if they are not in the source's path."""
     max_frames: int | None = None
     """In a trial, the sequence ends after this many frames."""
+    listed_as: str = ""
+    """The path by which tables of splits and `source.group_by` know it: its video, or its folder of images."""
 
     @property
     def is_video(self) -> bool:

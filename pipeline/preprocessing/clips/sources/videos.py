@@ -1,12 +1,9 @@
 """A folder of videos; each file is a sequence. No labels."""
 
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, replace
-from fractions import Fraction
 from functools import partial
 from itertools import compress, islice
-from math import ceil
 from pathlib import Path, PurePosixPath
 from tempfile import TemporaryFile
 from typing import Any
@@ -15,25 +12,38 @@ import numpy as np
 
 from pipeline import params, paths
 from pipeline.context import InParts
-from pipeline.errors import BadFootage, InputError, format_names
+from pipeline.errors import InputError, format_names
 from pipeline.io import folders, patterns, video, video_tables
 from pipeline.io.images.pixels import Picture
 from pipeline.io.video.display import DisplayProperties
 from pipeline.io.video.files import filter_videos
 from pipeline.io.video.yuv420 import Yuv420
 from pipeline.older_releases import conversions
-from pipeline.preprocessing.clips import control_videos, parts, raw_files, scene_cuts, shots, splits, trimming
+from pipeline.preprocessing.clips import (
+    control_videos,
+    frame_rates,
+    parts,
+    raw_files,
+    scene_cuts,
+    shots,
+    splits,
+    trimming,
+)
 from pipeline.preprocessing.clips.fit import covering_size, fit
 from pipeline.preprocessing.clips.previews import Previews
-from pipeline.preprocessing.clips.sources import Footage, SourceFrame, SourceSequence, first_frames, sequence_name
+from pipeline.preprocessing.clips.sources import (
+    Footage,
+    SourceFrame,
+    SourceSequence,
+    first_frames,
+    format_rate,
+    sequence_name,
+)
 from pipeline.preprocessing.clips.sources.sequence_parameters import SequenceParameters, TestFrames, copy_settings
 from pipeline.preprocessing.clips.trimming import Trim
 from pipeline.runtime.allocator import trimming_heap
 from pipeline.runtime.progress import notice, notice_all, track
 from pipeline.vision.boxes import Box
-
-FASTEST = 31
-"""Frames per second. Of faster videos, every second or third frame is enough."""
 
 
 def find_sequences(source: params.Videos, files: list[str]) -> list[SourceSequence]:
@@ -61,6 +71,7 @@ def find_sequences(source: params.Videos, files: list[str]) -> list[SourceSequen
             parameters(source, file, test_frames) | own,
             hashed,
             folders={setting: path.absolute() for setting, path in params.other_paths(source).items()},
+            listed_as=file,
         )
         for file, test_frames in splits.test_frames(source, default, files).items()
     ]
@@ -71,10 +82,11 @@ def open_sequence(sequence: SourceSequence, root: Path, in_parts: InParts | None
     properties = video.properties(path, frames_per_second)
     accurate = sequence.parameters.get("accurate_colours", False)
     pictures = partial(video.frames, path, frames_per_second, accurate=accurate)
+    stated = sequence.parameters.get("stated_rate")
     whole = Footage(
         (SourceFrame(rgb) for rgb in pictures()),
         properties.num_frames,
-        properties.frames_per_second,
+        format_rate(stated) if stated else properties.frames_per_second,
         pictures=pictures,
         pictures_at=partial(video.frames_at, path, frames_per_second, accurate=accurate),
     )
@@ -191,37 +203,6 @@ def _open_in_single_pass(
     return replace(footage, covering=covering)
 
 
-def rate_to_use(paths: list[Path], *, estimate: bool = False) -> float | None:
-    """Returns a value of `frames_per_second` for these videos: the first of some candidates that none of them refuses.
-
-    If all rates are constant, the first candidate is the fastest rate, divided by the smallest whole number that brings
-    it to at most FASTEST. Common rates from 30 down to 10 follow; if a rate varies, also 9 down to 1.
-
-    Returns None if all videos have a constant rate of at most FASTEST, and also if no candidate fits.
-    Videos that cannot be read are ignored. `estimate`: trust their headers.
-    """
-    probe = video.estimate_properties if estimate else video.properties
-    properties = {}
-    for path in paths:
-        with suppress(BadFootage):
-            properties[path] = probe(path)
-    fastest = max((Fraction(of_video.frames_per_second) for of_video in properties.values()), default=Fraction())
-    some_vary = any(of_video.rate_varies for of_video in properties.values())
-    if fastest <= FASTEST and not some_vary:
-        return None
-    rates = [30.0, 25.0, 20.0, 15.0, 10.0]
-    if some_vary:
-        rates += map(float, range(9, 0, -1))
-    else:
-        rates.insert(0, float(fastest / ceil(fastest / FASTEST)))
-    for rate in rates:
-        with suppress(InputError):
-            for path in properties:
-                probe(path, rate)  # raises if the video is too slow for this rate
-            return rate
-    return None
-
-
 def footage_files(source: params.VideoFiles, files: list[str]) -> list[str]:
     """Returns the videos of a source. Without `source.footage`, notices name those that look like maps."""
     root = folders.root(paths.raw(source.path))
@@ -265,6 +246,8 @@ def parameters(source: params.VideoFiles, file: str, test_frames: TestFrames) ->
         "scene_threshold": source.scene_threshold,
     }
     values |= trimming.parameters(source)
+    if source.reading >= 3 and source.frames_per_second:
+        values |= frame_rates.parameters(path, source.frames_per_second)
     if conversion:
         values["conversion"] = conversion
     return values

@@ -9,7 +9,7 @@ from pipeline.errors import InputError
 from pipeline.io import arrays, manifest
 from pipeline.preprocessing.backends import _source_maps
 from pipeline.preprocessing.clips import clip_files
-from pipeline.preprocessing.clips.clips import run_sequence
+from pipeline.preprocessing.clips.clips import fit_to_clip, run_sequence
 from pipeline.preprocessing.clips.fit import fit
 from pipeline.preprocessing.clips.planning import plan_clips
 from pipeline.preprocessing.clips.sources import Footage, SourceFrame, SourceSequence, find_sequences
@@ -42,7 +42,8 @@ def test_sequences_are_cut_into_clips(num_frames, test_frames, shots, stride, tr
 @pytest.mark.parametrize(
     ("num_frames", "test_frames", "shots", "problem"),
     [
-        (9, 2, (), r"a: the longest shot for the split train has 7 frames, but clips\.frames is 8"),
+        (9, 2, (), "a: has 9 frames, and no room for a training clip of 8 frames and 2 test frames"),
+        (14, 0, (7,), r"a: the longest shot for the split train has 7 frames, but clips\.frames is 8"),
         (14, "all", (7,), "a: the longest shot for the split test has 7 frames"),
         (9, 10, (), r"a: has 9 frames, but source\.test_frames is 10: set it to 1 or less"),
     ],
@@ -163,3 +164,11 @@ def test_blank_label_images_are_given_but_not_learned_from(tmp_path):
     clip_files.write(frames, tmp_path / "part", footage, {})
     with pytest.raises(InputError, match=r"no segmentation for frame 2 \(1 frames have none\)"):
         _source_maps.read(tmp_path / "part", "segmentation")
+
+
+def test_crop_takes_a_box():
+    rgb = np.random.default_rng(0).integers(0, 255, (60, 100, 3), np.uint8)
+    p = params.Clips(width=64, height=32, crop=[30, 0, 64, 32], frames=8, stride=None)
+    assert (fit_to_clip(SourceFrame(rgb), p, "a").rgb == rgb[:32, 30:94]).all()
+    with pytest.raises(InputError, match=r"a: clips\.crop is 64x32 at \(30, 0\), but the frames are only 90x60"):
+        fit_to_clip(SourceFrame(rgb[:, :90]), p, "a")

@@ -13,8 +13,8 @@ from pipeline.engine.checks import sequence_checks
 from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.params.file import load
+from pipeline.preprocessing.clips.frame_rates import rate_to_use
 from pipeline.preprocessing.clips.sources import SourceSequence, find_sequences, open_sequence
-from pipeline.preprocessing.clips.sources.videos import rate_to_use
 from tests.conftest import REPOSITORY
 from tests.support.raw_folder import footage, sequences_by_name, split_of, write
 
