@@ -96,6 +96,20 @@ def add_new(commands: Commands) -> None:
         "the default depends on the task: see docs/guide/resolution.md",
     )
     new.add_argument(
+        "--max-frames",
+        default="",
+        metavar="N|all",
+        help="train on about this many frames, from all groups; default: 600 with --quick, 3,000 on a CPU, "
+        "and on GPUs as many as the training reads",
+    )
+    new.add_argument(
+        "--group-by",
+        default="",
+        metavar="PATTERN",
+        help="hold out whole groups of videos for testing, as in '*/{group}' for the second folder or '{group}_*'; "
+        "default: the first folder that tells videos apart, or else the file, if that gives at least ten groups",
+    )
+    new.add_argument(
         "--storage",
         default="",
         choices=["lossless", "video"],

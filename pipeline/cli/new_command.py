@@ -69,6 +69,12 @@ def _check_recipe_options(args: Namespace, task: str | None) -> None:
         raise InputError("--quick only works with --task: with --like, train.step_share shortens the training")
     if args.resolution and task in WITHOUT_CHOICES:
         raise InputError("--resolution only works with --task street, person, face, edges, depth or pairs")
+    if (args.max_frames or args.group_by) and task in WITHOUT_CHOICES:
+        raise InputError(
+            "--max-frames and --group-by only work with --task street, person, face, edges, depth or pairs"
+        )
+    if args.group_by and args.stills:
+        raise InputError("--group-by does not work with --stills, which are split one by one: leave it out")
     if args.resolution and args.cut_out:
         raise InputError("--resolution generates whole frames, and --cut-out reuses real pixels: choose one")
     if args.storage and (task in WITHOUT_CHOICES or args.cut_out):
@@ -100,6 +106,8 @@ def _parse_choices(args: Namespace) -> choices.Choices:
         stills=args.stills,
         edges=args.edges,
         storage=args.storage,
+        max_frames=choices.parse_max_frames(args.max_frames),
+        groups=choices.parse_groups(args.group_by, args.path),
     )
 
 

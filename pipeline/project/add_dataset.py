@@ -14,11 +14,11 @@ from pipeline.engine.workers import pool
 from pipeline.errors import InputError, with_unit
 from pipeline.io import video
 from pipeline.io.images import read_size
+from pipeline.params.clips import MOST_ENLARGED
 from pipeline.params.extra_maps import INPUT
 from pipeline.params.file import load
 from pipeline.params.sources import is_sampled
 from pipeline.preprocessing.clips import raw_files
-from pipeline.preprocessing.clips.clips import MOST_ENLARGED
 from pipeline.preprocessing.clips.sources import find_sequences
 from pipeline.project import (
     check_data,

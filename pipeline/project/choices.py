@@ -9,12 +9,16 @@ from pydantic import ValidationError
 
 from pipeline import params
 from pipeline.errors import InputError
+from pipeline.params.sources import checked_group_pattern
 from pipeline.preprocessing.clips.planning import FEWEST
+from pipeline.project.raw_data.held_out_groups import GroupChoice
 from pipeline.project.resolution import LOW, SMALLEST_SIDE, SOURCE
 
 SHORTEST_CLIP = 3
 """The generator needs two past frames."""
 MAX_GPUS = 1024
+ALL_FRAMES = 1_000_000_000
+"""`--max-frames all`: 11,000 hours at 25 frames per second."""
 
 
 @dataclass(frozen=True)
@@ -45,6 +49,9 @@ class Choices:
     edges: bool | None = None
     storage: str = ""
     """A value of `clips.storage`."""
+    max_frames: int | None = None
+    """The limit of the training frames. None = that of the recipe."""
+    groups: GroupChoice = GroupChoice()  # noqa: RUF009  # it is frozen
     min_videos_to_sample: int | None = None
     """Long footage of at least this many videos is only sampled. None = it is read whole, as applications need."""
 
@@ -87,6 +94,8 @@ class Choices:
             "--labels": self.labels,
             "--palette": self.palette,
             "--storage": self.storage,
+            "--max-frames": self.max_frames,
+            "--group-by": self.groups.pattern,
             "--caption": self.caption,
             "--estimate-depth": self.estimate_depth,
             "--no-edges": self.edges is False,
@@ -122,6 +131,23 @@ def parse_maps(texts: Sequence[str], path: Path | None) -> dict[str, list[str]]:
             raise InputError(f"--map {text}: write the name of the map and its pattern, as in 'depth={{name}}.npz'")
         maps.setdefault(match[1].lower(), []).append(parse_pattern("--map", match[2], path))
     return maps
+
+
+def parse_max_frames(text: str) -> int | None:
+    if text.strip().lower() in ("", "all"):
+        return ALL_FRAMES if text.strip() else None
+    if not re.fullmatch(r"\d+|\d{1,3}([,_]\d{3})+", text.strip()) or (count := int(re.sub("[,_]", "", text))) < FEWEST:
+        raise InputError(f"--max-frames {text}: write a number of at least {FEWEST}, or all")
+    return min(count, ALL_FRAMES)
+
+
+def parse_groups(text: str, path: Path | None) -> GroupChoice:
+    """Parses the value of --group-by. A shell completes it with `path` in front."""
+    pattern = text.removeprefix(f"{path}/") if path and (path.is_absolute() or not (path / path).exists()) else text
+    try:
+        return GroupChoice(checked_group_pattern(pattern), least_groups=2) if pattern else GroupChoice()
+    except ValueError as problem:
+        raise InputError(f"--group-by {text}: {problem}") from None
 
 
 def parse_size(text: str) -> tuple[int, int] | None:

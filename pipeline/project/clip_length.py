@@ -9,7 +9,7 @@ from statistics import median_high
 from pipeline import params
 from pipeline.errors import BadFootage, InputError, format_names
 from pipeline.preprocessing.clips import scene_cuts
-from pipeline.preprocessing.clips.planning import FEWEST, plan_clips
+from pipeline.preprocessing.clips.planning import FEWEST, describe_length, plan_clips
 from pipeline.preprocessing.clips.sources import Footage
 from pipeline.project.recipes import Budget
 
@@ -19,6 +19,8 @@ CLIP_FRAMES = (range(40, 19, -1), range(19, FEWEST - 1, -1))
 FEWEST_OF_SNIPPETS = 6
 """The frames of the shortest clip if all sequences are shorter than FEWEST, as in Vimeo-90K.
 A training step needs two past frames and four others."""
+TOLERATED_EXCESS = 1.25
+"""The training frames may be this many times their limit, because clips are whole."""
 STILL_FRAMES = 8
 """The length of the clip that a still becomes."""
 SHORT = 5 * CLIP_FRAMES[0][-1]
@@ -41,7 +43,7 @@ def choose_clips_and_test_frames(
     if not best_alone and length:
         raise InputError(f"--clip-frames {length}: no sequence has room for such a clip and a test clip: choose fewer")
     if not best_alone:
-        raise InputError("\n".join(_why_no_room(name, sequence.num_frames) for name, sequence in footage.items()))
+        raise InputError("\n".join(_why_no_room(name, sequence) for name, sequence in footage.items()))
     median = median_high(footage[name].num_frames for name in best_alone)
     shortest_usual = SHORT if median >= SHORT else 0.75 * median
     usual = [name for name in best_alone if footage[name].num_frames >= shortest_usual]
@@ -52,12 +54,12 @@ def choose_clips_and_test_frames(
     return _best_length_and_test_frames(footage, usual, budget, shared, length) or best_alone[longest]
 
 
-def _why_no_room(name: str, num_frames: int) -> str:
-    if num_frames == 1:
+def _why_no_room(name: str, footage: Footage) -> str:
+    if footage.num_frames == 1 and not footage.numbers:
         return f"{name} is a single image: vid2vid learns from a video, or from its frames"
     return (
-        f"{name}: has {num_frames} frames, and no room for a training clip and a test clip of {FEWEST} frames, "
-        "each without a cut"
+        f"{name}: has {describe_length(footage)}, "
+        f"and no room for a training clip and a test clip of {FEWEST} frames, each without a cut"
     )
 
 
@@ -85,9 +87,7 @@ def _best_length_and_test_frames(
                     options.append((sum(counts), clips, test_frames))
         if options:
             _, clips, test_frames = max(options, key=lambda option: option[0])
-            return _with_stride_for_budget(
-                clips, count_training_frames(footage, test_frames, clips), budget
-            ), test_frames
+            return with_stride_for_limit(clips, footage, test_frames, budget.train_frames), test_frames
     return None
 
 
@@ -118,13 +118,19 @@ def choose_training_clips(
     )
     if are_snippets:  # each is one clip, so a stride would skip nothing
         return clips
-    return _with_stride_for_budget(clips, count_training_frames(footage, 0, clips), budget)
+    return with_stride_for_limit(clips, footage, 0, budget.train_frames)
 
 
-def _with_stride_for_budget(clips: params.Clips, num_frames: int, budget: Budget) -> params.Clips:
-    """Sets a stride that skips frames, if there are more than the budget trains on."""
-    stride = ceil(clips.frames * num_frames / budget.train_frames) if num_frames > budget.train_frames else None
-    return clips.model_copy(update={"stride": stride})
+def with_stride_for_limit(
+    clips: params.Clips, footage: Mapping[str, Footage], test_frames: int, limit: int
+) -> params.Clips:
+    """Sets a stride that skips frames, if there are more than the limit. Each shot still has its first clip."""
+    longest = max(sequence.num_frames for sequence in footage.values())
+    allowed: float = limit
+    while (count := count_training_frames(footage, test_frames, clips)) > allowed and (clips.stride or 0) < longest:
+        clips = clips.model_copy(update={"stride": ceil((clips.stride or clips.frames) * count / limit)})
+        allowed = TOLERATED_EXCESS * limit
+    return clips
 
 
 def count_training_frames(footage: Mapping[str, Footage], test_frames: int, clips: params.Clips) -> int:

@@ -13,14 +13,16 @@ from pipeline.io.annotations.street_palettes import better_palette
 from pipeline.io.images.files import group_by_folder
 from pipeline.io.video.files import filter_videos
 from pipeline.params import yaml_file
-from pipeline.preprocessing.clips import published_splits, raw_files
+from pipeline.preprocessing.clips import groups, published_splits, raw_files
 from pipeline.preprocessing.clips.given_maps import array_files
 from pipeline.preprocessing.clips.sources import cityscapes, paired
 from pipeline.preprocessing.clips.sources.frames import group_by_sequence
 from pipeline.preprocessing.clips.sources.videos import footage_files
 from pipeline.project.choices import Choices
 from pipeline.project.raw_data import file_patterns, folder_layout, sequence_table
+from pipeline.project.raw_data.held_out_groups import GroupChoice
 from pipeline.project.raw_data.sequence_table import SequenceRow
+from pipeline.project.recipes import BUDGETS
 from pipeline.runtime import log
 from pipeline.runtime.progress import notice
 
@@ -148,7 +150,7 @@ def split_settings(name: str, source: params.Frames | params.VideoFiles, clip_fr
         own = {file: [file] for file in footage_files(source, files)}
         unlabelled = set()
     rows = [
-        SequenceRow(sequence, published)
+        SequenceRow(sequence, published, len(own[sequence]) if isinstance(source, params.Frames) else None)
         for sequence, published in published_splits.splits_of_sequences(root, files, own).items()
     ]
     for row in (row for row in rows if row.sequence in unlabelled):
@@ -156,15 +158,30 @@ def split_settings(name: str, source: params.Frames | params.VideoFiles, clip_fr
     if isinstance(source, params.FaceForensics) and any(row.sequence.startswith("val/original/") for row in rows):
         for row in (row for row in rows if row.published == "test"):
             row.leave_out("because the paper tests on val")
-    table = None if source.splits else sequence_table.choose(name, rows, path, is_chosen=True, few=False)
+    choice = _groups(source, [*own])
+    split = {} if source.splits else sequence_table.choose(name, rows, path, is_chosen=True, groups=choice)
+    table = split.pop("sequences", None)
+    # The groups of the entry are those of other files.
+    grouping = {"group_by": None, "test_groups": []} | split if source.group_by or split.get("group_by") else {}
     if table:
         log.say("\n  ".join(["Sequences:", *sequence_table.describe(table)]))
-    if table and any(row.split == "test" for row in rows):
+    if any(row.split == "test" for row in rows):
         no_test_share = {"test_share": 0.0} if isinstance(source, params.FaceForensics) else {}
-        return {"sequences": table, "test_frames": 0} | no_test_share
-    if source.sequences:
-        return {"sequences": table, "test_frames": source.test_frames or clip_frames}
-    return {"sequences": table} if table else {}
+        return {"sequences": table, "test_frames": 0} | no_test_share | grouping
+    if source.sequences or source.test_groups:
+        return {"sequences": table, "test_frames": source.test_frames or clip_frames} | grouping
+    return ({"sequences": table} if table else {}) | grouping
+
+
+def _groups(source: params.Frames | params.VideoFiles, paths: list[str]) -> GroupChoice | None:
+    """Returns how a copy chooses groups. It holds some out if the entry does, by its pattern if that suits."""
+    pattern = source.group_by or ""
+    if not (all(groups.follows(path, pattern) for path in paths) and len(groups.by_group(paths, pattern)) > 1):
+        pattern = ""
+    if source.test_groups:
+        return GroupChoice(pattern).within(BUDGETS["gpu"].test_frames)
+    has_share = isinstance(source, params.FaceForensics) and source.test_share and source.folders == ["."]
+    return GroupChoice(pattern, least_groups=None) if has_share else None
 
 
 def _read_export_settings(root: Path) -> Changes:

@@ -6,10 +6,11 @@ from itertools import chain
 from pathlib import Path
 
 from pipeline.errors import InputError, format_names
-from pipeline.params.preprocessing import is_turned
+from pipeline.params.clips import is_turned
 from pipeline.project import new_from_footage
 from pipeline.project.choices import Choices
-from pipeline.project.new_from_footage import Draft
+from pipeline.project.draft import Draft
+from pipeline.project.footage_survey import make_draft
 from pipeline.project.recipes import FootageTask
 
 SIZE = 832, 480
@@ -30,7 +31,7 @@ def run(
         clip_frames=choices.clip_frames or FRAMES,
         frames_per_second=choices.frames_per_second or FRAMES_PER_SECOND,
     )
-    draft = new_from_footage.make_draft(name, path, task, quick=quick, weights_from=weights_from, choices=with_defaults)
+    draft = make_draft(name, path, task, quick=quick, weights_from=weights_from, choices=with_defaults)
     width, height = choices.size or (FACE_SIZE if task == "face" else _choose_size(draft))
     turned = [sequence for sequence, size in draft.sizes.items() if is_turned(size, (width, height))]
     # If no video has the orientation of a given size, a crop is what was asked for.

@@ -139,6 +139,9 @@ def _set_footage(
     if path.expanduser().is_dir() and copied.has_maps:
         entry["clips"] = entry.get("clips") or {}
         entry["clips"].setdefault("max_left_out", MAX_LEFT_OUT)
+    if is_new and not copied.application:
+        entry["clips"] = entry.get("clips") or {}
+        entry["clips"].setdefault("statistics", True)
     if is_new and isinstance(source, params.Frames | params.VideoFiles):
         patterns = copied_entry.footage_patterns(source, paths.as_setting(path))
         entry["source"].update(patterns)

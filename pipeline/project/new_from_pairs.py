@@ -21,7 +21,9 @@ from pipeline.preprocessing.clips.sources import find_sequences
 from pipeline.preprocessing.clips.trimming import keep_frame_range
 from pipeline.project import pair_checks
 from pipeline.project.choices import Choices
-from pipeline.project.new_from_footage import GREY_LEVELS, Draft, add, make_draft
+from pipeline.project.draft import Draft
+from pipeline.project.footage_survey import make_draft
+from pipeline.project.new_from_footage import GREY_LEVELS, add
 from pipeline.project.raw_data import pair_layouts
 from pipeline.project.resolution import LOW
 from pipeline.runtime.progress import notice, notice_all, track

@@ -57,6 +57,8 @@ class Budget:
     train_pixels: int | None = None
     test_pixels: int | None = None
     """Limits for a whole split. None = no limit."""
+    follows_training: bool = False
+    """Whether a plain model of videos gets as many frames as its training reads, in place of `train_frames`."""
     name: BudgetName = "cpu"
 
     def limit_stills(self, stills: params.Stills) -> params.Stills:

@@ -1,12 +1,13 @@
 """`vid2vid new --resolution`: chooses the resolution of a new dataset."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
-from itertools import islice
-from math import ceil
+from itertools import chain, islice
+from math import ceil, sqrt
 from statistics import median_low
 
 from pipeline import params
+from pipeline.io.images.pixels import Picture
 from pipeline.preprocessing.clips.sources import Footage
 from pipeline.project.recipes import Budget
 
@@ -39,27 +40,31 @@ class Resolution:
         return self.size[0] * self.size[1]
 
 
-def default_for(task: str, budget: Budget, *, has_published_split: bool = False) -> str:
-    """A published test split shows other streets, for which the place application would have no pixels."""
-    if task == "street" and (budget.name == "gpu" or has_published_split):
+def default_for(task: str, budget: Budget, *, has_test_split: bool = False) -> str:
+    """A test split of whole videos shows other streets, for which the place application would have no pixels."""
+    if task == "street" and (budget.name == "gpu" or has_test_split):
         return budget.resolution
     return {"pairs": SOURCE, "edges": budget.resolution, "face": "480p"}.get(task, LOW)
 
 
 def face_crop_size(footage: Sequence[Footage], source: params.FaceForensics) -> tuple[int, int]:
     """Estimates the size of the square around the face, from the first frames of a few videos."""
+    sample = footage[:: ceil(len(footage) / FACE_VIDEOS)]
+    sides = [face_side(video.pictures(), min(video.num_frames, FACE_FRAMES), source) for video in sample]
+    side = median_low([*filter(None, sides)] or [min(next(sample[-1].pictures()).shape[:2])]) // 2 * 2
+    return side, side
+
+
+def face_side(pictures: Iterable[Picture], count: int, source: params.FaceForensics) -> int | None:
+    """Returns the side of the square around the face in the first `count` pictures, or None if there is no face."""
     from pipeline.preprocessing.clips.sources.faceforensics import crop_boxes  # slow to import
     from pipeline.vision import face_tracking
 
-    sides = []
-    for video in footage[:: ceil(len(footage) / FACE_VIDEOS)]:
-        frames = range(min(video.num_frames, FACE_FRAMES))
-        height, width = next(video.pictures()).shape[:2]
-        faces = face_tracking.detect_faces(islice(video.pictures(), len(frames)), source.face_every)
-        if track := face_tracking.main_track(faces):
-            sides.append(crop_boxes(track, frames, source.face_follow, source.face_enlarge, height, width)[0].width)
-    side = median_low(sides or [min(height, width)]) // 2 * 2
-    return side, side
+    first = next(pictures := iter(pictures))
+    faces = face_tracking.detect_faces(islice(chain([first], pictures), count), source.face_every)
+    if not (track := face_tracking.main_track(faces)):
+        return None
+    return crop_boxes(track, range(count), source.face_follow, source.face_enlarge, *first.shape[:2])[0].width
 
 
 def choose(wanted: str, footage: tuple[int, int], low: tuple[int, int]) -> Resolution:
@@ -81,3 +86,12 @@ def within_budget(budget: Budget, resolution: Resolution) -> Budget:
     if budget.train_pixels is None:
         return budget
     return replace(budget, train_frames=max(1, min(budget.train_frames, budget.train_pixels // resolution.pixels)))
+
+
+def frame_size(aspect_ratio: float, pixels: int) -> tuple[int, int]:
+    """Returns width and height with about this many pixels.
+
+    Both are multiples of 8, because the generator halves frames three times.
+    """
+    height = sqrt(pixels / aspect_ratio)
+    return 8 * max(4, round(height * aspect_ratio / 8)), 8 * max(4, round(height / 8))

@@ -1,19 +1,23 @@
 """Prints what `vid2vid new --task` has chosen."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from pathlib import Path
 
 from pipeline import params, paths
+from pipeline.engine.checks.disk_space import free_bytes
 from pipeline.errors import format_names, with_unit
 from pipeline.io import captions, palettes
+from pipeline.params.clips import MOST_ENLARGED, has_similar_shape
 from pipeline.params.extra_maps import INPUT
 from pipeline.params.file import load
-from pipeline.params.preprocessing import has_similar_shape
 from pipeline.params.sources import is_sampled
-from pipeline.preprocessing.clips.clips import MOST_ENLARGED
+from pipeline.preprocessing.clips.planning import Planned
 from pipeline.preprocessing.clips.sources import Footage
+from pipeline.project import selection_summary
+from pipeline.project.draft import Draft
 from pipeline.project.estimates import expected_bytes, expected_caption_time, expected_time, is_worth_a_trial
 from pipeline.project.raw_data import sequence_table
+from pipeline.project.selection_summary import Lines
 from pipeline.runtime import log
 
 MUCH_LOST = 1 / 3
@@ -27,50 +31,40 @@ MEANINGS = {
     "picture": "the values are shown as they are",
 }
 
-Lines = Iterator[tuple[str, str]]
-"""Each has a heading and a text."""
-
 
 def show(
-    name: str,
-    footage: Mapping[str, Footage],
-    *,
-    planned: Mapping[str, list[tuple[str, range]]],
-    captioned: set[str],
-    sizes: Mapping[str, tuple[int, int]],
-    results: str,
-    left_out: Mapping[str, str],
+    draft: Draft, footage: Mapping[str, Footage], planned: Mapping[str, Planned], left_out: Mapping[str, str]
 ) -> None:
-    """Prints the summary of the new data set `name`.
+    """Prints the summary of a new dataset that is in params.yaml.
 
-    All mappings are by the name of a sequence. `planned`: the split and the frames of its clips. `left_out`: what is
-    wrong with it. `captioned`: the sequences for which the user has captions.
+    All mappings are by the name of a sequence. `footage`: the usable ones. `planned`: the clips of those that are used.
+    `left_out`: what is wrong with the others.
     """
-    all_params = load(paths.PARAMS)
+    all_params, name = load(paths.PARAMS), draft.name
     entry = all_params.entry(name)
     clips = [clip for own in planned.values() for clip in own]
+    without_caption = sum(len(planned[name]) for name in planned.keys() - draft.captioned)
+    listed = [sequence.listed_as for sequence in draft.sequences.values()]
     lines = [
         *_footage_lines(entry, footage),
+        *selection_summary.group_lines(entry, listed, is_guessed=not draft.choices.groups.pattern),
         *_label_lines(name, entry),
         *_edge_lines(entry),
         *_extra_map_lines(entry),
-        *_clip_lines(entry, clips, len(footage)),
-        *_size_lines(entry, sizes),
-        *_caption_lines(entry, sum(len(planned[name]) for name in planned.keys() - captioned), all_params.machine),
+        *_clip_lines(entry, clips, len(planned)),
+        *selection_summary.share_lines(entry, footage, planned),
+        *selection_summary.filter_lines(entry),
+        *selection_summary.people_lines(entry, footage),
+        *_size_lines(entry, {name: draft.sizes[name] for name in planned}),
+        *_caption_lines(entry, without_caption, all_params.machine),
     ]
-    if results:
-        lines.append(("results", results))
+    if draft.results:
+        lines.append(("results", draft.results))
     lines += _refiner_lines(entry)
-    if entry.clips.keep_rest:
+    if not entry.clips.keep_rest:
+        lines += _cost_lines(name, entry, clips, all_params.machine)
+    elif not draft.choices.max_frames:
         lines += _coverage_lines(footage, planned)
-    else:
-        num_frames = sum(len(frames) for _, frames in clips)
-        lines.append(("time", expected_time(entry, num_frames, all_params.machine)))
-        if is_worth_a_trial(entry, num_frames, all_params.machine):
-            lines.append(("", f"`vid2vid run {name} --trial` rehearses the run in minutes, and measures it"))
-        if not entry.application:
-            test_frames = sum(len(frames) for split, frames in clips if split == "test")
-            lines.append(("disk", f"about {expected_bytes(entry, num_frames, test_frames) / 1e9:.1f} GB"))
     if left_out:
         lines.append(
             ("left out", f"{len(left_out)} of {len(left_out) + len(footage)} sequences, as clips.max_left_out allows:")
@@ -81,6 +75,22 @@ def show(
         log.say(f"  {heading:10}{text}")
 
 
+def _cost_lines(name: str, entry: params.Entry, clips: Planned, machine: params.Machine) -> Lines:
+    num_frames = sum(len(frames) for _, frames in clips)
+    yield "time", expected_time(entry, num_frames, machine)
+    if is_worth_a_trial(entry, num_frames, machine):
+        yield "", f"`vid2vid run {name} --trial` rehearses the run in minutes, and measures it"
+    if entry.application:
+        return
+    needed = expected_bytes(entry, num_frames, sum(len(frames) for split, frames in clips if split == "test"))
+    yield "disk", f"about {needed / 1e9:.1f} GB"
+    if needed > (free := free_bytes(paths.store())):
+        yield (
+            "warning",
+            f"the drive has only {free / 1e9:.1f} GB free: free some, or lower --max-frames or --resolution",
+        )
+
+
 def _footage_lines(entry: params.Entry, footage: Mapping[str, Footage]) -> Lines:
     source = entry.source
     rate = ""
@@ -88,7 +98,7 @@ def _footage_lines(entry: params.Entry, footage: Mapping[str, Footage]) -> Lines
         rate = f", {source.frames_per_second:g} frames per second"
     frames = sum(sequence.num_frames for sequence in footage.values())
     if is_sampled(source):
-        yield "footage", f"about {frames} frames are used{rate}"
+        yield "footage", f"about {frames} frames{rate}"
         yield "", "the run looks for cuts, bars, fades and damage, which may change the numbers below"
     elif isinstance(source, params.Frames) and source.stills:
         yield "footage", "labelled stills: each becomes a clip with a simulated camera move"
@@ -190,15 +200,13 @@ def _describe_packing(packing: params.Packing) -> str:
     return f"classes in {packing.classes}{objects}"
 
 
-def _clip_lines(entry: params.Entry, clips: list[tuple[str, range]], num_sequences: int) -> Lines:
+def _clip_lines(entry: params.Entry, clips: Planned, num_sequences: int) -> Lines:
     assert isinstance(entry.source, params.Frames | params.VideoFiles)
     p, count = entry.clips, sum(split == "train" for split, _ in clips)
     about = "about " if p.fit_to_shots else ""
     yield "training", f"{about}{with_unit(count, 'clip')} of {p.frames} frames, at {p.width}x{p.height}"
     if p.video_format_of("train") == 2:
         yield "", "stored as video, and test clips without loss: see --storage"
-    if p.stride and p.stride > p.frames:
-        yield "", "frames between the clips are skipped to save time: to keep all, set clips.stride to null"
     if p.keep_rest and p.max_repeated is not None:
         yield "", "fewer if some are frozen: see clips.max_repeated"
     if entry.source.test_frames:
@@ -217,7 +225,7 @@ def _clip_lines(entry: params.Entry, clips: list[tuple[str, range]], num_sequenc
         yield "testing", f"{about}{sum(len(frames) for split, frames in clips if split == 'test')} frames{limit}"
 
 
-def _coverage_lines(footage: Mapping[str, Footage], planned: Mapping[str, list[tuple[str, range]]]) -> Lines:
+def _coverage_lines(footage: Mapping[str, Footage], planned: Mapping[str, Planned]) -> Lines:
     used = {name: len({t for _, frames in clips for t in frames}) for name, clips in planned.items()}
     if twice := sum(len(frames) for clips in planned.values() for _, frames in clips) - sum(used.values()):
         yield "overlap", f"{twice} frames are in two clips, so that the end of each shot is kept: see clips.keep_rest"

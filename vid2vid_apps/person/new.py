@@ -10,7 +10,9 @@ from pipeline import params, paths
 from pipeline.errors import InputError
 from pipeline.preprocessing.clips import raw_files, trimming
 from pipeline.preprocessing.clips.sources import Footage, find_sequences
-from pipeline.project.new_from_footage import add, frame_size, make_draft
+from pipeline.project.footage_survey import make_draft
+from pipeline.project.new_from_footage import add
+from pipeline.project.resolution import frame_size
 from pipeline.runtime.progress import notice
 from vid2vid_apps.person.clips import read_given_mask
 from vid2vid_apps.person.figure import identity, skeleton

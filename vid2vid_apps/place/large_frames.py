@@ -12,7 +12,7 @@ from pipeline.context import StageContext
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 from pipeline.preprocessing.clips.clips import write_clips
-from pipeline.preprocessing.clips.fit import centre_crop, fit
+from pipeline.preprocessing.clips.fit import crop_box, fit
 from pipeline.preprocessing.clips.planning import plan_clips
 from pipeline.preprocessing.clips.sources import SourceFrame, SourceSequence, open_sequence
 
@@ -50,7 +50,7 @@ def _reference_frames(remaining: list[tuple[str, range]], every: int) -> range:
 
 def _at_full_size(frame: SourceFrame, p: params.Clips, name: str) -> Picture:
     assert p.full_size
-    box = centre_crop(frame.rgb.shape[1], frame.rgb.shape[0], p.crop, name)
+    box = crop_box(frame.rgb.shape[1], frame.rgb.shape[0], p.crop, name)
     return fit(SourceFrame(frame.rgb), box, p.full_size[0], p.full_size[1], p.full_size).rgb
 
 

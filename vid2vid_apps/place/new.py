@@ -5,9 +5,10 @@ from pathlib import Path
 from typing import Any
 
 from pipeline.io.images.pixels import fitting_size
-from pipeline.params.preprocessing import LARGEST_RESULT, MOST_REFERENCES, has_similar_shape
+from pipeline.params.clips import LARGEST_RESULT, MOST_REFERENCES, has_similar_shape
 from pipeline.project.clip_length import count_training_frames
-from pipeline.project.new_from_footage import add, make_draft
+from pipeline.project.footage_survey import make_draft
+from pipeline.project.new_from_footage import add
 
 LEAST_SHRINKING = 1.25
 """Footage that is at least this many times as wide and high as the clips gives results of its own size."""
@@ -18,7 +19,7 @@ LARGE_TEST_FRAMES = 300
 def run(name: str, path: Path, **options: Any) -> None:
     draft = make_draft(name, path, "street", **options)
     clips, test_frames = draft.clips()
-    large = tuple(clips.crop or draft.size)
+    large = tuple(clips.crop or draft.size)[-2:]
     small = draft.sections["clips"]["width"], draft.sections["clips"]["height"]
     can_be_place = draft.tags >= {"labels", "real_edges"} and draft.tags.isdisjoint({"refiner", "stills"})
     if can_be_place and _is_much_larger(large, small) and has_similar_shape(large, small):

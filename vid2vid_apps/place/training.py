@@ -18,7 +18,7 @@ from pipeline.inference.generate import FrameMaps, generate, read_frame_maps
 from pipeline.inference.generator import TrainedGenerator
 from pipeline.io import arrays
 from pipeline.io.split_table import read_index
-from pipeline.params.preprocessing import MOST_REFERENCES
+from pipeline.params.clips import MOST_REFERENCES
 from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime import torchrun
 from pipeline.runtime.progress import track

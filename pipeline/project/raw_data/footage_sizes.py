@@ -8,7 +8,7 @@ from statistics import median_high, mode
 from pipeline.errors import BadFootage
 from pipeline.io import video
 from pipeline.io.images import read_size
-from pipeline.params.preprocessing import has_similar_shape
+from pipeline.params.clips import has_similar_shape
 from pipeline.preprocessing.clips.sources import Footage, SourceSequence, image_files, open_sequence
 from pipeline.project.raw_data import footage_sample, footage_source
 from pipeline.runtime.progress import track

@@ -16,11 +16,11 @@ from pipeline.errors import BadFootage, InputError
 from pipeline.io.images.files import group_by_folder, subfolder
 from pipeline.io.video.files import filter_videos
 from pipeline.params.file import Params
-from pipeline.preprocessing.clips import published_splits, raw_files, trimming
+from pipeline.preprocessing.clips import frame_rates, published_splits, raw_files, trimming
 from pipeline.preprocessing.clips.given_maps import finding
 from pipeline.preprocessing.clips.sources import SourceSequence, find_sequences, open_sequence
 from pipeline.preprocessing.clips.sources.frames import group_by_sequence
-from pipeline.preprocessing.clips.sources.videos import footage_files, rate_to_use
+from pipeline.preprocessing.clips.sources.videos import footage_files
 from pipeline.project.choices import Choices
 from pipeline.project.raw_data import (
     file_patterns,
@@ -236,12 +236,14 @@ def _video_source(
     source = _from_catalog(params.Videos, "videos", all_params, path=str(path), **settings)
     videos = footage_files(source, files)
     rows = [SequenceRow(video, split) for video, split in published_splits.splits_of_files(root, files, videos).items()]
-    table = sequence_table.choose(name, rows, path, is_chosen=False, few=choices.few_sequences)
+    split = sequence_table.choose(name, rows, path, is_chosen=False, few=choices.few_sequences, groups=choices.groups)
     used = [root / row.sequence for row in rows if row.split != "none"]
     may_sample = choices.min_videos_to_sample is not None and len(used) >= choices.min_videos_to_sample
     is_sampled = choices.for_diffusion or (may_sample and footage_sample.is_long(used))
-    rate = choices.frames_per_second or rate_to_use(used, estimate=is_sampled)
-    return source.model_copy(update={"frames_per_second": rate, "sequences": table, "single_pass": is_sampled})
+    rate = choices.frames_per_second or frame_rates.rate_to_use(used, estimate=is_sampled)
+    if missing := frame_rates.missing_rate_notice(used, rate):
+        notice(missing)
+    return source.model_copy(update={"frames_per_second": rate, "single_pass": is_sampled, **split})
 
 
 def _relative_folder(folder: str, path: Path) -> str:

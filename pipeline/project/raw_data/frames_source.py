@@ -1,9 +1,11 @@
 """Completes the source of folders of images: which sequences are used for what, and how their labels are read."""
 
+import re
+from itertools import pairwise
 from pathlib import Path
 
 from pipeline import params
-from pipeline.errors import InputError
+from pipeline.errors import InputError, format_names
 from pipeline.io.images.files import group_by_folder
 from pipeline.io.video.files import filter_videos
 from pipeline.preprocessing.clips import published_splits
@@ -58,8 +60,10 @@ def add_splits_and_labels(
             for folder in group_by_sequence(source, files)[0]
             if folder not in sequences
         ]
-    table = sequence_table.choose(name, rows, root, is_chosen=bool(choices.frames), few=choices.few_sequences)
-    source = source.model_copy(update={"sequences": table})
+    _warn_of_interleaved(sequences)
+    is_chosen, few = bool(choices.frames), choices.few_sequences
+    split = sequence_table.choose(name, rows, root, is_chosen=is_chosen, few=few, groups=choices.groups)
+    source = source.model_copy(update=split)
     if not uses_labels:
         return source
     return _with_labels(name, source, files, rows=rows, sequences=sequences, known=known)
@@ -81,6 +85,26 @@ def _warn_of_split(
         notice(
             "warning: Roboflow may split single frames at random. Clips then jump in time: "
             "export each video within one split"
+        )
+
+
+def _warn_of_interleaved(sequences: Sequences) -> None:
+    """Warns of folders whose frames take turns in time, as samples/ and sweeps/ of nuScenes do."""
+    by_form: dict[str, list[str]] = {}
+    names = {folder: sorted(file.rpartition("/")[2] for file in own.frames) for folder, own in sequences.items()}
+    for folder in sorted(filter(names.__getitem__, names), key=lambda folder: names[folder][0]):
+        form = folder.rpartition("/")[2] + "/" + re.sub(r"\d+", "0", names[folder][0])
+        by_form.setdefault(form, []).append(folder)
+    pairs = [
+        f"{first} and {second}"
+        for folders in by_form.values()
+        for first, second in pairwise(folders)
+        if names[second][0] < names[first][-1] and {*names[first]}.isdisjoint(names[second])
+    ]
+    if pairs:
+        notice(
+            f"warning: the frames of {format_names(pairs, 2)} take turns in time, so each folder alone has gaps: "
+            "move or link the frames of each pair into one folder, and run `new` again"
         )
 
 
@@ -112,11 +136,11 @@ def _with_stills(
         rows = [*rows, *(SequenceRow(file, published[file]) for file in video_files)]
     still_images.choose_splits(rows, videos)
     still_images.warn_of_leaks(root, sequences, rows=rows, videos=videos)
-    table = sequence_table.choose(name, rows, root, is_chosen=bool(choices.frames), few=False)
+    split = sequence_table.choose(name, rows, root, is_chosen=bool(choices.frames))
     test_share = 0.0 if any(row.split == "test" for row in rows) else still_images.TEST_SHARE
     stills = params.Stills(videos=videos, test_share=test_share)
     rate = choices.frames_per_second or still_images.FRAMES_PER_SECOND
-    return source.model_copy(update={"sequences": table, "stills": stills, "frames_per_second": rate})
+    return source.model_copy(update={"stills": stills, "frames_per_second": rate, **split})
 
 
 def _with_labels(

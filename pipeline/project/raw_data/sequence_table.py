@@ -1,20 +1,29 @@
 """Chooses the split of each sequence of a new data set, and writes it to data/NAME.sequences.csv."""
 
-from collections.abc import Iterator, Sequence
-from dataclasses import asdict, dataclass
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import asdict, dataclass, replace
+from functools import cache
 from itertools import pairwise
 from pathlib import Path
+from typing import Any
 
 from pipeline import paths
 from pipeline.errors import InputError, format_names
 from pipeline.io import manifest, tables
 from pipeline.io.file_order import sort_by_number
-from pipeline.preprocessing.clips import published_splits
+from pipeline.preprocessing.clips import frame_rates, published_splits, raw_files
 from pipeline.preprocessing.clips.published_splits import HELD_OUT
+from pipeline.preprocessing.clips.sources import SourceSequence
+from pipeline.project.raw_data import footage_sample, held_out_groups
+from pipeline.project.raw_data.held_out_groups import GroupChoice
+from pipeline.runtime.progress import notice
 
 COLUMNS = ["sequence", "split", "published", "reason"]
 QUICK_SEQUENCES = {"train": 20, "test": 3}
 """They give about as many frames as the quick recipe asks for."""
+QUICK = "because of --quick"
+OVER_LIMIT = "beyond the limit of --max-frames"
+"""Reasons to leave out a usable sequence."""
 SHORT = 20
 """In frames. Of many sequences, shorter ones are not chosen."""
 
@@ -36,18 +45,71 @@ class SequenceRow:
         self.split, self.reason = "none", reason
 
 
-def choose(name: str, rows: Sequence[SequenceRow], path: Path, *, is_chosen: bool, few: bool) -> str | None:
-    """Sets the split of the rows.
+def choose(
+    name: str,
+    rows: Sequence[SequenceRow],
+    path: Path,
+    *,
+    is_chosen: bool,
+    few: bool = False,
+    groups: GroupChoice | None = None,
+) -> dict[str, Any]:
+    """Sets the split of the rows, and returns the settings of the source. With `groups`, some may be held out.
 
-    Returns the setting `source.sequences`: None for ordinary footage, which needs no table.
+    `sequences` is None for ordinary footage, which needs no table.
     """
     _split_as_published(rows, path, is_chosen=is_chosen)
+    settings: dict[str, Any] = {}
+    if groups and not any(row.published in HELD_OUT for row in rows):
+        is_cut_down = few and len(rows) > sum(QUICK_SEQUENCES.values())  # the ends of all would be too many test frames
+        settings = _hold_out_groups(rows, path, replace(groups, least_groups=2) if is_cut_down else groups)
+    elif groups and groups.pattern:
+        notice(f"--group-by is not used, because {path} has a published split, which stays.")
     if few:
         _keep_few(rows)
-    if all(row.split == "train" and not row.published for row in rows):
-        return None
-    manifest.write_table(paths.sequences(name), [asdict(row) for row in rows], COLUMNS)
+    follow_settings = ("train", "test") if settings.get("test_groups") else ("train",)
+    if all(row.split in follow_settings and not row.published for row in rows):
+        return settings | {"sequences": None}
+    return settings | {"sequences": _write(name, [asdict(row) for row in rows])}
+
+
+def leave_out(name: str, table: str | None, sequences: Iterable[SourceSequence], unused: Collection[str]) -> str:
+    """Gives the `unused` ones of the sequences the split none, for --max-frames. Returns `source.sequences`."""
+    rows = {row["sequence"]: row for row in (tables.read(Path(table), COLUMNS) if table else ())}
+    for sequence in sequences:
+        split = "test" if sequence.parameters["test_frames"] == "all" else "train"
+        row = rows.setdefault(sequence.listed_as, {"sequence": sequence.listed_as, "split": split})
+        if sequence.name in unused:
+            row |= {"split": "none", "reason": OVER_LIMIT}
+    return _write(name, [*rows.values()])
+
+
+def _write(name: str, rows: Sequence[dict[str, Any]]) -> str:
+    manifest.write_table(paths.sequences(name), rows, COLUMNS)
     return paths.sequences(name).as_posix()
+
+
+def _hold_out_groups(rows: Sequence[SequenceRow], path: Path, choice: GroupChoice) -> dict[str, Any]:
+    row_of = {row.sequence: row for row in rows if row.split != "none"}
+    if len(row_of) < 2 and not choice.pattern:
+        return {}
+    root = raw_files.root(path)
+    videos = [root / name for name, row in row_of.items() if row.num_frames is None]
+    usual_rate = cache(lambda: frame_rates.rate_to_use(footage_sample.spread(videos), estimate=True))
+    are_labels_scarce = 2 * sum(row.has_labels for row in row_of.values()) < len(row_of)
+
+    def is_usable(name: str) -> bool:
+        row = row_of[name]
+        length = row.num_frames or frame_rates.estimate_frames(root / name, usual_rate())
+        return length >= SHORT and not (row.has_labels and are_labels_scarce)
+
+    sizes = {name: row.num_frames or (root / name).stat().st_size for name, row in row_of.items()}
+    split = held_out_groups.choose(sizes, choice, is_usable)
+    for name in (name for group in split.test_groups for name in split.members[group]):
+        row_of[name].leave_out("in a test group, but beyond the budget of test frames")
+    for name in split.tested:
+        row_of[name].split, row_of[name].reason = "test", ""
+    return split.settings()
 
 
 def _split_as_published(rows: Sequence[SequenceRow], path: Path, *, is_chosen: bool) -> None:
@@ -80,29 +142,23 @@ def _split_as_published(rows: Sequence[SequenceRow], path: Path, *, is_chosen: b
 
 
 def _keep_few(rows: Sequence[SequenceRow]) -> None:
-    """Leaves out all but a few sequences of each split, for --quick.
-
-    Without a published split, whole sequences are tested on: the ends of all would be too many frames.
-    """
+    """Leaves out all but a few sequences of each split, for --quick."""
     usable = [row for row in rows if row.split != "none"]
-    if len(usable) > sum(QUICK_SEQUENCES.values()) and all(row.split == "train" for row in usable):
-        for row in _pick_evenly(usable, QUICK_SEQUENCES["test"], prefer_labels=False):
-            row.split = "test"
     if any(row.split == "test" for row in usable):
         for split, count in QUICK_SEQUENCES.items():
             own = [row for row in usable if row.split == split]
             kept = {row.sequence for row in (_pick_evenly(own, count) if len(own) > count else own)}
             for row in (row for row in own if row.sequence not in kept):
-                row.leave_out("because of --quick")
+                row.leave_out(QUICK)
 
 
-def _pick_evenly(rows: Sequence[SequenceRow], count: int, *, prefer_labels: bool = True) -> list[SequenceRow]:
+def _pick_evenly(rows: Sequence[SequenceRow], count: int) -> list[SequenceRow]:
     """Returns `count` evenly spaced rows, if possible of long sequences with labels."""
     long = [row for row in rows if (row.num_frames or SHORT) >= SHORT] or rows
     labelled = [row for row in long if row.has_labels]
-    if prefer_labels and 0 < len(labelled) < count:
+    if 0 < len(labelled) < count:
         return [*labelled, *[row for row in long if not row.has_labels][: count - len(labelled)]]
-    long = labelled if prefer_labels and labelled else long
+    long = labelled or long
     return [long[(2 * n + 1) * len(long) // (2 * count)] for n in range(count)]
 
 
@@ -119,6 +175,11 @@ def lists_divide(root: Path, files: list[str], frames: dict[str, list[str]], *, 
 def has_published_test(table: str | None) -> bool:
     rows = tables.read(Path(table), COLUMNS) if table else []
     return any(row["split"] == "test" and row["published"] in HELD_OUT for row in rows)
+
+
+def reasons(table: str | None) -> list[str]:
+    """Returns the reason of each sequence that is left out."""
+    return [row["reason"] for row in tables.read(Path(table), COLUMNS) if row["split"] == "none"] if table else []
 
 
 def describe(table: str) -> Iterator[str]:

@@ -15,8 +15,8 @@ from pipeline.preprocessing.clips.planning import plan_clips
 from pipeline.preprocessing.clips.sources import Footage
 from pipeline.project import new_from_footage
 from pipeline.project.clip_length import choose_clips_and_test_frames
-from pipeline.project.new_from_footage import frame_size
 from pipeline.project.recipes import BUDGETS
+from pipeline.project.resolution import frame_size
 from tests.conftest import REPOSITORY
 from tests.support.raw_videos import CLIPS, write_video
 

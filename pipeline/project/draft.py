@@ -1,0 +1,120 @@
+"""A new dataset, between the first look at its footage and the planning of its clips."""
+
+from dataclasses import dataclass, replace
+from typing import Any
+
+from pipeline import params, paths
+from pipeline.params.file import load, merge
+from pipeline.params.sources import has_stills
+from pipeline.params.training import RefinerTraining
+from pipeline.preprocessing.clips.planning import FEWEST
+from pipeline.preprocessing.clips.sources import Footage, SourceSequence
+from pipeline.project import machine, recipes
+from pipeline.project.choices import ALL_FRAMES, Choices
+from pipeline.project.clip_length import (
+    STILL_FRAMES,
+    choose_clips_and_test_frames,
+    choose_training_clips,
+    with_stride_for_limit,
+)
+from pipeline.project.frame_limit import frames_read
+from pipeline.project.recipes import Budget, Sections, Tag
+from pipeline.project.resolution import Resolution
+
+
+@dataclass
+class Draft:
+    """A new data set, before its clips are planned."""
+
+    name: str
+    source: params.Videos | params.Frames | params.FaceForensics
+    sequences: dict[str, SourceSequence]
+    footage: dict[str, Footage]
+    size: tuple[int, int]
+    """The usual width and height of the footage."""
+    budget: Budget
+    tags: set[Tag]
+    """They select the overlays of recipes.yaml."""
+    sections: Sections
+    """The settings that depend on the footage. They override the recipe."""
+    left_out: dict[str, str]
+    """What is wrong with each sequence that is not in `footage`."""
+    sizes: dict[str, tuple[int, int]]
+    """The width and height of each sequence."""
+    tested: set[str]
+    """The sequences that are all for testing. If there are none, the end of each sequence is."""
+    choices: Choices
+    captioned: set[str]
+    """The sequences for which the user has captions."""
+    resolution: Resolution
+    results: str = ""
+    """What the summary says about the results of an application."""
+
+    @property
+    def training_footage(self) -> dict[str, Footage]:
+        return {name: footage for name, footage in self.footage.items() if name not in self.tested}
+
+    @property
+    def is_application(self) -> bool:
+        return "application" in self.tags
+
+    @property
+    def uses_gpus(self) -> bool:
+        return self.budget.name == "gpu" or bool(self.choices.gpus)
+
+    def change(self, **sections: dict[str, Any]) -> None:
+        self.sections = merge(self.sections, sections)
+
+    def settings(self) -> Sections:
+        """Returns the recipe, with the settings that depend on the footage."""
+        settings = merge(recipes.settings_for(self.tags), self.sections)
+        if refiner := settings["train"].get("refiner"):
+            refiner["crop"] = min(refiner["crop"], *self.resolution.size)
+            # `dvc exp run -S` only changes settings that are listed
+            settings["train"]["refiner"] = RefinerTraining(**refiner).model_dump()
+        if self.uses_gpus and not self.is_application:
+            machine.round_up_batches(settings["train"], self.choices.gpus or machine.training_gpus())
+        return settings
+
+    def frame_limit(self) -> int:
+        """Returns about how many frames are trained on."""
+        if self.choices.max_frames or self.choices.keeps_all:
+            return self.choices.max_frames or ALL_FRAMES
+        if not self.budget.follows_training or self.is_application:
+            return self.budget.train_frames
+        defaults = load(paths.PARAMS).default_section(params.Train).model_dump()
+        return frames_read(params.Train.model_validate(merge(defaults, self.settings()["train"])))
+
+    def clips(self) -> tuple[params.Clips, int]:
+        """Returns the settings of the clips, and `source.test_frames`."""
+        defaults, length = load(paths.PARAMS).default_section(params.Clips), self.choices.clip_frames
+        budget = replace(self.budget, train_frames=self.frame_limit())
+        if self.choices.keeps_all:
+            frames = length or choose_training_clips(self.training_footage, budget, defaults).frames
+            clips = defaults.model_copy(update={"frames": frames, "stride": None, "keep_rest": True})
+            return with_stride_for_limit(clips, self.training_footage, 0, budget.train_frames), 0
+        if not self.tested:
+            clips, test_frames = choose_clips_and_test_frames(self.footage, budget, defaults, length)
+            limit = self._test_frame_limit(len(self.footage))
+            is_long = limit and test_frames > limit
+            return clips.model_copy(update={"max_test_frames": limit if is_long else None}), test_frames
+        if has_stills(self.source):
+            clips = defaults.model_copy(update={"frames": length or STILL_FRAMES, "stride": None})
+        else:
+            clips = choose_training_clips(self.training_footage, budget, defaults, length)
+        return clips.model_copy(update={"max_test_frames": self._limit_of_tested()}), 0
+
+    def _limit_of_tested(self) -> int | None:
+        """Returns `clips.max_test_frames` for sequences that are all for testing."""
+        limit = self._test_frame_limit(len(self.tested))
+        if self.source.test_groups:  # videos that are added later need the limit, too
+            return min(limit or ALL_FRAMES, self.budget.test_frames // len(self.tested))
+        if self.budget.name == "quick":
+            limit = min(limit or self.budget.test_frames, self.budget.test_frames)
+        return limit if limit and any(self.footage[name].num_frames > limit for name in self.tested) else None
+
+    def _test_frame_limit(self, num_sequences: int) -> int | None:
+        """Returns how many frames of each sequence may be scored. Datasets without a refiner have no limit."""
+        if not (self.budget.test_pixels and "refiner" in self.tags):
+            return None
+        return max(FEWEST, self.budget.test_pixels // (self.resolution.pixels * num_sequences))

@@ -1,0 +1,184 @@
+"""Looks at the footage of a new dataset, and chooses its source, its maps and its resolution."""
+
+from dataclasses import replace
+from pathlib import Path
+
+from pipeline import params, paths
+from pipeline.engine.checks import duplicates, preflight
+from pipeline.errors import InputError
+from pipeline.io import captions
+from pipeline.io.file_order import frames_after_gaps
+from pipeline.params.captions import SMOLVLM2
+from pipeline.params.file import Params, load
+from pipeline.params.sources import has_stills, is_sampled
+from pipeline.preprocessing.clips import raw_files
+from pipeline.preprocessing.clips.given_maps.files import find_all_maps
+from pipeline.preprocessing.clips.planning import FEWEST
+from pipeline.preprocessing.clips.sources import Footage, SourceSequence, find_sequences
+from pipeline.project import machine, new_dataset, resolution, task_maps
+from pipeline.project.choices import Choices
+from pipeline.project.clip_length import STILL_FRAMES
+from pipeline.project.draft import Draft
+from pipeline.project.raw_data import footage_sample, footage_sizes, footage_source, maps_beside, sequence_table
+from pipeline.project.recipes import BUDGETS, Budget, FootageTask, Sections, Tag
+from pipeline.project.resolution import Resolution
+
+
+def make_draft(
+    name: str,
+    path: Path,
+    task: FootageTask,
+    *,
+    quick: bool,
+    weights_from: str | None = None,
+    choices: Choices | None = None,
+    is_plain: bool = False,
+) -> Draft:
+    """Looks at the footage, and chooses its source, its maps and the size of its frames.
+
+    `weights_from`: a data set or a finished model that labels a street.
+    `is_plain`: neither an application nor pairs will take the draft. These need to know the shots.
+    """
+    all_params, path = load(paths.PARAMS), paths.as_setting(path)
+    budget, choices = _budget_and_choices(task, choices or Choices(), quick=quick, is_plain=is_plain)
+    new_dataset.require_new(name, all_params)
+    if not path.exists():
+        raise InputError(f"{path}: no such folder or file")
+    files, root = raw_files.names(path), raw_files.root(path)
+    if choices.caption:
+        preflight.require_in_project(["captions"])
+    choices = replace(choices, keep_unlabelled=bool(weights_from))
+    source, left_out = footage_source.find(name, path, files, task, all_params, choices)
+    if isinstance(source, params.Frames) and source.stills:
+        source = source.model_copy(update={"stills": budget.limit_stills(source.stills)})
+    pretrained = None
+    if weights_from and weights_from != name:
+        pretrained = task_maps.check_labeller(weights_from, task, source, all_params)
+
+    sequences = duplicates.find(name, source, find_sequences(source, files), None).used
+    footage, sizes = footage_sizes.open_sequences(sequences, root, left_out, choices.clip_frames or STILL_FRAMES)
+    usable = [sequence for sequence in sequences if sequence.name in footage]
+    tested = {sequence.name for sequence in sequences if sequence.parameters["test_frames"] == "all"}
+    if not footage.keys() - tested or (tested and not footage.keys() & tested):
+        raise InputError("\n".join(left_out.values()) or f"{path}: nothing is left to train on: add more footage")
+    if isinstance(source, params.Frames) and not any(opened.shots for opened in footage.values()):
+        source = source.model_copy(update={"scene_threshold": None})  # later runs need not look for cuts again
+    is_estimated = is_sampled(source) and not choices.for_diffusion
+    if is_estimated:
+        sizes = footage_sizes.without_bars(sizes, usable, root)
+    tags: set[Tag] = set()
+    sections: Sections = {"segmentation": {"weights_from": name}}
+    if pretrained:
+        tags = {"labels", "pretrained_labels"}
+        sections["segmentation_model"] = {"pretrained_weights": pretrained}
+    elif task == "street":
+        num_cuts = _count_cuts(footage, usable, estimate=is_estimated and not weights_from)
+        tags, sections["segmentation"] = task_maps.choose_labels(name, source, weights_from, num_cuts, all_params)
+    map_files = {} if has_stills(source) and not choices.maps else find_all_maps(source, usable, root, files)
+    if given_maps := maps_beside.settings(map_files, usable, root, task, choices):
+        sections["extra_maps"] = given_maps
+    size = (footage_sizes.median_size if has_stills(source) else footage_sizes.usual_size)([*sizes.values()])
+    chosen = footage_source.with_face(source, all_params) if task == "face" else source
+    sizing = _choose_resolution(task, chosen, footage, size=size, budget=budget, choices=choices)
+    draft = Draft(
+        name=name,
+        source=chosen,
+        sequences={sequence.name: sequence for sequence in sequences},
+        footage=footage,
+        size=size,
+        budget=budget if choices.keeps_all else resolution.within_budget(budget, sizing),
+        tags=tags | {task, budget.name, *_clip_tags(choices, sizing)},
+        sections=sections | {"clips": {"width": sizing.size[0], "height": sizing.size[1]}},
+        left_out=left_out,
+        sizes=sizes,
+        tested=tested & footage.keys(),
+        choices=choices,
+        captioned=captions.with_own_captions(source, {sequence.name: sequence.files[0] for sequence in usable}, files),
+        resolution=sizing,
+    )
+    if choices.caption:
+        draft.change(captions={"backend": "transformers", "options": {"weights": SMOLVLM2}})
+    if "refiner" in draft.tags:
+        draft.change(train={"refiner": {"coarse_side": sizing.coarse_side}})
+    if task == "street":
+        _complete_street(draft, usable, all_params)
+    return draft
+
+
+def _budget_and_choices(task: FootageTask, choices: Choices, *, quick: bool, is_plain: bool) -> tuple[Budget, Choices]:
+    """Returns the budget, and the choices with all that follows from it."""
+    budget = BUDGETS["quick"]
+    if not quick:
+        budget = BUDGETS["gpu" if choices.gpus or machine.count_gpus() > 0 else "cpu"]
+    budget = replace(budget, train_frames=choices.max_frames or budget.train_frames)
+    groups = choices.groups
+    if not choices.keeps_all:
+        groups = groups.within(budget.test_frames)
+    elif not groups.pattern:
+        groups = replace(groups, least_groups=None)
+    return budget, replace(
+        choices,
+        groups=groups,
+        few_sequences=quick and not (choices.keeps_all or choices.max_frames),
+        min_videos_to_sample=1 if is_plain else _fewest_videos_of_plain_model(task, budget),
+    )
+
+
+def _count_cuts(footage: dict[str, Footage], sequences: list[SourceSequence], *, estimate: bool) -> int:
+    if estimate:
+        return footage_sample.estimate_cuts([*footage.values()])
+    after_gaps = sum(len(frames_after_gaps([*sequence.files])) for sequence in sequences)  # the same scene goes on
+    return sum(len(opened.shots) for opened in footage.values()) - after_gaps
+
+
+def _fewest_videos_of_plain_model(task: FootageTask, budget: Budget) -> int | None:
+    """Returns the number of videos that rules out the task's application. None = no number does."""
+    if task == "street" and resolution.default_for(task, budget) != resolution.LOW:
+        return 1
+    return 2 if task == "person" else None
+
+
+def _complete_street(draft: Draft, sequences: list[SourceSequence], all_params: Params) -> None:
+    """Adds the tags and settings that depend on both the labels and the resolution."""
+    source, tags = draft.source, draft.tags
+    assert not isinstance(source, params.FaceForensics)
+    if task_maps.sees_real_edges(source, draft.choices, has_labels="labels" in tags):
+        tags.add("real_edges")
+    elif tags & {"refiner", "stills"}:
+        tags.add("adversarial")
+    if tags >= {"refiner", "labels"}:
+        draft.change(**task_maps.coarse_label_settings(draft.settings(), draft.resolution, all_params))
+    if "labels" in tags and task_maps.has_dino_labels(draft.settings(), source, sequences, all_params):
+        tags.add("dino_labels")
+
+
+def _clip_tags(choices: Choices, sizing: Resolution) -> set[Tag]:
+    conditions: dict[Tag, object] = {
+        "refiner": sizing.coarse_side,
+        "large_frames": min(sizing.size) >= resolution.LARGE_SIDE,
+        "other_trainer": choices.keeps_all,
+        "diffusion": choices.for_diffusion,
+        "short_clips": choices.clip_frames and choices.clip_frames < FEWEST,
+    }
+    return {tag for tag, holds in conditions.items() if holds}
+
+
+def _choose_resolution(
+    task: FootageTask,
+    source: params.Videos | params.Frames | params.FaceForensics,
+    footage: dict[str, Footage],
+    *,
+    size: tuple[int, int],
+    budget: Budget,
+    choices: Choices,
+) -> Resolution:
+    """`size`: the usual width and height of the footage."""
+    width, height = size
+    low = resolution.frame_size(1.0 if task == "face" else width / height, min(budget.pixels, width * height))
+    if choices.keeps_all:
+        return Resolution(choices.size or (low if task == "face" else size), None)
+    has_test_split = bool(source.test_groups) or sequence_table.has_published_test(source.sequences)
+    wanted = choices.resolution or resolution.default_for(task, budget, has_test_split=has_test_split)
+    if isinstance(source, params.FaceForensics) and wanted != resolution.LOW:
+        size = resolution.face_crop_size([*footage.values()], source)
+    return resolution.choose(wanted, size, low)

@@ -1,0 +1,67 @@
+"""The lines of the summary of `vid2vid new` that say which part of the footage is used."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from pathlib import Path
+
+from pipeline import params
+from pipeline.errors import format_names, with_unit
+from pipeline.preprocessing.clips import groups
+from pipeline.preprocessing.clips.planning import Planned
+from pipeline.preprocessing.clips.sources import Footage
+from pipeline.project.clip_length import TOLERATED_EXCESS
+from pipeline.project.frame_limit import frames_read
+from pipeline.project.raw_data import sequence_table
+from pipeline.project.raw_data.held_out_groups import MANY_GROUPS
+
+Lines = Iterator[tuple[str, str]]
+"""Each has a heading and a text."""
+
+
+def group_lines(entry: params.Entry, paths: Sequence[str], *, is_guessed: bool) -> Lines:
+    """`paths`: those of the sequences that are used. `is_guessed`: the user has named no pattern."""
+    source = entry.source
+    if not isinstance(source, params.Frames | params.VideoFiles) or not source.group_by:
+        return
+    members = groups.by_group(paths, source.group_by)
+    examples = [group if Path(own[0]).stem == group else f"{group} ({own[0]})" for group, own in members.items()]
+    yield "groups", f"{len(members)}, by the pattern '{source.group_by}': {format_names(examples, most=2)}"
+    if source.test_groups:
+        yield "", f"held out for testing: {format_names(source.test_groups)}; videos that you add follow their group"
+        if is_guessed:
+            yield "", "if a group is a camera, and not a person or a scene, choose other groups with --group-by"
+    elif source.test_frames:
+        yield "", f"with fewer than {MANY_GROUPS}, none is held out, so the test frames show known scenes"
+        yield "", f"--group-by '{source.group_by}' holds one out, and '*/{source.group_by}' names smaller groups"
+
+
+def share_lines(entry: params.Entry, footage: Mapping[str, Footage], planned: Mapping[str, Planned]) -> Lines:
+    """Says how much is trained on, if frames are skipped, or if there are more than the training reads."""
+    kept = sum(len(frames) for own in planned.values() for split, frames in own if split == "train")
+    source, read = entry.source, frames_read(entry.train, entry.clips.frames)
+    reasons = sequence_table.reasons(source.sequences) if isinstance(source, params.Frames | params.VideoFiles) else []
+    # Sequences that were left out before they were opened are taken to have the mean length.
+    total = sum(own.num_frames for own in footage.values()) * (len(planned) + len(reasons)) // len(footage)
+    is_limited = bool(entry.clips.stride) or not {sequence_table.QUICK, sequence_table.OVER_LIMIT}.isdisjoint(reasons)
+    exceeds_training = kept > TOLERATED_EXCESS * read
+    if is_limited or exceeds_training:
+        more = "; --max-frames N or --max-frames all keeps more" if is_limited else ""
+        yield "used", f"{kept:,} of about {total:,} frames ({100 * kept / total:.3g} %) are for training{more}"
+        if not entry.clips.keep_rest:
+            factor = max(2, round(kept / read))
+            longer = f"train.step_share: {factor} trains {factor} times as long"
+            yield "", f"the {entry.train.total_steps:,} steps of training read {read:,} frames; {longer}"
+
+
+def filter_lines(entry: params.Entry) -> Lines:
+    for name, interval in entry.clips.filters.limits().items():
+        yield "filter", f"clips are dropped unless their {name} is {interval}: see clips.filters"
+
+
+def people_lines(entry: params.Entry, footage: Mapping[str, Footage]) -> Lines:
+    """Warns that the shots of a face may show several people."""
+    if not isinstance(entry.source, params.FaceForensics):
+        return
+    if with_cuts := [f"{name} has {with_unit(len(own.shots), 'cut')}" for name, own in footage.items() if own.shots]:
+        yield "warning", f"{format_names(with_cuts, most=3)}, and people are not told apart: the model learns all faces"
+        yield "", "to keep one, mark the clips of the others on the quality page; if they are in the test clip,"
+        yield "", "first end the video before them, with source.last_frames: {VIDEO: FRAME}"
