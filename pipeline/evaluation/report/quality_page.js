@@ -3,6 +3,8 @@ const { captions = {}, caption_models: models = {}, files = {}, excluded = [], o
 const $ = id => document.getElementById(id);
 const noteOf = (notes, name) => (Object.hasOwn(notes, name) ? notes[name] : "");
 const NO_CAPTION = "No caption";
+const PAGE_SIZE = 200;
+page.clips.forEach((clip, rank) => (clip.hasPreview = rank < page.previews));
 
 const numMissing = page.clips.length - Object.keys(captions).length;
 $("missing-captions").hidden = !numMissing;
@@ -35,7 +37,7 @@ function mark(clips, isMarked) {
   for (const clip of clips) {
     if (isMarked) marked.add(clip.name);
     else marked.delete(clip.name);
-    clip.card.setAttribute("aria-pressed", isMarked);
+    clip.card?.setAttribute("aria-pressed", isMarked);
   }
   try {
     localStorage.setItem(storageKey, JSON.stringify([...marked]));
@@ -74,7 +76,7 @@ const onScreen = new IntersectionObserver(entries => {
 
 function cardOf(clip) {
   const card = element("button", "clip"), preview = element("span", "preview");
-  preview.style.aspectRatio = clip.ratio;
+  preview.hidden = !clip.hasPreview;
   preview.dataset.video = `media/${encodeURIComponent(clip.name)}.mp4`;
   const origin = `${noteOf(files, clip.sequence) || clip.sequence}, frames ${clip.frames}, ${clip.split}`;
   card.append(preview, element("b", "", clip.name));
@@ -85,11 +87,27 @@ function cardOf(clip) {
   card.classList.toggle("excluded", isExcluded.has(clip.name));
   card.setAttribute("aria-pressed", marked.has(clip.name));
   card.onclick = () => mark([clip], !marked.has(clip.name));
-  if (clip.has_preview) onScreen.observe(card);
+  if (clip.hasPreview) onScreen.observe(card);
   return card;
 }
 
-let shown = page.clips;
+// Fills `list` with the first items, and adds further ones at each click on `button`.
+function paginate(list, button, items, draw) {
+  list.replaceChildren();
+  button.onclick = () => {
+    list.append(...items.slice(list.children.length, list.children.length + PAGE_SIZE).map(draw));
+    button.hidden = list.children.length === items.length;
+    button.textContent = `Show more (${items.length - list.children.length} remain)`;
+  };
+  button.onclick();
+}
+
+let shown;
+function show(clips) {
+  shown = clips;
+  paginate($("cards"), $("more-cards"), clips, clip => (clip.card ??= cardOf(clip)));
+}
+
 const filters = new Map([["All clips", () => true]]);
 for (const { kind } of page.clips.flatMap(clip => clip.problems)) {
   filters.set(kind, clip => clip.problems.some(problem => problem.kind === kind));
@@ -99,16 +117,12 @@ for (const [name, isShown] of filters) {
   button.setAttribute("aria-pressed", name === "All clips");
   button.onclick = () => {
     for (const other of $("filters").children) other.setAttribute("aria-pressed", other === button);
-    for (const clip of page.clips) clip.card.hidden = !isShown(clip);
-    shown = page.clips.filter(isShown);
+    show(page.clips.filter(isShown));
   };
   $("filters").append(button);
 }
 
-for (const clip of page.clips) {
-  clip.card = cardOf(clip);
-  $("cards").append(clip.card);
-}
+show(page.clips);
 $("mark-shown").onclick = () => mark(shown, true);
 $("unmark-shown").onclick = () => mark(shown, false);
 $("copy").onclick = async () => {

@@ -1,4 +1,4 @@
-"""Shows all clips beside their maps, the doubtful ones first -> reports/<dataset>.quality/index.html and quality.csv.
+"""Lists all clips, the doubtful ones first and with videos -> reports/<dataset>.quality/index.html and quality.csv.
 
 The score of a clip is the highest ratio of a flaw to its limit. Flaws that a clip either has or not have a fixed score.
 """
@@ -17,9 +17,10 @@ from jaxtyping import Bool, UInt8
 from pipeline import params
 from pipeline.context import StageContext
 from pipeline.evaluation.report import lookalikes, page
-from pipeline.io import arrays, manifest, outputs, palettes
+from pipeline.io import arrays, manifest, palettes
 from pipeline.io.arrays import CONFIDENT
 from pipeline.io.manifest import Row
+from pipeline.preprocessing.clips import filters
 from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.preprocessing.dataset import clip_preview
 from pipeline.preprocessing.dataset.quality_metrics import changed_labels
@@ -33,6 +34,8 @@ COPY_SCORE = 1.5
 """The least score of a clip that repeats one of its own split."""
 COPY_OF_TEST_SCORE = 3.0
 """The least score of a clip that repeats a test clip, but is in another split."""
+STILL_SCORE = 1.2
+"""The least score of a clip without motion, among clips that move."""
 NEARLY_A_TRANSITION = 2.0
 """A clip is doubtful if one of its `transitions.strengths` is above this. The stage `clips` usually cuts at 3."""
 PANEL_WIDTH = 220
@@ -131,7 +134,7 @@ FLAWS = (
 
 def run(
     clips: Path,
-    maps: Maps,
+    all_maps: Maps,
     optical_flow: Path | None,
     quality: Path,
     p: params.QualityPage,
@@ -142,27 +145,24 @@ def run(
     limits = p.limits.model_dump()
     rows = {row["clip"]: row for row in manifest.clips(clips)}
     ranked = rank_clips(list(rows.values()), quality, limits)
-    ranked.drop(columns=["panels", "score_of_maps"]).to_csv(
-        context.out / "quality.csv", index=False, lineterminator="\n"
-    )
-    folders = {"frames": clips, **({"optical_flow": optical_flow} if optical_flow else {}), **maps.folders}
+    ranked.drop(columns="score_of_maps").to_csv(context.out / "quality.csv", index=False, lineterminator="\n")
+    folders = {"frames": clips, **({"optical_flow": optical_flow} if optical_flow else {}), **all_maps.folders}
     flaws = [flaw for flaw in FLAWS if flaw.key in ranked]
     measured: list[Any] = ranked.to_dict("records")
     cards = [_card(rows[row["clip"]] | row, flaws, limits) for row in measured]
-    for card in cards:
-        if card["has_preview"]:
-            outputs.link_or_copy(
-                quality / card["name"] / clip_preview.FILE, context.out / "media" / f"{card['name']}.mp4"
-            )
-    suggested = clips_to_exclude(
-        ranked.assign(score=ranked["score_of_maps"])
-    )  # a fixed camera may only look like a copy
+    panels = _write_previews([*ranked["clip"][: p.previews]], clips, all_maps, context.out / "media")
+    first = rows[cards[0]["name"]]
+    ratio = round(max(1, len(panels)) * first["width"] / first["height"], 3)
+    # Copies are not suggested, because a fixed camera may only look like one.
+    suggested = clips_to_exclude(ranked.assign(score=ranked["score_of_maps"]))
     values = {
         "name": dataset_name,
         "clips": cards,
         "num_frames": int(ranked["num_frames"].sum()),
-        "panels": max(ranked["panels"], key=len),
-        "card_width": round(max(PANEL_WIDTH, PANEL_WIDTH * cards[0]["ratio"] * 9 / 16)),
+        "panels": panels,
+        "previews": min(p.previews, len(cards)),
+        "ratio": ratio,
+        "card_width": round(max(PANEL_WIDTH, PANEL_WIDTH * ratio * 9 / 16)),
         "flaws": flaws,
         "limits": limits,
         "suggested": suggested,
@@ -171,6 +171,15 @@ def run(
         "key": context.made_by["key"],
     }
     page.write(context.out, "quality_page.html.j2", values)
+
+
+def _write_previews(names: list[str], clips: Path, maps: Maps, media: Path) -> list[str]:
+    """Writes a video of each of these clips. Returns the names of its panels."""
+    media.mkdir(exist_ok=True)
+    panels: list[str] = []
+    for name in track(names, "rendering previews", len(names)):
+        panels = clip_preview.write(clips / name, maps.for_clip(name), media / f"{name}.mp4")
+    return panels
 
 
 def rank_clips(clips: list[Row], quality: Path, limits: dict[str, float | None]) -> pd.DataFrame:
@@ -192,6 +201,11 @@ def rank_clips(clips: list[Row], quality: Path, limits: dict[str, float | None])
         with_thumbnails, thumbnails
     )
     rows = [_row(clip, results[clip["clip"]], originals.get(clip["clip"], {}), limits) for clip in clips]
+    still = {clip["clip"] for clip in filters.standing_still(clips)}
+    for row in rows:
+        shows_person = "lost_faces" in row or "lost_people" in row  # lips and hands are too small for `motion`
+        row["stands_still"] = row["clip"] in still and not shows_person
+        row["score"] = max(row["score"], STILL_SCORE * row["stands_still"])
     table = pd.json_normalize(rows, sep="_").rename(columns=lambda name: name.removesuffix("_value"))
     frames = [f"{flaw.key}_frame" for flaw in FLAWS if flaw.key in table]
     table = table.astype(dict.fromkeys(frames, "Int64"))  # integers, even if some clips have no value
@@ -223,7 +237,6 @@ def _row(clip: Row, result: dict[str, Any], original: Row, limits: dict[str, flo
         "other_shot_at": str(clip["first_frame"] + transition["frame"]) if is_doubtful else "",
         "copy_of": original.get("clip", ""),
         "copy_of_split": original.get("split", ""),
-        "panels": result.get("panels", []),
     }
 
 
@@ -233,6 +246,8 @@ def _card(row: Row, flaws: list[Flaw], limits: dict[str, float | None]) -> dict[
     problems = {flaw.name: flaw.number(row[flaw.key]) for flaw in above}
     if row["flat_maps"]:
         problems["Nearly one level"] = row["flat_maps"]
+    if row["stands_still"]:
+        problems["Stands still"] = f"its motion is {float(row['motion']):g}"
     if row["copy_of"]:
         leak = "Repeats a training clip" if row["split"] == "test" else "Looks like a test clip"
         problems[leak if row["copy_of_split"] != row["split"] else "Looks like another video"] = row["copy_of"]
@@ -245,8 +260,6 @@ def _card(row: Row, flaws: list[Flaw], limits: dict[str, float | None]) -> dict[
         "frames": f"{row['first_frame']} to {row['first_frame'] + row['num_frames'] - 1}",
         "score": row["score"],
         "problems": [{"kind": kind, "text": f"{kind}: {text}"} for kind, text in problems.items()],
-        "has_preview": bool(row["panels"]),
-        "ratio": round(max(1, len(row["panels"])) * row["width"] / row["height"], 3),
     }
 
 

@@ -42,10 +42,10 @@ def page(tmp_path_factory) -> Path:
     (root / "page").mkdir()
     stages = {"optical_flow": root / "optical_flow", "quality": root / "quality"}
     maps = Maps(**{stage: root / stage for stage in ("segmentation", "instances", "edges")})
-    p = params.QualityPage.model_validate({"limits": LIMITS, "clips": 2, "picture_width": 30})
+    p = params.QualityPage.model_validate({"limits": LIMITS, "clips": 2, "picture_width": 30, "previews": 3})
     quality_page.run(
         clips=root / "frames",
-        maps=maps,
+        all_maps=maps,
         **stages,
         p=p,
         dataset_name="mine",
@@ -79,9 +79,9 @@ def test_the_page_lists_clips_above_a_limit_and_shows_the_worst_frames(page):
     assert marked[1, 5, :3].tolist() == list(quality_page.RED) != marked[15, 5, :3].tolist()
 
 
-def test_each_clip_has_a_video_of_its_frames_beside_each_map(page):
-    assert len(list((page / "media").glob("*.mp4"))) == 4
-    frames = np.stack(list(video.frames(page / "media" / "good.mp4"))).astype(int)
+def test_the_most_doubtful_clips_have_a_video_of_their_frames_beside_each_map(page):
+    assert {file.stem for file in (page / "media").glob("*.mp4")} == {"renamed <b>", "flickers", "123_000"}
+    frames = np.stack(list(video.frames(page / "media" / "123_000.mp4"))).astype(int)
     rgb, labels, edges = np.split(frames, 3, axis=2)
     assert rgb.shape == (8, 40, 60, 3)
     np.testing.assert_allclose(labels[0, [2, -2], 5], [[0, 90, 90], [90, 90, 90]], atol=8)
@@ -133,6 +133,7 @@ def test_a_data_set_without_optical_flow_is_reviewed_in_a_browser(chromium, caps
     assert address in run(capsys, "--stage", "dataset")
 
     tab.goto(address)
+    tab.locator("#cards").scroll_into_view_if_needed()
     tab.wait_for_function("() => [...document.querySelectorAll('video')].filter(v => v.videoWidth === 192).length == 3")
     flat, uncaptioned, good = tab.locator(".clip").all_inner_texts()
     assert "Nearly one level: depth" in flat and "c.mp4" in flat
@@ -149,14 +150,23 @@ def test_a_data_set_without_optical_flow_is_reviewed_in_a_browser(chromium, caps
     tab.reload()
     assert "added" in tab.inner_text("#cards")
     assert tab.inner_text("#line") == 'dataset: {min_frames: 3, exclude: ["a_000000", "c_000000"]}'
-    write("d", pan(5, seed=3))
-    np.save("raw/d_depth.npy", depth)
+    for name, frames in {"d": pan(5, seed=3), "dark": pan(5, seed=4) // 8}.items():
+        write(name, frames)
+        np.save(f"raw/{name}_depth.npy", depth)
+    Path("raw/<i>.mp4").touch()
+    change_params(paths.PARAMS, {"datasets": {"x": {"clips": {"filters": {"brightness": {"min": 0.2}}}}}})
     Path("say.py").write_text("def build():\n    return lambda rgb: 'A guess.'")
     change_params(paths.PARAMS, {"datasets": {"x": {"captions": {"backend": "say.py"}}}})
     assert "quality@x: 1 computed, 3 reused" in run(capsys, "--stage", "quality_page")
     tab.reload()
     assert tab.locator(".author").all_text_contents() == ["written by say.py"] * 2
     assert "A guess." in tab.text_content("#cards") and "Models make things up" in tab.inner_text("header")
+    brightness = tab.locator(".statistic", has_text="brightness: drops 1 of the clips")
+    assert brightness.locator(".limit").inner_text() == "min 0.2" and brightness.locator("figure").count() == 4
+    assert "dark_000000" in brightness.locator("figure.dropped").inner_text()
+    tab.wait_for_function("() => [...document.querySelectorAll('.examples img')].every(img => img.naturalWidth === 96)")
+    broken, dropped = tab.locator("#left-out td").all_text_contents()
+    assert broken == "<i>.mp4: is empty" and dropped.endswith("below clips.filters.brightness.min")
 
 
 def test_pictures_of_poses_show_body_surface_and_keypoints(tmp_path):
