@@ -35,6 +35,7 @@ nav:
       - docs/support.md
   - Data:
       - docs/guide/own-data.md
+      - docs/guide/large-datasets.md
       - docs/guide/pairs.md
       - docs/guide/maps.md
       - docs/guide/captions.md

@@ -15,7 +15,7 @@ import numpy as np
 from benchmarks.measure import print_table
 from pipeline.io import video
 from pipeline.io.video import stored
-from pipeline.preprocessing.clips.fit import centre_crop, fit
+from pipeline.preprocessing.clips.fit import crop_box, fit
 from pipeline.preprocessing.clips.sources import SourceFrame
 from pipeline.project.for_diffusion import FRAMES
 
@@ -56,7 +56,7 @@ def measured(path: Path, file: Path, python: str) -> Iterator[list[str]]:
 
 def fitted(rgb: np.ndarray) -> np.ndarray:
     """Crops and scales a frame, as the stage `clips` does."""
-    box = centre_crop(rgb.shape[1], rgb.shape[0], None, "video")
+    box = crop_box(rgb.shape[1], rgb.shape[0], None, "video")
     return fit(SourceFrame(rgb), box, WIDTH, HEIGHT, None).rgb
 
 

@@ -97,7 +97,7 @@ def _rows(section: type[params.Section], defaults: dict[str, Any], prefix: str =
         inner = next((one for one in (field.annotation, *get_args(field.annotation)) if _is_section(one)), None)
         value = defaults.get(name, ... if field.is_required() else field.default)
         is_nested = inner is not None and isinstance(value, dict)
-        default = "" if value is ... or is_nested else _code(value)
+        default = "" if value is ... or is_nested or isinstance(value, params.Section) else _code(value)
         meaning = " ".join(filter(None, [inner and _about(inner), _meanings(section).get(name)]))
         yield f"| `{prefix}{name}` | {default} | {_values(schemas[name])} | {meaning} |"
         # an earlier phase: the other settings have their rows already
