@@ -21,7 +21,8 @@ NOT_LITERAL = re.compile(r"\{(?!name\}|frame\})\w*\}|[\x00-\x1f\x7f-\x9f\u2028\u
 SUFFIXES = (rf".+({SEPARATOR}[^-_. /]+)", rf".+((?:{SEPARATOR}[^-_. /]+){{2}})")
 AFTER_HYPHEN = r".+(-[^-/]+)"
 """A suffix of any number of words, as in drive-front and drive-left_repeater."""
-FOLDERS = (r"(?:.+/)?([^/]+/)[^/]+", r"([^/]+/).+", r"[^/]+/([^/]+/).+/.+", r"[^/]+/[^/]+/([^/]+/).+/.+")
+FOLDERS = (r"(?:.+/)?([^/]+/)[^/]+", r"([^/]+/).+")
+INNER_FOLDERS = (r"[^/]+/([^/]+/).+/.+", r"[^/]+/[^/]+/([^/]+/).+/.+")
 OTHER_PLACES = (rf"(?:.+/)?([^-_. /]+{SEPARATOR})[^/]+", r".+(/[^/]+)")
 """Where a path may say its kind, such as `src` or `depth`.
 
@@ -104,6 +105,8 @@ def find_parallel_groups(paths: Collection[str]) -> dict[str, dict[str, str]]:
                 groups, _complete_groups(paths, AFTER_HYPHEN, least_names=2), key=lambda own: _likelihood(own)[0]
             )
     candidates = [_complete_groups(paths, kind, least_names=1) for kind in FOLDERS]
+    inner = (_complete_groups(paths, kind, least_names=1) for kind in INNER_FOLDERS)
+    candidates += [groups for groups in inner if not all(map(NUMBER.search, groups))]  # such as drive_1, drive_2
     # With one name, my_dog and your_dog, or any two files in a folder, would be groups.
     candidates += [_complete_groups(paths, kind, least_names=2) for kind in OTHER_PLACES]
     return max(candidates, key=_likelihood)

@@ -388,7 +388,7 @@ def test_the_usual_shape_decides(capsys):
 def test_quick_neither_reads_nor_hashes_the_sequences_that_it_leaves_out(monkeypatch, capsys):
     monkeypatch.setattr("pipeline.project.raw_data.sequence_table.QUICK_SEQUENCES", {"train": 2, "test": 1})
     for number in range(9):
-        write(f"raw/{number}/{{}}.jpg", frame, range(70 if number == 4 else 20))
+        write(f"raw/{number}/{{}}.jpg", frame, range(20 if number in (2, 7) else 70))
     Image.new("RGB", (9, 9)).save("raw/0/5.jpg")  # reading it would fail
     new("--task edges --quick")
     assert "6 left out, because of --quick: 0, 1, 3 and 3 more" in capsys.readouterr().out
@@ -403,7 +403,7 @@ def test_quick_neither_reads_nor_hashes_the_sequences_that_it_leaves_out(monkeyp
 
 
 def test_the_guide_has_a_row_for_each_known_data_set():
-    guide = (REPOSITORY / "docs/guide/labels.md").read_text()
+    guide = (REPOSITORY / "docs/reference/inputs.md").read_text()
     assert [
         row.name for row in known_datasets.table() if f"| {row.name}" not in guide and row.palette != "carla_old"
     ] == []
