@@ -7,6 +7,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from difflib import get_close_matches
 
+CHANGES_RESULTS = False  # see runtime/fingerprint.py
+
 _short = reprlib.Repr()
 _short.maxstring = _short.maxother = 80
 _short.maxlevel = 3
@@ -68,7 +70,7 @@ def one_line(problem: object) -> str:
 
 def prefix_name(name: str, problem: str) -> str:
     """Returns `NAME: problem`, unless the problem begins with the name already."""
-    return problem if problem.startswith(f"{name}: ") else f"{name}: {problem}"
+    return problem if problem.startswith((f"{name}: ", f"{name}, line ")) else f"{name}: {problem}"
 
 
 def did_you_mean(name: object, known: Iterable[str]) -> str:

@@ -9,6 +9,8 @@ from contextlib import contextmanager, suppress
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
+CHANGES_RESULTS = False  # see runtime/fingerprint.py
+
 
 @dataclass(frozen=True)
 class Cost:

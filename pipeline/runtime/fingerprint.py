@@ -3,7 +3,7 @@
 Released code does not count in a key: each stage has a version, which rises when its results change (see
 engine/stages.py). But if somebody has edited a module that the stage reaches, the hash of that module counts.
 released.csv has the hashes of all modules that give the results of these versions; `make release-hashes` writes it.
-Comments, docstrings and formatting do not matter.
+Comments, docstrings and formatting do not matter. Nor does a module that declares `CHANGES_RESULTS = False`.
 """
 
 import csv
@@ -24,6 +24,7 @@ from pipeline.runtime.source_code import (
     all_modules,
     imported_modules,
     module_file,
+    read_constant,
     read_source,
     syntax_tree,
     tree_as_lists,
@@ -61,7 +62,8 @@ def reached_modules(*roots: str) -> list[str]:
 def edited_modules(modules: Iterable[str]) -> dict[str, str]:
     """Returns the modules that differ from the released ones, with their hashes."""
     released = _released()
-    return {module: code_hash for module in modules if (code_hash := module_hash(module)) != released.get(module)}
+    edited = (module for module in modules if module_hash(module) != released.get(module))
+    return {module: module_hash(module) for module in edited if read_constant(module, "CHANGES_RESULTS", True)}
 
 
 def module_hash(module: str) -> str:

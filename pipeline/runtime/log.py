@@ -19,6 +19,8 @@ from typing import Any, Literal
 
 from tqdm import tqdm
 
+CHANGES_RESULTS = False  # see runtime/fingerprint.py
+
 LOGGER = logging.getLogger("vid2vid")
 
 SPOOL = "V2V_LOG_SPOOL"

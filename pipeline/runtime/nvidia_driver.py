@@ -13,6 +13,8 @@ from pathlib import Path
 from pipeline.runtime.machine_variables import is_overridden
 from pipeline.runtime.progress import notice
 
+CHANGES_RESULTS = False  # see runtime/fingerprint.py
+
 MIN_DRIVER = {12: 525, 13: 580}
 """The oldest Linux driver for each major version of CUDA."""
 INSTALL_FOR_CUDA_12 = (

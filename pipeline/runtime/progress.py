@@ -22,6 +22,8 @@ from tqdm import tqdm
 from pipeline.runtime import log
 from pipeline.runtime.log import STDERR
 
+CHANGES_RESULTS = False  # see runtime/fingerprint.py
+
 T = TypeVar("T")
 
 BAR = "{l_bar}{bar}| {n_fmt}/{total_fmt} [{elapsed}<{left}, {rate_fmt}{postfix}]"

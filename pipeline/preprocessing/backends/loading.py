@@ -64,11 +64,11 @@ def own_hash(section: params.Backend) -> str | None:
 
 def uses_segmentation_model(section: params.Segmentation) -> bool:
     """Returns whether the stage segmentation_model is needed. With given labels, it only scores generated videos."""
-    return (
-        _own_files.has_argument(section.own_file, "segmentation_model")
-        if section.own_file
-        else section.backend is not None
-    )
+    if section.backend in (None, "given"):
+        return section.backend == "given"
+    file = section.own_file or FOLDER / "segmentation" / f"{section.backend}.py"
+    is_misspelled = not (section.own_file or file.is_file())  # `backend_module` reports that
+    return is_misspelled or _own_files.has_argument(file, "segmentation_model")
 
 
 def built_in_modules() -> dict[str, str]:

@@ -86,10 +86,12 @@ def test_only_edited_modules_are_listed(monkeypatch):
     modules = reached_modules("pipeline.training.train")
     assert {"pipeline.preprocessing.conditions.tensors", "models.generator"} <= set(modules)
     assert {"torch", "numpy"} <= library_versions(modules).keys()
+    edited = {"models.warp", "pipeline.errors", "pipeline.runtime.progress"}  # the last two change no result
+    assert edited <= set(modules)
     monkeypatch.setattr(
         fingerprint,
         "_released",
-        lambda: {name: fingerprint.module_hash(name) for name in modules if name != "models.warp"},
+        lambda: {name: fingerprint.module_hash(name) for name in modules if name not in edited},
     )
     assert edited_modules(modules) == {"models.warp": fingerprint.module_hash("models.warp")}
 
