@@ -82,7 +82,7 @@ def cityscapes(divisor: int) -> params.Train:
 
 def synthesis(p: params.Train, scales: int, width: int, height: int, device: str) -> Callable[[], object]:
     """A function that generates one frame and copies it to the CPU."""
-    generator = VideoGenerator(**{**p.generator.model_dump(), "scales": scales}, map_channels=MAPS.channels)
+    generator = VideoGenerator(**{**p.generator.arguments(), "scales": scales}, map_channels=MAPS.channels)
     generator.to(device, memory_format=torch.channels_last)  # type: ignore[call-overload]
     past = p.generator.past_frames
     maps, foreground, before = (

@@ -24,6 +24,7 @@ from pipeline.params import yaml_file
 from pipeline.params.metrics import BY_KEY
 from pipeline.project.recipes import OVERLAYS
 from pipeline.vision import visualize
+from tests.support.custom_generators import EXAMPLES
 from tests.support.stand_ins import maskrcnn_of_cars
 from tests.support.tiny_transformers import save_tiny_captioner, save_tiny_model
 from tests.support.video_frames import pan
@@ -133,6 +134,12 @@ FOOTAGE = {
 SHORT = {"earlier_phases": [], "steps": 2, "sequence_frames": 4}
 GIVEN = {"segmentation_model": {"architecture": None}, "segmentation": {"backend": "given"}}
 
+
+def custom_generator(example: str, **options: int) -> Case:
+    generator = {"file": str(EXAMPLES / example), "options": {"width": 4, **options}}
+    return Case(["train", "synthesize"], {**GIVEN, "train": {**SHORT, "steps": 1, "generator": generator}})
+
+
 CASES = {
     "smoke": Case(
         ["segmentation_model", "segmentation", "train", "synthesize", "evaluate", "methods", "tables"],
@@ -208,6 +215,8 @@ CASES = {
         },
         prepare=own_loss,
     ),
+    "spade": custom_generator("recurrent_spade.py", levels=1),
+    "flow_matching": custom_generator("flow_matching.py", levels=1, steps=1),
     "segformer": Case(
         ["segmentation_model", "segmentation"],
         {**FOOTAGE, "segmentation_model": {"pretrained_weights": "./segformer"}},

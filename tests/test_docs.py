@@ -26,7 +26,7 @@ from tests.support.documents import DOCUMENTS, examples, save_model_of_edges_and
 from tests.support.untrained import save_untrained
 
 NOT_IN_THE_CODE = re.compile(
-    r"(backends|losses)/\w+\.py|.*/(farneback|brightness)\.py|pipeline\.py"  # examples of the reader's own files
+    r"(backends|losses|generators)/\w+\.py|.*/(farneback|brightness)\.py|pipeline\.py"  # files of the reader
     r"|KillWait|sep_testlist.txt|spatial_correlation_sampler"  # names in other programs
     r"|\w+_k|first_changed|(fvd|pck)_(network|size|window)"  # keys that the code puts together
 )
@@ -107,6 +107,18 @@ def test_names_of_code_exist(document):
 )
 def test_a_name_that_is_gone_is_found(name):
     assert not exists_in_the_code(name)
+
+
+def test_pages_that_messages_and_comments_name_exist():
+    """Also the heading, in "see HEADING in PAGE"."""
+    named = {
+        mention
+        for text in (*source_files().values(), (REPOSITORY / "notebooks/quickstart.ipynb").read_text())
+        for mention in re.findall(r"(?:see ([A-Z][\w ]+) in )?(?<![\w/])(docs/[\w/-]+\.md)", text)
+    }
+    assert ("Disk space", "docs/guide/paper.md") in named
+    assert [page for _, page in named if not (REPOSITORY / page).is_file()] == []
+    assert [heading for heading, page in named if f"# {heading}" not in (REPOSITORY / page).read_text()] == []
 
 
 def test_the_graph_in_the_readme_names_real_stages():

@@ -40,9 +40,9 @@ WRITERS = {
 }
 """Each argument that names an output: a command, and one of its own files or how it treats an existing path."""
 ONLY_READ = {
-    "new": "path edited remove cut_out blur frames labels",
+    "new": "path edited remove cut_out blur frames labels generator",
     "run": "path",
-    "synthesize": "video maps image_generator first_frames",
+    "synthesize": "video maps image_generator first_frames generator",
     "predict": "seen",
     "import": "folder",
     "score": "real fake",

@@ -93,7 +93,13 @@ def add_new(commands: Commands) -> None:
         help="the shorter side of the generated video, in any number of pixels, but at most that of the footage; "
         "`low` is small and fast, without a refiner; "
         "with this option, a street or person gets a plain model instead of an application; "
-        "the default depends on the task: see docs/guide/resolution.md",
+        "the default depends on the task: see docs/guide/tasks.md",
+    )
+    new.add_argument(
+        "--generator",
+        type=Path,
+        metavar="FILE",
+        help="train the custom generator in this file, with --resolution low: see docs/guide/custom-code.md",
     )
     new.add_argument(
         "--max-frames",

@@ -8,6 +8,8 @@ from typing import Any
 from pipeline.errors import InputError
 from pipeline.project import add_dataset, choices
 from pipeline.project.create import create_if_missing
+from pipeline.project.generator_choice import GeneratorChoice
+from pipeline.project.resolution import LOW
 
 WITHOUT_CHOICES = (None, "edit", "portrait")
 """The values of --task that take no options about frames, labels and clips. None stands for --like."""
@@ -73,6 +75,16 @@ def _check_recipe_options(args: Namespace, task: str | None) -> None:
         raise InputError(
             "--max-frames and --group-by only work with --task street, person, face, edges, depth or pairs"
         )
+    if args.generator and (task in WITHOUT_CHOICES or args.cut_out or args.trainer or args.size):
+        raise InputError(
+            "--generator only works with --task street, person, face, edges, depth or pairs, "
+            "without --cut-out, --for and --size; with --like, set train.generator.file afterwards"
+        )
+    if args.generator and choices.parse_resolution(args.resolution) not in ("", LOW):
+        raise InputError(
+            f"--resolution {args.resolution} needs a refiner, which does not work with --generator: "
+            "leave it out, and raise clips.width and clips.height in params.yaml instead"
+        )
     if args.group_by and args.stills:
         raise InputError("--group-by does not work with --stills, which are split one by one: leave it out")
     if args.resolution and args.cut_out:
@@ -101,7 +113,8 @@ def _parse_choices(args: Namespace) -> choices.Choices:
         for_diffusion=args.trainer == "diffusion",
         caption=args.caption,
         estimate_depth=args.estimate_depth,
-        resolution=choices.parse_resolution(args.resolution),
+        resolution=LOW if args.generator else choices.parse_resolution(args.resolution),
+        generator=GeneratorChoice.read(args.generator) if args.generator else None,
         gpus=args.gpus,
         stills=args.stills,
         edges=args.edges,
@@ -130,7 +143,7 @@ def _reject_url(path: Path | None) -> None:
         url = str(path).replace(":/", "://", 1)  # Path drops the second slash
         raise InputError(
             f"{url} is not a local path: run `dvc import-url {url} raw`, then `vid2vid new raw`; "
-            "see docs/guide/several-machines.md"
+            "see S3 in docs/guide/projects.md"
         )
 
 

@@ -71,7 +71,15 @@ def _add_synthesize(commands: Commands) -> None:
         metavar="N",
         help="write N videos in which objects look different: OUT-1.mp4, OUT-2.mp4, ...",
     )
-    video.add_argument("--seed", type=int, default=0, help="random seed for the appearance of objects; default: 0")
+    video.add_argument(
+        "--seed",
+        type=int,
+        default=0,
+        help="random seed for the look of objects, or of a custom generator; default: 0",
+    )
+    video.add_argument(
+        "--generator", type=Path, metavar="FILE", help="the Python file of an exported custom generator, which is run"
+    )
     add_device_option(video)
 
 

@@ -41,7 +41,8 @@ def write(dataset: str, folder: Path, licence: str | None, *, has_results: bool 
     """
     if not paths.stage(dataset, "clips").is_dir():
         return
-    model = open_folder(ModelFolder.find(folder.absolute()))
+    train = params_file.load(paths.PARAMS).entry(dataset).train
+    model = open_folder(ModelFolder.find(folder.absolute()).with_generator_file(train.generator.path))
     kind = model.kind
     example = examples.from_dataset(dataset, kind)
     if not kind.has(Landmarks):  # these are among the references
@@ -65,7 +66,8 @@ def write(dataset: str, folder: Path, licence: str | None, *, has_results: bool 
         "maps": " and ".join(kind.names()),
         "frames": sum(row["num_frames"] for row in seen),
         "seconds": sum(row["num_frames"] / float(Fraction(row["frames_per_second"])) for row in seen),
-        "has_generator": params_file.load(paths.PARAMS).entry(dataset).train.generator_steps > 0,
+        "has_generator": train.generator_steps > 0,
+        "custom_file": getattr(model.generator.network, "file", Path()).name,
         "width": width,
         "height": height,
         "classes": list(kind.palette.names().values()) if kind.palette else [],

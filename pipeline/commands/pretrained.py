@@ -22,7 +22,7 @@ from pipeline.inference.folder import (
     STATISTICS_FILE,
     ModelFolder,
 )
-from pipeline.inference.generator import TrainedGenerator, TrainedImageGenerator
+from pipeline.inference.generator import TrainedGenerator, TrainedImageGenerator, is_custom, read_kind
 from pipeline.io import outputs
 from pipeline.runtime.hashing import file_sha256
 from pipeline.runtime.progress import notice
@@ -90,11 +90,17 @@ def _stem(model: ModelFolder) -> str:
 
 def _write(model: ModelFolder, out: Path) -> None:
     stem = _stem(model)
-    kind = (TrainedGenerator if stem == "generator" else TrainedImageGenerator)(model.networks, "cpu").kind
+    if has_own_code := is_custom(model.networks):
+        kind = read_kind(model.networks)
+    else:
+        kind = (TrainedGenerator if stem == "generator" else TrainedImageGenerator)(model.networks, "cpu").kind
+    assert kind
     out.mkdir()
     shutil.copyfile(model.networks / f"{stem}.json", out / f"{stem}.json")
     weights = load_file(model.networks / f"{stem}.safetensors")
-    save_file({name: weight.half() for name, weight in weights.items()}, out / f"{stem}.safetensors")
+    if not has_own_code:  # its buffers, such as a noise schedule, may need their precision
+        weights = {name: weight.half() for name, weight in weights.items()}
+    save_file(weights, out / f"{stem}.safetensors")
     shutil.copymode(out / f"{stem}.json", out / f"{stem}.safetensors")  # safetensors lets only the owner read the file
     if stem == "generator":
         if first_frames := model.first_frames:

@@ -33,6 +33,8 @@ class Need(StrEnum):
     """It counts in the key, so datasets do not share the result."""
     OWN_LABELS = "own_labels"
     """The folder that `vid2vid label` writes, or None."""
+    GENERATOR = "generator"
+    """The section `train.generator`, for its file. That counts in the key through the stage's inputs."""
     MODELS = "models"
     """The folders of `Entry.models_for`, or None. dvc.yaml cannot list them, because only some datasets take any."""
 
@@ -146,7 +148,7 @@ class Stage:
 
     def models(self, entry: params.Entry) -> list[str]:
         """Returns the stages whose trained models it also reads for this data set."""
-        return entry.models_for("vid2vid", entry.train.seed) if Need.MODELS in self.needs else []
+        return entry.models_for(entry.trained_method, entry.train.seed) if Need.MODELS in self.needs else []
 
     def settings_of(self, entry: params.Entry) -> dict[str, params.Section]:
         """Returns the values of `settings` for a dataset."""

@@ -11,10 +11,11 @@ from itertools import product
 from pathlib import Path
 from typing import Any, ClassVar
 
-from pipeline import params, paths
+from pipeline import params, paths, weights
 from pipeline.engine import extra_maps, page_notes
 from pipeline.engine.checks import duplicates, file_roles, sequence_checks, split_leaks
 from pipeline.engine.declaration import ALL_MAPS, MAPS, Need, Stage
+from pipeline.engine.needed_weights import weight_settings
 from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError, did_you_mean
 from pipeline.io import captions, manifest
@@ -27,7 +28,7 @@ from pipeline.preprocessing.clips.sources import SourceSequence, find_sequences
 from pipeline.preprocessing.clips.sources.sequence_parameters import SequenceParameters
 from pipeline.preprocessing.conditions.extra import ExtraMapCondition
 from pipeline.preprocessing.conditions.maps import Maps
-from pipeline.runtime.hashing import key_of
+from pipeline.runtime.hashing import file_sha256, key_of
 
 Inputs = dict[str, Any]
 """What a job reads, as keys of earlier results or hashes of raw files."""
@@ -389,6 +390,15 @@ class SplitJobs(JobKind):
             (output / paths.EXTRA_MAPS).write_text("\n".join(names))
 
 
+def own_code_hashes(p: params.Train) -> dict[str, str]:
+    """Returns the sha256 of the custom generator and losses, by their names in params.yaml."""
+    for name, file in p.own_files().items():
+        if not file.is_file():
+            setting = "train.generator" if name == p.generator.file else "train.losses"
+            raise InputError(f"{setting}: there is no file {file}: give its path from the folder of {paths.PARAMS}")
+    return {name: file_sha256(file) for name, file in p.own_files().items()}
+
+
 class MethodJobs(JobKind):
     """A job called METHOD-SEED for each training that the tables compare."""
 
@@ -403,8 +413,16 @@ class MethodJobs(JobKind):
             start: Inputs = {name: models[name] for name in self.entry.models_for(method, seed)}
             if tables.from_train and params.continues_frames(method):
                 start["first_frame"] = self.entry.synthesize.first_frame
+            if method == "custom":
+                start |= self._custom_inputs()
             inputs[f"{method}-{seed}"] = {**shared, "method": method, "seed": seed, **start}
         return inputs
+
+    def _custom_inputs(self) -> Inputs:
+        """The stage's settings leave out the custom generator, so that an edit retrains no baseline."""
+        options = self.entry.train.generator.options
+        named = {setting: weights.sha256_of(value) for setting, value in weight_settings("options", options)}
+        return {"own_code": own_code_hashes(self.entry.train), "options": options, "option_weights": named}
 
     def arguments(self, name: str, inputs: Inputs) -> dict[str, Any]:
         method, seed = inputs["method"], inputs["seed"]

@@ -53,7 +53,7 @@ class Job:
     """What the key is a hash of. Only a job with a subjob for each clip has it."""
     code: dict[str, str] = field(default_factory=dict)
     """The hash of each module, as it was when the key was made."""
-    loss_hashes: dict[str, str] = field(default_factory=dict)
+    own_hashes: dict[str, str] = field(default_factory=dict)
     """The same for the file of each custom loss."""
     processes: int = 1
     """With more, torchrun computes it in one process for each device."""
@@ -158,7 +158,7 @@ def _job_maker(keys: StageKeys) -> Callable[[str, str, Inputs, dict[str, Any]], 
     called, device = stage.for_application(entry.application), keys.all_params.machine.device
     declared = {*called.inputs, *called.needs, *job_kind(stage).item}
     root = raw_files.root(params.raw_path(entry.source) or Path()).resolve()
-    of_dataset = {"root": root, "task": entry.task, "dataset_name": dataset}
+    of_dataset = {"root": root, "task": entry.task, "dataset_name": dataset, "generator": entry.train.generator}
     made_by = {**keys.shared, "version": stage.version_for(entry.application), "libraries": keys.libraries}
     starts_processes = stage.trains_generator and torchrun.this_process().world_size == 1
     processes = parallel_training.training_processes(stage.name, dataset, keys.all_params) if starts_processes else 1
@@ -171,7 +171,7 @@ def _job_maker(keys: StageKeys) -> Callable[[str, str, Inputs, dict[str, Any]], 
             context = keys.add_folders(context, key, inputs)
         key_fields = keys.key_fields(inputs) if called.has_clip_subjobs else None
         job = Job(stage, name, key, keys.store, called, arguments, context, keys.libraries, device, keys.threads)
-        loss_hashes = keys.shared.get("own_losses", {})
-        return replace(job, key_fields=key_fields, code=keys.code, loss_hashes=loss_hashes, processes=processes)
+        own_hashes = keys.shared.get("own_losses", {}) | inputs.get("own_code", {})
+        return replace(job, key_fields=key_fields, code=keys.code, own_hashes=own_hashes, processes=processes)
 
     return make_job

@@ -46,8 +46,8 @@ def _for_single_frames(entry: params.Entry) -> dict[str, params.Section]:
     return {"p": entry.train_image_generator.apply_to(entry.train)}
 
 
-def _without_refiner(entry: params.Entry) -> dict[str, params.Section]:
-    return {"p": entry.train.generator_settings()}
+def _for_baselines(entry: params.Entry) -> dict[str, params.Section]:
+    return {"p": entry.train.generator_settings().with_generator(entry.train.generator.built_in())}
 
 
 STAGES = {
@@ -147,7 +147,7 @@ STAGES = {
             function="pipeline.preprocessing.dataset.quality:run_clip",
             per="clip",
             inputs=("clips", ALL_MAPS, "optical_flow"),
-            version=4,
+            version=5,
             is_used=_has_maps_or_flow,
         ),
         Stage(
@@ -207,7 +207,7 @@ STAGES = {
             per="clip",
             inputs=("clips", MAPS, "train", "train_image_generator"),
             settings={"p": params.Synthesize},
-            needs=(Need.ROOT, Need.TASK),
+            needs=(Need.ROOT, Need.TASK, Need.GENERATOR),
             version=3,
             only_for=((2, "edit"), (3, "place")),
             splits=("test",),
@@ -248,8 +248,8 @@ STAGES = {
             per="method",
             inputs=("clips", MAPS, "optical_flow", "dataset"),
             settings={"p": params.Train, "videos": params.Synthesize},
-            needs=(Need.TASK, Need.MODELS),
-            derived_settings=_without_refiner,
+            needs=(Need.TASK, Need.GENERATOR, Need.MODELS),
+            derived_settings=_for_baselines,
             needs_tests=True,
             dvc_file=paths.TABLES_DVC_YAML,
             uses_device=True,

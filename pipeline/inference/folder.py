@@ -16,7 +16,7 @@ The rest is gathered from params.yaml and the other stages.
 import json
 import shutil
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from math import ceil
 from pathlib import Path
 from typing import Any, cast
@@ -58,6 +58,8 @@ class ModelFolder:
     """The settings of the data set, if the model has one in this project."""
     step: int | None = None
     """If it is a saved step of that data set's training, and not its result."""
+    generator_file: Path | None = None
+    """The code of a custom generator, as the user or params.yaml names it."""
 
     @classmethod
     def find(cls, model: str | Path) -> "ModelFolder":
@@ -86,7 +88,11 @@ class ModelFolder:
 
     @classmethod
     def of_dataset(cls, name: str, networks: Path, step: int | None = None) -> "ModelFolder":
-        return cls(name, networks, _stored_settings(name, load(paths.PARAMS).entry(name)), step)
+        entry = _stored_settings(name, load(paths.PARAMS).entry(name))
+        return cls(name, networks, entry, step, entry.train.generator.path)
+
+    def with_generator_file(self, file: Path | None) -> "ModelFolder":
+        return replace(self, generator_file=file or self.generator_file)
 
     def limits(self) -> Iterator[str]:
         """Yields what a model lacks if its training had not ended."""

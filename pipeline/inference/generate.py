@@ -12,6 +12,7 @@ from torch import Tensor
 from models.video_generator import Generated, State
 from pipeline.errors import InputError
 from pipeline.inference.appearances import Appearances
+from pipeline.inference.custom_generator import seeded_if_custom
 from pipeline.inference.generator import TrainedGenerator, TrainedImageGenerator
 from pipeline.inference.step import Window, forward_input, next_window, step
 from pipeline.params.extra_maps import INPUT
@@ -126,6 +127,7 @@ def generate(
     first_frames: UInt8[np.ndarray, "t h w 3"] | None = None,
     optical_flow: Iterable[Float16[np.ndarray, "h w 2"]] | None = None,
     shot: ShotState | None = None,
+    seed: int = 0,
 ) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
     """Yields the frames of a video. `maps` has one item for each frame: see `read_frame_maps`.
 
@@ -133,6 +135,7 @@ def generate(
     video is shorter.
     `optical_flow`: from each frame to the one before, in pixels, if the generator `sees_real_flow`.
     `shot`: the state after the earlier frames of the shot. It is updated.
+    `seed`: for a custom generator. Each frame of a shot has its own random numbers, so a resumed run repeats them.
     """
     network = generator.network
     shot = shot or ShotState()
@@ -150,7 +153,7 @@ def generate(
             yield shot.first_frames[shot.num_frames - 1]
             continue
         flow = None if motion is None else torch.from_numpy(motion).to(device)
-        with torch.autocast(device, torch.bfloat16, enabled=faster):
+        with torch.autocast(device, torch.bfloat16, enabled=faster), seeded_if_custom(network, seed, shot.num_frames):
             rgb, state = step(network, generator.kind, shot.window, State(shot.past), flow)
         shot.past = state.past
         shot.first_frames.clear()

@@ -25,9 +25,11 @@ from models.slim import slim_weights
 from models.video_generator import VideoGenerator
 from pipeline import applications
 from pipeline.errors import InputError, as_input_error
-from pipeline.inference import channel_matching
+from pipeline.inference import channel_matching, provenance
+from pipeline.inference.custom_generator import CustomGenerator
 from pipeline.io import outputs
 from pipeline.preprocessing.conditions.maps import ChannelName, MapKind
+from pipeline.runtime.hashing import file_sha256
 from pipeline.runtime.progress import notice
 
 MATCH_BY_NAME = "set train.initial_channels to by_name"
@@ -43,8 +45,10 @@ class SingleFrameNetwork(nn.Module):
     multiple = 1
 
 
-Network = VideoGenerator | FrameByFrame | SingleFrameNetwork | Baseline
-CLASSES: dict[str, type[Network]] = {cls.__name__: cls for cls in get_args(Network)}
+BuiltInNetwork = VideoGenerator | FrameByFrame | SingleFrameNetwork | Baseline
+Network = BuiltInNetwork | CustomGenerator
+CLASSES: dict[str, type[BuiltInNetwork]] = {cls.__name__: cls for cls in get_args(BuiltInNetwork)}
+"""Those that a model's description may name. It must never name a file to run."""
 
 
 def save_generator(
@@ -57,9 +61,9 @@ def save_generator(
     folder.mkdir(parents=True, exist_ok=True)
     inner = generator.coarse if isinstance(generator, RefinedGenerator) else generator
     name = "image_generator" if isinstance(inner, FrameByFrame) else "generator"
-    save_file(
-        {key: weight.contiguous() for key, weight in generator.state_dict().items()}, folder / f"{name}.safetensors"
-    )
+    # safetensors refuses tensors that share memory, as tied weights do
+    weights = {key: x.clone(memory_format=torch.contiguous_format) for key, x in generator.state_dict().items()}
+    save_file(weights, folder / f"{name}.safetensors")
     description: dict[str, Any] = {
         "class": type(generator).__name__,
         "generator": arguments,
@@ -85,9 +89,12 @@ def update_description(folder: Path, **values: Any) -> None:
 class TrainedGenerator:
     """A generator in `network`, and in `kind` the maps that it needs."""
 
-    def __init__(self, folder: Path, device: str) -> None:
-        self.network, self.kind = _load(folder, "generator", device)
+    def __init__(self, folder: Path, device: str, file: Path | None = None) -> None:
+        """`file`: the code of a custom generator. Only the user may name it, never the model's folder."""
         description = _read_description(folder)
+        self.network, self.kind = (
+            _load_custom(folder, file, device) if is_custom(folder) else _load(folder, "generator", device)
+        )
         self.mixtures: dict[str, Any] = description.get("mixtures", {})
         """By label id, the mixture of Gaussians of its instances' features. Empty without an encoder."""
         self.looks: list[list[list[float]]] = description.get("looks", [])
@@ -121,6 +128,37 @@ def _load(folder: Path, name: str, device: str) -> tuple[Any, MapKind]:
     # Without eval(): batch norms use the statistics of each frame, as in NVIDIA's published models.
     network.to(device, memory_format=torch.channels_last)
     return network.requires_grad_(False), kind
+
+
+def is_custom(folder: Path) -> bool:
+    return _read_description(folder).get("class") == CustomGenerator.__name__
+
+
+def was_trained_with(folder: Path, file: Path) -> bool:
+    """Returns whether the custom generator in `folder` was trained with exactly this code."""
+    return bool(_read_description(folder)["generator"]["sha256"] == file_sha256(file))
+
+
+def _load_custom(folder: Path, file: Path | None, device: str) -> tuple[Any, MapKind]:
+    with as_input_error(f"{folder}: the trained generator is damaged, retrain it"):
+        values, weights = _read_description(folder), load_file(folder / "generator.safetensors")
+        kind, options = MapKind.from_attributes(values["maps"]), dict(values["generator"]["options"])
+        name = values["generator"]["file"]
+    copies = folder / provenance.OWN_FILES
+    original = next((copy for copy in sorted(copies.rglob("*.py")) if copy.name == name), name)
+    advice = f"read {original}, then name it with --generator, or with vid2vid.load(..., generator=FILE)"
+    if not file:
+        raise InputError(f"{folder} has a custom generator, and a model never runs code: {advice}")
+    if not file.is_file():
+        raise InputError(f"there is no file {file}: {advice}")
+    if not was_trained_with(folder, file):
+        notice(f"warning: {file} differs from the file that trained this model, which is {original}")
+    network = CustomGenerator(file, kind.channels, options)
+    try:
+        network.load_state_dict(weights)
+    except RuntimeError:
+        raise InputError(f"the weights in {folder} do not fit {file}: retrain the model, or use {original}") from None
+    return network.to(device).eval().requires_grad_(False), kind
 
 
 def _build(description: dict[str, Any]) -> Any:

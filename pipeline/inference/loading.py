@@ -17,12 +17,13 @@ def open_folder(folder: ModelFolder, device: str = "cpu") -> Model:
     return loaded
 
 
-def open_networks(networks: Path, task: Task, device: str) -> Model:
+def open_networks(networks: Path, task: Task, device: str, generator_file: Path | None = None) -> Model:
     """Opens a model for a stage, which has the folder with the weights and knows the task.
 
     The weights are read when they are first needed.
     """
-    return _create_model(ModelFolder(str(networks), networks, entry=None), task, device)
+    folder = ModelFolder(str(networks), networks, entry=None, generator_file=generator_file)
+    return _create_model(folder, task, device)
 
 
 def _create_model(folder: ModelFolder, task: Task, device: str) -> Model:

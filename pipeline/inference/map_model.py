@@ -115,17 +115,17 @@ class MapModel(Model):
         checked: Iterable[FrameMaps] = self._convert_maps(maps)
         if self.generator.mixtures:  # the appearances are chosen for the whole video
             checked = list(checked)
-        return self._generate(with_appearances(lambda: checked, self.generator, seed), None)
+        return self._generate(with_appearances(lambda: checked, self.generator, seed), None, seed)
 
     def _generate(
-        self, maps: Iterator[FrameMaps], first_frames: np.ndarray | None, shot: ShotState | None = None
+        self, maps: Iterator[FrameMaps], first_frames: np.ndarray | None, seed: int, shot: ShotState | None = None
     ) -> Iterator[Picture]:
         shot = shot or ShotState()
         if first_frames is None and self.image_generator:
             first = list(islice(maps, max(0, self.generator.network.past_frames - shot.num_frames)))
             first_frames = generate_single_frames(self.image_generator, first, self.device) if first else None
             maps = chain(first, maps)
-        yield from generate(self.generator, maps, self.device, first_frames, shot=shot)
+        yield from generate(self.generator, maps, self.device, first_frames, shot=shot, seed=seed)
 
     @cached_property
     def image_generator(self) -> TrainedImageGenerator | None:
@@ -198,7 +198,7 @@ class MapModel(Model):
         for follows_cut, maps in split_at_cuts(frames):
             if follows_cut:
                 state.shot = ShotState()
-            for rgb in self._generate(maps, None if follows_cut else first_frames, state.shot):
+            for rgb in self._generate(maps, None if follows_cut else first_frames, state.seed, state.shot):
                 state.num_frames += 1
                 yield rgb
 
@@ -247,7 +247,7 @@ class MapModel(Model):
     ) -> Iterator[Picture]:
         stored = read_frame_maps(maps, range(len(maps)), self.generator, seed)
         for shot in shots:
-            yield from self._generate(islice(stored, len(shot)), None if shot.start else first_frames)
+            yield from self._generate(islice(stored, len(shot)), None if shot.start else first_frames, seed)
 
     # The stage `synthesize`
 

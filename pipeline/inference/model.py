@@ -65,7 +65,7 @@ class Model(ABC):
     def generator(self) -> "TrainedGenerator":
         from pipeline.inference.generator import TrainedGenerator  # imports torch
 
-        return TrainedGenerator(self.folder.networks, self.device)
+        return TrainedGenerator(self.folder.networks, self.device, self.folder.generator_file)
 
     @property
     def kind(self) -> MapKind:
@@ -94,6 +94,7 @@ class Model(ABC):
         """Yields a generated frame for each RGB frame of a video.
 
         `seed` changes how objects look, if the model was trained with `train.appearance`.
+        It also seeds the random numbers of a custom generator.
         `face`: which of several faces to follow, counted from 1 on the left; None = the largest.
         `whole_frame`: put the face of a portrait into the whole picture of its footage.
         """

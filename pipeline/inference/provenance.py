@@ -9,7 +9,7 @@ from pipeline.errors import as_input_error
 
 FILE = "made_by.json"
 OWN_FILES = "own_files"
-"""A folder beside it, with copies of the project's losses and tables that the settings name. Nothing runs them."""
+"""A folder beside it, with copies of the generator, losses and tables that the settings name. Nothing runs them."""
 UNKNOWN = "unknown"
 NON_FINITE = "$float"
 """JSON has no infinity or NaN, so such an option is stored as {"$float": "Infinity"}."""

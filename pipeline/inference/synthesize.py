@@ -4,6 +4,8 @@ from pathlib import Path
 
 from pipeline import params, paths
 from pipeline.context import StageContext
+from pipeline.errors import InputError
+from pipeline.inference.generator import was_trained_with
 from pipeline.inference.loading import open_networks
 from pipeline.inference.model import StoredClip
 from pipeline.params.tasks import Task
@@ -21,12 +23,16 @@ def run_clip(
     real_flow: Path | None = None,
     root: Path = Path(),
     task: Task = "maps",
+    generator: params.Generator | None = None,
 ) -> None:
     """Writes `video.mp4` and `frames.zip`.
 
     `real_flow`: the clip's optical flow, for the one method in `tables` that sees it.
     """
-    model = load_once(open_networks, paths.networks(train), task, context.device)
+    file = generator.path if generator else None
+    if file and not was_trained_with(paths.networks(train), file):
+        raise InputError(f"{file} was edited after the training: run again")
+    model = load_once(open_networks, paths.networks(train), task, context.device, file)
     clip = StoredClip(
         clips, maps, root=root, image_generator=paths.networks(train_image_generator), real_flow=real_flow
     )

@@ -10,5 +10,5 @@ def match_memory_layouts(optimizer: torch.optim.Optimizer) -> None:
     """
     for weight, state in optimizer.state.items():
         for name, value in state.items():
-            if value.shape == weight.shape:
+            if isinstance(value, torch.Tensor) and value.shape == weight.shape:
                 state[name] = torch.empty_like(weight).copy_(value)

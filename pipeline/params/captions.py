@@ -11,7 +11,7 @@ SMOLVLM2 = "HuggingFaceTB/SmolVLM2-500M-Video-Instruct@4cde9d208e19519c36917aa17
 
 
 class Captions(OptionalBackend):
-    """A caption for each clip that has none: see docs/guide/captions.md. Only a dataset has this section."""
+    """A caption for each clip that has none: see docs/guide/export.md. Only a dataset has this section."""
 
     backend: str | None = None
     """`transformers`, or the path of a custom backend, with .py. null = no model writes captions."""

@@ -329,7 +329,7 @@ catalog:
     instances: {backend: null}
     edges: {backend: canny}
 
-  # Videos of talking people: see docs/guide/faces.md. The training is NVIDIA's scripts/face/train_512.sh,
+  # Videos of talking people: see docs/guide/paper.md. The training is NVIDIA's scripts/face/train_512.sh,
   # for the 720 training videos of FaceForensics++.
   faceforensics:
     <<: *unchanged
@@ -399,7 +399,7 @@ catalog:
       batch_size: 1
     synthesize: {first_frame: image_generator}
 
-  # Videos of one dancer: see docs/guide/people.md. Videos in the folder test/ are for testing. The training is
+  # Videos of one dancer: see docs/guide/paper.md. Videos in the folder test/ are for testing. The training is
   # NVIDIA's scripts/pose/train_256p.sh and train_512p.sh, for 6,300 frames.
   dance:
     <<: *unchanged

@@ -90,10 +90,15 @@ class Entry(Section):
         """Takes the name of a section, or of an extra map."""
         return self.extra_maps.get(name) or getattr(self, name)
 
+    @property
+    def trained_method(self) -> str:
+        """The method of the tables that the stage `train` trains."""
+        return "custom" if self.train.generator.file else "vid2vid"
+
     def models_for(self, method: str, seed: int) -> list[str]:
         """Returns the stages whose trained models this method of the tables takes."""
         is_comparable = self.train.generator_settings() == self.train.for_comparison()
-        is_trained = (method, seed) == ("vid2vid", self.train.seed) and is_comparable
+        is_trained = (method, seed) == (self.trained_method, self.train.seed) and is_comparable
         has_first_frames = results.continues_frames(method) and self.synthesize.first_frame == "image_generator"
         taken = {"train": is_trained, "train_image_generator": has_first_frames}
         return [stage for stage in taken if taken[stage] and self.tables.from_train]
@@ -102,7 +107,10 @@ class Entry(Section):
     @classmethod
     def _tables_follow_train(cls, tables: results.Tables, others: Any) -> results.Tables:
         train = others.data.get("train")  # None if it is wrong
-        return tables.with_first_seed(train.seed) if train and tables.from_train else tables
+        if not train:
+            return tables
+        tables = tables.with_custom(bool(train.generator.file))
+        return tables.with_first_seed(train.seed) if tables.from_train else tables
 
     @model_validator(mode="after")
     def _sections_fit_together(self) -> "Entry":
@@ -110,6 +118,7 @@ class Entry(Section):
         problems = [
             *_problems_of_extra_maps(self),
             *problems_of_task(self),
+            *_problems_of_custom_generator(self),
             *_problems_of_training(self),
             *_problems_of_refiner(self),
             *_problems_of_clip_length(self),
@@ -324,6 +333,18 @@ def _problems_of_training(e: Entry) -> Iterator[str]:
             "synthesize.first_frame is itself, "
             "but with train.start_from_nothing 0 the model does not learn to begin a video"
         )
+
+
+def _problems_of_custom_generator(e: Entry) -> Iterator[str]:
+    if not e.train.generator.file:
+        return
+    if e.application:
+        yield f"train.generator.file does not work with the {e.application} application: use `vid2vid new --generator`"
+    for name in ("refiner", "appearance", "initial_weights"):
+        if getattr(e.train, name):
+            yield f"train.{name} does not work with train.generator.file: set it to null"
+    if e.synthesize.first_frame != "itself":
+        yield "synthesize.first_frame must be itself with train.generator.file, which takes no past frames"
 
 
 def _problems_of_refiner(e: Entry) -> Iterator[str]:

@@ -37,7 +37,7 @@ MapName = Annotated[str, AfterValidator(checked_map_name)]
 
 
 class ExtraMap(Backend):
-    """A map with any number of channels: see docs/guide/maps.md. Only a dataset has this section."""
+    """A map with any number of channels: see docs/guide/tasks.md. Only a dataset has this section."""
 
     options: dict[str, Any] = Field(default={})
     """Keyword arguments of `build` in the file of the backend."""

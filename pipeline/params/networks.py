@@ -1,10 +1,11 @@
 """Settings of the networks that a training builds."""
 
+from pathlib import Path
 from typing import Annotated, Any, Literal
 
-from pydantic import Field, model_validator
+from pydantic import Field, JsonValue, model_validator
 
-from pipeline.params.section import Count, CountOrZero, Few, Section
+from pipeline.params.section import Count, CountOrZero, Few, MayBeEmpty, Section
 
 
 class Generator(Section):
@@ -53,16 +54,39 @@ class Generator(Section):
     The untrained generator then returns its input, and can change it by up to 64 levels."""
     grey: bool = False
     """Whether the generated frames have no colour."""
+    file: Annotated[str, Field(pattern=r"\.py$")] | None = None
+    """A Python file with a custom generator: see docs/guide/custom-code.md. Of the settings above, only `norm`
+    and `scales` still apply, to the discriminators and the phases. The baselines of the tables use all."""
+    options: Annotated[dict[str, JsonValue], MayBeEmpty] = Field(default={})
+    """Keyword arguments of `build` in that file."""
+
+    @property
+    def path(self) -> Path | None:
+        return Path(self.file).expanduser() if self.file else None
+
+    @property
+    def warps(self) -> bool:
+        return self.warping and not self.file
+
+    def built_in(self) -> "Generator":
+        """Returns the settings without the custom generator."""
+        return self.model_copy(update={"file": None, "options": {}})
 
     def arguments(self) -> dict[str, Any]:
         """Returns the network's arguments. Leaves out the newer ones when they are off."""
-        newer = ("residual", "grey", "computed_motion")
+        newer = ("residual", "grey", "computed_motion", "file", "options")
         return self.model_dump(exclude={name for name in newer if not getattr(self, name)})
 
     @model_validator(mode="after")
     def _each_alone_cannot_warp(self) -> "Generator":
         if self.each_alone and self.warping:
             raise ValueError("each_alone needs warping: false, because there is no previous frame to warp")
+        return self
+
+    @model_validator(mode="after")
+    def _options_need_a_file(self) -> "Generator":
+        if self.options and not self.file:
+            raise ValueError("options are for a custom generator: name its file, or set them to {}")
         return self
 
 

@@ -201,7 +201,40 @@ overlays:
     train:
       refiner: {sequence_frames: 1, weights: {image_gan: 0.3}}
 
-  # 7. Datasets for other trainers. Clips keep their length, and nothing is computed only for our training.
+  # 7. Custom generators. Muon and our highest learning rates may not suit them.
+
+  own_network:
+    train: {optimizer: adam, learning_rate: 0.0005}
+  own_network, quick:
+    train:
+      earlier_phases:
+        - {steps: 700, learning_rate: 0.001, <<: *single, discriminators: false}
+        - {steps: 200, <<: *single}
+  own_network, cpu:
+    train:
+      earlier_phases:
+        - {steps: 2200, learning_rate: 0.001, <<: *single, discriminators: false}
+        - {steps: 600, <<: *single}
+  own_network, gpu:
+    train:
+      earlier_phases:
+        - {steps: 15000, learning_rate: 0.001, <<: *single, batch_size: 2, discriminators: false}
+        - {steps: 5000, <<: *single, batch_size: 2}
+  # One phase of independent windows, each with a frame and the one before. Denoising needs averaged weights.
+  # The discriminators stay on, for the baselines of the tables.
+  own_objective:
+    train:
+      optimizer: adam
+      earlier_phases: []
+      learning_rate: 0.001
+      window_frames: 2
+      sequence_frames: 2
+      video_discriminator: {strides: [1]}
+  own_objective, quick: {train: {steps: 1500, ema_decay: 0.99}}
+  own_objective, cpu: {train: {steps: 4500, ema_decay: 0.995}}
+  own_objective, gpu: {train: {steps: 30000, batch_size: 8, ema_decay: 0.999}}
+
+  # 8. Datasets for other trainers. Clips keep their length, and nothing is computed only for our training.
 
   other_trainer:
     optical_flow: {strides: [1]}

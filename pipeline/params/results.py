@@ -66,6 +66,7 @@ class Evaluate(Section):
 
 
 MethodName = Literal[
+    "custom",
     "vid2vid",
     "pix2pix_hd",
     "covst",
@@ -88,6 +89,7 @@ class Tables(Section):
     """The comparison of `make tables`."""
 
     methods: list[MethodName]
+    """`custom` is the generator of `train.generator.file`. It is compared whenever there is one, also if not listed."""
     seeds: Annotated[list[CountOrZero], Field(min_length=1)]
     """Each method is trained once with each of these random seeds."""
     long_frames: Count
@@ -96,6 +98,10 @@ class Tables(Section):
     """With true, `train.seed` replaces the first seed, and vid2vid with it is the model of the stage `train`.
     Videos begin as `synthesize.first_frame` says. With false, vid2vid is retrained, and begins with real frames
     if `train.start_from_nothing` is 0."""
+
+    def with_custom(self, has_custom: bool) -> "Tables":
+        others = [method for method in self.methods if method != "custom"]
+        return self.model_copy(update={"methods": ["custom", *others] if has_custom else others})
 
     def with_first_seed(self, seed: int) -> "Tables":
         """Replaces the first seed. If `seed` is a later one, it only moves to the front."""

@@ -67,7 +67,7 @@ class TrainImageGenerator(Section):
         norm = "instance" if train.generator.norm == "paper" else train.generator.norm  # as published
         used = {"scales": 2 if self.earlier_phases else 1, "norm": norm}
         changes: dict[str, Any] = {
-            "generator": train.generator.model_copy(update=unused | used),
+            "generator": train.generator.built_in().model_copy(update=unused | used),
             "image_discriminator": train.image_discriminator.model_copy(update={"scales": self.scales}),
             "face_discriminator": None,
             "weights": train.weights.model_copy(update=dict.fromkeys(FACE_WEIGHTS, 0.0)),

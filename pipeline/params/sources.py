@@ -1,4 +1,4 @@
-"""`datasets.NAME.source`: where the frames come from. docs/guide/own-data.md shows the folder layouts."""
+"""`datasets.NAME.source`: where the frames come from. docs/reference/inputs.md shows the folder layouts."""
 
 import re
 from pathlib import Path
@@ -98,13 +98,11 @@ class OwnFiles(Section):
 
     reading: Annotated[int, Field(ge=0, le=READING)] = 0
     """The version of the rules by which files are read. `vid2vid new` writes the newest.
-    1 = `accurate_colours`, `ignore_flashes`, `cut_at_gaps`, `caption_tables` and `use_numbers` are true unless you set
-    them, and footage with the same hash counts once.
-    With `clips.storage: video`, the files say where colour is sampled, and older readers get their colours right.
-    2 = also finds dissolves, wipes, dim cuts and rolling credits, never takes a flash for a cut, and divides a long
-    video among the workers, if its file allows exact jumps.
-    3 = a video that is 1 to 5 % slower than `frames_per_second` keeps all its frames, and for a stream without
-    a rate, that setting states it."""
+    1 = duplicate files count once, stored video has colours that older readers understand, and `accurate_colours`,
+    `ignore_flashes`, `cut_at_gaps`, `caption_tables` and `use_numbers` default to true.
+    2 = also detects dissolves, wipes, dim cuts and rolling credits, and processes long videos in parallel chunks.
+    3 = also keeps all frames of a video that is 1 to 5 % slower than `frames_per_second`, and gives that rate to a
+    stream that stores none."""
     footage: Patterns = []  # noqa: RUF012  # pydantic copies it
     """Patterns of the files in `path` that are footage, such as `'{name}_src.mp4'` or `'{name}/rgb/{frame}.png'`.
     One that begins with `!` leaves files out. Without any, all videos or images are footage."""

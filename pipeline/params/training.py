@@ -71,7 +71,7 @@ class Weights(Section):
 
 
 class OwnLoss(Section):
-    """A custom loss term: see docs/guide/experiments.md."""
+    """A custom loss term: see docs/guide/custom-code.md."""
 
     file: Annotated[str, Field(pattern=r"\.py$")]
     """A Python file with a function `build`."""
@@ -497,6 +497,14 @@ class Train(PhaseSettings):
         """Returns the own losses that have a weight, by their column in losses.csv."""
         return {f"{name}_loss": loss for name, loss in self.losses.items() if loss.weight}
 
+    def own_files(self) -> dict[str, Path]:
+        """Returns the custom generator and losses, by their names in params.yaml."""
+        used: list[Generator | OwnLoss] = [self.generator, *self.own_terms().values()]
+        return {own.file: own.path for own in used if own.file and own.path}
+
+    def with_generator(self, generator: Generator) -> "Train":
+        return self.model_copy(update={"generator": generator})
+
     def for_comparison(self) -> "Train":
         """Turns off the settings that only some methods of the tables support."""
         validation = self.validation.model_copy(update={"every": None, "take": "last"})
@@ -511,7 +519,7 @@ class Train(PhaseSettings):
         if isinstance(phase, RefinerPhase):
             return self._refiner_work(phase)
         patches = phase.discriminators and self.discriminators_see == "maps_and_frames"
-        warped = self.generator.warping and phase.window_frames > 1
+        warped = self.generator.warps and phase.window_frames > 1
         size = 4.0 ** (phase.scales - self.generator.scales)
         return phase.batch_size * phase.window_frames * (2 if patches else 1) * (2 if warped else 1) * size
 

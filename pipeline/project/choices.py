@@ -11,6 +11,7 @@ from pipeline import params
 from pipeline.errors import InputError
 from pipeline.params.sources import checked_group_pattern
 from pipeline.preprocessing.clips.planning import FEWEST
+from pipeline.project.generator_choice import GeneratorChoice
 from pipeline.project.raw_data.held_out_groups import GroupChoice
 from pipeline.project.resolution import LOW, SMALLEST_SIDE, SOURCE
 
@@ -52,6 +53,7 @@ class Choices:
     max_frames: int | None = None
     """The limit of the training frames. None = that of the recipe."""
     groups: GroupChoice = GroupChoice()  # noqa: RUF009  # it is frozen
+    generator: GeneratorChoice | None = None
     min_videos_to_sample: int | None = None
     """Long footage of at least this many videos is only sampled. None = it is read whole, as applications need."""
 

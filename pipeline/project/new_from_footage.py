@@ -41,6 +41,9 @@ def run(name: str, path: Path, task: FootageTask, **options: Any) -> None:
 
 def add(draft: Draft) -> None:
     """Plans the clips of a draft, writes it to params.yaml, and prints a summary."""
+    if custom := draft.choices.generator:
+        draft.tags |= custom.tags
+        draft.change(train={"generator": custom.settings})
     clips, test_frames = draft.clips()
     is_estimated = is_sampled(draft.source) and not draft.choices.for_diffusion
     if is_estimated:
@@ -93,7 +96,7 @@ def _within_frame_limit(draft: Draft, planned: dict[str, Planned]) -> dict[str, 
 
 def _complete_plain_model(draft: Draft, planned: dict[str, Planned], *, is_estimated: bool) -> None:
     """Adds the settings that an application does not get."""
-    if not (draft.choices.keeps_all or cuts_out(draft.source)) and _is_grey(draft):
+    if not (draft.choices.keeps_all or draft.choices.generator or cuts_out(draft.source)) and _is_grey(draft):
         draft.change(train={"generator": {"grey": True}})
         if is_estimated:
             notice("The sampled frames are grey. If others have colour, set train.generator.grey to false.")

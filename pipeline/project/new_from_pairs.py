@@ -94,7 +94,7 @@ def _choose_networks(draft: Draft, first: "_FirstFrames | None", ratio: float) -
         return
     if draft.resolution.coarse_side:
         draft.change(train={"refiner": {"input_scale": scale}})
-    if first and first.suit_residual():
+    if first and not draft.choices.generator and first.suit_residual():
         notice("The input resembles the target, so the generator learns only the difference: train.generator.residual.")
         draft.change(train={"generator": {"residual": True}})
     if not may_refine and ratio > 1 and min(draft.resolution.size) < min(draft.size) / ratio:

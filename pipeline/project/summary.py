@@ -78,7 +78,12 @@ def show(
 def _cost_lines(name: str, entry: params.Entry, clips: Planned, machine: params.Machine) -> Lines:
     num_frames = sum(len(frames) for _, frames in clips)
     yield "time", expected_time(entry, num_frames, machine)
-    if is_worth_a_trial(entry, num_frames, machine):
+    if entry.train.generator.file:
+        yield (
+            "",
+            f"that is for the built-in generator; `vid2vid run {name} --trial` measures yours",
+        )
+    elif is_worth_a_trial(entry, num_frames, machine):
         yield "", f"`vid2vid run {name} --trial` rehearses the run in minutes, and measures it"
     if entry.application:
         return

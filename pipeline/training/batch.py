@@ -162,7 +162,7 @@ def generated_frames(step_input: StepInput, fake: Generated, p: params.Train) ->
     The first is the result. If any frame was blended with the warped previous one, the second has all frames before
     blending.
     """
-    blended = p.generator.warping and not step_input.is_only_first_frame(p.generator.past_frames)
+    blended = p.generator.warps and not step_input.is_only_first_frame(p.generator.past_frames)
     return [flatten_time(fake.image), flatten_time(fake.raw)] if blended else [flatten_time(fake.image)]
 
 

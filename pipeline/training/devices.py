@@ -60,6 +60,13 @@ class Devices:
             for parameter in parameters:
                 parameter.register_post_accumulate_grad_hook(self._start_average)  # type: ignore[no-untyped-call]
 
+    def average_now(self, parameters: Iterable[Tensor]) -> None:
+        """Averages the gradients after the backward pass. Unlike with hooks, the processes may use different layers."""
+        for parameter in parameters if self._accelerator else ():
+            if parameter.grad is None:
+                parameter.grad = torch.zeros_like(parameter)
+            self._start_average(parameter)
+
     def _start_average(self, parameter: Tensor) -> None:
         assert parameter.grad is not None
         parameter.grad /= self.world_size

@@ -43,7 +43,7 @@ def fit(
         state.step = step.number
         if state.validation and training.part_of(int(state.validation[0]["step"])) is not part:
             state.validation = []  # the generator's losses on whole frames cannot be compared with those on crops
-        state.carried = carry_over(fake, step_input.carried, p.group_strides)
+        state.carried = carry_over(fake, step_input.carried, p.group_strides) if fake else None
 
         # Show how the training goes.
         test_terms = _test_terms(part, step, devices) if monitor else {}
@@ -51,7 +51,8 @@ def fit(
         is_stopping = devices.any(bool(signals))
         if monitor:
             if step.number == last_step or step.number % p.preview_every == 0:
-                picture = preview(batch, fake, part.windows.kind, warping=p.generator.warping)
+                fake = fake or part.trainer.sample(step_input, p)
+                picture = preview(batch, fake, part.windows.kind, warping=p.generator.warps)
                 monitor.preview(picture, paths.preview(state.work, step.number), step.number)
             has_all_scales = step.phase.scales == p.generator.scales
             if p.validation.every and has_all_scales and step.number % p.validation.every == 0:
@@ -90,7 +91,7 @@ def _test_terms(part: Part, step: TrainingStep, devices: Devices) -> dict[str, f
     trainer, p = part.trainer, part.windows.p
     fixed_input = start_of_sequence(part.fixed_windows, diagnostics.fixed_window_number(step), devices)
     terms = trainer.test_loss(fixed_input, p, devices)
-    if step.phase.discriminators:
+    if step.phase.discriminators and trainer.discriminators:
         terms |= trainer.aucs(start_of_sequence(part.test_windows, step.number, devices), p, devices)
     return terms
 

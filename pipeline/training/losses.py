@@ -160,7 +160,7 @@ def colours_and_motion(step_input: StepInput, fake: Generated, p: params.Train) 
     terms: Terms = {"reconstruction": reconstruction}
     if step_input.is_only_first_frame(p.generator.past_frames):  # nothing has moved yet
         names = ["temporal_warp"]
-        if p.generator.warping:
+        if p.generator.warps:
             names += ["optical_flow", "flow_warp", "mask"]
         terms |= dict.fromkeys(names, reconstruction.new_zeros(()))
     else:
@@ -181,7 +181,7 @@ def _motion_terms(step_input: StepInput, fake: Generated, real: Float[Tensor, "b
     fake_previous = flatten_time(torch.cat([fake_before, fake.image[:, :-1]], dim=1))
     flicker = temporal_warp_term(flatten_time(fake.image), fake_previous, reference, confidence)
     terms: Terms = {"temporal_warp": flicker}
-    if p.generator.warping:
+    if p.generator.warps:
         terms |= warping_terms(
             real=real,
             real_previous=flatten_time(torch.cat([real_before, batch.real[:, :-1]], dim=1)),

@@ -10,12 +10,13 @@ import torch
 from models.video_generator import VideoGenerator
 from pipeline import params
 from pipeline.errors import InputError, exceeds_cuda_index, is_out_of_memory
-from pipeline.inference.generator import Network
+from pipeline.inference.generator import BuiltInNetwork
 from pipeline.params.training import RefinerPhase
+from pipeline.preprocessing.backends._own_files import OwnCodeFailed
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.preprocessing.conditions.tensors import maps_as_tensors
 from pipeline.runtime import gpu_checks
-from pipeline.training import own_losses, setup
+from pipeline.training import setup
 from pipeline.training.batch import Batch, CarriedState, StepInput, carry_over
 from pipeline.training.devices import Devices
 from pipeline.training.refiner_windows import coarse_size
@@ -78,7 +79,7 @@ def repeated_step(
     phase: int = -1,
     max_frames: int = 1000,
     processes: int = 1,
-    network: type[Network] = VideoGenerator,
+    network: type[BuiltInNetwork] = VideoGenerator,
     image: params.ImageGenerator | None = None,
 ) -> Callable[[], None]:
     """Returns a function that takes a late step of this phase with new networks, and waits for it.
@@ -101,18 +102,17 @@ def repeated_step(
         trainer = setup.generator_trainer(p, kind, devices, image, network)
     carried = list[CarriedState]()
 
-    def take(step: TrainingStep, earlier: CarriedState | None) -> CarriedState:
+    def take(step: TrainingStep, earlier: CarriedState | None) -> CarriedState | None:
         sequences = crops * -(-step.phase.batch_size // processes)  # rounded up
         window = blank_window(step, p, kind, size, past=trainer.generator.past_frames, sequences=sequences)
         if isinstance(step.phase, RefinerPhase):
             window["base"] = window["real"]
         batch = Batch.from_window(window, step, kind, devices.device, p)
         fake, _ = trainer.step(StepInput(step, batch, earlier), p, devices)
-        return carry_over(fake, earlier, p.group_strides)
+        return carry_over(fake, earlier, p.group_strides) if fake else None
 
     def take_late() -> None:
-        if late.first_frame and not carried:
-            first = take(schedule[late.sequence_start], None)
+        if late.first_frame and not carried and (first := take(schedule[late.sequence_start], None)):
             missing = min(2 * max(p.group_strides, default=0), late.first_frame) - first.frames.shape[1]
             padding = [first.frames[:, :1]] * missing
             carried.append(CarriedState(first.state, torch.cat([first.frames, *padding], dim=1)))
@@ -124,7 +124,7 @@ def repeated_step(
 
 
 def require_memory(
-    p: params.Train, clips: pd.DataFrame, kind: MapKind, devices: Devices, network: type[Network]
+    p: params.Train, clips: pd.DataFrame, kind: MapKind, devices: Devices, network: type[BuiltInNetwork]
 ) -> None:
     """Raises InputError if the GPU has too little memory for the training. The message names settings that fit."""
     width, height = p.augmentation.crop or (int(clips["width"].iloc[0]), int(clips["height"].iloc[0]))
@@ -182,9 +182,9 @@ def _fits(p: params.Train, take_steps: Callable[[params.Train, int], object]) ->
     try:
         for phase in range(len(p.phases())):
             take_steps(p, phase)
-    except own_losses.LossFailed as error:
+    except OwnCodeFailed as error:
         raise InputError(
-            f"{error} (in the memory probe, whose frames and maps are blank: the loss must accept them)"
+            f"{error} (in the memory probe, whose frames and maps are blank: the code must accept them)"
         ) from None
     except Exception as error:
         if not (is_out_of_memory(error) or exceeds_cuda_index(error)):

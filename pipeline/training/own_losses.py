@@ -1,11 +1,10 @@
-"""Loss terms that are files of the user's project: see docs/guide/experiments.md."""
+"""Loss terms that are files of the user's project: see docs/guide/custom-code.md."""
 
 import inspect
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass
-from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -14,17 +13,13 @@ from torch import Tensor
 
 from models.video_generator import Generated
 from pipeline import params
-from pipeline.errors import InputError, is_out_of_memory
+from pipeline.errors import InputError
 from pipeline.params.training import OwnLoss
 from pipeline.preprocessing.backends import _own_files
 from pipeline.training.batch import Batch
 from pipeline.training.losses import Losses
 
 _expected_hashes = ContextVar[dict[str, str]]("expected_hashes")
-
-
-class LossFailed(InputError):
-    """A custom loss has raised an error on a batch."""
 
 
 @dataclass(frozen=True)
@@ -36,7 +31,7 @@ class OwnTerm:
 
     def __call__(self, batch: Batch, fake: Generated) -> Losses:
         maps = batch.maps[:, -batch.real.shape[1] :]
-        with _naming_the_line(self.file, LossFailed):
+        with _own_files.naming_the_line(self.file):
             value = self.function(fake.image, batch.real, maps, batch.optical_flow)
         if not isinstance(value, Tensor) or value.ndim:
             raise InputError(f"{self.file}: the loss must return a tensor with a single number, such as `x.mean()`")
@@ -47,7 +42,7 @@ class OwnTerm:
 
 @contextmanager
 def expecting(hashes: dict[str, str]) -> Iterator[None]:
-    """In the block, a loss file is imported only if it has this sha256. An edit after the import does no harm."""
+    """In the block, a custom file is imported only if it has this sha256. An edit after the import does no harm."""
     token = _expected_hashes.set(hashes)
     try:
         yield
@@ -63,34 +58,25 @@ def check_options(p: params.Train) -> None:
 
 def build_terms(p: params.Train, device: torch.device) -> list[OwnTerm]:
     """Calls `build` of each file. The random numbers of the training do not depend on them."""
+    require_unedited(p)
     terms = []
     for name, loss in p.own_terms().items():
         with torch.random.fork_rng(devices=[]):
             build = _bind_build(loss, str(device))
-            with _naming_the_line(loss.path):
+            with _own_files.naming_the_line(loss.path):
                 terms.append(OwnTerm(name, loss.path, build()))
     return terms
 
 
+def require_unedited(p: params.Train) -> None:
+    """Raises InputError if a custom loss or generator differs from what `expecting` has named."""
+    for name, file in p.own_files().items():
+        expected = _expected_hashes.get({}).get(name)
+        if expected and expected != _own_files.sha256(file):
+            raise InputError(f"{name} was edited during the run: run again")
+
+
 def _bind_build(loss: OwnLoss, device: str) -> Callable[[], Callable[..., Any]]:
-    expected = _expected_hashes.get({}).get(loss.file)
-    if expected and expected != _own_files.sha256(loss.path):
-        raise InputError(f"{loss.file} was edited during the run: run again")
-    build = _own_files.import_file(loss.path).build
-    signature = inspect.signature(build)
-    options = loss.options | ({"device": device} if "device" in signature.parameters else {})
-    try:
-        signature.bind(**options)
-    except TypeError as error:
-        raise InputError(f"{loss.path}: build{signature} does not fit its options in train.losses: {error}") from None
-    return partial(build, **options)
-
-
-@contextmanager
-def _naming_the_line(file: Path, raised: type[InputError] = InputError) -> Iterator[None]:
-    try:
-        yield
-    except Exception as error:
-        if is_out_of_memory(error):
-            raise
-        raise raised(_own_files.describe_error(error, file)) from None
+    takes_device = "device" in inspect.signature(_own_files.import_file(loss.path).build).parameters
+    options = loss.options | ({"device": device} if takes_device else {})
+    return _own_files.bind_build(loss.path, options=options, where="train.losses")

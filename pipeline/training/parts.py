@@ -13,7 +13,7 @@ import pandas as pd
 
 from pipeline import params, paths
 from pipeline.errors import InputError
-from pipeline.inference.generator import Network, save_generator
+from pipeline.inference.generator import BuiltInNetwork, save_generator
 from pipeline.io.split_table import read_index
 from pipeline.preprocessing.conditions.maps import MapKind, Maps
 from pipeline.runtime import gpu_checks
@@ -140,7 +140,7 @@ def build(
     work: Path,
     *,
     image: params.TrainImageGenerator | None,
-    network: type[Network],
+    network: type[BuiltInNetwork],
     reader: type[Windows],
     is_trial: bool,
 ) -> Training:

@@ -17,7 +17,14 @@ from models.refiner import RefinedGenerator, Refiner
 from models.video_generator import VideoGenerator
 from pipeline import params
 from pipeline.errors import InputError
-from pipeline.inference.generator import Network, load_generator_weights, load_refiner_weights, save_generator
+from pipeline.inference.custom_generator import CustomGenerator, seeded
+from pipeline.inference.generator import (
+    BuiltInNetwork,
+    Network,
+    load_generator_weights,
+    load_refiner_weights,
+    save_generator,
+)
 from pipeline.io.torch_files import load_weights
 from pipeline.params.training import TORCHVISION_MOBILENET
 from pipeline.preprocessing.conditions.extra import ExtraMapCondition
@@ -49,26 +56,29 @@ VIDEO_CHANNELS = 3 * 3 + 2 * 2
 
 
 def generator_trainer(
-    p: params.Train, maps: MapKind, devices: Devices, image: params.ImageGenerator | None, network: type[Network]
+    p: params.Train, maps: MapKind, devices: Devices, image: params.ImageGenerator | None, network: type[BuiltInNetwork]
 ) -> Trainer:
     """Sets up the training of pix2pixHD if `image` is given, and otherwise that of `network`."""
     return pix2pix_hd_trainer(p, image, maps, devices) if image else vid2vid_trainer(p, maps, devices, network)
 
 
 def vid2vid_trainer(
-    p: params.Train, maps: MapKind, devices: Devices, network: type[Network] = VideoGenerator
+    p: params.Train, maps: MapKind, devices: Devices, network: type[BuiltInNetwork] = VideoGenerator
 ) -> Trainer:
     """Sets up the training of a video generator.
 
     `maps` describes the generator's input. `network` is VideoGenerator, or a baseline with the same arguments.
     """
+    torch.manual_seed(p.seed)
+    if p.generator.file:
+        custom = custom_generator(p, maps)
+        return _build_trainer(custom, custom.arguments, p, maps, devices)
     if p.generator.foreground and not maps.body_channels and not (maps.palette and maps.palette.foreground):
         raise InputError(
             f"train.generator.foreground needs labels with foreground classes, or only poses, but the maps are {maps}"
         )
     if p.generator.residual and not (isinstance(maps.only, ExtraMapCondition) and maps.channels in (1, 3)):
         raise InputError(f"train.generator.residual needs one extra map of 1 or 3 channels, but the maps are {maps}")
-    torch.manual_seed(p.seed)
     arguments = generator_arguments(p, maps)
     generator = network(**arguments, checkpointing=p.checkpointing)
     if network is VideoGenerator:  # other methods keep their own
@@ -78,6 +88,13 @@ def vid2vid_trainer(
     if p.initial_weights and isinstance(generator, VideoGenerator):
         load_initial_weights(generator, p, maps)
     return _build_trainer(generator, arguments, p, maps, devices)
+
+
+def custom_generator(p: params.Train, maps: MapKind) -> CustomGenerator:
+    assert p.generator.path
+    own_losses.require_unedited(p)
+    with seeded(torch.device("cpu"), p.seed):
+        return CustomGenerator(p.generator.path, maps.channels, p.generator.options)
 
 
 def generator_arguments(p: params.Train, maps: MapKind) -> dict[str, Any]:
@@ -145,10 +162,13 @@ def whole_model(p: params.Train, generator: Network | Refiner | None, refiner: N
 def write_generator_of_state(state: Path, p: params.Train, maps: MapKind, folder: Path) -> int:
     """Saves the generator that a training would give if it ended at this state. Returns the step."""
     saved = read_training_state(state, lazily=True)
-    arguments = generator_arguments(p, maps) if p.generator_steps else {}
+    arguments = generator_arguments(p, maps) if p.generator_steps and not p.generator.file else {}
     with torch.device("meta"):
-        generator = VideoGenerator(**arguments) if p.generator_steps else None
+        generator: Network | None = VideoGenerator(**arguments) if arguments else None
         refiner = _new_refiner(p, maps) if saved["step"] > p.generator_steps else None
+    if p.generator.file:
+        generator = custom_generator(p, maps)
+        arguments = generator.arguments
     for prefix, network in {"": generator, REFINER: refiner}.items():
         if network is not None:
             weights = saved["parts"][f"{prefix}generator"]
@@ -184,18 +204,21 @@ def _build_trainer(
     """
     with torch.random.fork_rng(devices=[]):  # the discriminators' random weights must not depend on this network
         perceptual = _perceptual(p)
-    discriminators = _build_discriminators(p, maps, perceptual)
-    for network in (generator, discriminators, perceptual):
+    custom = generator if isinstance(generator, CustomGenerator) else None
+    has_objective = custom and custom.has_objective
+    discriminators = nn.ModuleDict() if has_objective else _build_discriminators(p, maps, perceptual)
+    for network in (discriminators, perceptual) if custom else (generator, discriminators, perceptual):
         if network is not None:  # in the default layout, each convolution would reorder its input and its output
             network.to(devices.device, memory_format=torch.channels_last)  # type: ignore[call-overload]
-    devices.average_gradients([*generator.parameters(), *discriminators.parameters()])
+    if custom:  # it keeps its layout, on which `view` depends, and the trainer averages its gradients
+        custom.to(devices.device)
+    devices.average_gradients([*(() if custom else generator.parameters()), *discriminators.parameters()])
     if p.compile:
         _compile(generator, discriminators, perceptual)
     moving_average = get_ema_multi_avg_fn(p.ema_decay)  # type: ignore[no-untyped-call]
-    optimizers = {
-        "generator": OPTIMIZERS[p.optimizer](generator.parameters(), betas=BETAS, fused=True),
-        "discriminator": torch.optim.Adam(discriminators.parameters(), betas=BETAS, fused=True),
-    }
+    optimizers = {"generator": _generator_optimizer(generator, p)}
+    if discriminators:
+        optimizers["discriminator"] = torch.optim.Adam(discriminators.parameters(), betas=BETAS, fused=True)
     return Trainer(
         generator=generator,
         arguments=arguments,
@@ -207,6 +230,12 @@ def _build_trainer(
         kind=maps,
         own_terms=own_losses.build_terms(p, devices.device),
     )
+
+
+def _generator_optimizer(generator: nn.Module, p: params.Train) -> torch.optim.Optimizer:
+    if isinstance(generator, CustomGenerator) and generator.has_optimizer:
+        return generator.optimizer()
+    return OPTIMIZERS[p.optimizer](generator.parameters(), betas=BETAS, fused=True)
 
 
 def warn_of_slow_average(p: params.Train) -> None:

@@ -17,13 +17,12 @@ from models.video_generator import VideoGenerator
 from pipeline import params, paths
 from pipeline.context import TrainingContext
 from pipeline.errors import InputError, exceeds_cuda_index, is_out_of_memory
-from pipeline.inference.generator import Network, update_description
+from pipeline.inference.generator import BuiltInNetwork, update_description
 from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime import gpu_checks, log
 from pipeline.runtime.stop_signals import delayed_signals
 from pipeline.training import appearance, diagnostics, loop, saved_steps
 from pipeline.training.batch import start_of_sequence
-from pipeline.training.losses import generate
 from pipeline.training.monitor import Monitor, monitoring, preview, save_preview
 from pipeline.training.parts import Training, TrainingData, build
 from pipeline.training.phase_cache import PhaseCache
@@ -41,7 +40,7 @@ def run(
     p: params.Train,
     context: TrainingContext,
     image: params.TrainImageGenerator | None = None,
-    network: type[Network] = VideoGenerator,
+    network: type[BuiltInNetwork] = VideoGenerator,
     reader: type[Windows] = Windows,
 ) -> Windows:
     """Trains a generator, and returns the training data.
@@ -157,13 +156,12 @@ def _write_findings(training: Training, state: TrainingState, context: TrainingC
         _write_remarks(state, training.p, context)
 
 
-@torch.no_grad()
 def _write_last_preview(training: Training, state: TrainingState, out: Path) -> None:
     """Adds a preview to a training that ends with a step that was saved before."""
     part = training.part_of(state.step)
     p, step_input = part.windows.p, start_of_sequence(part.windows, state.step, state.devices)
-    fake = generate(part.trainer.result(), step_input, p)
-    picture = preview(step_input.batch, fake, part.windows.kind, warping=p.generator.warping)
+    fake = part.trainer.sample(step_input, p)
+    picture = preview(step_input.batch, fake, part.windows.kind, warping=p.generator.warps)
     save_preview(picture, paths.preview(out, state.step))
 
 

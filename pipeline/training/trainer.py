@@ -1,10 +1,11 @@
 """The networks and optimizers of a training, and the training step."""
 
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
-from typing import Any
+from typing import Any, cast
 
 import torch
 from torch import Tensor, nn
@@ -17,7 +18,9 @@ from models.refiner import Refiner
 from models.video_generator import Generated
 from pipeline import params
 from pipeline.errors import InputError
+from pipeline.inference.custom_generator import CustomGenerator, seeded_if_custom
 from pipeline.inference.generator import Network
+from pipeline.preprocessing.backends._own_files import naming_the_line
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.training import diagnostics
 from pipeline.training.batch import StepInput, flatten_time
@@ -66,20 +69,46 @@ class Trainer:
             stateful["average"] = self.average
         return stateful
 
+    @property
+    def objective(self) -> CustomGenerator | None:
+        """The generator, if it has a loss of its own."""
+        return self.generator if isinstance(self.generator, CustomGenerator) and self.generator.has_objective else None
+
     def step(
         self, step_input: StepInput, p: params.Train, devices: Devices
-    ) -> tuple[Generated, Callable[[], dict[str, float]]]:
+    ) -> tuple[Generated | None, Callable[[], dict[str, float]]]:
         """Updates all networks. Returns the generated frames, and a function that returns the values for losses.csv.
 
         The function waits for the GPU, so it is best called when the next step has begun.
-        It raises an error if the training diverged.
+        It raises an error if the training diverged. A step with a custom objective generates no frames.
         """
         step = step_input.step
-        weights = p.weights.model_dump() | {name: loss.weight for name, loss in p.own_terms().items()}
         for name, optimizer in self.optimizers.items():
             if _should_reset(name, step, p):
                 # Adam would divide large new gradients by the size of the old ones, and take too large steps
                 optimizer.state.clear()
+        with seeded_if_custom(self.generator, p.seed, step.number, devices.rank):
+            if self.objective:
+                return None, self._objective_step(self.objective, step_input, p, devices)
+            return self._frames_step(step_input, p, devices)
+
+    def _objective_step(
+        self, generator: CustomGenerator, step_input: StepInput, p: params.Train, devices: Devices
+    ) -> Callable[[], dict[str, float]]:
+        with _autocast(p, devices):
+            terms = generator.loss(step_input.batch.maps, step_input.batch.real)
+        weights = dict.fromkeys(terms, 1.0)
+        with self._generator_backward(devices) as parameters:
+            torch.autograd.backward(self.scaler.scale(total(terms, weights)), inputs=parameters)
+        detached = {"generator": {name: term.detach() for name, term in terms.items()}, "discriminator": {}}
+        values = self._update_networks(detached, weights, step_input.step, p)
+        return self._read_later(values, {}, step_input.step, devices)
+
+    def _frames_step(
+        self, step_input: StepInput, p: params.Train, devices: Devices
+    ) -> tuple[Generated, Callable[[], dict[str, float]]]:
+        step = step_input.step
+        weights = p.weights.model_dump() | {name: loss.weight for name, loss in p.own_terms().items()}
 
         # Generate the frames. The losses see a copy that is detached from the generator. So each component of the
         # loss can free its memory before the next one, and the generator needs only one backward pass.
@@ -103,14 +132,26 @@ class Trainer:
             del losses  # with all that its gradients needed
 
         # From the gradients of the frames, compute those of the generator.
-        fake.backward(detached, self._parameters("generator"))
-        devices.wait_for_averages()
+        with self._generator_backward(devices) as parameters:
+            fake.backward(detached, parameters)
 
         values = self._update_networks(terms, weights, step, p)
         measured = diagnostics.gradient_shares(norms)
-        if diagnostics.is_due(step) and p.generator.warping and not p.generator.computed_motion:
+        if diagnostics.is_due(step) and p.generator.warps and not p.generator.computed_motion:
             measured |= diagnostics.measure_blending(detached)
         return fake, self._read_later(values, measured, step, devices)
+
+    @contextmanager
+    def _generator_backward(self, devices: Devices) -> Iterator[list[Tensor]]:
+        """Yields the generator's parameters. After the block, all gradients are averaged over the processes."""
+        parameters = self._parameters("generator")
+        if isinstance(self.generator, CustomGenerator):
+            with naming_the_line(self.generator.file):
+                yield parameters
+            devices.average_now(parameters)
+        else:
+            yield parameters
+        devices.wait_for_averages()
 
     def _update_networks(
         self, terms: dict[str, Terms], weights: dict[str, float], step: TrainingStep, p: params.Train
@@ -123,7 +164,7 @@ class Trainer:
                 values[f"{name}_total"] = total(group, weights)
                 values[f"{name}_gradient"] = nn.utils.get_total_norm(gradients) / self.scaler.get_scale()
                 own_rate = discriminator_learning_rate(p) if name == "discriminator" else None
-                self.optimizers[name].param_groups[0]["lr"] = own_rate or step.learning_rate
+                _set_learning_rates(self.optimizers[name], step, own_rate)
                 self.scaler.step(self.optimizers[name])
                 self.optimizers[name].zero_grad()  # now, because the next step needs the memory
         self.scaler.update()
@@ -133,8 +174,8 @@ class Trainer:
 
     def _parameters(self, name: str) -> list[Tensor]:
         """Returns the parameters that the optimizer with this name updates."""
-        parameters: list[Tensor] = self.optimizers[name].param_groups[0]["params"]
-        return parameters
+        groups = self.optimizers[name].param_groups
+        return [parameter for group in groups for parameter in group["params"] if parameter.requires_grad]
 
     def _collect_gradients(
         self, losses: Losses, detached: Generated, weights: dict[str, float], *, by_source: bool
@@ -185,6 +226,11 @@ class Trainer:
         return read_values
 
     @torch.no_grad()
+    def sample(self, step_input: StepInput, p: params.Train) -> Generated:
+        """Generates frames for a preview."""
+        return generate(self.result(), step_input, p)
+
+    @torch.no_grad()
     def aucs(self, step_input: StepInput, p: params.Train, devices: Devices) -> dict[str, float]:
         """Returns how well the discriminators tell these real frames from generated ones: see diagnostics.py."""
         self.discriminators.eval()
@@ -201,13 +247,27 @@ class Trainer:
         """Returns the perceptual loss of these frames.
 
         Unlike the term of the training, it leaves out the frames before blending.
+        A custom objective gives its own terms instead, because sampling frames may take long.
         """
+        if self.objective:
+            with _autocast(p, devices):
+                terms = cast(CustomGenerator, self.result()).loss(step_input.batch.maps, step_input.batch.real)
+            return {f"test_{name}": float(term) for name, term in terms.items()}
         if self.perceptual is None:
             return {}
         with _autocast(p, devices):
             frames = generate(self.result(), step_input, p).image, step_input.batch.real
             fake, real = (self.perceptual(shrink_for_perceptual(flatten_time(video))) for video in frames)
             return {diagnostics.TEST_LOSS: float(self.perceptual.distance(fake, real))}
+
+
+def _set_learning_rates(optimizer: torch.optim.Optimizer, step: TrainingStep, own_rate: float | None) -> None:
+    """The groups of a custom optimizer keep their own rates, and follow only the decay of the phase."""
+    for group in optimizer.param_groups:
+        if "initial_lr" in group:
+            group["lr"] = group["initial_lr"] * step.learning_rate / step.phase.learning_rate
+        else:
+            group["lr"] = own_rate or step.learning_rate
 
 
 def _should_reset(optimizer: str, step: TrainingStep, p: params.Train) -> bool:

@@ -1,4 +1,4 @@
-"""Three clones share the work, as "Work in a team" in the guide shows it. Only the first one has the footage."""
+"""Three clones share the work, as the guide on projects describes it. Only the first one has the footage."""
 
 import re
 import shlex

@@ -20,6 +20,12 @@ def examples(document: str, language: str) -> list[str]:
     return re.findall(rf"```{language}\n(.*?)```", (REPOSITORY / document).read_text(), re.DOTALL)
 
 
+def custom_code(text: str, language: str = "python") -> str:
+    """Returns the one example in the guide on custom code that contains this text."""
+    (code,) = (code for code in examples("docs/guide/custom-code.md", language) if text in code)
+    return code
+
+
 def save_model_of_edges_and_video(name: str) -> None:
     """Writes an exported model with random weights, and in.mp4."""
     save_untrained(Path(name), MapKind(EdgeCondition()))

@@ -9,7 +9,7 @@ from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.runtime.progress import notice
 from tests.conftest import IN_PROCESS, change_params
-from tests.support.documents import examples
+from tests.support.documents import custom_code
 from tests.support.stored_projects import BASE, open_copy
 
 LOSS = {"gradients": {"file": "gradients.py", "weight": 10.0}}
@@ -21,7 +21,7 @@ def base(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path / "first")
     monkeypatch.setenv(environment.API_URL, "")
     open_copy(BASE)
-    Path("gradients.py").write_text(examples("docs/guide/experiments.md", "python")[0])
+    Path("gradients.py").write_text(custom_code("def loss(fake"))
     change_params(paths.PARAMS, {"machine": IN_PROCESS})
     notice.cache_clear()
 

@@ -1,7 +1,7 @@
 """Writes and reads the test clips of an edit. Each stands for a segment: a shot, or the frames between two keyframes.
 
 In place of frames, each has part.zip: its keyframes and masks, and which frames it stands for.
-In stored files and in docs/reference/files.md, a segment is called a part.
+In stored files and in docs/reference/edit-limits.md, a segment is called a part.
 """
 
 from dataclasses import dataclass, replace
@@ -65,7 +65,7 @@ class StoredSegment:
 
     @property
     def attributes(self) -> dict[str, Any]:
-        """The attributes of its file: see docs/reference/files.md."""
+        """The attributes of its file: see docs/reference/edit-limits.md."""
         return arrays.reading(self.folder / FILE).attributes
 
     @property

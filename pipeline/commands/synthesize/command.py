@@ -15,6 +15,7 @@ from pipeline.commands.synthesize import input_maps, resuming, stills, video_fol
 from pipeline.commands.synthesize.request import Request, Result, model_key
 from pipeline.engine.checkpoints.named_models import load
 from pipeline.errors import InputError, is_out_of_memory
+from pipeline.inference.generator import is_custom
 from pipeline.inference.map_model import MapModel
 from pipeline.inference.model import Model
 from pipeline.inference.segments import WorkFolder
@@ -35,7 +36,7 @@ def run(**options: Any) -> None:
     request = Request(**options)
     all_params = load_or_released()
     with _explaining_memory_errors(request.model):
-        model = load(request.model, prepare_torch(all_params.machine, request.device))
+        model = load(request.model, prepare_torch(all_params.machine, request.device), generator=request.generator)
     entry = model.folder.entry
     _require_supported(model, request)
     if request.stills:
@@ -64,6 +65,10 @@ def _require_supported(model: Model, request: Request) -> None:
         raise InputError(f"--looks: {request.model} knows only one look; train a model with train.appearance")
     if request.looks and 0 < (known := len(model.generator.looks)) < request.looks:
         raise InputError(f"--looks {request.looks}: {request.model} has only {known}; ask for fewer")
+    if request.generator and not is_custom(model.folder.networks):
+        raise InputError(f"--generator: {request.model} has no custom generator: leave it out")
+    if (request.first_frames or request.image_generator) and is_custom(model.folder.networks):
+        raise InputError("a custom generator begins a video itself: leave out --first-frames and --image-generator")
     model.options(request.seed, request.face, request.whole_frame)
     if not request.video or request.first_frames or request.image_generator:
         require_ability(model.task, "stored_maps", request.model)

@@ -65,6 +65,7 @@ class Request:
     seed: int
     device: str | None
     stills: bool = False
+    generator: Path | None = None
     crf: int = 0
     model_key: str = ""
     """These two are set once the model is loaded."""
@@ -145,7 +146,7 @@ class Request:
     def key(self) -> str:
         """Returns a hash of all that the results depend on. Input files count by their size and modification time."""
         written = [path.resolve() for path in self.output_paths()]
-        ignored = "model", "out", "format", "device", "own_images", "stills"
+        ignored = "model", "out", "format", "device", "own_images", "stills", "generator"
         values = {name: value for name, value in vars(self).items() if name not in ignored}
         values["lossless"] = str(self.lossless.resolve()) if self.lossless else None
         values["palette"] = class_lists.load(self.palette).as_attributes() if self.palette else None
@@ -162,6 +163,8 @@ def model_key(model: Model, clip: str | None) -> str:
         first_frames = paths.networks(paths.stage(model.name, "train_image_generator"))
     places = [folder.networks, folder.labeller.parent, first_frames]
     files = [file for place in places for pattern in MODEL_FILES for file in sorted(place.glob(pattern))]
+    if folder.generator_file and folder.generator_file.is_file():
+        files.append(folder.generator_file)
     if clip and folder.entry:
         files += [place / f"{stage}.zip" for stage, place in sorted(Maps.of_clip(model.name, clip).folders.items())]
     settings = None

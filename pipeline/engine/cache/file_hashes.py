@@ -76,7 +76,7 @@ def named_files(entry: params.Entry, section: str) -> Iterator[tuple[str, Path]]
         if isinstance(settings, params.Backend) and settings.own_file:
             yield settings.backend, settings.own_file
     if section == "train":
-        yield from ((loss.file, loss.path) for loss in entry.train.own_terms().values())
+        yield from entry.train.own_files().items()
     if section == "source" and (palette := params.palette_file(entry.source)):
         yield "palette", palette
 

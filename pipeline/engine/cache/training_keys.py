@@ -10,11 +10,11 @@ from pipeline.context import StageContext, TrainingContext
 from pipeline.engine import needed_weights
 from pipeline.engine.cache.keys import CodeVersion, StageKeys
 from pipeline.engine.declaration import Stage
-from pipeline.engine.job_kinds import Inputs
+from pipeline.engine.job_kinds import Inputs, own_code_hashes
 from pipeline.errors import InputError
 from pipeline.io.store import Store
 from pipeline.params.file import Params
-from pipeline.runtime.hashing import file_sha256, key_of
+from pipeline.runtime.hashing import key_of
 from pipeline.training.saved_steps import stopped_step
 
 
@@ -25,8 +25,8 @@ def keys_for(stage: Stage, dataset: str, all_params: Params, store: Store) -> St
 class TrainingKeys(StageKeys):
     def __init__(self, stage: Stage, dataset: str, all_params: Params, store: Store) -> None:
         super().__init__(stage, dataset, all_params, store)
-        if isinstance(p := self.sections.get("p"), params.Train) and p.own_terms():
-            self.shared["own_losses"] = {loss.file: _sha256_of_loss(loss.path) for loss in p.own_terms().values()}
+        if isinstance(p := self.sections.get("p"), params.Train) and p.own_files():
+            self.shared["own_losses"] = own_code_hashes(p)  # stored keys have this name
 
     def add_folders(self, context: StageContext, key: str, inputs: Inputs) -> TrainingContext:
         return TrainingContext(
@@ -95,9 +95,3 @@ class TrainingKeys(StageKeys):
                     "weights": fields["weights"] | hashes,
                 }
         yield fields
-
-
-def _sha256_of_loss(file: Path) -> str:
-    if not file.is_file():
-        raise InputError(f"train.losses: there is no file {file}: give its path from the folder of {paths.PARAMS}")
-    return file_sha256(file)

@@ -40,7 +40,7 @@ class ModelRecord:
         stages = reachable(["train"], lambda name: STAGES[name].reads())
         sections = {name for stage in stages for name in STAGES[stage].section_names()}
         named = {name: file for section in sections for name, file in file_hashes.named_files(entry, section)}
-        copied = [loss.path for loss in p.own_terms().values()]
+        copied = [*p.own_files().values()]
         copied += filter(None, [params.palette_file(entry.source), params.other_paths(entry.source).get("sequences")])
         own_code = [file for file in named.values() if file.suffix == ".py"]
         weights = keys.shared["weights"].get("train.initial_weights")

@@ -9,7 +9,7 @@ from importlib.util import find_spec
 from pathlib import Path
 
 from pipeline import params, paths, weights
-from pipeline.engine.checks import detector_classes, initial_weights
+from pipeline.engine.checks import detector_classes, generator_file, initial_weights
 from pipeline.engine.checks.parallel_training import training_processes, why_not_parallel
 from pipeline.engine.declaration import Stage
 from pipeline.engine.needed_weights import names_of_weights, section_names, weight_settings
@@ -121,6 +121,8 @@ def list_missing(stages: set[str], dataset: str, all_params: Params) -> list[str
     lines = [line for name in section_names(stages, entry) for line in missing_for_section(dataset, entry, name)]
     if "train" in stages and entry.train.initial_weights:
         lines += initial_weights.problems(dataset, all_params, stages)
+    if stages & {"train", "methods"} and entry.train.generator.file:
+        lines += generator_file.problems(dataset, all_params, stages)
     if stages & TRAININGS and entry.train.precision == "float16" and machine.device == "cpu":
         lines.append(f"datasets.{dataset}.train.precision: float16 needs a GPU, but machine.device is cpu: use float32")
     if stages & TRAININGS and entry.task in ("maps", "cut_out") and not entry.optical_flow.backend:
@@ -206,8 +208,9 @@ def _missing_footage(source: params.Source) -> Iterator[str]:
     files = raw_files.names(path)
     if any(sequence.is_video for sequence in find_sequences(source, files)):
         return
-    guide = "paper" if source.kind in ("cityscapes", "apolloscape", "faceforensics") else "own-data"
-    yield f"{source.kind} footage in {path}: docs/guide/{guide}.md shows the layout"
+    is_of_paper = source.kind in ("cityscapes", "apolloscape", "faceforensics")
+    page = "docs/guide/paper.md" if is_of_paper else "docs/reference/inputs.md"
+    yield f"{source.kind} footage in {path}: {page} shows the layout"
     if isinstance(source, params.Cityscapes):
         yield cityscapes.missing_archives(source, files)
 

@@ -97,7 +97,7 @@ def call(job: Job, out: Path) -> None:
         with allocator.fast_imports():
             function = job.called.load()
         _require_code_of_key(job)  # before a long training
-        with log.in_stage(job.stage.name), _only_losses_of_key(job):
+        with log.in_stage(job.stage.name), _only_own_code_of_key(job):
             function(**job.arguments, context=replace(job.context, out=out))
     if job.record and paths.networks(out).is_dir():  # of several processes, only the first one writes a result
         job.record.write(paths.networks(out))
@@ -114,12 +114,12 @@ def import_stages(stages: list[Stage]) -> bool:
     return "torch" in sys.modules
 
 
-def _only_losses_of_key(job: Job) -> AbstractContextManager[None]:
-    if not job.loss_hashes:
+def _only_own_code_of_key(job: Job) -> AbstractContextManager[None]:
+    if not job.own_hashes:
         return nullcontext()
     from pipeline.training import own_losses  # it imports torch
 
-    return own_losses.expecting(job.loss_hashes)
+    return own_losses.expecting(job.own_hashes)
 
 
 def _require_code_of_key(job: Job) -> None:

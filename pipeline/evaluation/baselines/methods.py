@@ -15,7 +15,7 @@ from pipeline import params, paths
 from pipeline.context import TrainingContext
 from pipeline.errors import InputError
 from pipeline.inference import synthesize
-from pipeline.inference.generator import Network
+from pipeline.inference.generator import BuiltInNetwork
 from pipeline.io import outputs
 from pipeline.io.split_table import read_index
 from pipeline.params.tasks import Task
@@ -42,7 +42,7 @@ class Method:
     change: Callable[[params.Train], params.Train]
     paper: str = ""
     """The paper's result: FID with I3D / ResNeXt, or how often people preferred the full model."""
-    network: type[Network] = VideoGenerator
+    network: type[BuiltInNetwork] = VideoGenerator
 
     @property
     def predicts(self) -> bool:
@@ -97,6 +97,7 @@ def _change_for_prediction(
 
 
 METHODS = {
+    "custom": Method("custom generator", lambda train: train),
     "vid2vid": Method("vid2vid", lambda train: train, "FID 4.66 / 0.15"),
     "pix2pix_hd": Method("pix2pixHD, frame by frame", params.per_frame, "FID 5.57 / 0.18"),
     "covst": Method("COVST", _covst, "FID 5.55 / 0.18", Covst),
@@ -132,16 +133,18 @@ def run(
     context: TrainingContext,
     task: Task = "maps",
     models: dict[str, Path] | None = None,
+    generator: params.Generator | None = None,
 ) -> None:
     """Writes the trained networks, and a folder with the video of each test clip unless the method predicts frames.
 
     `models`: the outputs of the trainings that it takes, by stage. None without `tables.from_train`.
+    `generator`: the settings of the method `custom`. `p` has the built-in generator.
     """
     chosen = METHODS[method]
     full = p
-    p = chosen.change(full)
+    p = full.with_generator(generator) if generator and method == "custom" else chosen.change(full)
     is_unused = method == "no_video_discriminator" and p.refiner and not any(one.discriminators for one in p.phases())
-    if method != "vid2vid" and chosen.network is VideoGenerator and (p == full or is_unused):
+    if method not in ("vid2vid", "custom") and chosen.network is VideoGenerator and (p == full or is_unused):
         raise InputError(
             f"tables.methods: {method} is the same as vid2vid here, because `train` does not use this part: remove it"
         )
@@ -149,7 +152,8 @@ def run(
     taken = models or {}
     is_main = torchrun.this_process().rank == 0
     if "train" not in taken:
-        if models is not None and (method, seed) == ("vid2vid", full.seed) and is_main:
+        trained_method = "custom" if generator and generator.file else "vid2vid"
+        if models is not None and (method, seed) == (trained_method, full.seed) and is_main:
             notice(TRAINED_AGAIN)
         of_method = replace(context, title=method, phases=None)
         train.run(clips, maps, optical_flow, dataset, p, context=of_method, network=chosen.network)
@@ -172,6 +176,7 @@ def run(
                 context=replace(context, out=context.out / clip),
                 real_flow=optical_flow / clip if chosen.network.sees_real_flow else None,
                 task=task,
+                generator=p.generator,
             )
 
 

@@ -76,9 +76,7 @@ class WindowDataset(Dataset[dict[str, Any]]):
                 f"{finished.folder} has no map {unknown[0]!r}; there are {', '.join(self._stage_of)} and {CAPTION}"
             )
         if CAPTION in self.maps and (without := (self.clips[CAPTION] == "").sum()):
-            notice(
-                f"{finished.folder}: {without} of {len(self.clips)} clips have no caption: see docs/guide/captions.md"
-            )
+            notice(f"{finished.folder}: {without} of {len(self.clips)} clips have no caption: see docs/guide/export.md")
         with_people = self._rows if "keypoints" in self.maps else []
         self._most_people = max(
             (finished.file("pose", row["clip"])["keypoints"].shape[1] for row in with_people), default=0

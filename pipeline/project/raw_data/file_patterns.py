@@ -68,7 +68,7 @@ def _no_match_error(root: Path, option: str, kind: str, files: list[str], names:
     names = list(names) or twin_names or [place.rpartition("/")[2] for place in places]
     groups = path_forms.limit_groups(path_forms.group_by_pattern(files, names), MOST_PATTERNS)
     there = ", ".join(f"{shlex.quote(pattern)} ({len(group)})" for pattern, group in groups.items())
-    advice = f"these patterns have files: {there}" if there else "see docs/guide/own-data.md for the formats"
+    advice = f"these patterns have files: {there}" if there else "see docs/reference/inputs.md for the formats"
     return InputError(f"{option} matches no {kind} in {root}; {advice}")
 
 

@@ -128,7 +128,7 @@ def _choose_source(
     if task == "street" and not has_labels and (unread := [file for file in files if OTHER_LABELS.search(file)]):
         notice(
             f"{unread[0]} is not read. If it has labels, export them as masks or polygons with their frames: "
-            "see docs/guide/labels.md."
+            "see docs/reference/inputs.md."
         )
     if videos and not has_labels:
         if task == "street" and layout.labels:

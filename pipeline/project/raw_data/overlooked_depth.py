@@ -48,7 +48,7 @@ def check(source: params.Videos | params.Frames, files: list[str], task: str, ch
         return
     lines = [f"{root}: these files look like depth: {format_names([*depth], 3)}. To use them, add to the command:"]
     lines += list(_options_to_use(depth, name_of, files, choices)) or [
-        "  --footage PATTERN --map depth=PATTERN, for files and patterns as in docs/guide/maps.md"
+        "  --footage PATTERN --map depth=PATTERN, for files and patterns as in docs/reference/inputs.md"
     ]
     if task != "depth":
         return notice("\n".join([f"warning: {lines[0]}", *lines[1:], "Now they are footage."]))

@@ -11,10 +11,12 @@ import numpy as np
 
 from models.refiner import RefinedGenerator
 from pipeline import params, paths, weights
-from pipeline.engine.checkpoints.named_models import load
+from pipeline.engine.checkpoints.named_models import find_model
 from pipeline.errors import InputError
 from pipeline.inference import examples
 from pipeline.inference.examples import ExampleMaps
+from pipeline.inference.generator import is_custom
+from pipeline.inference.loading import open_folder
 from pipeline.inference.onnx import export
 from pipeline.inference.onnx.step_module import StepByStep
 from pipeline.io import outputs
@@ -39,7 +41,10 @@ class TrainedModel:
     """
 
     def __init__(self, name: str, size: tuple[int, int] | None, ability: Ability = "play") -> None:
-        self.model = load(name)
+        folder = find_model(name)
+        if is_custom(folder.networks):
+            raise InputError(f"{name} has a custom generator, which play and --onnx cannot run: use synthesize")
+        self.model = open_folder(folder)
         self.folder, self.task = self.model.folder, self.model.task
         self.entry, self.name, self.networks = self.folder.entry, self.folder.name, self.folder.networks
         has_own_example = not self.entry and not size and (self.networks / examples.FILE).is_file()

@@ -112,7 +112,8 @@ def test_networks_take_all_settings_of_their_sections():
             "class_colours",
         }
 
-    assert taken(VideoGenerator) == {*params.Generator.model_fields, "skips_empty_past", "halvings"}
+    built_in = params.Generator.model_fields.keys() - {"file", "options"}
+    assert taken(VideoGenerator) == {*built_in, "skips_empty_past", "halvings"}
     assert taken(FrameByFrame) == {*params.ImageGenerator.model_fields, "norm", "scales"}
 
 

@@ -10,8 +10,9 @@ from safetensors.torch import load_file
 from torch.multiprocessing.spawn import ProcessExitedException
 
 from pipeline import paths
+from tests.support.custom_generators import write_generator
 from tests.support.processes import wait_for
-from tests.support.tiny_trainings import TINY, Folder
+from tests.support.tiny_trainings import TINY, Folder, weights
 from tests.support.training_ranks import join, start_two, train_alone, train_in_two
 
 pytestmark = pytest.mark.slow
@@ -75,3 +76,12 @@ def test_two_processes_go_on_from_the_last_unchanged_phase(tmp_path: Path, two: 
     train_in_two(folder, "shorter", phases=phases, steps=2)
     assert_equal(train_in_two(folder, "longer", phases=phases), two, 0)
     assert "continues after step 6 of 9" in (tmp_path / "longer.log").read_text()
+
+
+def test_two_processes_resume_a_custom_generator_that_uses_other_layers_in_each(tmp_path: Path) -> None:
+    folder = Folder(tmp_path)
+    settings = {"generator": {**TINY["generator"], "file": write_generator(tmp_path / "mine.py")}}
+    settings |= {"earlier_phases": [], "steps": 4, "decay_from": 1.0}
+    whole = weights(train_in_two(folder, "whole", **settings))
+    train_in_two(folder, "resumed", **settings | {"steps": 2})
+    torch.testing.assert_close(weights(train_in_two(folder, "resumed", **settings)), whole, rtol=0, atol=0)

@@ -20,7 +20,7 @@ def build(clips: Path, irises: bool = False) -> LandmarkDetector:
             return landmarks
         given = file["irises"][:] if "irises" in file else np.float32(np.nan)
         if "irises" not in file:
-            notice("The landmarks come without irises, so the eyes look straight ahead: see docs/guide/faces.md")
+            notice("The landmarks come without irises, so the eyes look straight ahead: see docs/reference/inputs.md")
         return np.concatenate([landmarks, np.where(np.isnan(given), eyes.centred_irises(landmarks), given)], axis=1)
 
     return LandmarkDetector(locate)

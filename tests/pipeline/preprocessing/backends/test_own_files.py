@@ -21,7 +21,7 @@ from pipeline.preprocessing import backends
 from pipeline.web.play.model import TrainedModel
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
 from tests.gpu_cases import in_order, run
-from tests.support.documents import examples, save_model_of_edges_and_video
+from tests.support.documents import custom_code, save_model_of_edges_and_video
 
 IMPORTS = """from __future__ import annotations
 import numpy as np
@@ -165,7 +165,7 @@ def test_a_wrong_file_gets_one_sentence(use, code, message):
 
 
 def test_the_example_of_the_guide_finds_a_step(use):
-    code, settings = (examples("docs/guide/own-backends.md", language)[0] for language in ("python", "yaml"))
+    code, settings = custom_code("spatialGradient"), custom_code("sobel.py", "yaml")
     change_params(paths.PARAMS, {"datasets": {"smoke": yaml_file.values(settings, Path())["datasets"]["mine"]}})
     section, rgb = load(paths.PARAMS).entry("smoke").edges, np.zeros((8, 8, 3), np.uint8)
     section.own_file.parent.mkdir()
@@ -177,7 +177,7 @@ def test_the_example_of_the_guide_finds_a_step(use):
 
 @pytest.mark.filterwarnings("ignore:.*torch.jit")
 def test_the_network_of_the_guide_labels_the_brightest_channel(use):
-    code, settings = (examples("docs/guide/own-backends.md", language)[1] for language in ("python", "yaml"))
+    code, settings = custom_code("torch.jit.load"), custom_code("labels.py", "yaml")
     section = params.Segmentation(**yaml_file.values(settings, Path())["segmentation"], batch_size=1)
     section.own_file.parent.mkdir()
     section.own_file.write_text(code)
