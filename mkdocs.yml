@@ -30,54 +30,40 @@ nav:
   - Get started:
       - docs/guide/install.md
       - docs/tutorial.md
-      - docs/guide/projects.md
-      - docs/architecture.md
-      - docs/support.md
-  - Data:
       - docs/guide/own-data.md
-      - docs/guide/large-datasets.md
-      - docs/guide/pairs.md
-      - docs/guide/maps.md
-      - docs/guide/captions.md
-      - docs/guide/own-backends.md
-      - docs/guide/export.md
-  - Training and inference:
+      - docs/guide/tasks.md
+  - Models:
       - docs/guide/training.md
-      - docs/guide/labels.md
-      - docs/guide/faces.md
-      - docs/guide/poses.md
-      - docs/guide/resolution.md
-      - docs/guide/experiments.md
+      - docs/guide/inference.md
+      - docs/guide/custom-code.md
       - docs/guide/paper.md
-      - docs/guide/play.md
+      - docs/guide/export.md
   - Operations:
-      - docs/guide/trial.md
       - docs/guide/gpu-and-servers.md
-      - docs/guide/several-machines.md
+      - docs/guide/projects.md
       - docs/guide/failures.md
   - Applications:
-      - docs/guide/places.md
-      - docs/guide/portraits.md
-      - docs/guide/people.md
       - docs/guide/edits.md
-      - docs/guide/keys.md
-      - docs/guide/things.md
-      - docs/guide/looks.md
-      - docs/reference/edit-limits.md
+      - docs/guide/places-and-people.md
   - Reference:
       - All commands: docs/reference/cli.md
       - docs/reference/command-line.md
       - docs/reference/python.md
+      - docs/reference/inputs.md
       - docs/reference/stages.md
+      - docs/reference/runs.md
       - docs/reference/settings.md
       - docs/reference/all-settings.md
       - docs/reference/backends.md
       - docs/reference/model.md
       - docs/reference/scores.md
       - docs/reference/files.md
+      - docs/reference/exports.md
+      - docs/reference/edit-limits.md
       - docs/reference/glossary.md
   - Project:
       - docs/results.md
+      - docs/support.md
       - docs/decisions.md
       - CONTRIBUTING.md
       - CHANGELOG.md
