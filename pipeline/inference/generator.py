@@ -152,7 +152,7 @@ def _load_custom(folder: Path, file: Path | None, device: str) -> tuple[Any, Map
     if not file.is_file():
         raise InputError(f"there is no file {file}: {advice}")
     if not was_trained_with(folder, file):
-        notice(f"warning: {file} differs from the file that trained this model, which is {original}")
+        notice(f"warning: {file} differs from the file that trained this model, which has a copy in own_files/")
     network = CustomGenerator(file, kind.channels, options)
     try:
         network.load_state_dict(weights)

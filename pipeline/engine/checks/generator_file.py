@@ -2,6 +2,7 @@
 
 from collections.abc import Collection, Iterator
 from copy import deepcopy
+from typing import TYPE_CHECKING
 
 from pipeline import params
 from pipeline.engine.checks.expected_maps import expected_kind
@@ -9,6 +10,9 @@ from pipeline.errors import InputError, format_names, is_out_of_memory
 from pipeline.params.file import Params
 from pipeline.preprocessing.backends import _own_files
 from pipeline.runtime.progress import notice
+
+if TYPE_CHECKING:
+    from pipeline.inference.custom_generator import CustomGenerator
 
 BATCH_SIZE = 2
 """With 1, a state would pass whose first axis is not the batch."""
@@ -44,7 +48,7 @@ def _run(p: params.Train, shape: tuple[int, int, int], device: str) -> None:
         if generator.has_objective and p.own_terms():
             raise InputError(f"{file} has its own loss, which replaces train.losses: move those terms there")
         if generator.has_optimizer:
-            generator.optimizer()
+            _warn_of_untrained(generator)
         with _own_files.naming_the_line(file):
             deepcopy(generator if p.ema_decay else None)  # as for the averaged weights
         maps = torch.rand(BATCH_SIZE, max(2, p.window_frames), *shape, device=device)
@@ -57,5 +61,13 @@ def _run(p: params.Train, shape: tuple[int, int, int], device: str) -> None:
             generator.loss(window, torch.rand(*window.shape[:2], 3, *shape[1:], device=device) * 2 - 1)
         else:
             generator(maps[:, :1], None, None)
+    notice(f"{file} works on random maps of {shape[2]}x{shape[1]}")
     if modules := _own_files.imported_siblings(file):
         notice(f"warning: {file} imports {format_names(modules)}: edits there retrain nothing, so also edit this file")
+
+
+def _warn_of_untrained(generator: "CustomGenerator") -> None:
+    trained = {parameter for group in generator.optimizer().param_groups for parameter in group["params"]}
+    parameters = generator.module.named_parameters()
+    if names := [name for name, parameter in parameters if parameter.requires_grad and parameter not in trained]:
+        notice(f"warning: {generator.file}: the optimizer lacks {format_names(names)}: add them, or freeze them")

@@ -69,6 +69,7 @@ def run(
         ],
         "live": _live_input(kind),
         "has_generator": bool(training.generator_steps),
+        "can_be_played": bool(training.generator_steps) and not training.generator.file,
         "has_refiner": training.trains_refiner,
         "sees_real_edges": bool(kind.palette) and kind.has(EdgeCondition),
         "takes_video": not kind.palette,

@@ -69,6 +69,12 @@ def test_the_example_of_the_guide_passes_and_an_untracked_import_is_named(projec
     assert "mine.py imports my_layers" in capsys.readouterr().err
 
 
+def test_a_layer_that_the_optimizer_lacks_is_named(project, capsys):
+    use(write_generator(Path("mine.py"), {"*self.sometimes.parameters(), ": ""}))
+    assert problems() == ""
+    assert "the optimizer lacks sometimes.weight" in capsys.readouterr().err
+
+
 def test_a_refiner_is_refused(project):
     use("mine.py", refiner={"coarse_side": 32})
     with pytest.raises(InputError, match=r"train\.refiner does not work with train\.generator\.file"):
