@@ -224,7 +224,7 @@ class SequenceJobs(JobKind):
             videos = {name: sequence.files[0] for name, sequence in self.sequences.items()}
             files = [*self.upstream.raw] if source.caption_tables else []
             root = raw_files.root(paths.raw(source.path))
-            rates = {name: sequence.parameters["frames_per_second"] for name, sequence in self.sequences.items()}
+            rates = {name: sequence.parameters.get("frames_per_second") for name, sequence in self.sequences.items()}
             captions.write(output, root, videos=videos, files=files, rates=rates)
             if not self.entry.captions.backend:
                 captions.warn_of_gaps(output)

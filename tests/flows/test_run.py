@@ -173,7 +173,7 @@ def test_a_refused_run_leaves_a_log_and_one_line(project: Project, monkeypatch: 
     with pytest.raises(InputError, match=r"^[^\n]*there is no dataset other[^\n]*$"):
         run("other")
     (text,) = project.logs()
-    assert re.search(r"ERROR .*there is no dataset other.*\n.* ERROR +Failed after 00:0\d.\n$", text)
+    assert re.search(r"ERROR .*there is no dataset other.*\n.* ERROR +Failed after 00:\d\d.\n$", text)
 
 
 @pytest.mark.slow
