@@ -29,7 +29,6 @@ from pipeline.inference import channel_matching, provenance
 from pipeline.inference.custom_generator import CustomGenerator
 from pipeline.io import outputs
 from pipeline.preprocessing.conditions.maps import ChannelName, MapKind
-from pipeline.runtime.hashing import file_sha256
 from pipeline.runtime.progress import notice
 
 MATCH_BY_NAME = "set train.initial_channels to by_name"
@@ -134,11 +133,6 @@ def is_custom(folder: Path) -> bool:
     return _read_description(folder).get("class") == CustomGenerator.__name__
 
 
-def was_trained_with(folder: Path, file: Path) -> bool:
-    """Returns whether the custom generator in `folder` was trained with exactly this code."""
-    return bool(_read_description(folder)["generator"]["sha256"] == file_sha256(file))
-
-
 def _load_custom(folder: Path, file: Path | None, device: str) -> tuple[Any, MapKind]:
     with as_input_error(f"{folder}: the trained generator is damaged, retrain it"):
         values, weights = _read_description(folder), load_file(folder / "generator.safetensors")
@@ -151,7 +145,7 @@ def _load_custom(folder: Path, file: Path | None, device: str) -> tuple[Any, Map
         raise InputError(f"{folder} has a custom generator, and a model never runs code: {advice}")
     if not file.is_file():
         raise InputError(f"there is no file {file}: {advice}")
-    if not was_trained_with(folder, file):
+    if not provenance.was_trained_with(folder, file):
         notice(f"warning: {file} differs from the file that trained this model, which has a copy in own_files/")
     network = CustomGenerator(file, kind.channels, options)
     try:

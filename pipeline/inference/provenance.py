@@ -6,6 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from pipeline.errors import as_input_error
+from pipeline.runtime.hashing import file_sha256
 
 FILE = "made_by.json"
 OWN_FILES = "own_files"
@@ -30,6 +31,12 @@ def write(networks: Path, record: Mapping[str, Any]) -> None:
     record = json.loads(json.dumps(record), parse_constant=lambda name: {NON_FINITE: name})
     (networks / FILE).unlink(missing_ok=True)  # it may be a link into the store
     (networks / FILE).write_text(json.dumps(record, indent=1, ensure_ascii=False) + "\n", encoding="utf-8")
+
+
+def was_trained_with(networks: Path, file: Path) -> bool:
+    """Returns whether the custom generator in this folder was trained with exactly this code."""
+    description = json.loads((networks / "generator.json").read_text())
+    return bool(description["generator"].get("sha256") == file_sha256(file))
 
 
 def summary(record: Mapping[str, Any]) -> dict[str, str]:

@@ -5,9 +5,9 @@ from pathlib import Path
 from pipeline import params, paths
 from pipeline.context import StageContext
 from pipeline.errors import InputError
-from pipeline.inference.generator import was_trained_with
 from pipeline.inference.loading import open_networks
 from pipeline.inference.model import StoredClip
+from pipeline.inference.provenance import was_trained_with
 from pipeline.params.tasks import Task
 from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.weights import load_once
