@@ -34,6 +34,7 @@ from pipeline.preprocessing.conditions import extra
 from tests.conftest import change_params
 from tests.support.stored_projects import (
     BASE,
+    CUSTOM,
     EDIT,
     FILM,
     FINE,
@@ -48,6 +49,7 @@ from tests.support.stored_projects import (
     as_released,  # noqa: F401
     open_copy,
 )
+from tests.support.training_runs import call_in_step
 
 PIXELS = 0.1
 """The largest mean difference of stored pictures, in levels of 255.
@@ -115,6 +117,7 @@ def test_results_are_those_of_the_same_version(project, stored, stage):
     if (stored, stage) == (BASE, "train"):
         slack = LAST_FLOW_LOSS
     written_by_runner = [paths.manifest(folder), folder / captions.FILE, folder / paths.EXTRA_MAPS]
+    written_by_runner += [paths.all_clips(folder), paths.left_out(folder)]
     written_by_runner += folder.glob(f"*/{extra.FILE}")
     readable = (file for file in sorted(folder.rglob("*")) if file.suffix in READERS and file.name not in NO_RESULTS)
     files = [file for file in readable if file not in written_by_runner]
@@ -174,6 +177,13 @@ def test_captions_by_time_keep_their_frames(project):
     assert (folder / captions.FILE).read_text() == (FILM.folder / folder / captions.FILE).read_text()
 
 
+def test_a_filter_keeps_the_same_clips(project):
+    all_params, folder = open_copy(CUSTOM), paths.stage(CUSTOM.name, "clips")
+    kind = plan(STAGES["clips"], CUSTOM.name, all_params, Store(paths.store())).kind
+    all_clips = manifest.read_table(paths.all_clips(folder))
+    assert kind.apply_filters(all_clips) == manifest.read(folder) != all_clips
+
+
 @pytest.mark.slow
 def test_an_exported_edit_recognizes_its_keys():
     """At a key, the result is the footage plus the change of the key, although the release read the footage
@@ -205,6 +215,30 @@ def test_an_exported_place_and_person_give_frames_of_their_footage():
     footage = np.array(list(vid2vid.read_video(PLACE.folder / "footage/person.mp4")))[:4]
     made = np.array(list(vid2vid.load(PLACE.folder / "exported_person").translate(footage)))
     assert np.abs(made.astype(int) - footage).mean() < 6
+
+
+@pytest.mark.slow
+def test_an_exported_custom_generator_gives_the_stored_frames(project):
+    """The export lacks the file that the generator imports, so this names the generator of the project."""
+    open_copy(CUSTOM)
+    real, stored = (
+        read_arrays(paths.stage(CUSTOM.name, stage) / "south_1_000000/frames.zip")["rgb"]
+        for stage in ("clips", "synthesize")
+    )
+    model = vid2vid.load("exported", generator="generators/recurrent.py")
+    assert_close(np.array(list(model.translate(real))), stored, "rgb")
+
+
+@pytest.mark.slow
+def test_a_stopped_custom_generator_resumes_to_the_stored_weights(project, monkeypatch):
+    all_params = open_copy(CUSTOM)
+    shutil.copytree("unfinished", paths.store())
+    call_in_step(2, lambda: pytest.fail("a saved step is trained again"), monkeypatch)
+    (job,) = jobs("train", CUSTOM, all_params)
+    (out := project / "out").mkdir()
+    worker.call(job, out)
+    new, old = (paths.networks(folder) / "generator.safetensors" for folder in (out, paths.stage(CUSTOM.name, "train")))
+    assert_close(read_weights(new), read_weights(old), "weights")
 
 
 def read_arrays(path: Path) -> dict[str, Any]:

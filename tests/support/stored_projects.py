@@ -62,6 +62,7 @@ LABELLED, FILM = Stored("0.6.0", "labelled"), Stored("0.7.0", "film")
 BASE, TUNED = Stored("0.8.0", "base"), Stored("0.8.0", "tuned", last_stage="dataset")
 PAIRS, FINE = Stored("0.9.0", "pairs"), Stored("0.9.0", "fine", last_stage="dataset")
 REFINED, UPSCALER = Stored("0.10.0", "edges"), Stored("0.10.0", "upscaler")
+CUSTOM = Stored("0.14.0", "custom", last_stage="synthesize")
 STORED = [
     STREETS,
     EDIT,
@@ -87,6 +88,7 @@ STORED = [
     Stored("0.12.0", "video", last_stage="train"),
     Stored("0.12.0", "colours", last_stage="synthesize"),
     Stored("0.12.0", "face", last_stage="train"),
+    CUSTOM,
 ]
 
 
