@@ -1,11 +1,226 @@
-"""The options of `vid2vid new`. new_command.py checks them."""
+"""The table of the options of `vid2vid new`. new_command.py applies it: see "Add an option" in CONTRIBUTING.md."""
 
 from argparse import BooleanOptionalAction
+from dataclasses import dataclass, field
 from pathlib import Path
+from typing import Any
 
 from pipeline.cli.command import PALETTE_HELP, Commands, add_command
 
 TASKS = ("edit", "portrait", "face", "person", "street", "edges", "depth", "pairs")
+MAP_TASKS = ("street", "person", "face", "edges", "depth")
+FOOTAGE_TASKS = (*MAP_TASKS, "pairs")
+LIKE = "--like"
+"""Among the tasks of an option, it stands for copying an entry."""
+
+
+@dataclass(frozen=True)
+class Conflict:
+    flags: tuple[str, ...]
+    reason: str
+    unless: tuple[str, ...] = ()
+    """Any of these options lifts the conflict."""
+
+
+@dataclass(frozen=True)
+class Option:
+    flag: str
+    tasks: tuple[str, ...]
+    help: str
+    argparse: dict[str, Any] = field(default_factory=dict)
+    """Further arguments of `add_argument`, except `default`: that belongs to the code that takes the value."""
+    parse: str = ""
+    """The `module:function` in pipeline/project/ that converts the value. It is a name, so that --help stays fast."""
+    parse_takes_path: bool = False
+    needs_folder: bool = False
+    remedy: str = ""
+    """Ends the error message for any other task."""
+    conflicts: tuple[Conflict, ...] = ()
+    """Only one of two conflicting options lists the other."""
+    aliases: tuple[str, ...] = ()
+
+    @property
+    def dest(self) -> str:
+        return str(self.argparse.get("dest", self.flag.removeprefix("--").replace("-", "_")))
+
+
+SWITCH = {"action": "store_true"}
+MASKS = {"type": Path, "action": "append", "metavar": "MASK"}
+MASK_HELP = "for an edit: {} the thing in this mask, or folder of masks; may be repeated"
+PAIRS_HELP = "for pairs: the folder, video or pattern in PATH with the {0}s; default: train_{1}, train{1} or {1}"
+FOLDER_HELP = "the folder of the {} in PATH, if there is a choice"
+PAIRS_REMEDY = "pairs take --input and --target"
+TRAINS_HERE = Conflict(("--for", "--size"), "the first is for training here, and the second for other trainers")
+
+GENERAL_OPTIONS = (
+    Option(
+        "--edited",
+        ("edit",),
+        "for an edit: a folder of edited frames, or the whole edited video",
+        {"type": Path, "metavar": "PATH"},
+    ),
+    Option("--remove", ("edit",), MASK_HELP.format("remove"), MASKS),
+    Option(
+        "--cut-out",
+        ("edit", "person"),
+        MASK_HELP.format("cut out") + ". For a person: their mask in one frame, if it is not found from the pose",
+        MASKS,
+        conflicts=(
+            Conflict(("--resolution", "--generator", "--storage"), "a cut-out reuses real pixels, so choose one"),
+            Conflict(("--for", "--size", "--clip-frames", "--frames-per-second"), "other trainers get whole frames"),
+        ),
+    ),
+    Option("--blur", ("edit",), MASK_HELP.format("blur"), MASKS),
+    Option(
+        "--footage",
+        MAP_TASKS,
+        "the footage in PATH, as in '{name}_src.mp4' or '{name}/rgb/{frame}.png'; * is anything, "
+        "and ! in front leaves files out; may be repeated",
+        {"action": "append", "metavar": "PATTERN"},
+        parse="choices:parse_footage",
+        parse_takes_path=True,
+        needs_folder=True,
+        remedy=PAIRS_REMEDY,
+    ),
+    Option(
+        "--map",
+        MAP_TASKS,
+        "the files of a map in PATH, as in 'depth={name}_depths.npz'; may be repeated",
+        {"dest": "maps", "action": "append", "metavar": "NAME=PATTERN"},
+        parse="choices:parse_maps",
+        parse_takes_path=True,
+        needs_folder=True,
+        remedy=PAIRS_REMEDY,
+    ),
+    Option(
+        "--exr-layer",
+        FOOTAGE_TASKS,
+        "the layer or part of a map's EXR files; the input of pairs is named input_video; may be repeated",
+        {"dest": "exr_layers", "action": "append", "metavar": "NAME=LAYER"},
+        parse="choices:parse_exr_layers",
+    ),
+    Option("--input", ("pairs",), PAIRS_HELP.format("input", "A"), {"dest": "inputs", "metavar": "FILES"}),
+    Option("--target", ("pairs",), PAIRS_HELP.format("target", "B"), {"dest": "targets", "metavar": "FILES"}),
+    Option("--estimate-depth", ("depth",), "use a model, even if files in PATH look like depth", SWITCH),
+    Option("--frames", MAP_TASKS, FOLDER_HELP.format("frames"), {"metavar": "FOLDER"}, remedy=PAIRS_REMEDY),
+    Option("--labels", MAP_TASKS, FOLDER_HELP.format("label images"), {"metavar": "FOLDER"}, remedy=PAIRS_REMEDY),
+    Option("--palette", (*FOOTAGE_TASKS, LIKE), PALETTE_HELP),
+    Option(
+        "--packing",
+        FOOTAGE_TASKS,
+        "where label images have classes and objects, as in red:green,blue or grey:1000",
+        parse="choices:parse_packing",
+    ),
+    Option(
+        "--stills",
+        ("street",),
+        "for a street: the labelled images are not a video; each becomes a clip with a simulated camera move",
+        SWITCH,
+        remedy="for Cityscapes, use --like cityscapes-fast",
+        conflicts=(
+            Conflict(("--group-by",), "stills are split one by one, so leave it out"),
+            Conflict(("--for", "--size"), "stills are only for training here"),
+            Conflict(("--clip-frames", "--frames-per-second"), "add --resolution", ("--resolution", "--generator")),
+        ),
+    ),
+    Option(
+        "--edges",
+        ("street",),
+        "for a street: whether the model also sees the Canny edges of the real frames; "
+        "default: yes, except for stills and published test splits",
+        {"action": BooleanOptionalAction},
+    ),
+    Option("--caption", FOOTAGE_TASKS, "let a model write a caption for each clip that has none", SWITCH),
+    Option(
+        "--quick",
+        TASKS,
+        "train only briefly, for a first result",
+        SWITCH,
+        remedy="with --like, train.step_share shortens the training",
+    ),
+    Option(
+        "--resolution",
+        FOOTAGE_TASKS,
+        "the shorter side of the generated video, in any number of pixels, but at most that of the footage; "
+        "`low` is small and fast, without a refiner; "
+        "with this option, a street or person gets a plain model instead of an application; "
+        "the default depends on the task: see docs/guide/tasks.md",
+        {"metavar": "480p|720p|source|low"},
+        parse="choices:parse_resolution",
+        conflicts=(TRAINS_HERE,),
+    ),
+    Option(
+        "--generator",
+        FOOTAGE_TASKS,
+        "train the custom generator in this file, with --resolution low: see docs/guide/custom-code.md",
+        {"type": Path, "metavar": "FILE"},
+        parse="generator_choice:GeneratorChoice.read",
+        remedy="with --like, set train.generator.file afterwards",
+        conflicts=(TRAINS_HERE,),
+    ),
+    Option(
+        "--max-frames",
+        FOOTAGE_TASKS,
+        "train on about this many frames, from all groups; default: 600 with --quick, 3,000 on a CPU, "
+        "and on GPUs as many as the training reads",
+        {"metavar": "N|all"},
+        parse="choices:parse_max_frames",
+    ),
+    Option(
+        "--group-by",
+        FOOTAGE_TASKS,
+        "hold out whole groups of videos for testing, as in '*/{group}' for the second folder or '{group}_*'; "
+        "default: the first folder that tells videos apart, or else the file, if that gives at least ten groups",
+        {"dest": "groups", "metavar": "PATTERN"},
+        parse="choices:parse_groups",
+        parse_takes_path=True,
+    ),
+    Option(
+        "--storage",
+        FOOTAGE_TASKS,
+        "`video` stores the training clips as H.264, and their optical flow as small as it is computed, "
+        "and gives a street or person a plain model; default: `video` for videos whose frames would exceed 1 GB",
+        {"choices": ["lossless", "video"]},
+    ),
+    Option(
+        "--gpus",
+        (*FOOTAGE_TASKS, LIKE),
+        "write the recipe for N GPUs, even if this machine has none; with --quick, train briefly on them",
+        {"type": int, "metavar": "N"},
+    ),
+    Option(
+        "--weights-from",
+        (*MAP_TASKS, LIKE),
+        "what labels a street: "
+        "a dataset with its own model, a segmentation model on the Hugging Face hub (OWNER/MODEL), or a folder",
+        {"metavar": "MODEL"},
+        remedy="it chooses the model that labels a street",
+    ),
+)
+CLIP_OPTIONS = (
+    Option(
+        "--for",
+        MAP_TASKS,
+        "only what that export needs, stored as video; default: 81 frames of 832x480 at 16 frames per second",
+        {"dest": "trainer", "choices": ["diffusion"]},
+    ),
+    Option(
+        "--size",
+        FOOTAGE_TASKS,
+        "such as 832x480; default: that of the footage. To train here, use --resolution",
+        {"metavar": "WIDTHxHEIGHT"},
+        parse="choices:parse_size",
+    ),
+    Option("--clip-frames", FOOTAGE_TASKS, "the length of a clip, such as 81", {"type": int, "metavar": "N"}),
+    Option(
+        "--frames-per-second",
+        FOOTAGE_TASKS,
+        "convert videos to this rate; for images, their own rate",
+        {"type": float, "metavar": "RATE"},
+        aliases=("--fps",),
+    ),
+)
+OPTIONS = (*GENERAL_OPTIONS, *CLIP_OPTIONS)
 
 
 def add_new(commands: Commands) -> None:
@@ -22,141 +237,12 @@ def add_new(commands: Commands) -> None:
         "The others say what the videos show; "
         "`street`: a drive, or any place that the camera shows for a while; `edges`, `depth`: anything",
     )
-    what.add_argument(
-        "--like",
-        metavar="ENTRY",
-        help="copy the settings of a dataset, of an exported model, or of an entry of the `catalog`",
-    )
-    new.add_argument(
-        "--edited", type=Path, metavar="PATH", help="for an edit: a folder of edited frames, or the whole edited video"
-    )
-    for option, what_is_done in (("--remove", "remove"), ("--cut-out", "cut out"), ("--blur", "blur")):
-        help_text = f"for an edit: {what_is_done} the thing in this mask, or folder of masks; may be repeated"
-        if option == "--cut-out":
-            help_text += ". For a person: their mask in one frame, if it is not found from the pose"
-        new.add_argument(option, type=Path, action="append", default=[], metavar="MASK", help=help_text)
-    new.add_argument(
-        "--footage",
-        action="append",
-        default=[],
-        metavar="PATTERN",
-        help="the footage in PATH, as in '{name}_src.mp4' or '{name}/rgb/{frame}.png'; * is anything, "
-        "and ! in front leaves files out; may be repeated",
-    )
-    new.add_argument(
-        "--map",
-        dest="maps",
-        action="append",
-        default=[],
-        metavar="NAME=PATTERN",
-        help="the files of a map in PATH, as in 'depth={name}_depths.npz'; may be repeated",
-    )
-    new.add_argument(
-        "--exr-layer",
-        dest="exr_layers",
-        action="append",
-        default=[],
-        metavar="NAME=LAYER",
-        help="the layer or part of a map's EXR files; the input of pairs is named input_video; may be repeated",
-    )
-    for option, usual in (("input", "train_A, trainA or A"), ("target", "train_B, trainB or B")):
-        help_text = f"for pairs: the folder, video or pattern in PATH with the {option}s; default: {usual}"
-        new.add_argument(f"--{option}", dest=f"{option}s", default="", metavar="FILES", help=help_text)
-    new.add_argument("--estimate-depth", action="store_true", help="use a model, even if files in PATH look like depth")
-    new.add_argument(
-        "--frames", default="", metavar="FOLDER", help="the folder of the frames in PATH, if there is a choice"
-    )
-    new.add_argument(
-        "--labels", default="", metavar="FOLDER", help="the folder of the label images in PATH, if there is a choice"
-    )
-    new.add_argument("--palette", default="", help=PALETTE_HELP)
-    new.add_argument(
-        "--packing", default="", help="where label images have classes and objects, as in red:green,blue or grey:1000"
-    )
-    new.add_argument(
-        "--stills",
-        action="store_true",
-        help="for a street: the labelled images are not a video; each becomes a clip with a simulated camera move",
-    )
-    new.add_argument(
-        "--edges",
-        action=BooleanOptionalAction,
-        help="for a street: whether the model also sees the Canny edges of the real frames; "
-        "default: yes, except for stills and published test splits",
-    )
-    new.add_argument("--caption", action="store_true", help="let a model write a caption for each clip that has none")
-    new.add_argument("--quick", action="store_true", help="train only briefly, for a first result")
-    new.add_argument(
-        "--resolution",
-        default="",
-        metavar="480p|720p|source|low",
-        help="the shorter side of the generated video, in any number of pixels, but at most that of the footage; "
-        "`low` is small and fast, without a refiner; "
-        "with this option, a street or person gets a plain model instead of an application; "
-        "the default depends on the task: see docs/guide/tasks.md",
-    )
-    new.add_argument(
-        "--generator",
-        type=Path,
-        metavar="FILE",
-        help="train the custom generator in this file, with --resolution low: see docs/guide/custom-code.md",
-    )
-    new.add_argument(
-        "--max-frames",
-        default="",
-        metavar="N|all",
-        help="train on about this many frames, from all groups; default: 600 with --quick, 3,000 on a CPU, "
-        "and on GPUs as many as the training reads",
-    )
-    new.add_argument(
-        "--group-by",
-        default="",
-        metavar="PATTERN",
-        help="hold out whole groups of videos for testing, as in '*/{group}' for the second folder or '{group}_*'; "
-        "default: the first folder that tells videos apart, or else the file, if that gives at least ten groups",
-    )
-    new.add_argument(
-        "--storage",
-        default="",
-        choices=["lossless", "video"],
-        help="`video` stores the training clips as H.264, and their optical flow as small as it is computed, "
-        "and gives a street or person a plain model; default: `video` for videos whose frames would exceed 1 GB",
-    )
-    new.add_argument(
-        "--gpus",
-        type=int,
-        metavar="N",
-        help="write the recipe for N GPUs, even if this machine has none; with --quick, train briefly on them",
-    )
-    new.add_argument(
-        "--weights-from",
-        metavar="MODEL",
-        help=(
-            "what labels a street: "
-            "a dataset with its own model, a segmentation model on the Hugging Face hub (OWNER/MODEL), or a folder"
-        ),
-    )
+    like_help = "copy the settings of a dataset, of an exported model, or of an entry of the `catalog`"
+    what.add_argument(LIKE, metavar="ENTRY", help=like_help)
     clips = new.add_argument_group(
         "clips for another trainer",
         "With any of these, all footage is kept, and none is set aside for a test, unless --resolution is given.",
     )
-    clips.add_argument(
-        "--for",
-        dest="trainer",
-        choices=["diffusion"],
-        help="only what that export needs, stored as video; default: 81 frames of 832x480 at 16 frames per second",
-    )
-    clips.add_argument(
-        "--size",
-        default="",
-        metavar="WIDTHxHEIGHT",
-        help="such as 832x480; default: that of the footage. To train here, use --resolution",
-    )
-    clips.add_argument("--clip-frames", type=int, metavar="N", help="the length of a clip, such as 81")
-    clips.add_argument(
-        "--frames-per-second",
-        "--fps",
-        type=float,
-        metavar="RATE",
-        help="convert videos to this rate; for images, their own rate",
-    )
+    for option in OPTIONS:
+        group = clips if option in CLIP_OPTIONS else new
+        group.add_argument(option.flag, *option.aliases, help=option.help, default=None, **option.argparse)

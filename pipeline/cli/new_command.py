@@ -1,144 +1,102 @@
-"""`vid2vid new`: checks the options that new.py declares. pipeline/project/add_dataset.py does the work."""
+"""`vid2vid new`: checks and parses the options that new.py declares. pipeline/project/add_dataset.py does the work."""
 
 import re
-from argparse import Namespace
+import shlex
+from dataclasses import fields
+from functools import partial
 from pathlib import Path
+from pkgutil import resolve_name
 from typing import Any
 
+from pipeline.cli.new import LIKE, OPTIONS, Option
 from pipeline.errors import InputError
-from pipeline.project import add_dataset, choices
+from pipeline.project import add_dataset
+from pipeline.project.choices import Choices
 from pipeline.project.create import create_if_missing
-from pipeline.project.generator_choice import GeneratorChoice
 from pipeline.project.resolution import LOW
 
-WITHOUT_CHOICES = (None, "edit", "portrait")
-"""The values of --task that take no options about frames, labels and clips. None stands for --like."""
 
-
-def new(**arguments: Any) -> None:
-    args = Namespace(**arguments)
-    masks = {"remove": args.remove, "cut_out": args.cut_out, "blur": args.blur}
-    _reject_url(args.path)
-    person_mask = _person_mask(args.task, masks)
-    _check_file_options(args, args.task, args.path)
-    _check_recipe_options(args, args.task)
-    chosen = _parse_choices(args)
-    _check_choices(args, chosen, person_mask)
+def new(path: Path | None, name: str, task: str | None, like: str | None, **arguments: Any) -> None:
+    given = {dest: value for dest, value in arguments.items() if value not in (None, "")}
+    _check_path(path, task, like)
+    _check_options(given, task or LIKE, path)
+    values = {option.dest: _parse(option, given[option.dest], path) for option in OPTIONS if option.dest in given}
+    if "generator" in values:
+        if values.get("resolution") not in (None, "", LOW):
+            raise InputError("--resolution needs a refiner, which does not work with --generator: leave it out")
+        values["resolution"] = LOW
+    choices = Choices(**{field.name: values.pop(field.name) for field in fields(Choices) if field.name in values})
+    _check_values(choices, path, like)
+    options = _group_masks(task, values)
     create_if_missing()
-    if args.like:
-        add_dataset.copy_entry(args.name, args.path, args.like, args.weights_from, args.palette, args.gpus)
-    elif args.path and args.task:
-        options: dict[str, Any] = {"edited": args.edited, "weights_from": args.weights_from, "mask": person_mask}
-        options |= {"inputs": args.inputs, "targets": args.targets}
-        if args.task == "edit" and any(masks.values()):
-            options["masks"] = masks
-        add_dataset.from_footage(args.name, args.path, args.task, chosen, quick=args.quick, options=options)
-    else:
-        raise InputError("--task needs the path of a video, or of a folder of videos")
-    add_dataset.print_next_steps(args.name, chosen, is_copy=bool(args.like))
+    if like:
+        add_dataset.copy_entry(name, path, like, arguments["weights_from"], choices.palette, choices.gpus)
+    elif path:
+        if choices.for_diffusion:
+            options["format_command"] = partial(format_command, path, task, **given)
+        add_dataset.from_footage(name, path, task, choices, **options)
+    add_dataset.print_next_steps(name, choices, is_copy=bool(like))
 
 
-def _check_file_options(args: Namespace, task: str | None, path: Path | None) -> None:
-    if (args.edited and task != "edit") or (args.weights_from and task in ("edit", "portrait")):
-        raise InputError("--edited only works with --task edit, and --weights-from only with --task street or --like")
-    if (args.frames or args.labels or args.packing or (args.palette and not args.like)) and task in WITHOUT_CHOICES:
+def format_command(path: Path, task: str | None, name: str, **given: Any) -> str:
+    """Returns the command line that argparse reads as these arguments."""
+    words = ["vid2vid", "new", path, "--task", task, "--name", name]
+    for option in OPTIONS:
+        values = given.get(option.dest, [])
+        for value in values if isinstance(values, list) else [values]:
+            words += [_as_typed(option, value)] if isinstance(value, bool) else [option.flag, value]
+    return shlex.join(map(str, words))
+
+
+def _as_typed(option: Option, value: object) -> str:
+    return option.flag.replace("--", "--no-") if value is False else option.flag
+
+
+def _check_options(given: dict[str, Any], task: str, path: Path | None) -> None:
+    """Raises InputError if the table does not allow these options together, or for this task."""
+    options = {option.flag: option for option in OPTIONS if option.dest in given}
+    for option in options.values():
+        if task not in option.tasks:
+            problem = f"{_as_typed(option, given[option.dest])} only works with {_format_tasks(option.tasks)}"
+            raise InputError(f"{problem}; {option.remedy}" if option.remedy else problem)
+        if option.needs_folder and not (path and path.expanduser().is_dir()):
+            raise InputError(f"{option.flag} needs a folder as PATH")
+    for option in options.values():
+        for conflict in option.conflicts:
+            others = [flag for flag in conflict.flags if flag in options]
+            if others and options.keys().isdisjoint(conflict.unless):
+                raise InputError(f"{option.flag} does not work with {others[0]}: {conflict.reason}")
+
+
+def _format_tasks(tasks: tuple[str, ...]) -> str:
+    names = " or ".join(", ".join(task for task in tasks if task != LIKE).rsplit(", ", 1))
+    return ", or with ".join(filter(None, [f"--task {names}" if names else "", LIKE if LIKE in tasks else ""]))
+
+
+def _parse(option: Option, value: Any, path: Path | None) -> Any:
+    if not option.parse:
+        return value
+    parse = resolve_name(f"pipeline.project.{option.parse}")
+    return parse(value, path) if option.parse_takes_path else parse(value)
+
+
+def _check_values(choices: Choices, path: Path | None, like: str | None) -> None:
+    """Checks the rules that depend on a value, which the table cannot state."""
+    if choices.gpus and like and like not in add_dataset.GPU_ENTRIES:
+        raise InputError(f"--gpus only works with --task, or with --like {', '.join(add_dataset.GPU_ENTRIES)}")
+    if choices.estimate_depth and "depth" in choices.maps:
+        raise InputError("--estimate-depth does not work with --map depth=PATTERN: choose one")
+    if choices.frames.isdecimal() and path and not (path / choices.frames).is_dir():
         raise InputError(
-            "--frames, --labels and --packing only work with --task street, person, edges or depth, "
-            "and --palette also with --like"
+            f"--frames names the folder of the frames: for the length of a clip, use --clip-frames {choices.frames}"
         )
-    if (args.footage or args.maps) and (task in WITHOUT_CHOICES or not (path and path.expanduser().is_dir())):
-        raise InputError("--footage and --map need a folder as PATH, and --task street, person, face, edges or depth")
-    if (args.inputs or args.targets) and task != "pairs":
-        raise InputError("--input and --target only work with --task pairs")
+
+
+def _check_path(path: Path | None, task: str | None, like: str | None) -> None:
     if task == "pairs" and not path:
         raise InputError("--task pairs needs the folder that holds inputs and targets: vid2vid new FOLDER --task pairs")
-    if task == "pairs" and any((args.footage, args.maps, args.frames, args.labels, args.trainer, args.weights_from)):
-        raise InputError(
-            "--task pairs takes --input and --target, not --footage, --map, --frames, --labels, --for or --weights-from"
-        )
-    if args.stills and task != "street":
-        raise InputError("--stills only works with --task street; for Cityscapes, use --like cityscapes-fast")
-    if args.edges is not None and task != "street":
-        raise InputError("--edges and --no-edges only work with --task street")
-    if args.exr_layers and task in WITHOUT_CHOICES:
-        raise InputError("--exr-layer only works with --task street, person, face, edges, depth or pairs")
-
-
-def _check_recipe_options(args: Namespace, task: str | None) -> None:
-    if args.caption and task in WITHOUT_CHOICES:
-        raise InputError("--caption only works with --task street, person, face, edges or depth")
-    if args.like and args.quick:
-        raise InputError("--quick only works with --task: with --like, train.step_share shortens the training")
-    if args.resolution and task in WITHOUT_CHOICES:
-        raise InputError("--resolution only works with --task street, person, face, edges, depth or pairs")
-    if (args.max_frames or args.group_by) and task in WITHOUT_CHOICES:
-        raise InputError(
-            "--max-frames and --group-by only work with --task street, person, face, edges, depth or pairs"
-        )
-    if args.generator and (task in WITHOUT_CHOICES or args.cut_out or args.trainer or args.size):
-        raise InputError(
-            "--generator only works with --task street, person, face, edges, depth or pairs, "
-            "without --cut-out, --for and --size; with --like, set train.generator.file afterwards"
-        )
-    if args.generator and choices.parse_resolution(args.resolution) not in ("", LOW):
-        raise InputError(
-            f"--resolution {args.resolution} needs a refiner, which does not work with --generator: "
-            "leave it out, and raise clips.width and clips.height in params.yaml instead"
-        )
-    if args.group_by and args.stills:
-        raise InputError("--group-by does not work with --stills, which are split one by one: leave it out")
-    if args.resolution and args.cut_out:
-        raise InputError("--resolution generates whole frames, and --cut-out reuses real pixels: choose one")
-    if args.storage and (task in WITHOUT_CHOICES or args.cut_out):
-        raise InputError("--storage only works with --task street, person, face, edges, depth or pairs, without a mask")
-    if args.gpus is not None and task in WITHOUT_CHOICES and args.like not in add_dataset.GPU_ENTRIES:
-        raise InputError(
-            "--gpus only works with --task street, person, face, edges, depth or pairs, "
-            f"and with --like {', '.join(add_dataset.GPU_ENTRIES)}"
-        )
-
-
-def _parse_choices(args: Namespace) -> choices.Choices:
-    return choices.Choices(
-        frames=args.frames,
-        labels=args.labels,
-        footage=[choices.parse_pattern("--footage", pattern, args.path) for pattern in args.footage],
-        maps=choices.parse_maps(args.maps, args.path),
-        exr_layers=choices.parse_exr_layers(args.exr_layers),
-        palette=args.palette,
-        packing=choices.parse_packing(args.packing),
-        size=choices.parse_size(args.size),
-        clip_frames=args.clip_frames,
-        frames_per_second=args.frames_per_second,
-        for_diffusion=args.trainer == "diffusion",
-        caption=args.caption,
-        estimate_depth=args.estimate_depth,
-        resolution=LOW if args.generator else choices.parse_resolution(args.resolution),
-        generator=GeneratorChoice.read(args.generator) if args.generator else None,
-        gpus=args.gpus,
-        stills=args.stills,
-        edges=args.edges,
-        storage=args.storage,
-        max_frames=choices.parse_max_frames(args.max_frames),
-        groups=choices.parse_groups(args.group_by, args.path),
-    )
-
-
-def _check_choices(args: Namespace, chosen: choices.Choices, person_mask: Path | None) -> None:
-    if args.estimate_depth and (args.task != "depth" or "depth" in chosen.maps):
-        raise InputError("--estimate-depth only works with --task depth, and without --map depth=PATTERN")
-    if chosen.keeps_all and (args.task in WITHOUT_CHOICES or person_mask):
-        raise InputError(
-            "--for, --size, --clip-frames and --frames-per-second only work with --task street, person, face, edges or "
-            "depth, without a mask"
-        )
-    if args.frames.isdecimal() and args.path and not (args.path / args.frames).is_dir():
-        raise InputError(
-            f"--frames names the folder of the frames: for the length of a clip, use --clip-frames {args.frames}"
-        )
-
-
-def _reject_url(path: Path | None) -> None:
+    if not (like or (task and path)):
+        raise InputError("--task needs the path of a video, or of a folder of videos")
     if path and re.match(r"\w{2,}:/", str(path)) and not path.exists():
         url = str(path).replace(":/", "://", 1)  # Path drops the second slash
         raise InputError(
@@ -147,15 +105,14 @@ def _reject_url(path: Path | None) -> None:
         )
 
 
-def _person_mask(task: str | None, masks: dict[str, list[Path]]) -> Path | None:
-    """Returns the file of --cut-out if the task is `person`. Raises InputError if the task does not take the masks."""
-    person_masks = masks.get("cut_out", []) if task == "person" else []
-    if task != "edit" and sum(map(len, masks.values())) > len(person_masks):
-        raise InputError(
-            "--remove, --cut-out and --blur only work with --task edit, and --cut-out also with --task person"
-        )
-    if len(person_masks) > 1 or not all(file.is_file() for file in person_masks):
-        raise InputError(
-            f"--cut-out {person_masks[-1]}: --task person takes one file, with a mask of the person in one frame"
-        )
-    return person_masks[0] if person_masks else None
+def _group_masks(task: str | None, values: dict[str, Any]) -> dict[str, Any]:
+    """Returns the values with the masks as their task takes them: `masks` for an edit, and `mask` for a person."""
+    masks = {action: values.get(action, []) for action in ("remove", "cut_out", "blur")}
+    others = {dest: value for dest, value in values.items() if dest not in masks}
+    if task == "person" and (files := masks["cut_out"]):
+        if len(files) > 1 or not files[0].is_file():
+            raise InputError(
+                f"--cut-out {files[-1]}: --task person takes one file, with a mask of the person in one frame"
+            )
+        return others | {"mask": files[0]}
+    return others | {"masks": masks} if any(masks.values()) else others

@@ -108,9 +108,8 @@ def _require_footage(like: str, entry: params.Entry) -> None:
         raise InputError(f"--like {like} needs the footage, but {path} has none: run this on a machine that has it")
 
 
-def from_footage(name: str, path: Path, task: Any, choices: Choices, *, quick: bool, options: dict[str, Any]) -> None:
-    """Adds a data set with settings that suit the footage. Of `options`, those with a value are passed on."""
-    given = {option: value for option, value in options.items() if value}
+def from_footage(name: str, path: Path, task: Any, choices: Choices, *, quick: bool = False, **given: Any) -> None:
+    """Adds a data set with settings that suit the footage. The task's function gets the `given` options."""
     if choices != Choices():
         given["choices"] = choices
     if task == "pairs":

@@ -41,7 +41,7 @@ class Choices:
     size: tuple[int, int] | None = None
     clip_frames: int | None = None
     frames_per_second: float | None = None
-    for_diffusion: bool = False
+    trainer: str = ""
     caption: bool = False
     estimate_depth: bool = False
     resolution: str = ""
@@ -60,18 +60,16 @@ class Choices:
     def __post_init__(self) -> None:
         if self.clip_frames is not None and self.clip_frames < SHORTEST_CLIP:
             raise InputError(f"--clip-frames {self.clip_frames}: a clip has at least {SHORTEST_CLIP} frames")
-        if self.resolution and (self.size or self.for_diffusion):
-            raise InputError("--resolution is for training here, and --size and --for for other trainers: choose one")
         if self.resolution and self.clip_frames and self.clip_frames < FEWEST:
-            raise InputError(
-                f"--clip-frames {self.clip_frames}: with --resolution, a clip has at least {FEWEST} frames"
-            )
-        if self.stills and self.keeps_all:
-            raise InputError("--stills does not work with --size or --for; --clip-frames and --fps need --resolution")
+            raise InputError(f"--clip-frames {self.clip_frames}: to train here, a clip has at least {FEWEST} frames")
         if self.gpus is not None and not 1 <= self.gpus <= MAX_GPUS:
             raise InputError(f"--gpus {self.gpus}: it must be 1 to {MAX_GPUS}")
         if self.frames_per_second is not None and not 0.01 <= self.frames_per_second <= 1000:
             raise InputError(f"--frames-per-second {self.frames_per_second:g}: it must be 0.01 to 1000")
+
+    @property
+    def for_diffusion(self) -> bool:
+        return self.trainer == "diffusion"
 
     @property
     def has_patterns(self) -> bool:
@@ -86,32 +84,6 @@ class Choices:
         is_asked = self.size or self.clip_frames or self.frames_per_second or self.for_diffusion
         return bool(is_asked) and not self.resolution
 
-    def as_options(self) -> list[tuple[str, object]]:
-        """Returns the options that choose these files and clips. Those that were not given are empty."""
-        single = {
-            "--size": "x".join(map(str, self.size or ())),
-            "--clip-frames": self.clip_frames,
-            "--fps": self.frames_per_second,
-            "--frames": self.frames,
-            "--labels": self.labels,
-            "--palette": self.palette,
-            "--storage": self.storage,
-            "--max-frames": self.max_frames,
-            "--group-by": self.groups.pattern,
-            "--caption": self.caption,
-            "--estimate-depth": self.estimate_depth,
-            "--no-edges": self.edges is False,
-            "--packing": _format_packing(self.packing) if self.packing else "",
-        }
-        footage = [("--footage", pattern) for pattern in self.footage]
-        maps = [("--map", f"{name}={pattern}") for name, patterns in self.maps.items() for pattern in patterns]
-        return [*single.items(), *footage, *maps]
-
-
-def _format_packing(packing: params.Packing) -> str:
-    """Returns the value of --packing that `parse_packing` reads as this packing."""
-    return f"{packing.classes}:{packing.divisor or ','.join(packing.objects)}".removesuffix(":")
-
 
 def parse_pattern(option: str, text: str, path: Path | None) -> str:
     """Returns a pattern relative to `path`. A shell completes it with `path` in front."""
@@ -122,6 +94,10 @@ def parse_pattern(option: str, text: str, path: Path | None) -> str:
         return params.checked_pattern(sign + pattern)
     except ValueError as problem:
         raise InputError(f"{option} {text}: {problem}") from None
+
+
+def parse_footage(texts: Sequence[str], path: Path | None) -> list[str]:
+    return [parse_pattern("--footage", text, path) for text in texts]
 
 
 def parse_maps(texts: Sequence[str], path: Path | None) -> dict[str, list[str]]:
@@ -152,9 +128,7 @@ def parse_groups(text: str, path: Path | None) -> GroupChoice:
         raise InputError(f"--group-by {text}: {problem}") from None
 
 
-def parse_size(text: str) -> tuple[int, int] | None:
-    if not text:
-        return None
+def parse_size(text: str) -> tuple[int, int]:
     match = re.fullmatch(r"(\d+)\s*[xX×*]\s*(\d+)", text.strip())
     if not match or not all(16 <= int(side) <= 16_384 for side in match.groups()):
         raise InputError(f"--size {text}: write width and height, each 16 to 16384, as in 832x480")
@@ -182,13 +156,11 @@ def parse_exr_layers(values: Sequence[str]) -> dict[str, str]:
     return layers
 
 
-def parse_packing(text: str) -> params.Packing | None:
+def parse_packing(text: str) -> params.Packing:
     """Parses the value of --packing, such as `red`, `red:green,blue` or `grey:1000`.
 
     It says where the classes are, and then gives the channels of the objects or a divisor.
     """
-    if not text:
-        return None
     classes, _, rest = text.lower().replace("gray", "grey").replace("color", "colour").partition(":")
     objects = {"divisor": int(rest)} if rest.isdecimal() else {"objects": rest.replace(",", " ").split()}
     try:

@@ -1,9 +1,9 @@
 """`vid2vid new --for diffusion`: a data set with what `export-dataset --for diffusion` needs, and nothing else."""
 
-import shlex
+from collections.abc import Callable
 from dataclasses import replace
-from itertools import chain
 from pathlib import Path
+from typing import Any
 
 from pipeline.errors import InputError, format_names
 from pipeline.params.clips import is_turned
@@ -22,8 +22,9 @@ FACE_SIZE = 480, 480
 
 
 def run(
-    name: str, path: Path, task: FootageTask, *, choices: Choices, quick: bool, weights_from: str | None = None
+    name: str, path: Path, task: FootageTask, *, choices: Choices, format_command: Callable[..., str], **options: Any
 ) -> None:
+    """Adds the dataset. `format_command` returns the user's command line, with the arguments that it gets replaced."""
     if choices.size and any(side % 2 for side in choices.size):
         raise InputError("--size: frames that are stored as video need an even width and height, such as 832x480")
     with_defaults = replace(
@@ -31,7 +32,7 @@ def run(
         clip_frames=choices.clip_frames or FRAMES,
         frames_per_second=choices.frames_per_second or FRAMES_PER_SECOND,
     )
-    draft = make_draft(name, path, task, quick=quick, weights_from=weights_from, choices=with_defaults)
+    draft = make_draft(name, path, task, choices=with_defaults, **options)
     width, height = choices.size or (FACE_SIZE if task == "face" else _choose_size(draft))
     turned = [sequence for sequence, size in draft.sizes.items() if is_turned(size, (width, height))]
     # If no video has the orientation of a given size, a crop is what was asked for.
@@ -43,10 +44,9 @@ def run(
     new_from_footage.add(draft)
     if turned and by_orientation:
         other = "upright" if width > height else "wide"
-        options = {"--task": task, "--name": f"{name}-{other}", "--for": "diffusion", "--weights-from": weights_from}
         print(f"The {other} videos are left out: {format_names(turned)}.")
         if not name.endswith(("-upright", "-wide")):  # otherwise, this is the second data set
-            command = _format_command(path, [*options.items(), *replace(choices, size=(height, width)).as_options()])
+            command = format_command(name=f"{name}-{other}", size=f"{height}x{width}")
             print(f"For a dataset of them:\n  {command}")
 
 
@@ -58,8 +58,3 @@ def _choose_size(draft: Draft) -> tuple[int, int]:
     }
     upright = sum(count for name, count in frames.items() if is_turned(draft.sizes[name], SIZE))
     return SIZE[::-1] if upright > sum(frames.values()) / 2 else SIZE
-
-
-def _format_command(path: Path, options: list[tuple[str, object]]) -> str:
-    given = [[option] if value is True else [option, str(value)] for option, value in options if value]
-    return shlex.join(["vid2vid", "new", str(path), *chain.from_iterable(given)])

@@ -72,7 +72,7 @@ def test_grey_targets_and_inverted_inputs_are_recognised(capsys):
         ("--task pairs --input a.mp4 --target b.mp4", "the input has 15 frames, but its target b.mp4 has 20"),
         ("--task pairs --input square.mp4 --target b.mp4", "the input is 32x32, but its target is 48x32.*crop="),
         ("--task pairs --input c", "raw has no c: .* it has a.mp4"),
-        ("--task edges --input a.mp4", "only work with --task pairs"),
+        ("--task edges --input a.mp4", "only works with --task pairs"),
         ("--like paired", "not a label image: use --task pairs"),
     ],
 )

@@ -56,9 +56,9 @@ def test_the_shorter_side_is_chosen_and_never_upscaled(wanted, footage, low, exp
     ("options", "problem"),
     [
         ("--task portrait --resolution 720p", "only works with --task street, person, face, edges, depth or pairs"),
-        ("--task person --resolution 720p --cut-out params.yaml", "--cut-out reuses real pixels: choose one"),
+        ("--task person --resolution 720p --cut-out params.yaml", "a cut-out reuses real pixels, so choose one"),
         ("--task edges --resolution 1280x720", "write the shorter side in pixels, as in 720p, or source or low"),
-        ("--task edges --resolution 720p --size 64x32", "choose one"),
+        ("--task edges --resolution 720p --size 64x32", "--resolution does not work with --size"),
         ("--task edges --resolution 720p --clip-frames 5", "at least 10 frames"),
         ("--task edges --gpus 0", "it must be 1 to"),
         ("--task portrait --gpus 2", "--gpus only works with"),

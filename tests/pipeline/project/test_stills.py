@@ -144,7 +144,7 @@ def test_each_still_gets_its_own_outlines_or_masks(kind):
         (0, STILLS, "has no images with labels"),
         (1, STILLS, "nothing is left to train on"),
         (3, "--task edges --stills", "only works with --task street"),
-        (3, "--task face --no-edges", "only work with --task street"),
+        (3, "--task face --no-edges", "--no-edges only works with --task street"),
         (3, f"{STILLS} --size 64x64", "does not work with --size"),
     ],
 )
