@@ -1,6 +1,6 @@
 """Looks at the footage of a new dataset, and chooses its source, its maps and its resolution."""
 
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from pipeline import params, paths
@@ -24,6 +24,25 @@ from pipeline.project.recipes import BUDGETS, Budget, FootageTask, Sections, Tag
 from pipeline.project.resolution import Resolution
 
 
+@dataclass(frozen=True)
+class _Survey:
+    """The opened footage. `Draft` explains the fields that it shares."""
+
+    source: params.Videos | params.Frames
+    root: Path
+    files: list[str]
+    sequences: list[SourceSequence]
+    footage: dict[str, Footage]
+    sizes: dict[str, tuple[int, int]]
+    left_out: dict[str, str]
+    tested: set[str]
+    is_estimated: bool
+
+    @property
+    def usable(self) -> list[SourceSequence]:
+        return [sequence for sequence in self.sequences if sequence.name in self.footage]
+
+
 def make_draft(
     name: str,
     path: Path,
@@ -40,69 +59,107 @@ def make_draft(
     `is_plain`: neither an application nor pairs will take the draft. These need to know the shots.
     """
     all_params, path = load(paths.PARAMS), paths.as_setting(path)
-    budget, choices = _budget_and_choices(task, choices or Choices(), quick=quick, is_plain=is_plain)
+    choices = replace(choices or Choices(), keep_unlabelled=bool(weights_from))
+    budget, choices = _budget_and_choices(task, choices, quick=quick, is_plain=is_plain)
     new_dataset.require_new(name, all_params)
     if not path.exists():
         raise InputError(f"{path}: no such folder or file")
-    files, root = raw_files.names(path), raw_files.root(path)
+    files = raw_files.names(path)
     if choices.caption:
         preflight.require_in_project(["captions"])
-    choices = replace(choices, keep_unlabelled=bool(weights_from))
     source, left_out = footage_source.find(name, path, files, task, all_params, choices)
     if isinstance(source, params.Frames) and source.stills:
         source = source.model_copy(update={"stills": budget.limit_stills(source.stills)})
     pretrained = None
     if weights_from and weights_from != name:
         pretrained = task_maps.check_labeller(weights_from, task, source, all_params)
+    survey = _open_footage(name, source, path=path, files=files, left_out=left_out, choices=choices)
+    tags, sections = _choose_labels(name, task, survey=survey, weights_from=weights_from, pretrained=pretrained)
+    sections |= _given_maps(survey, task, choices)
+    draft = _sized_draft(name, task, survey=survey, budget=budget, choices=choices, sections=sections)
+    draft.tags |= tags
+    _complete(draft, survey.usable, all_params)
+    return draft
 
+
+def _open_footage(
+    name: str,
+    source: params.Videos | params.Frames,
+    *,
+    path: Path,
+    files: list[str],
+    left_out: dict[str, str],
+    choices: Choices,
+) -> _Survey:
+    """Opens all sequences, and adds the unusable ones to `left_out`. Raises InputError if a split is then empty."""
+    root = raw_files.root(path)
     sequences = duplicates.find(name, source, find_sequences(source, files), None).used
     footage, sizes = footage_sizes.open_sequences(sequences, root, left_out, choices.clip_frames or STILL_FRAMES)
-    usable = [sequence for sequence in sequences if sequence.name in footage]
     tested = {sequence.name for sequence in sequences if sequence.parameters["test_frames"] == "all"}
     if not footage.keys() - tested or (tested and not footage.keys() & tested):
         raise InputError("\n".join(left_out.values()) or f"{path}: nothing is left to train on: add more footage")
     if isinstance(source, params.Frames) and not any(opened.shots for opened in footage.values()):
         source = source.model_copy(update={"scene_threshold": None})  # later runs need not look for cuts again
     is_estimated = is_sampled(source) and not choices.for_diffusion
-    if is_estimated:
-        sizes = footage_sizes.without_bars(sizes, usable, root)
-    tags: set[Tag] = set()
+    survey = _Survey(source, root, files, sequences, footage, sizes, left_out, tested & footage.keys(), is_estimated)
+    return replace(survey, sizes=footage_sizes.without_bars(sizes, survey.usable, root)) if is_estimated else survey
+
+
+def _choose_labels(
+    name: str, task: FootageTask, *, survey: _Survey, weights_from: str | None, pretrained: str | None
+) -> tuple[set[Tag], Sections]:
     sections: Sections = {"segmentation": {"weights_from": name}}
     if pretrained:
-        tags = {"labels", "pretrained_labels"}
-        sections["segmentation_model"] = {"pretrained_weights": pretrained}
-    elif task == "street":
-        num_cuts = _count_cuts(footage, usable, estimate=is_estimated and not weights_from)
-        tags, sections["segmentation"] = task_maps.choose_labels(name, source, weights_from, num_cuts, all_params)
-    map_files = {} if has_stills(source) and not choices.maps else find_all_maps(source, usable, root, files)
-    if given_maps := maps_beside.settings(map_files, usable, root, task, choices):
-        sections["extra_maps"] = given_maps
-    size = (footage_sizes.median_size if has_stills(source) else footage_sizes.usual_size)([*sizes.values()])
-    chosen = footage_source.with_face(source, all_params) if task == "face" else source
-    sizing = _choose_resolution(task, chosen, footage, size=size, budget=budget, choices=choices)
-    draft = Draft(
+        return {"labels", "pretrained_labels"}, sections | {"segmentation_model": {"pretrained_weights": pretrained}}
+    if task != "street":
+        return set(), sections
+    num_cuts = _count_cuts(survey.footage, survey.usable, estimate=survey.is_estimated and not weights_from)
+    tags, segmentation = task_maps.choose_labels(name, survey.source, weights_from, num_cuts, load(paths.PARAMS))
+    return tags, {"segmentation": segmentation}
+
+
+def _given_maps(survey: _Survey, task: FootageTask, choices: Choices) -> Sections:
+    source, usable, root = survey.source, survey.usable, survey.root
+    map_files = {} if has_stills(source) and not choices.maps else find_all_maps(source, usable, root, survey.files)
+    settings = maps_beside.settings(map_files, usable, root, task, choices)
+    return {"extra_maps": settings} if settings else {}
+
+
+def _sized_draft(
+    name: str, task: FootageTask, *, survey: _Survey, budget: Budget, choices: Choices, sections: Sections
+) -> Draft:
+    """Chooses the resolution, and returns the draft with its settings and tags."""
+    source = survey.source
+    size = (footage_sizes.median_size if has_stills(source) else footage_sizes.usual_size)([*survey.sizes.values()])
+    chosen = footage_source.with_face(source, load(paths.PARAMS)) if task == "face" else source
+    sizing = _choose_resolution(task, chosen, survey.footage, size=size, budget=budget, choices=choices)
+    first_files = {sequence.name: sequence.files[0] for sequence in survey.usable}
+    return Draft(
         name=name,
         source=chosen,
-        sequences={sequence.name: sequence for sequence in sequences},
-        footage=footage,
+        sequences={sequence.name: sequence for sequence in survey.sequences},
+        footage=survey.footage,
         size=size,
         budget=budget if choices.keeps_all else resolution.within_budget(budget, sizing),
-        tags=tags | {task, budget.name, *_clip_tags(choices, sizing)},
+        tags={task, budget.name, *_clip_tags(choices, sizing)},
         sections=sections | {"clips": {"width": sizing.size[0], "height": sizing.size[1]}},
-        left_out=left_out,
-        sizes=sizes,
-        tested=tested & footage.keys(),
+        left_out=survey.left_out,
+        sizes=survey.sizes,
+        tested=survey.tested,
         choices=choices,
-        captioned=captions.with_own_captions(source, {sequence.name: sequence.files[0] for sequence in usable}, files),
+        captioned=captions.with_own_captions(source, first_files, survey.files),
         resolution=sizing,
     )
-    if choices.caption:
+
+
+def _complete(draft: Draft, sequences: list[SourceSequence], all_params: Params) -> None:
+    """Adds the settings of the captions, of the refiner and of a street."""
+    if draft.choices.caption:
         draft.change(captions={"backend": "transformers", "options": {"weights": SMOLVLM2}})
     if "refiner" in draft.tags:
-        draft.change(train={"refiner": {"coarse_side": sizing.coarse_side}})
-    if task == "street":
-        _complete_street(draft, usable, all_params)
-    return draft
+        draft.change(train={"refiner": {"coarse_side": draft.resolution.coarse_side}})
+    if "street" in draft.tags:
+        _complete_street(draft, sequences, all_params)
 
 
 def _budget_and_choices(task: FootageTask, choices: Choices, *, quick: bool, is_plain: bool) -> tuple[Budget, Choices]:
