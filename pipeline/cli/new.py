@@ -152,7 +152,8 @@ GENERAL_OPTIONS = (
     Option(
         "--generator",
         FOOTAGE_TASKS,
-        "train the custom generator in this file, with --resolution low: see docs/guide/custom-code.md",
+        "train the custom generator in this file, without a refiner, at --resolution, which is then `low` by default: "
+        "see docs/guide/custom-code.md",
         {"type": Path, "metavar": "FILE"},
         parse="generator_choice:GeneratorChoice.read",
         remedy="with --like, set train.generator.file afterwards",

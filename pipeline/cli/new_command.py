@@ -22,9 +22,7 @@ def new(path: Path | None, name: str, task: str | None, like: str | None, **argu
     _check_options(given, task or LIKE, path)
     values = {option.dest: _parse(option, given[option.dest], path) for option in OPTIONS if option.dest in given}
     if "generator" in values:
-        if values.get("resolution") not in (None, "", LOW):
-            raise InputError("--resolution needs a refiner, which does not work with --generator: leave it out")
-        values["resolution"] = LOW
+        values["resolution"] = values.get("resolution") or LOW
     choices = Choices(**{field.name: values.pop(field.name) for field in fields(Choices) if field.name in values})
     _check_values(choices, path, like)
     options = _group_masks(task, values)

@@ -114,7 +114,7 @@ class Draft:
         return limit if limit and any(self.footage[name].num_frames > limit for name in self.tested) else None
 
     def _test_frame_limit(self, num_sequences: int) -> int | None:
-        """Returns how many frames of each sequence may be scored. Datasets without a refiner have no limit."""
-        if not (self.budget.test_pixels and "refiner" in self.tags):
+        """Returns how many frames of each sequence may be scored. Small frames without a refiner have no limit."""
+        if not (self.budget.test_pixels and ("refiner" in self.tags or self.resolution.coarse_side)):
             return None
         return max(FEWEST, self.budget.test_pixels // (self.resolution.pixels * num_sequences))

@@ -203,7 +203,7 @@ def _complete_street(draft: Draft, sequences: list[SourceSequence], all_params: 
         tags.add("real_edges")
     elif tags & {"refiner", "stills"}:
         tags.add("adversarial")
-    if tags >= {"refiner", "labels"}:
+    if "labels" in tags and draft.resolution.coarse_side:
         draft.change(**task_maps.coarse_label_settings(draft.settings(), draft.resolution, all_params))
     if "labels" in tags and task_maps.has_dino_labels(draft.settings(), source, sequences, all_params):
         tags.add("dino_labels")
@@ -211,7 +211,7 @@ def _complete_street(draft: Draft, sequences: list[SourceSequence], all_params: 
 
 def _clip_tags(choices: Choices, sizing: Resolution) -> set[Tag]:
     conditions: dict[Tag, object] = {
-        "refiner": sizing.coarse_side,
+        "refiner": sizing.coarse_side and not choices.generator,
         "large_frames": min(sizing.size) >= resolution.LARGE_SIDE,
         "other_trainer": choices.keeps_all,
         "diffusion": choices.for_diffusion,

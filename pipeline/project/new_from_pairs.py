@@ -82,7 +82,7 @@ def _is_ordinary_footage(inputs: MapFiles) -> bool:
 
 def _choose_networks(draft: Draft, first: "_FirstFrames | None", ratio: float) -> None:
     """Chooses the refiner and its base frame. `ratio`: the size of the targets, relative to the inputs."""
-    may_refine = draft.choices.resolution != LOW and not draft.choices.keeps_all
+    may_refine = draft.choices.resolution != LOW and not (draft.choices.keeps_all or draft.choices.generator)
     scale = _input_scale(draft, ratio)
     if first and first.resemble_each_other():
         draft.tags.add("restoring")
@@ -92,7 +92,7 @@ def _choose_networks(draft: Draft, first: "_FirstFrames | None", ratio: float) -
         draft.tags |= {"refiner", "refiner_alone", "restoring"}
         draft.change(train={"refiner": {"coarse_side": None, "input_scale": scale}})
         return
-    if draft.resolution.coarse_side:
+    if "refiner" in draft.tags:
         draft.change(train={"refiner": {"input_scale": scale}})
     if first and not draft.choices.generator and first.suit_residual():
         notice("The input resembles the target, so the generator learns only the difference: train.generator.residual.")

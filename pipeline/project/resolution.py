@@ -33,7 +33,7 @@ class Resolution:
     size: tuple[int, int]
     """The width and height of the clips."""
     coarse_side: int | None
-    """The shorter side of the generator's frames, or None if it learns at `size`."""
+    """The shorter side of the built-in generator's frames, or None if it learns at `size`, as a custom one does."""
 
     @property
     def pixels(self) -> int:

@@ -60,6 +60,9 @@ def show(
     ]
     if draft.results:
         lines.append(("results", draft.results))
+    if draft.choices.generator and draft.resolution.coarse_side:
+        lines.append(("results", f"{entry.clips.width}x{entry.clips.height}, from your generator, without a refiner"))
+        lines.append(("", "it trains on whole frames: to save time and memory, set train.augmentation.crop"))
     lines += _refiner_lines(entry)
     if not entry.clips.keep_rest:
         lines += _cost_lines(name, entry, clips, all_params.machine)

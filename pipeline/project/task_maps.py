@@ -79,7 +79,7 @@ def has_dino_labels(
 
 
 def coarse_label_settings(settings: Sections, resolution: Resolution, all_params: Params) -> Sections:
-    """Returns the changes with which labels are predicted at the generator's resolution, which is much faster."""
+    """Returns the changes with which labels are predicted at the coarse resolution, which is much faster."""
     side = resolution.coarse_side
     assert side
     changes: Sections = {

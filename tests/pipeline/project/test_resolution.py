@@ -1,6 +1,7 @@
 """`vid2vid new --resolution` and `--gpus`, and the resolution of what the models generate."""
 
 import json
+from dataclasses import replace
 from itertools import islice
 from pathlib import Path
 
@@ -15,12 +16,14 @@ from pipeline.errors import InputError
 from pipeline.inference.onnx.run_model import Model
 from pipeline.params.file import load
 from pipeline.project import machine, resolution
+from pipeline.project.recipes import BUDGETS
 from pipeline.project.resolution import Resolution
-from tests.conftest import PARAMS_TEXT, change_params
+from tests.conftest import PARAMS_TEXT, REPOSITORY, change_params
 from tests.support.pairs import colour, grey, new, run, save, save_splits
 
 SHORT = {"single_frame_steps": 1, "steps": 2, "width": 8}
 TINY = {"earlier_phases": [], "steps": 1, "window_frames": 2, "generator": {"width": 4, "blocks": 1}}
+GENERATOR = f"--quick --generator {REPOSITORY}/examples/generators/recurrent_spade.py"
 
 
 @pytest.fixture(autouse=True)
@@ -186,6 +189,38 @@ def test_streets_and_people_get_a_refiner_or_an_application(capsys, videos, opti
     if refiner:
         assert refiner.focus > 0
         assert entry.segmentation.max_side == (coarse_side if "street" in options else None)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("options", "size"),
+    [
+        *((f"{task} --resolution 256p", (384, 256)) for task in ("street", "person", "edges", "depth")),
+        ("face --resolution 256p", (256, 256)),
+        ("pairs --input a.mp4 --target b.mp4 --resolution source", (480, 320)),
+        ("pairs --input a.mp4 --target b.mp4", (192, 128)),
+    ],
+)
+def test_a_custom_generator_trains_at_the_resolution_without_a_refiner(monkeypatch, capsys, options, size):
+    monkeypatch.setattr(resolution, "face_crop_size", lambda *_: (320, 320))
+    monkeypatch.setattr("pipeline.project.add_dataset.print_next_steps", lambda *_, **__: None)
+    save("a.mp4", scaled(colour(0), 480, 320))
+    if "pairs" in options:  # equal frames, for which the built-in recipe trains only a refiner
+        save("b.mp4", scaled(colour(0), 480, 320))
+    entry = new(f"--task {options} {GENERATOR}")
+    assert (entry.clips.width, entry.clips.height) == size
+    assert entry.train.generator.file and not entry.train.refiner and not entry.application
+    assert entry.segmentation.max_side == (128 if "street" in options else None)
+    assert ("from your generator, without a refiner" in capsys.readouterr().out) == ("--resolution" in options)
+
+
+@pytest.mark.slow
+def test_large_frames_of_a_custom_generator_keep_to_the_limits_of_pixels(monkeypatch):
+    budget = replace(BUDGETS["quick"], train_pixels=40 * 384 * 256, test_pixels=12 * 384 * 256)
+    monkeypatch.setitem(BUDGETS, "quick", budget)
+    save("a.mp4", scaled(colour(0, 30) + colour(0, 30)[::-1], 384, 256) * 3)
+    clips = new(f"--task edges --resolution source {GENERATOR}").clips
+    assert clips.max_test_frames == 12 and clips.stride > clips.frames
 
 
 @pytest.mark.slow
