@@ -204,7 +204,6 @@ def _preflight_in_worker(steps: list[StageForecast], all_params: Params) -> Iter
     with_work = [step.target for step in steps if step.missing]
     stages = {dataset: {target.stage for target in with_work if target.dataset == dataset} for _, dataset in with_work}
     has_own_code = any(section.own_file for name in stages for section in backends.chosen(all_params.entry(name)))
-    has_own_code |= any(all_params.entry(name).train.generator.file for name in stages)
     with pool.borrowed_worker(pool.visible_gpu(0, all_params.machine), (), is_reusable=not has_own_code) as worker:
         if with_work:
             log.say(f"Loading the libraries and weights for {with_unit(len(with_work), 'stage')}")

@@ -10,6 +10,7 @@ from jaxtyping import Float
 from torch import Tensor, nn
 
 from models.blocks import Norm, checkpointed, decoder, encoder, head, initialize
+from models.frame_generator import FrameGenerator
 from models.maps import halve_size, pad_to_multiple
 from models.video_generator import Generated, State
 
@@ -71,12 +72,9 @@ def _trunk(map_channels: int, *, width: int, downsamplings: int, blocks: int, no
     )
 
 
-class FrameByFrame(nn.Module):
-    """Generates each frame of a video alone, with an image generator. Has the interface of VideoGenerator."""
+class FrameByFrame(FrameGenerator):
+    """Generates each frame of a video alone, with an image generator."""
 
-    sees_real_flow = False
-    past_frames = 0
-    foreground = False
     each_alone = True
 
     def __init__(
@@ -99,7 +97,6 @@ class FrameByFrame(nn.Module):
         super().__init__()
         self.checkpointing = checkpointing
         self.multiple = 2 ** (downsamplings + (1 if local_blocks else 0))
-        """Frames are padded so that height and width are multiples of this number."""
         shared: dict[str, Any] = {
             "map_channels": map_channels,
             "downsamplings": downsamplings,

@@ -14,6 +14,7 @@ import torch.nn.functional as F
 from jaxtyping import Float, Shaped, UInt8
 from torch import Tensor, nn
 
+from models.frame_generator import FrameGenerator
 from models.generator import GeneratedFrame, Image, without_colour
 from models.map_flow import box_filter, halve, map_flow
 from models.maps import dilate
@@ -43,15 +44,13 @@ GHOST_CONTRAST = 0.15
 """The previous frame fades out where its local colour differs by more than this, on a scale from -1 to 1."""
 
 
-class Refiner(nn.Module):
+class Refiner(FrameGenerator):
     """Adds a residual to a base frame, and blends the sum with its warped previous output (equation 4).
 
-    It has the interface of VideoGenerator. Untrained, it returns the base frame as the first frame of a video.
+    Untrained, it returns the base frame as the first frame of a video.
     """
 
-    sees_real_flow = False
     past_frames = 1
-    foreground = False
 
     def __init__(
         self,
@@ -80,7 +79,7 @@ class Refiner(nn.Module):
         self.arguments |= {"classes": classes, "distances": self.distances, "tracked_channels": tracked_channels}
         self.arguments |= {"static_background": static_background, "grey": grey, "each_alone": each_alone}
         self.static_background = static_background
-        self.multiple: int = PATCH * 2**downsamplings
+        self.multiple = PATCH * 2**downsamplings
         if classes:
             self.embedding = nn.Parameter(torch.rand(classes, EMBEDDING))
             map_channels += EMBEDDING - classes
@@ -217,7 +216,7 @@ class TwoScaleMaps:
     """See `Refiner.encode`."""
 
 
-class RefinedGenerator(nn.Module):
+class RefinedGenerator(FrameGenerator):
     """Runs a coarse generator on downscaled maps, and refines its upscaled frames.
 
     The state has the refiner's last frame, if there is a refiner, and then the state of the coarse generator.
@@ -236,12 +235,12 @@ class RefinedGenerator(nn.Module):
         self.coarse_side, self.input_scale = coarse_side, input_scale
         self.foreground = coarse is not None and coarse.foreground
         networks = [network for network in (coarse, refiner) if network is not None]
-        self.past_frames: int = max(network.past_frames for network in networks)
-        self.multiple: int = max(network.multiple for network in networks)
+        self.past_frames = max(network.past_frames for network in networks)
+        self.multiple = max(network.multiple for network in networks)
         self.sees_real_flow = any(network.sees_real_flow for network in networks)
 
     @property
-    def each_alone(self) -> bool:
+    def each_alone(self) -> bool:  # type: ignore[override]
         return all(network.each_alone for network in self.children())
 
     @property

@@ -13,6 +13,7 @@ from torch import Tensor, nn
 
 from models.blocks import Architecture, Norm, checkpointed
 from models.feature_encoder import FEATURES, FeatureEncoder
+from models.frame_generator import FrameGenerator
 from models.generator import Blend, GeneratedFrame, GeneratorScale, MaskKind
 from models.maps import pad_to_multiple, pyramid
 
@@ -65,22 +66,19 @@ class Generated:
         }
         return replace(self, **fields)
 
-    def backward(self, collected: "Generated", parameters: Sequence[Tensor]) -> None:
-        """Adds to the gradients of `parameters`. `collected` is the result of `cut`."""
+    def backward(self, collected: "Generated") -> None:
+        """Adds to the gradients of the generator. `collected` is the result of `cut`."""
         pairs = [
             (getattr(self, name), tensor.grad)
             for name, tensor in collected.with_gradients().items()
             if tensor.grad is not None
         ]
         outputs, gradients = zip(*pairs, strict=True)
-        torch.autograd.backward(outputs, gradients, inputs=parameters)
+        torch.autograd.backward(outputs, gradients)
 
 
-class VideoGenerator(nn.Module):
+class VideoGenerator(FrameGenerator):
     """vid2vid's generator. It has one `GeneratorScale` for each size of the frames; `scales[0]` is the coarsest."""
-
-    sees_real_flow = False
-    """Whether `forward` and `step` also need the optical flow of the real video."""
 
     def __init__(
         self,
@@ -125,7 +123,6 @@ class VideoGenerator(nn.Module):
         self.checkpointing = checkpointing
         self.halvings = halvings
         self.multiple = 2 ** (downsamplings + scales + halvings - 1)
-        """Frames are padded so that height and width are multiples of this number."""
         self.scales = nn.ModuleList(
             GeneratorScale(
                 scale=scale,

@@ -10,7 +10,7 @@ source        the module of a source with the name of the application: see prepr
 trial         the frames for `vid2vid check --backends`
 needs         its weights, and the networks that its stages import by name: see `Needs`
 model         its subclass of `Model`
-network       its own generator, a `SingleFrameNetwork`
+network       its own generator, a `FrameGenerator`
 statistics    what its exported model remembers of the training clips
 export        the frames of a clip for other trainers
 card          writes the card of its exported model

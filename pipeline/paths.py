@@ -70,6 +70,11 @@ def raw(setting: str) -> Path:
     return path if path.exists() or "DVC_ROOT" not in os.environ else Path(os.environ["DVC_ROOT"]) / path
 
 
+def normalized(path: str | Path) -> Path:
+    """Returns an absolute path without `..`. Unlike `resolve`, it follows no links, as those in the hub's cache."""
+    return Path(os.path.normpath(Path(path).absolute()))
+
+
 def as_setting(path: Path) -> Path:
     """Returns a path for params.yaml: relative inside the project, so that it holds in a clone, and else absolute.
 

@@ -42,6 +42,7 @@ from benchmarks.measure import PARAMS
 from models.maps import halve_size
 from pipeline import paths
 from pipeline.__main__ import main
+from pipeline.engine.checks import generator_file
 from pipeline.io import video
 from pipeline.params import yaml_file
 from pipeline.params.file import load
@@ -50,6 +51,7 @@ from pipeline.project.choices import Choices
 from pipeline.runtime.hashing import file_sha256
 from pipeline.training.training_state import TrainingState
 from tests import gpu_cases, gpu_networks
+from tests.support.custom_generators import RANDOM, SCHEDULED
 
 SMALL = {"width": 64, "height": 64}
 AS_OLDEST_TORCH = mock.patch.object(torch, "__version__", TorchVersion("2.12.0"))
@@ -101,6 +103,19 @@ def resumed() -> Iterator[dict[str, Any]]:
                 folder = paths.networks(output) if "stop_at" in changes else paths.checkpoint(output, 4)
                 weights.append(file_sha256(folder / "generator.safetensors"))
         yield {"steps": steps, "weights": weights, "operations": gpu.operations, "printed": printed.getvalue()}
+
+
+def custom() -> Iterator[dict[str, Any]]:
+    """Checks a generator that our losses train, and one with a scheduler. Lazy layers have no storage to mark."""
+    p = load(PARAMS).entry("smoke").train.model_copy(update={"ema_decay": 0.5})
+    with TemporaryDirectory() as folder, CpuAsGpu().installed() as gpu:
+        for name, code, batches in (("random", RANDOM.replace("< 0.5", "< 2"), 1), ("scheduled", SCHEDULED, 2)):
+            (file := Path(folder, f"{name}.py")).write_text(code)
+            generator = p.generator.model_copy(update={"file": str(file), "multiple": 16})
+            settings = p.model_copy(update={"generator": generator, "accumulate": batches})
+            gpu.operations = 0
+            lines = generator_file.check(settings, generator_file.STAND_INS[0], (208, 120), "cuda")
+            yield {"lines": lines, "operations": gpu.operations}
 
 
 def mistakes() -> Iterator[dict[str, Any]]:
@@ -211,7 +226,9 @@ def recipe(task: str = "edges") -> Iterator[dict[str, Any]]:
 
 
 if __name__ == "__main__":
-    checks = {check.__name__: check for check in (stages, command, resumed, mistakes, limits, small, large, recipe)}
+    checks = {
+        check.__name__: check for check in (stages, command, resumed, custom, mistakes, limits, small, large, recipe)
+    }
     for name, *arguments in map(str.split, " ".join(sys.argv[1:]).split(" + ")):
         for line in checks[name](*arguments):
             print(json.dumps(line), flush=True)

@@ -26,7 +26,7 @@ pytestmark = pytest.mark.timeout(COMPUTING_SECONDS)
 
 LARGEST = 24
 """Gigabytes, as in docs/results.md. CUDA and cuDNN need 10 to 20 % more."""
-WITH_VALUES = ("stages", "resumed", "mistakes")
+WITH_VALUES = ("stages", "resumed", "custom", "mistakes")
 LARGE = {
     "large cityscapes segmentation_model segmentation optical_flow synthesize evaluate": 19,
     "large cityscapes -1 train_image_generator": 23,
@@ -84,6 +84,13 @@ def test_gpu_check_asks_for_the_packages_that_the_stages_import():
     without_packages = subprocess.run([sys.executable, "-S", missing_packages.__file__], capture_output=True, text=True)
     assert without_packages.returncode == 1
     assert {"psutil", "transformers"} <= set(without_packages.stderr.split())
+
+
+@pytest.mark.slow
+def test_custom_generators_are_checked_on_the_gpu():
+    checked = results("custom")
+    assert len(checked) == 2
+    assert all(one["operations"] and one["lines"][-1].endswith("loads on random maps of 208x120") for one in checked)
 
 
 @pytest.mark.slow

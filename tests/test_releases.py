@@ -19,6 +19,7 @@ from safetensors.numpy import load_file
 import vid2vid
 from flows.run import run
 from pipeline import paths
+from pipeline.commands.export_model import export
 from pipeline.engine import raw_scan
 from pipeline.engine.cache import stage_outputs
 from pipeline.engine.job_kinds import job_kind
@@ -31,6 +32,7 @@ from pipeline.io.images.pixels import decode_jpeg
 from pipeline.io.store import Store
 from pipeline.params.file import Params, load
 from pipeline.preprocessing.conditions import extra
+from pipeline.runtime import user_code
 from tests.conftest import change_params
 from tests.support.stored_projects import (
     BASE,
@@ -227,6 +229,17 @@ def test_an_exported_custom_generator_gives_the_stored_frames(project):
     )
     model = vid2vid.load("exported", generator="generators/recurrent.py")
     assert_close(np.array(list(model.translate(real))), stored, "rgb")
+
+
+@pytest.mark.slow
+def test_a_new_export_of_a_stored_custom_generator_holds_its_import(project, capsys):
+    open_copy(CUSTOM)
+    export(CUSTOM.name, Path("again"), onnx=False, size=None)
+    assert "train.generator.code lacks generators/blocks.py" in capsys.readouterr().err
+    shutil.rmtree("generators")
+    file = Path("again/own_files/generators/recurrent.py")
+    vid2vid.load("again", generator=file)
+    assert user_code.imported_files(file) == [project / file.with_name("blocks.py")]
 
 
 @pytest.mark.slow

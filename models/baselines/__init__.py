@@ -1,6 +1,6 @@
 """Methods that vid2vid is compared with.
 
-Each has the interface of VideoGenerator, so the same training loop trains them.
+Each is a FrameGenerator, so the same training loop trains them.
 """
 
 from models.baselines.covst import Covst
@@ -8,4 +8,4 @@ from models.baselines.map_predictor import MapPredictor
 from models.baselines.mcnet import MCNet
 from models.baselines.prednet import PredNet
 
-Baseline = Covst | PredNet | MCNet | MapPredictor
+BASELINES = Covst, PredNet, MCNet, MapPredictor

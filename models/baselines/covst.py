@@ -11,17 +11,15 @@ from jaxtyping import Float
 from torch import Tensor, nn
 
 from models.blocks import Architecture, Norm, generator_decoder, generator_encoder, head, initialize
+from models.frame_generator import FrameGenerator
 from models.generator import GeneratedFrame
 from models.maps import pad_to_multiple
 from models.video_generator import Generated, State
 from models.warp import warp
 
 
-class Covst(nn.Module):
+class Covst(FrameGenerator):
     sees_real_flow = True
-    past_frames = 0
-    foreground = False
-    each_alone = False
 
     def __init__(
         self,

@@ -7,18 +7,15 @@ import torch
 from jaxtyping import Float
 from torch import Tensor, nn
 
+from models.frame_generator import FrameGenerator
 from models.maps import pad_to_multiple
 from models.video_generator import Generated
 
 
-class FramePredictor(ABC, nn.Module):
-    """Gives a subclass with `predict` the interface of VideoGenerator."""
+class FramePredictor(ABC, FrameGenerator):
+    """Implements `forward` for a subclass with `predict`."""
 
-    sees_real_flow = False
-    foreground = False
-    each_alone = False
     multiple = 8
-    """Frames are padded so that height and width are multiples of this number."""
 
     def __init__(self, *, past_frames: int) -> None:
         """`past_frames`: number of frames that the network sees before it predicts."""

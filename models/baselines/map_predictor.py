@@ -11,17 +11,14 @@ from jaxtyping import Float
 from torch import Tensor, nn
 
 from models.blocks import generator_decoder, generator_encoder, head, initialize
+from models.frame_generator import FrameGenerator
 from models.generator import FLOW_PIXELS, MotionBranch
 from models.maps import pad_to_multiple
 from models.video_generator import Generated, State
 from models.warp import warp
 
 
-class MapPredictor(nn.Module):
-    sees_real_flow = False
-    foreground = False
-    each_alone = False
-
+class MapPredictor(FrameGenerator):
     def __init__(self, *, map_channels: int, past_frames: int, width: int, downsamplings: int, **_unused: Any) -> None:
         """`past_frames`: number of frames whose maps the network sees."""
         super().__init__()

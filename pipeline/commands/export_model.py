@@ -6,11 +6,12 @@ from contextlib import suppress
 from pathlib import Path
 
 from pipeline import applications, paths
-from pipeline.commands import model_card, pretrained
+from pipeline.commands import export_code, model_card, pretrained
 from pipeline.engine.checkpoints import model_status, named_models
 from pipeline.errors import InputError
 from pipeline.inference import provenance
 from pipeline.inference.folder import CARD, ModelFolder
+from pipeline.inference.generator import is_custom
 from pipeline.io import outputs
 from pipeline.params.file import load
 from pipeline.runtime.progress import notice
@@ -28,6 +29,8 @@ def export(model: str, folder: Path, onnx: bool, size: str | None, licence: str 
     source = named_models.find_model(model)
     with pretrained.exporting(source, folder) as new:
         _copy_record(source, new)
+        if source.generator_file and is_custom(new):
+            export_code.complete(new, source.generator_file)
         if source.entry:
             _write_card(source, new, licence)
         has_card = (new / CARD).is_file()

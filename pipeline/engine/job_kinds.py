@@ -28,7 +28,7 @@ from pipeline.preprocessing.clips.sources import SourceSequence, find_sequences
 from pipeline.preprocessing.clips.sources.sequence_parameters import SequenceParameters
 from pipeline.preprocessing.conditions.extra import ExtraMapCondition
 from pipeline.preprocessing.conditions.maps import Maps
-from pipeline.runtime.hashing import file_sha256, key_of
+from pipeline.runtime.hashing import key_of
 
 Inputs = dict[str, Any]
 """What a job reads, as keys of earlier results or hashes of raw files."""
@@ -390,15 +390,6 @@ class SplitJobs(JobKind):
             (output / paths.EXTRA_MAPS).write_text("\n".join(names))
 
 
-def own_code_hashes(p: params.Train) -> dict[str, str]:
-    """Returns the sha256 of the custom generator and losses, by their names in params.yaml."""
-    for name, file in p.own_files().items():
-        if not file.is_file():
-            setting = "train.generator" if name == p.generator.file else "train.losses"
-            raise InputError(f"{setting}: there is no file {file}: give its path from the folder of {paths.PARAMS}")
-    return {name: file_sha256(file) for name, file in p.own_files().items()}
-
-
 class MethodJobs(JobKind):
     """A job called METHOD-SEED for each training that the tables compare."""
 
@@ -420,9 +411,10 @@ class MethodJobs(JobKind):
 
     def _custom_inputs(self) -> Inputs:
         """The stage's settings leave out the custom generator, so that an edit retrains no baseline."""
-        options = self.entry.train.generator.options
-        named = {setting: weights.sha256_of(value) for setting, value in weight_settings("options", options)}
-        return {"own_code": own_code_hashes(self.entry.train), "options": options, "option_weights": named}
+        p = self.entry.train.generator
+        named = {setting: weights.sha256_of(value) for setting, value in weight_settings("options", p.options)}
+        inputs: Inputs = {"own_code": self.entry.train.own_hashes(), "options": p.options, "option_weights": named}
+        return inputs | p.model_dump(include={"multiple"}, exclude_defaults=True)
 
     def arguments(self, name: str, inputs: Inputs) -> dict[str, Any]:
         method, seed = inputs["method"], inputs["seed"]

@@ -1,54 +1,76 @@
-"""Gives a generator that is a file of the user's project the interface of VideoGenerator.
+"""Wraps a generator that is a file of the user's project as a FrameGenerator.
 
 docs/guide/custom-code.md states the contract that this module checks.
 """
 
 import random
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
+from copy import deepcopy
 from pathlib import Path
 from typing import Any
 
 import numpy as np
 import torch
+import torch.nn.functional as F
 from jaxtyping import Float
 from torch import Tensor, nn
+from torch.nn.parameter import is_lazy
 
+from models.frame_generator import FrameGenerator
 from models.generator import GeneratedFrame
 from models.video_generator import Generated, State
-from pipeline.errors import InputError
-from pipeline.preprocessing.backends import _own_files
+from pipeline.errors import InputError, format_names
+from pipeline.inference import extra_state
+from pipeline.runtime import user_code
 
 
-class CustomGenerator(nn.Module):
+class CustomGenerator(FrameGenerator):
     """Wraps the module that `build` of a file returns.
 
     Training calls it with gradients. Without them, the module runs in `eval()`, and changes no random state.
     """
 
-    sees_real_flow = False
-    past_frames = 0
-    foreground = False
-    each_alone = False
-    multiple = 1
+    has_static_graph = False
 
-    def __init__(self, file: Path, map_channels: int, options: dict[str, Any]) -> None:
+    def __init__(
+        self,
+        file: Path,
+        map_channels: int,
+        options: dict[str, Any],
+        *,
+        multiple: int = 1,
+        seed: int = 0,
+        precision: str = "float32",
+    ) -> None:
+        """The same `seed` gives the same module, with any random tensors that its `state_dict` lacks."""
         super().__init__()
-        self.file = file
-        self.arguments = {"map_channels": map_channels, "options": options}
-        self.arguments |= {"file": file.name, "sha256": _own_files.sha256(file)}
-        """They are saved with the weights. `file` and `sha256` only identify the code."""
-        build = _own_files.bind_build(file, map_channels, options=options, where="train.generator")
-        with _own_files.naming_the_line(file):
-            module = build()
-        if not isinstance(module, nn.Module):
-            raise InputError(f"{file}: build must return a torch.nn.Module, not {_describe(module)}")
-        if not any(parameter.requires_grad for parameter in module.parameters()):
-            raise InputError(f"{file}: the module that build returns has no parameter to train")
-        self.module: Any = module
-        self.has_objective = hasattr(module, "loss")
-        self.has_optimizer = hasattr(module, "optimizer")
+        self.file, self.multiple = file, multiple
+        self.arguments: dict[str, Any] = {"map_channels": map_channels, "options": options}
+        """They are saved with the weights."""
+        self.arguments |= {"multiple": multiple, "seed": seed, "precision": precision}
+        self.module: Any = _build(file, map_channels, options, seed)
+        self.has_objective = hasattr(self.module, "loss")
+        self._call_loss: Callable[..., Any] = _call_loss
+        self.register_state_dict_post_hook(extra_state.encode)  # type: ignore[no-untyped-call]
+        self.register_load_state_dict_pre_hook(extra_state.decode)  # type: ignore[no-untyped-call]
+
+    @property
+    def min_side(self) -> int:
+        return 1
+
+    def place(self, device: str | torch.device) -> None:
+        """Keeps the memory layout, on which `view` depends."""
+        self.to(device)
+
+    def gpu_precision(self) -> str:
+        return str(self.arguments["precision"])
+
+    @contextmanager
+    def running(self, *seeds: int) -> Iterator[None]:
+        with seeded(next(self.parameters()).device, *seeds), user_code.naming_the_line(self.file):
+            yield
 
     def forward(
         self, maps: Float[Tensor, "b t c h w"], foreground: None, past: State | None, **unused: object
@@ -63,13 +85,13 @@ class CustomGenerator(nn.Module):
         return Generated.from_frames(frames, state)
 
     def step(self, maps: Float[Tensor, "b 1 c h w"], foreground: None, state: State) -> tuple[GeneratedFrame, State]:
-        """Generates only the next frame. The caller chooses the random numbers: see `seeded`."""
+        """Generates only the next frame. The caller chooses the random numbers: see `running`."""
         return self._next(maps[:, -1], state)
 
     def loss(self, maps: Float[Tensor, "b t c h w"], real: Float[Tensor, "b t 3 h w"]) -> dict[str, Tensor]:
         """Returns the terms of the module's own objective, by their columns in losses.csv."""
-        with self._mode(), _own_files.naming_the_line(self.file):
-            terms = self.module.loss(maps.contiguous(), real.contiguous())
+        with self._mode(), user_code.naming_the_line(self.file):
+            terms = self._call_loss(self.module, self._padded(maps), self._padded(real))
         if not (isinstance(terms, dict) and terms):
             raise InputError(f'{self.file}: loss must return named terms, as in {{"l1": x}}, not {_describe(terms)}')
         for name, term in terms.items():
@@ -80,35 +102,62 @@ class CustomGenerator(nn.Module):
         self._require_gradient(list(terms.values()), "loss")
         return {f"{name}_loss": term.float().to(real.device) for name, term in terms.items()}
 
-    def optimizer(self) -> torch.optim.Optimizer:
-        """Returns the module's own optimizer. Each group keeps its rate as `initial_lr`, which the schedule scales."""
-        with _own_files.naming_the_line(self.file):
-            optimizer = self.module.optimizer()
-        if not isinstance(optimizer, torch.optim.Optimizer):
-            raise InputError(f"{self.file}: optimizer must return a torch.optim.Optimizer, not {_describe(optimizer)}")
-        for group in optimizer.param_groups:
-            group["initial_lr"] = group["lr"]
-        return optimizer
+    def own_optimizer(self) -> tuple[torch.optim.Optimizer, Any] | None:
+        if not hasattr(self.module, "optimizer"):
+            return None
+        with self.running(self.arguments["seed"]):
+            result = self.module.optimizer()
+        optimizer, scheduler = result if isinstance(result, tuple | list) and len(result) == 2 else (result, None)
+        if not isinstance(optimizer, torch.optim.Optimizer) or not (scheduler is None or hasattr(scheduler, "step")):
+            raise InputError(
+                f"{self.file}: optimizer must return a torch.optim.Optimizer, or (optimizer, scheduler), "
+                f"not {_describe(result)}"
+            )
+        return optimizer, scheduler
 
     def compile(self, *arguments: Any, **keywords: Any) -> None:
-        """Compiles the module, but not the loop over frames."""
+        """Compiles the module and its loss, but not the loop over frames."""
         self.module.compile(*arguments, **keywords)
+        self._call_loss = torch.compile(_call_loss, *arguments, **keywords)
+
+    @torch.no_grad()
+    def initialize_lazy_layers(self, size: tuple[int, int], num_frames: int) -> None:
+        """Runs the module on windows of this width, height and length, if some of its weights have no shape yet."""
+        if not self._lazy_weights():
+            return
+        device, (width, height) = next(self.parameters()).device, size
+        with self.running(self.arguments["seed"]):
+            maps = torch.rand(2, max(2, num_frames), self.arguments["map_channels"], height, width, device=device)
+            self(maps[:, :2], None, None)
+            if self.has_objective:
+                self.loss(maps[:, :num_frames], torch.rand(2, num_frames, 3, height, width, device=device))
+        if names := self._lazy_weights():
+            raise InputError(f"{self.file}: the first frames do not use {format_names(names)}: give them their size")
+
+    def _lazy_weights(self) -> list[str]:
+        return [name for name, weight in self.module.named_parameters() if is_lazy(weight)]
+
+    def _padded(self, video: Float[Tensor, "b t c h w"]) -> Float[Tensor, "b t c _ _"]:
+        """Repeats the last row and column, up to the next multiple."""
+        height, width = video.shape[-2:]
+        padding = 0, -width % self.multiple, 0, -height % self.multiple, 0, 0
+        return (F.pad(video, padding, mode="replicate") if any(padding) else video).contiguous()
 
     def _next(self, maps: Float[Tensor, "b c h w"], state: State) -> tuple[GeneratedFrame, State]:
-        with _own_files.naming_the_line(self.file):
-            result = self.module(maps.contiguous(), state.past)
+        padded = self._padded(maps[:, None])[:, 0]
+        with user_code.naming_the_line(self.file):
+            result = self.module(padded, state.past)
         if not (isinstance(result, tuple) and len(result) == 2):
             raise InputError(f"{self.file}: forward must return (frame, state), not {_describe(result)}")
         frame, past = result
-        shape = len(maps), 3, *maps.shape[-2:]
+        shape = len(maps), 3, *padded.shape[-2:]
         if not (isinstance(frame, Tensor) and frame.shape == shape):
             raise InputError(
-                f"{self.file}: for maps of the shape {tuple(maps.shape)}, "
+                f"{self.file}: for maps of the shape {tuple(padded.shape)}, "
                 f"forward must return a frame of the shape {shape}, not {_describe(frame)}"
             )
-        image = frame.float()
-        optical_flow, mask = torch.zeros_like(image[:, :2]), torch.ones_like(image[:, :1])  # nothing is warped
-        return GeneratedFrame(image, image, optical_flow, mask), self._checked_state(past, len(maps))
+        height, width = maps.shape[-2:]
+        return GeneratedFrame.without_warping(frame[..., :height, :width].float()), self._checked_state(past, len(maps))
 
     def _checked_state(self, past: object, batch_size: int) -> State:
         if not isinstance(past, tuple | None):
@@ -158,11 +207,21 @@ def seeded(device: torch.device, *numbers: int) -> Iterator[None]:
             np.random.set_state(numpy_state)
 
 
-def seeded_if_custom(network: nn.Module, *numbers: int) -> AbstractContextManager[None]:
-    """Our own networks draw no random numbers."""
-    if isinstance(network, CustomGenerator):
-        return seeded(next(network.parameters()).device, *numbers)
-    return nullcontext()
+def _build(file: Path, map_channels: int, options: dict[str, Any], seed: int) -> nn.Module:
+    with seeded(torch.device("cpu"), seed):  # apart from `build`, because a process imports the file only once
+        build = user_code.bind_build(file, map_channels, options=deepcopy(options), where="train.generator")
+    with seeded(torch.device("cpu"), seed), user_code.naming_the_line(file):
+        module = build()
+    if not isinstance(module, nn.Module):
+        raise InputError(f"{file}: build must return a torch.nn.Module, not {_describe(module)}")
+    if not any(parameter.requires_grad for parameter in module.parameters()):
+        raise InputError(f"{file}: the module that build returns has no parameter to train")
+    return module
+
+
+def _call_loss(module: Any, maps: Tensor, real: Tensor) -> Any:
+    """A compiled method would stay bound to its module, also in the copy with the averaged weights."""
+    return module.loss(maps, real)
 
 
 def _describe(value: object) -> str:

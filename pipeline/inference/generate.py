@@ -9,10 +9,10 @@ import torch
 from jaxtyping import Float, Float16, UInt8
 from torch import Tensor
 
+from models.frame_generator import AUTOCAST, FrameGenerator
 from models.video_generator import Generated, State
 from pipeline.errors import InputError
 from pipeline.inference.appearances import Appearances
-from pipeline.inference.custom_generator import seeded_if_custom
 from pipeline.inference.generator import TrainedGenerator, TrainedImageGenerator
 from pipeline.inference.step import Window, forward_input, next_window, step
 from pipeline.params.extra_maps import INPUT
@@ -67,10 +67,10 @@ def require_large_enough(
     shape: tuple[int, ...], generator: TrainedGenerator | TrainedImageGenerator, name: str
 ) -> None:
     height, width = shape[:2]
-    if min(height, width) <= generator.network.multiple:
+    if min(height, width) < generator.network.min_side:
         raise InputError(
             f"{name}: {width}x{height} is too small; "
-            f"the generator needs more than {generator.network.multiple} pixels a side"
+            f"the generator needs more than {generator.network.min_side - 1} pixels a side"
         )
 
 
@@ -143,7 +143,7 @@ def generate(
     if first_frames is not None and len(first_frames):  # a network without past frames gets none
         shot.first_frames += list(first_frames)
         shot.past = network.start(frames_to_tensor(np.stack(shot.first_frames))[None].to(device)).past
-    faster = device == "cuda" and torch.cuda.is_bf16_supported(including_emulation=False)
+    dtype = _autocast_type(network, device)
     motions = repeat(None) if optical_flow is None else optical_flow
     for stored, motion in zip(read_ahead(maps), motions, strict=False):
         tensors = {name: values.to(device) for name, values in maps_as_tensors(stored).items()}
@@ -153,11 +153,18 @@ def generate(
             yield shot.first_frames[shot.num_frames - 1]
             continue
         flow = None if motion is None else torch.from_numpy(motion).to(device)
-        with torch.autocast(device, torch.bfloat16, enabled=faster), seeded_if_custom(network, seed, shot.num_frames):
+        with torch.autocast(device, dtype, enabled=bool(dtype)), network.running(seed, shot.num_frames):
             rgb, state = step(network, generator.kind, shot.window, State(shot.past), flow)
         shot.past = state.past
         shot.first_frames.clear()
         yield np.stack([channel.numpy() for channel in rgb.cpu().unbind(dim=-1)], axis=-1)  # faster than contiguous()
+
+
+def _autocast_type(network: FrameGenerator, device: str) -> torch.dtype | None:
+    """Returns None for float32, which is faster on a CPU, and on a GPU that only emulates bfloat16."""
+    dtype = AUTOCAST[network.gpu_precision()] if device == "cuda" else None
+    is_emulated = dtype == torch.bfloat16 and not torch.cuda.is_bf16_supported(including_emulation=False)
+    return None if is_emulated else dtype
 
 
 def read_for_prediction(generator: TrainedGenerator, maps: Maps, frames: range) -> Float[Tensor, "t c h w"]:

@@ -13,11 +13,12 @@ import torch
 import torch.nn.functional as F
 from einops import rearrange
 from safetensors.torch import load_file, save_file
-from torch import Tensor, nn
+from torch import Tensor
 
-from models.baselines import Baseline
+from models.baselines import BASELINES
 from models.blocks import Architecture
 from models.feature_encoder import FEATURES
+from models.frame_generator import FrameGenerator
 from models.image_generator import FrameByFrame
 from models.nvidia_checkpoint import RUNNING_STATISTICS
 from models.refiner import RefinedGenerator, Refiner
@@ -27,6 +28,7 @@ from pipeline import applications
 from pipeline.errors import InputError, as_input_error
 from pipeline.inference import channel_matching, provenance
 from pipeline.inference.custom_generator import CustomGenerator
+from pipeline.inference.custom_loading import load_custom
 from pipeline.io import outputs
 from pipeline.preprocessing.conditions.maps import ChannelName, MapKind
 from pipeline.runtime.progress import notice
@@ -34,25 +36,11 @@ from pipeline.runtime.progress import notice
 MATCH_BY_NAME = "set train.initial_channels to by_name"
 
 
-class SingleFrameNetwork(nn.Module):
-    """The base of an application's own network. It has the interface of VideoGenerator, and sees single frames."""
-
-    sees_real_flow = False
-    past_frames = 0
-    foreground = False
-    each_alone = True
-    multiple = 1
-
-
-BuiltInNetwork = VideoGenerator | FrameByFrame | SingleFrameNetwork | Baseline
-Network = BuiltInNetwork | CustomGenerator
-CLASSES: dict[str, type[BuiltInNetwork]] = {cls.__name__: cls for cls in get_args(BuiltInNetwork)}
+CLASSES: dict[str, type[FrameGenerator]] = {cls.__name__: cls for cls in (VideoGenerator, FrameByFrame, *BASELINES)}
 """Those that a model's description may name. It must never name a file to run."""
 
 
-def save_generator(
-    folder: Path, generator: Network | RefinedGenerator, arguments: dict[str, Any], kind: MapKind
-) -> None:
+def save_generator(folder: Path, generator: FrameGenerator, arguments: dict[str, Any], kind: MapKind) -> None:
     """Writes the weights and the description.
 
     `arguments` are those that `generator` was built with, or for a RefinedGenerator those of its coarse generator.
@@ -75,14 +63,14 @@ def save_generator(
             "input_scale": generator.input_scale,
             "refiner": None if generator.refiner is None else generator.refiner.arguments,
         }
-    (folder / f"{name}.json").write_text(json.dumps(description, indent=1, sort_keys=True))
+    (folder / f"{name}.json").write_text(provenance.format_description(description))
 
 
 def update_description(folder: Path, **values: Any) -> None:
     """Sets these values in the description of a saved generator."""
     file = folder / "generator.json"
     with outputs.replacing(file) as new:
-        new.write_text(json.dumps(json.loads(file.read_text()) | values, indent=1, sort_keys=True))
+        new.write_text(provenance.format_description(json.loads(file.read_text()) | values))
 
 
 class TrainedGenerator:
@@ -91,9 +79,7 @@ class TrainedGenerator:
     def __init__(self, folder: Path, device: str, file: Path | None = None) -> None:
         """`file`: the code of a custom generator. Only the user may name it, never the model's folder."""
         description = _read_description(folder)
-        self.network, self.kind = (
-            _load_custom(folder, file, device) if is_custom(folder) else _load(folder, "generator", device)
-        )
+        self.network, self.kind = _load(folder, "generator", device, file)
         self.mixtures: dict[str, Any] = description.get("mixtures", {})
         """By label id, the mixture of Gaussians of its instances' features. Empty without an encoder."""
         self.looks: list[list[list[float]]] = description.get("looks", [])
@@ -108,51 +94,37 @@ class TrainedImageGenerator:
         self.network, self.kind = _load(folder, "image_generator", device)
 
 
-def _load(folder: Path, name: str, device: str) -> tuple[Any, MapKind]:
+def _load(folder: Path, name: str, device: str, code: Path | None = None) -> tuple[Any, MapKind]:
     description, readable_name = folder / f"{name}.json", name.replace("_", " ")
     if not description.is_file():
         how = "`vid2vid run NAME` trains the networks of a dataset"
         raise InputError(f"{folder}: no trained {readable_name} there ({description.name} is missing); {how}")
     with as_input_error(f"{folder}: the trained {readable_name} is damaged, retrain it"):
         values = json.loads(description.read_text())
-        _require_known(values, folder)
-        network = _build(values)
-        if not values.get("untrained"):
-            weights = load_file(folder / f"{name}.safetensors")
-            # The file may also have finer scales that are not trained yet, or a refiner that the tables do not use.
-            if values["generator"].get("halvings") or isinstance(network, RefinedGenerator):
-                weights = {key: weights[key] for key in network.state_dict()}
-            network.load_state_dict(weights)
+        if values["class"] == CustomGenerator.__name__:
+            network: FrameGenerator = load_custom(folder, values, code)
+        else:
+            network = _load_built_in(values, folder / f"{name}.safetensors")
         kind = MapKind.from_attributes(values["maps"])
-    # Without eval(): batch norms use the statistics of each frame, as in NVIDIA's published models.
-    network.to(device, memory_format=torch.channels_last)
+    network.place(device)
     return network.requires_grad_(False), kind
+
+
+def _load_built_in(description: dict[str, Any], file: Path) -> FrameGenerator:
+    """Does not call `eval()`: batch norms use the statistics of each frame, as in NVIDIA's published models."""
+    _require_known(description, file.parent)
+    network: FrameGenerator = _build(description)
+    if not description.get("untrained"):
+        weights = load_file(file)
+        # The file may also have finer scales that are not trained yet, or a refiner that the tables do not use.
+        if description["generator"].get("halvings") or isinstance(network, RefinedGenerator):
+            weights = {key: weights[key] for key in network.state_dict()}
+        network.load_state_dict(weights)
+    return network
 
 
 def is_custom(folder: Path) -> bool:
     return _read_description(folder).get("class") == CustomGenerator.__name__
-
-
-def _load_custom(folder: Path, file: Path | None, device: str) -> tuple[Any, MapKind]:
-    with as_input_error(f"{folder}: the trained generator is damaged, retrain it"):
-        values, weights = _read_description(folder), load_file(folder / "generator.safetensors")
-        kind, options = MapKind.from_attributes(values["maps"]), dict(values["generator"]["options"])
-        name = values["generator"]["file"]
-    copies = folder / provenance.OWN_FILES
-    original = next((copy for copy in sorted(copies.rglob("*.py")) if copy.name == name), name)
-    advice = f"read {original}, then name it with --generator, or with vid2vid.load(..., generator=FILE)"
-    if not file:
-        raise InputError(f"{folder} has a custom generator, and a model never runs code: {advice}")
-    if not file.is_file():
-        raise InputError(f"there is no file {file}: {advice}")
-    if not provenance.was_trained_with(folder, file):
-        notice(f"warning: {file} differs from the file that trained this model, which has a copy in own_files/")
-    network = CustomGenerator(file, kind.channels, options)
-    try:
-        network.load_state_dict(weights)
-    except RuntimeError:
-        raise InputError(f"the weights in {folder} do not fit {file}: retrain the model, or use {original}") from None
-    return network.to(device).eval().requires_grad_(False), kind
 
 
 def _build(description: dict[str, Any]) -> Any:

@@ -1,16 +1,17 @@
 """The record of what made a model: made_by.json beside its weights. engine/checkpoints/model_records.py writes it."""
 
 import json
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any
 
+from pipeline import paths
 from pipeline.errors import as_input_error
 from pipeline.runtime.hashing import file_sha256
 
 FILE = "made_by.json"
 OWN_FILES = "own_files"
-"""A folder beside it, with copies of the generator, losses and tables that the settings name. Nothing runs them."""
+"""A folder beside it, with copies of the code and tables that the settings name. Only the user may run them."""
 UNKNOWN = "unknown"
 NON_FINITE = "$float"
 """JSON has no infinity or NaN, so such an option is stored as {"$float": "Infinity"}."""
@@ -33,10 +34,32 @@ def write(networks: Path, record: Mapping[str, Any]) -> None:
     (networks / FILE).write_text(json.dumps(record, indent=1, ensure_ascii=False) + "\n", encoding="utf-8")
 
 
-def was_trained_with(networks: Path, file: Path) -> bool:
-    """Returns whether the custom generator in this folder was trained with exactly this code."""
-    description = json.loads((networks / "generator.json").read_text())
-    return bool(description["generator"].get("sha256") == file_sha256(file))
+def format_description(description: Mapping[str, Any]) -> str:
+    """Returns the text of generator.json. Its keys are sorted, except in options, whose order may matter to `build`."""
+    ordered = json.loads(json.dumps(description, sort_keys=True))
+    if "options" in description["generator"]:
+        ordered["generator"]["options"] = description["generator"]["options"]
+    return json.dumps(ordered, indent=1)
+
+
+def edited_since_training(networks: Path, files: Iterable[Path]) -> list[Path]:
+    """Returns those of the files with which the custom generator in this folder was not trained."""
+    arguments = json.loads((networks / "generator.json").read_text())["generator"]
+    hashes = {arguments.get("sha256"), *arguments.get("code", {}).values()}
+    return [file for file in files if file_sha256(file) not in hashes]
+
+
+def copy_name(file: Path, generator: Path) -> str:
+    """Returns the path in OWN_FILES of a file that a custom generator needs.
+
+    Files of the project keep their path. Others keep that from the generator's folder, or else from their package.
+    """
+    if not file.is_absolute() and ".." not in file.parts:
+        return file.as_posix()
+    file, root = paths.normalized(file), paths.normalized(generator.parent)
+    if not file.is_relative_to(root):
+        root = next(folder for folder in file.parents if not (folder / "__init__.py").is_file())
+    return file.relative_to(root).as_posix()
 
 
 def summary(record: Mapping[str, Any]) -> dict[str, str]:

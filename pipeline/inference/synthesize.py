@@ -7,7 +7,7 @@ from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.inference.loading import open_networks
 from pipeline.inference.model import StoredClip
-from pipeline.inference.provenance import was_trained_with
+from pipeline.inference.provenance import edited_since_training
 from pipeline.params.tasks import Task
 from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.weights import load_once
@@ -30,8 +30,8 @@ def run_clip(
     `real_flow`: the clip's optical flow, for the one method in `tables` that sees it.
     """
     file = generator.path if generator else None
-    if file and not was_trained_with(paths.networks(train), file):
-        raise InputError(f"{file} was edited after the training: run again")
+    if generator and file and (edited := edited_since_training(paths.networks(train), generator.own_files().values())):
+        raise InputError(f"{edited[0]} was edited after the training: run again")
     model = load_once(open_networks, paths.networks(train), task, context.device, file)
     clip = StoredClip(
         clips, maps, root=root, image_generator=paths.networks(train_image_generator), real_flow=real_flow

@@ -1,15 +1,21 @@
 """Reads and writes torch files. Only tensors and plain values are loaded, never code."""
 
 from collections.abc import Callable
+from io import BytesIO
 from pathlib import Path
 from typing import Any
 
+import numpy as np
 import torch
 from safetensors.torch import load_file
 from torch import nn
+from torch.serialization import safe_globals
 
 from pipeline.errors import as_input_error
 from pipeline.io import outputs
+
+NUMPY_NUMBERS: list[Any] = [np.float64().__reduce__()[0], np.dtype, *{type(np.dtype(code)) for code in "?ilfd"}]
+"""What unpickles a NumPy scalar. A custom optimizer may have one as its learning rate."""
 
 
 def read_weights(path: Path) -> dict[str, Any]:
@@ -34,7 +40,13 @@ def load_weights(network: nn.Module, path: Path, rename: Callable[[str], str] = 
 def read_state(path: Path, *, lazily: bool = False) -> dict[str, Any]:
     """Reads a file written by `save_state`. `lazily`: tensors are read only if they are used."""
     with as_input_error(f"{path}: this checkpoint is damaged; remove it to start again"):
-        return torch.load(path, map_location="cpu", weights_only=True, mmap=lazily)
+        return load_plain(path, lazily=lazily)
+
+
+def load_plain(file: Path | BytesIO, *, lazily: bool = False) -> Any:
+    """Loads tensors, plain values and NumPy scalars."""
+    with safe_globals(NUMPY_NUMBERS):
+        return torch.load(file, map_location="cpu", weights_only=True, mmap=lazily)
 
 
 def save_state(path: Path, state: dict[str, Any]) -> None:

@@ -47,6 +47,8 @@ MOVED = {
     "pipeline.log": "pipeline.runtime.log",
     "pipeline.machine_variables": "pipeline.runtime.machine_variables",
     "pipeline.prefetch": "pipeline.runtime.prefetch",
+    "pipeline.preprocessing.backends._own_files": "pipeline.runtime.user_code",
+    "pipeline.preprocessing.backends._own_models": "pipeline.runtime._user_modules",
     "pipeline.progress": "pipeline.runtime.progress",
     "pipeline.project.export_model": "pipeline.commands.export_model",
     "pipeline.report": "pipeline.evaluation.report",

@@ -337,6 +337,8 @@ def _problems_of_training(e: Entry) -> Iterator[str]:
 
 def _problems_of_custom_generator(e: Entry) -> Iterator[str]:
     if not e.train.generator.file:
+        if e.train.accumulate > 1:
+            yield "train.accumulate is for a custom generator with its own loss: raise train.batch_size instead"
         return
     if e.application:
         yield f"train.generator.file does not work with the {e.application} application: use `vid2vid new --generator`"

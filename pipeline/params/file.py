@@ -99,6 +99,11 @@ class Params:
         changed._entries = {**self._entries, name: entry}
         return changed
 
+    def with_dataset(self, name: str, settings: dict[str, Any]) -> "Params":
+        """Returns a copy with a further dataset, which has these sections and otherwise the defaults."""
+        own = {section: {} for section in params.SHARED_SECTIONS} | settings
+        return Params(self._values | {"datasets": self._group("datasets") | {name: own}}, self._path)
+
     def example(self, name: str) -> params.Entry:
         """Returns an entry of the catalog, even if a data set has the same name."""
         if name not in self.catalog():

@@ -5,7 +5,12 @@ from typing import Annotated, Any, Literal
 
 from pydantic import Field, JsonValue, model_validator
 
+from pipeline import paths
 from pipeline.params.section import Count, CountOrZero, Few, MayBeEmpty, Section
+from pipeline.runtime import user_code
+
+CUSTOM = ("file", "options", "code", "multiple")
+"""The settings of `Generator` that describe a custom generator."""
 
 
 class Generator(Section):
@@ -59,6 +64,11 @@ class Generator(Section):
     and `scales` still apply, to the discriminators and the phases. The baselines of the tables use all."""
     options: Annotated[dict[str, JsonValue], MayBeEmpty] = Field(default={})
     """Keyword arguments of `build` in that file."""
+    code: list[str] = Field(default=[])
+    """Further files and folders that it needs, such as the modules that it imports.
+    An edit of them retrains the model, and an export holds them."""
+    multiple: Annotated[int, Field(gt=0, le=1024)] = 1
+    """Its input is padded so that height and width are multiples of this number, and its frames are cropped again."""
 
     @property
     def path(self) -> Path | None:
@@ -70,12 +80,20 @@ class Generator(Section):
 
     def built_in(self) -> "Generator":
         """Returns the settings without the custom generator."""
-        return self.model_copy(update={"file": None, "options": {}})
+        return self.model_copy(update={name: Generator.model_fields[name].default for name in CUSTOM})
+
+    def own_files(self) -> dict[str, Path]:
+        """Returns the file of a custom generator and those of `code`, by their paths from the folder of params.yaml."""
+        files = {self.file: self.path} if self.file and self.path else {}
+        for entry in self.code:
+            path = Path(entry).expanduser()
+            files |= {Path(entry, file.relative_to(path)).as_posix(): file for file in user_code.list_files(path)}
+        return files
 
     def arguments(self) -> dict[str, Any]:
         """Returns the network's arguments. Leaves out the newer ones when they are off."""
-        newer = ("residual", "grey", "computed_motion", "file", "options")
-        return self.model_dump(exclude={name for name in newer if not getattr(self, name)})
+        newer = ("residual", "grey", "computed_motion")
+        return self.model_dump(exclude={*CUSTOM, *(name for name in newer if not getattr(self, name))})
 
     @model_validator(mode="after")
     def _each_alone_cannot_warp(self) -> "Generator":
@@ -84,9 +102,13 @@ class Generator(Section):
         return self
 
     @model_validator(mode="after")
-    def _options_need_a_file(self) -> "Generator":
-        if self.options and not self.file:
-            raise ValueError("options are for a custom generator: name its file, or set them to {}")
+    def _custom_settings_fit(self) -> "Generator":
+        if not self.file and (given := self.model_dump(include=set(CUSTOM), exclude_defaults=True)):
+            raise ValueError(f"{min(given)} is for a custom generator: name its file, or remove that setting")
+        for entry in self.code:
+            path = Path(entry).expanduser().resolve()
+            if Path.cwd().is_relative_to(path) or path in (paths.DATA.resolve(), paths.REPORTS.resolve()):
+                raise ValueError(f"code: {entry!r} holds the results of the project: list only the code")
         return self
 
 

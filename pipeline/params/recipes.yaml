@@ -229,6 +229,7 @@ overlays:
       learning_rate: 0.001
       window_frames: 2
       sequence_frames: 2
+      accumulate: 1
       video_discriminator: {strides: [1]}
   own_objective, quick: {train: {steps: 1500, ema_decay: 0.99}}
   own_objective, cpu: {train: {steps: 4500, ema_decay: 0.995}}

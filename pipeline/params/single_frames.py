@@ -74,6 +74,7 @@ class TrainImageGenerator(Section):
             "initial_weights": None,
             "initial_channels": "by_position",
             "stop_at": None,
+            "accumulate": 1,
             "losses": {},
             "earlier_phases": [],
             "steps": self.steps,

@@ -18,6 +18,7 @@ from pipeline.params.networks import (
     VideoDiscriminator,
 )
 from pipeline.params.section import Ascending, Count, CountOrZero, Few, Fraction, MayBeEmpty, Pixels, Section, Size
+from pipeline.runtime import user_code
 
 HUB_MOBILENET = "mobilenetv2_100.ra_in1k"
 TORCHVISION_MOBILENET = "mobilenet_v2-imagenet"
@@ -367,6 +368,8 @@ class Train(PhaseSettings):
     stop_at: Count | None = None
     """End after this step, counted over all phases, and make its generator the result. The steps up to it stay as they
     are, and the methods of the tables stop there, too. null = after the last step."""
+    accumulate: Annotated[int, Field(gt=0, le=1024)] = 1
+    """For a custom generator with its own `loss`: each step averages the gradients of this many batches."""
     gradient_frames: Count
     """Backpropagate through this many successive generated frames."""
     start_from_nothing: Fraction
@@ -499,8 +502,11 @@ class Train(PhaseSettings):
 
     def own_files(self) -> dict[str, Path]:
         """Returns the custom generator and losses, by their names in params.yaml."""
-        used: list[Generator | OwnLoss] = [self.generator, *self.own_terms().values()]
-        return {own.file: own.path for own in used if own.file and own.path}
+        return self.generator.own_files() | {loss.file: loss.path for loss in self.own_terms().values()}
+
+    def own_hashes(self) -> dict[str, str]:
+        """Returns the sha256 of each of `own_files`."""
+        return user_code.hashes(self.own_files())
 
     def with_generator(self, generator: Generator) -> "Train":
         return self.model_copy(update={"generator": generator})

@@ -1,36 +1,54 @@
-"""`vid2vid new --generator`: reads from a custom generator what its recipe depends on."""
+"""`vid2vid new --generator`: tries a custom generator, to find its settings and its recipe."""
 
 import inspect
 import json
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 from pipeline import paths
-from pipeline.engine.checks.generator_file import STAND_IN_CHANNELS
+from pipeline.engine.checks import generator_file
+from pipeline.engine.checks.expected_maps import expected_kind
+from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError
-from pipeline.preprocessing.backends import _own_files
-from pipeline.project.recipes import Tag
+from pipeline.params.file import load
+from pipeline.preprocessing.conditions.maps import MapKind
+from pipeline.project.recipes import Sections, Tag
+from pipeline.runtime import user_code
 
 
 @dataclass(frozen=True)
 class GeneratorChoice:
-    settings: dict[str, Any]
-    """Those of `train.generator`. They list the default options, because `dvc exp run -S` needs that."""
-    tags: set[Tag]
+    file: Path
 
     @classmethod
     def read(cls, file: Path) -> "GeneratorChoice":
-        from pipeline.inference.custom_generator import CustomGenerator  # it imports torch
-
         file = paths.as_setting(file)
         if not (file.is_file() and file.suffix == ".py"):
-            raise InputError(f"--generator {file}: there is no such Python file; {_own_files.GUIDE} shows one")
-        signature = inspect.signature(_own_files.import_file(file).build)
-        after_channels = [*signature.parameters.values()][1:]
-        options = {option.name: option.default for option in after_channels if _is_plain(option.default)}
-        has_objective = CustomGenerator(file, STAND_IN_CHANNELS, options).has_objective
-        return cls({"file": str(file), "options": options}, {"own_objective" if has_objective else "own_network"})
+            raise InputError(f"--generator {file}: there is no such Python file; {user_code.GUIDE} shows one")
+        return cls(file)
+
+    def recipe(self, dataset: str, settings: Sections) -> tuple[Tag, dict[str, Any]]:
+        """Returns its tag, and `train.generator` for a new dataset with these settings."""
+        kind, size = None, (settings["clips"]["width"], settings["clips"]["height"])
+        with suppress(InputError):  # the settings are not complete yet, so they may be refused
+            kind = expected_kind(dataset, load(paths.PARAMS).with_dataset(dataset, settings), STAGES)
+        return generator_file.in_own_process(self.file, _inspect, self.file, kind, size)
+
+
+def _inspect(file: Path, kind: MapKind | None, size: tuple[int, int]) -> tuple[Tag, dict[str, Any]]:
+    """Lists the default options, too, because `dvc exp run -S` changes only those that are listed."""
+    from pipeline.inference.custom_generator import CustomGenerator  # these import torch
+    from pipeline.inference.size_multiple import find_multiple
+
+    after_channels = [*inspect.signature(user_code.import_file(file).build).parameters.values()][1:]
+    options = {option.name: option.default for option in after_channels if _is_plain(option.default)}
+    generator = generator_file.with_possible_maps(lambda maps: CustomGenerator(file, maps.channels, options), kind)
+    multiple = find_multiple(generator, size) or 1
+    code = [paths.as_setting(imported).as_posix() for imported in user_code.imported_files(file)]
+    settings = {"file": str(file), "options": options, "code": code, "multiple": multiple}
+    return "own_objective" if generator.has_objective else "own_network", settings
 
 
 def _is_plain(value: object) -> bool:

@@ -42,8 +42,9 @@ def run(name: str, path: Path, task: FootageTask, **options: Any) -> None:
 def add(draft: Draft) -> None:
     """Plans the clips of a draft, writes it to params.yaml, and prints a summary."""
     if custom := draft.choices.generator:
-        draft.tags |= custom.tags
-        draft.change(train={"generator": custom.settings})
+        tag, generator = custom.recipe(draft.name, draft.settings() | {"source": draft.source.as_settings()})
+        draft.tags.add(tag)
+        draft.change(train={"generator": generator})
     clips, test_frames = draft.clips()
     is_estimated = is_sampled(draft.source) and not draft.choices.for_diffusion
     if is_estimated:

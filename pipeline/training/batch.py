@@ -1,8 +1,9 @@
 """Converts a window to floats at the image size of the phase, and carries generated frames from step to step."""
 
 import os
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from functools import partial
 from math import ceil
 
 import torch
@@ -69,6 +70,8 @@ class Batch:
     """Further arguments of the generator, such as the refiner's base frames or the references of a portrait."""
     colours: Float[Tensor, "b past_and_t 3 h w"] | None = None
     """The mean colour of each pixel's class, for `train.appearance: colours`."""
+    accumulated: Sequence[Callable[[], "Batch"]] = ()
+    """Each returns a further batch of the same step, for `train.accumulate`. Together, they would fill the device."""
 
     @classmethod
     def from_window(
@@ -242,7 +245,7 @@ def batches(windows: Windows, numbers: Sequence[int], devices: Devices) -> Itera
     # On a CPU, a reading thread would take a core from one of PyTorch's threads, and the others would wait for it.
     on_gpu = devices.device.type == "cuda"
     loaded = (
-        map_in_threads(read, numbers, num_threads(windows.p.batch_size))
+        map_in_threads(read, numbers, num_threads(windows.p.batch_size * windows.p.accumulate))
         if on_gpu
         else map(windows.__getitem__, numbers)
     )
@@ -258,7 +261,12 @@ def num_threads(batch_size: int) -> int:
 
 
 def _make_batch(window: Window, step: TrainingStep, windows: Windows, devices: Devices) -> Batch:
-    return Batch.from_window(window, step, windows.kind, devices.device, windows.p)
+    convert = partial(Batch.from_window, step=step, kind=windows.kind, device=devices.device, p=windows.p)
+    if windows.p.accumulate == 1:
+        return convert(window)
+    chunks = zip(*(x.chunk(windows.p.accumulate) for x in window.values()), strict=True)
+    first, *others = (dict(zip(window, chunk, strict=True)) for chunk in chunks)
+    return replace(convert(first), accumulated=[partial(convert, other) for other in others])
 
 
 def start_of_sequence(windows: Windows, number: int, devices: Devices) -> StepInput:

@@ -3,13 +3,15 @@
 Each computes its share of every batch on its own device.
 """
 
-from collections.abc import Callable, Iterable
+from collections import Counter
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import timedelta
+from itertools import chain, compress
 from typing import Any
 
 import torch
 from jaxtyping import Float
-from torch import Tensor, distributed
+from torch import Tensor, distributed, nn
 
 from pipeline.runtime import torchrun
 
@@ -60,12 +62,28 @@ class Devices:
             for parameter in parameters:
                 parameter.register_post_accumulate_grad_hook(self._start_average)  # type: ignore[no-untyped-call]
 
-    def average_now(self, parameters: Iterable[Tensor]) -> None:
-        """Averages the gradients after the backward pass. Unlike with hooks, the processes may use different layers."""
-        for parameter in parameters if self._accelerator else ():
+    def average_now(self, parameters: Sequence[Tensor]) -> None:
+        """Averages the gradients after the backward pass. Unlike with hooks, the processes may use different layers.
+
+        A parameter that no process has used keeps no gradient, so the optimizer skips it, as in a single process.
+        """
+        if not self._accelerator:
+            return
+        users = torch.tensor([int(parameter.grad is not None) for parameter in parameters])
+        distributed.all_reduce(users, group=self._on_cpu)
+        for parameter in compress(parameters, users.tolist()):
             if parameter.grad is None:
                 parameter.grad = torch.zeros_like(parameter)
             self._start_average(parameter)
+
+    @torch.no_grad()
+    def broadcast(self, network: nn.Module) -> None:
+        """Gives all processes the parameters and buffers of the first."""
+        for own in chain(network.parameters(), network.buffers()) if self._accelerator else ():
+            first = own.clone(memory_format=torch.contiguous_format)
+            distributed.broadcast(first, src=0)
+            if not torch.equal(own, first):
+                own.copy_(first)
 
     def _start_average(self, parameter: Tensor) -> None:
         assert parameter.grad is not None
@@ -78,22 +96,26 @@ class Devices:
             average.wait()
         self._averages.clear()
 
-    def read_later(self, values: Float[Tensor, " n"]) -> Callable[[], list[float]]:
-        """Returns a function that returns the means of the values over all processes.
+    def read_later(self, values: Mapping[str, Float[Tensor, ""]]) -> Callable[[], dict[str, float]]:
+        """Returns a function that returns the mean of each value over the processes that have its name.
 
         Only the function waits for the GPU.
         """
-        copy = self.mean(values).to("cpu", non_blocking=True)
+        names = [list(values)] * self.world_size
+        if self._accelerator:
+            distributed.all_gather_object(names, list(values), group=self._on_cpu)
+        counts, zero = Counter(chain.from_iterable(names)), torch.zeros((), device=self.device)
+        copy = self.mean(torch.stack([values.get(name, zero).float() for name in counts])).to("cpu", non_blocking=True)
         copied = None
         if self.device.type == "cuda":
             copied = torch.cuda.Event()  # type: ignore[no-untyped-call]
             copied.record()
 
-        def read() -> list[float]:
+        def read() -> dict[str, float]:
             if copied:
                 copied.synchronize()
-            means: list[float] = copy.tolist()
-            return means
+            means = zip(counts, copy.tolist(), strict=True)
+            return {name: mean * (self.world_size / counts[name]) for name, mean in means}
 
         return read
 

@@ -66,7 +66,8 @@ def fixed_windows(test_windows: Windows) -> Windows:
     p = test_windows.p.with_phases(
         lambda phase: {"batch_size": 1, "sequence_frames": phase.window_frames, "double_every": None}
     )
-    return test_windows.with_clips(test_windows.index, p.model_copy(update={"augmentation": p.augmentation.off()}))
+    changes = {"augmentation": p.augmentation.off(), "accumulate": 1}
+    return test_windows.with_clips(test_windows.index, p.model_copy(update=changes))
 
 
 def test_windows(windows: Windows, test_clips: pd.DataFrame) -> Windows | None:

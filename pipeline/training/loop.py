@@ -90,9 +90,9 @@ def _test_terms(part: Part, step: TrainingStep, devices: Devices) -> dict[str, f
         return {}
     trainer, p = part.trainer, part.windows.p
     fixed_input = start_of_sequence(part.fixed_windows, diagnostics.fixed_window_number(step), devices)
-    terms = trainer.test_loss(fixed_input, p, devices)
+    terms = trainer.test_loss(fixed_input, p)
     if step.phase.discriminators and trainer.discriminators:
-        terms |= trainer.aucs(start_of_sequence(part.test_windows, step.number, devices), p, devices)
+        terms |= trainer.aucs(start_of_sequence(part.test_windows, step.number, devices), p)
     return terms
 
 

@@ -19,6 +19,7 @@ from torch import Tensor, nn
 
 from models.discriminator import MultiScaleDiscriminator
 from models.feature_discriminator import FrameDiscriminator, MotionDiscriminator
+from models.frame_generator import FrameGenerator
 from models.losses import (
     GAN_LOSSES,
     discriminator_terms,
@@ -30,10 +31,8 @@ from models.losses import (
     warping_terms,
 )
 from models.perceptual import PerceptualNetwork
-from models.refiner import Refiner
 from models.video_generator import Generated, VideoGenerator
 from pipeline import params
-from pipeline.inference.generator import Network
 from pipeline.training.batch import StepInput, flatten_time, generated_frames
 from pipeline.training.discriminator_scores import (
     FACE,
@@ -56,7 +55,7 @@ class Losses:
     """By the name of the discriminator."""
 
 
-def generate(generator: Network | Refiner, step_input: StepInput, p: params.Train) -> Generated:
+def generate(generator: FrameGenerator, step_input: StepInput, p: params.Train) -> Generated:
     """Generates the frames of a training step."""
     batch, phase = step_input.batch, step_input.step.phase
     maps = batch.maps if batch.colours is None else torch.cat([batch.maps, batch.colours], dim=2)

@@ -2,26 +2,28 @@
 
 import gc
 from collections.abc import Callable
+from dataclasses import replace
+from functools import partial
 from typing import Any
 
 import pandas as pd
 import torch
 
+from models.frame_generator import FrameGenerator
 from models.video_generator import VideoGenerator
 from pipeline import params
 from pipeline.errors import InputError, exceeds_cuda_index, is_out_of_memory
-from pipeline.inference.generator import BuiltInNetwork
 from pipeline.params.training import RefinerPhase
-from pipeline.preprocessing.backends._own_files import OwnCodeFailed
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.preprocessing.conditions.tensors import maps_as_tensors
 from pipeline.runtime import gpu_checks
+from pipeline.runtime.user_code import OwnCodeFailed
 from pipeline.training import setup
 from pipeline.training.batch import Batch, CarriedState, StepInput, carry_over
 from pipeline.training.devices import Devices
 from pipeline.training.refiner_windows import coarse_size
 from pipeline.training.schedule import Schedule, TrainingStep
-from pipeline.training.windows import Window, frame_groups
+from pipeline.training.windows import Window, frame_groups, window_size
 
 
 def late_step(schedule: Schedule, phase: int) -> TrainingStep:
@@ -79,7 +81,7 @@ def repeated_step(
     phase: int = -1,
     max_frames: int = 1000,
     processes: int = 1,
-    network: type[BuiltInNetwork] = VideoGenerator,
+    network: type[FrameGenerator] = VideoGenerator,
     image: params.ImageGenerator | None = None,
 ) -> Callable[[], None]:
     """Returns a function that takes a late step of this phase with new networks, and waits for it.
@@ -99,7 +101,7 @@ def repeated_step(
     else:
         if p.refiner and p.refiner.coarse_side:
             size = coarse_size(size, p.refiner.coarse_side)
-        trainer = setup.generator_trainer(p, kind, devices, image, network)
+        trainer = setup.generator_trainer(p, kind, devices, image=image, network=network, size=size)
     carried = list[CarriedState]()
 
     def take(step: TrainingStep, earlier: CarriedState | None) -> CarriedState | None:
@@ -108,6 +110,8 @@ def repeated_step(
         if isinstance(step.phase, RefinerPhase):
             window["base"] = window["real"]
         batch = Batch.from_window(window, step, kind, devices.device, p)
+        if p.accumulate > 1:  # a later batch needs more memory, because the gradients of the first are kept
+            batch = replace(batch, accumulated=[partial(replace, batch)])
         fake, _ = trainer.step(StepInput(step, batch, earlier), p, devices)
         return carry_over(fake, earlier, p.group_strides) if fake else None
 
@@ -124,10 +128,10 @@ def repeated_step(
 
 
 def require_memory(
-    p: params.Train, clips: pd.DataFrame, kind: MapKind, devices: Devices, network: type[BuiltInNetwork]
+    p: params.Train, clips: pd.DataFrame, kind: MapKind, devices: Devices, network: type[FrameGenerator]
 ) -> None:
     """Raises InputError if the GPU has too little memory for the training. The message names settings that fit."""
-    width, height = p.augmentation.crop or (int(clips["width"].iloc[0]), int(clips["height"].iloc[0]))
+    width, height = window_size(p, clips)
     shared: dict[str, Any] = {
         "max_frames": int(clips["num_frames"].median()),
         "processes": devices.world_size,

@@ -70,7 +70,7 @@ class Monitor:
 
     def step(self, step: TrainingStep, terms: dict[str, float]) -> None:
         """Adds all terms to the curves, but shows only the total losses beside the progress bar."""
-        self._add_scalars("training", {**terms, "learning_rate": step.learning_rate}, step.number)
+        self._add_scalars("training", {"learning_rate": step.learning_rate, **terms}, step.number)
         totals = {name.removesuffix("_total"): value for name, value in terms.items() if name.endswith("_total")}
         note = _format_terms(totals)
         if isinstance(step.phase, RefinerPhase):

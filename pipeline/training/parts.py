@@ -11,9 +11,10 @@ from typing import Any
 
 import pandas as pd
 
+from models.frame_generator import FrameGenerator
 from pipeline import params, paths
 from pipeline.errors import InputError
-from pipeline.inference.generator import BuiltInNetwork, save_generator
+from pipeline.inference.generator import save_generator
 from pipeline.io.split_table import read_index
 from pipeline.preprocessing.conditions.maps import MapKind, Maps
 from pipeline.runtime import gpu_checks
@@ -27,7 +28,7 @@ from pipeline.training.schedule import Schedule, TrainingStep
 from pipeline.training.trainer import Trainer
 from pipeline.training.training_state import TrainingState
 from pipeline.training.validation import Validation, hold_out
-from pipeline.training.windows import Windows
+from pipeline.training.windows import Windows, window_size
 
 
 @dataclass(frozen=True)
@@ -140,7 +141,7 @@ def build(
     work: Path,
     *,
     image: params.TrainImageGenerator | None,
-    network: type[BuiltInNetwork],
+    network: type[FrameGenerator],
     reader: type[Windows],
     is_trial: bool,
 ) -> Training:
@@ -153,7 +154,8 @@ def build(
         memory_probe.require_memory(p, data.training, data.kind, devices, network)
     generator, refiner, base_frames = None, None, None
     if p.generator_steps:
-        trainer = setup.generator_trainer(p, data.kind, devices, image.generator if image else None, network)
+        size, pix2pix_hd = window_size(p, data.training), image.generator if image else None
+        trainer = setup.generator_trainer(p, data.kind, devices, image=pix2pix_hd, network=network, size=size)
         generator = _part(trainer, CoarseWindows if p.refiner else reader, p.generator_settings(), data, devices)
     if p.trains_refiner:
         if generator and p.refiner and p.refiner.coarse_side and p.refiner.generates_base_frames:

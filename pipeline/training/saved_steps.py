@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from pipeline import params, paths
+from pipeline.inference import provenance
 from pipeline.io import outputs
 from pipeline.runtime.progress import notice
 from pipeline.training.phase_cache import PhaseCache, link_folder, saved_step
@@ -87,7 +88,7 @@ def mark_unfinished(folder: Path, p: params.Train, step: int) -> None:
         current = next(phase for phase, end in zip(p.phases(), ends, strict=True) if step <= end)
         description["refiner"]["each_alone"] |= current.sequence_frames == 1 and p.initial_weights is None
     with outputs.replacing(file) as new:
-        new.write_text(json.dumps(description, indent=1, sort_keys=True))
+        new.write_text(provenance.format_description(description))
 
 
 def _trained_parts(p: params.Train, step: int) -> dict[str, Any]:

@@ -11,29 +11,28 @@ from torch.optim.swa_utils import AveragedModel, get_ema_multi_avg_fn
 from models.blocks import initialize_as_reference
 from models.discriminator import MultiScaleDiscriminator
 from models.feature_discriminator import FrameDiscriminator, MotionDiscriminator
+from models.frame_generator import FrameGenerator
 from models.image_generator import FrameByFrame
 from models.perceptual import PerceptualNetwork, mobilenet_v2, vgg19
 from models.refiner import RefinedGenerator, Refiner
 from models.video_generator import VideoGenerator
 from pipeline import params
-from pipeline.errors import InputError
-from pipeline.inference.custom_generator import CustomGenerator, seeded
-from pipeline.inference.generator import (
-    BuiltInNetwork,
-    Network,
-    load_generator_weights,
-    load_refiner_weights,
-    save_generator,
-)
+from pipeline.errors import InputError, as_input_error
+from pipeline.inference import provenance
+from pipeline.inference.custom_generator import CustomGenerator
+from pipeline.inference.generator import load_generator_weights, load_refiner_weights, save_generator
 from pipeline.io.torch_files import load_weights
 from pipeline.params.training import TORCHVISION_MOBILENET
 from pipeline.preprocessing.conditions.extra import ExtraMapCondition
 from pipeline.preprocessing.conditions.maps import MapKind
+from pipeline.runtime import user_code
 from pipeline.runtime.progress import notice
 from pipeline.training import own_losses
 from pipeline.training.devices import Devices
 from pipeline.training.discriminator_scores import FACE, IMAGE, VIDEO
 from pipeline.training.muon import Muon
+from pipeline.training.objectives import FrameObjective, OwnObjective
+from pipeline.training.own_optimizer import OwnScheduler, keep_initial_rates
 from pipeline.training.trainer import Trainer
 from pipeline.training.training_state import read_training_state
 from pipeline.weights import path_of
@@ -56,23 +55,31 @@ VIDEO_CHANNELS = 3 * 3 + 2 * 2
 
 
 def generator_trainer(
-    p: params.Train, maps: MapKind, devices: Devices, image: params.ImageGenerator | None, network: type[BuiltInNetwork]
+    p: params.Train,
+    maps: MapKind,
+    devices: Devices,
+    *,
+    size: tuple[int, int],
+    image: params.ImageGenerator | None = None,
+    network: type[FrameGenerator] = VideoGenerator,
 ) -> Trainer:
-    """Sets up the training of pix2pixHD if `image` is given, and otherwise that of `network`."""
-    return pix2pix_hd_trainer(p, image, maps, devices) if image else vid2vid_trainer(p, maps, devices, network)
+    """Sets up the training of pix2pixHD if `image` is given, or else that of the custom generator or of `network`.
+
+    `size`: the width and height of the windows.
+    """
+    if image:
+        return pix2pix_hd_trainer(p, image, maps, devices)
+    return custom_trainer(p, maps, devices, size) if p.generator.file else vid2vid_trainer(p, maps, devices, network)
 
 
 def vid2vid_trainer(
-    p: params.Train, maps: MapKind, devices: Devices, network: type[BuiltInNetwork] = VideoGenerator
+    p: params.Train, maps: MapKind, devices: Devices, network: type[FrameGenerator] = VideoGenerator
 ) -> Trainer:
     """Sets up the training of a video generator.
 
     `maps` describes the generator's input. `network` is VideoGenerator, or a baseline with the same arguments.
     """
     torch.manual_seed(p.seed)
-    if p.generator.file:
-        custom = custom_generator(p, maps)
-        return _build_trainer(custom, custom.arguments, p, maps, devices)
     if p.generator.foreground and not maps.body_channels and not (maps.palette and maps.palette.foreground):
         raise InputError(
             f"train.generator.foreground needs labels with foreground classes, or only poses, but the maps are {maps}"
@@ -90,11 +97,32 @@ def vid2vid_trainer(
     return _build_trainer(generator, arguments, p, maps, devices)
 
 
+def custom_trainer(p: params.Train, maps: MapKind, devices: Devices, size: tuple[int, int]) -> Trainer:
+    torch.manual_seed(p.seed)
+    generator = custom_generator(p, maps)
+    if generator.has_objective and p.own_terms():
+        raise InputError(f"{generator.file} has its own loss, which replaces train.losses: move those terms there")
+    if p.accumulate > 1 and not generator.has_objective:
+        raise InputError(f"train.accumulate needs a method `loss` in {generator.file}: raise train.batch_size instead")
+    generator.place(devices.device)
+    generator.initialize_lazy_layers(size, p.window_frames)
+    devices.broadcast(generator)  # `build` may draw random numbers that we cannot seed
+    objective = OwnObjective() if generator.has_objective else None
+    return _build_trainer(generator, generator.arguments, p, maps, devices, objective)
+
+
 def custom_generator(p: params.Train, maps: MapKind) -> CustomGenerator:
-    assert p.generator.path
-    own_losses.require_unedited(p)
-    with seeded(torch.device("cpu"), p.seed):
-        return CustomGenerator(p.generator.path, maps.channels, p.generator.options)
+    """Builds the generator. Its `arguments` also identify its code."""
+    file, files = p.generator.path, p.generator.own_files()
+    assert file
+    user_code.require_unedited(files)
+    code = {provenance.copy_name(one, file): user_code.sha256(one) for one in files.values() if one != file}
+    identity = {"file": file.name, "sha256": user_code.sha256(file), "code": code}
+    generator = CustomGenerator(
+        file, maps.channels, p.generator.options, multiple=p.generator.multiple, seed=p.seed, precision=p.precision
+    )
+    generator.arguments |= identity
+    return generator
 
 
 def generator_arguments(p: params.Train, maps: MapKind) -> dict[str, Any]:
@@ -150,7 +178,7 @@ def _new_refiner(p: params.Train, maps: MapKind) -> Refiner:
     )
 
 
-def whole_model(p: params.Train, generator: Network | Refiner | None, refiner: Network | Refiner | None) -> Any:
+def whole_model(p: params.Train, generator: FrameGenerator | None, refiner: FrameGenerator | None) -> Any:
     """Returns the network that is saved: the generator, or with `train.refiner` both networks together."""
     if not p.refiner:
         assert generator is not None
@@ -164,11 +192,11 @@ def write_generator_of_state(state: Path, p: params.Train, maps: MapKind, folder
     saved = read_training_state(state, lazily=True)
     arguments = generator_arguments(p, maps) if p.generator_steps and not p.generator.file else {}
     with torch.device("meta"):
-        generator: Network | None = VideoGenerator(**arguments) if arguments else None
+        generator: FrameGenerator | None = VideoGenerator(**arguments) if arguments else None
         refiner = _new_refiner(p, maps) if saved["step"] > p.generator_steps else None
     if p.generator.file:
-        generator = custom_generator(p, maps)
-        arguments = generator.arguments
+        custom = custom_generator(p, maps)
+        generator, arguments = custom, custom.arguments
     for prefix, network in {"": generator, REFINER: refiner}.items():
         if network is not None:
             weights = saved["parts"][f"{prefix}generator"]
@@ -196,27 +224,33 @@ def _initialize(network: nn.Module, p: params.Train) -> None:
 
 
 def _build_trainer(
-    generator: Network | Refiner, arguments: dict[str, Any], p: params.Train, maps: MapKind, devices: Devices
+    generator: FrameGenerator,
+    arguments: dict[str, Any],
+    p: params.Train,
+    maps: MapKind,
+    devices: Devices,
+    objective: OwnObjective | None = None,
 ) -> Trainer:
     """Adds the discriminators, the perceptual network and the optimizers to a generator.
 
     `arguments` are those that `generator` was built with. They are saved with its weights.
+    `objective` replaces our losses and discriminators.
     """
     with torch.random.fork_rng(devices=[]):  # the discriminators' random weights must not depend on this network
         perceptual = _perceptual(p)
-    custom = generator if isinstance(generator, CustomGenerator) else None
-    has_objective = custom and custom.has_objective
-    discriminators = nn.ModuleDict() if has_objective else _build_discriminators(p, maps, perceptual)
-    for network in (discriminators, perceptual) if custom else (generator, discriminators, perceptual):
-        if network is not None:  # in the default layout, each convolution would reorder its input and its output
+    discriminators = nn.ModuleDict() if objective else _build_discriminators(p, maps, perceptual)
+    generator.place(devices.device)
+    for network in (discriminators, perceptual):
+        if network is not None:  # see FrameGenerator.place
             network.to(devices.device, memory_format=torch.channels_last)  # type: ignore[call-overload]
-    if custom:  # it keeps its layout, on which `view` depends, and the trainer averages its gradients
-        custom.to(devices.device)
-    devices.average_gradients([*(() if custom else generator.parameters()), *discriminators.parameters()])
+    if generator.has_static_graph:
+        devices.average_gradients(generator.parameters())
+    devices.average_gradients(discriminators.parameters())
     if p.compile:
         _compile(generator, discriminators, perceptual)
-    moving_average = get_ema_multi_avg_fn(p.ema_decay)  # type: ignore[no-untyped-call]
-    optimizers = {"generator": _generator_optimizer(generator, p)}
+    average = _moving_average(generator, p.ema_decay) if p.ema_decay else None
+    optimizer, scheduler = _generator_optimizer(generator, p)
+    optimizers = {"generator": optimizer}
     if discriminators:
         optimizers["discriminator"] = torch.optim.Adam(discriminators.parameters(), betas=BETAS, fused=True)
     return Trainer(
@@ -224,18 +258,33 @@ def _build_trainer(
         arguments=arguments,
         discriminators=discriminators,
         perceptual=perceptual,
+        objective=objective or FrameObjective(discriminators, perceptual, own_losses.build_terms(p, devices.device)),
         optimizers=optimizers,
+        schedulers={"generator": scheduler} if scheduler else {},
         scaler=GradScaler(devices.device.type, enabled=p.precision == "float16"),
-        average=AveragedModel(generator, multi_avg_fn=moving_average) if p.ema_decay else None,
+        average=average,
         kind=maps,
-        own_terms=own_losses.build_terms(p, devices.device),
     )
 
 
-def _generator_optimizer(generator: nn.Module, p: params.Train) -> torch.optim.Optimizer:
-    if isinstance(generator, CustomGenerator) and generator.has_optimizer:
-        return generator.optimizer()
-    return OPTIMIZERS[p.optimizer](generator.parameters(), betas=BETAS, fused=True)
+def _moving_average(generator: FrameGenerator, decay: float) -> AveragedModel:
+    for layer in generator.modules():  # weight_norm keeps a computed weight, which deepcopy refuses
+        computed = {name: x for name, x in vars(layer).items() if isinstance(x, torch.Tensor) and not x.is_leaf}
+        vars(layer).update({name: x.detach() for name, x in computed.items()})
+    with as_input_error("train.ema_decay needs a generator that deepcopy can copy: set it to 0"):
+        return AveragedModel(generator, multi_avg_fn=get_ema_multi_avg_fn(decay))  # type: ignore[no-untyped-call]
+
+
+def _generator_optimizer(
+    generator: FrameGenerator, p: params.Train
+) -> tuple[torch.optim.Optimizer, OwnScheduler | None]:
+    if not (own := generator.own_optimizer()):
+        return OPTIMIZERS[p.optimizer](generator.parameters(), betas=BETAS, fused=True), None
+    optimizer, scheduler = own
+    if scheduler is None:
+        keep_initial_rates(optimizer)
+        return optimizer, None
+    return optimizer, OwnScheduler(scheduler, optimizer)
 
 
 def warn_of_slow_average(p: params.Train) -> None:

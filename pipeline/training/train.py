@@ -13,11 +13,12 @@ from pathlib import Path
 
 import torch
 
+from models.frame_generator import FrameGenerator
 from models.video_generator import VideoGenerator
 from pipeline import params, paths
 from pipeline.context import TrainingContext
 from pipeline.errors import InputError, exceeds_cuda_index, is_out_of_memory
-from pipeline.inference.generator import BuiltInNetwork, update_description
+from pipeline.inference.generator import update_description
 from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime import gpu_checks, log
 from pipeline.runtime.stop_signals import delayed_signals
@@ -40,7 +41,7 @@ def run(
     p: params.Train,
     context: TrainingContext,
     image: params.TrainImageGenerator | None = None,
-    network: type[BuiltInNetwork] = VideoGenerator,
+    network: type[FrameGenerator] = VideoGenerator,
     reader: type[Windows] = Windows,
 ) -> Windows:
     """Trains a generator, and returns the training data.

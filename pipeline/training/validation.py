@@ -43,6 +43,7 @@ class Validation:
             "sequence_frames": frames,
             "double_every": None,
             "batch_size": 1,
+            "accumulate": 1,
             "discriminators": False,
         }
         self.trainer, self.p = trainer, p.model_copy(update=changes)

@@ -101,7 +101,10 @@ class Excerpt:
 
 
 class Windows(Dataset[Window]):
-    """`windows[number]` is the batch of the step with this number, or this process's share of it."""
+    """`windows[number]` is the batch of the step with this number, or this process's share of it.
+
+    With `train.accumulate`, it joins all batches of the step.
+    """
 
     reads_test_clips: ClassVar[bool] = True
     """Whether the training can measure a test loss on such windows."""
@@ -150,7 +153,8 @@ class Windows(Dataset[Window]):
         step = self.schedule[number]
         random = np.random.Generator(np.random.Philox(key=[self.p.seed, step.sequence_start]))
         from_nothing = random.random() < self.p.start_from_nothing
-        excerpts = [self._random_excerpt(random, step, from_nothing=from_nothing) for _ in range(step.phase.batch_size)]
+        num_sequences = step.phase.batch_size * self.p.accumulate
+        excerpts = [self._random_excerpt(random, step, from_nothing=from_nothing) for _ in range(num_sequences)]
         samples = [sample for excerpt in self.own_share(excerpts) for sample in self._samples(excerpt, step)]
         if len(samples) == 1:
             return {name: x[None] for name, x in samples[0].items()}  # without a copy
@@ -277,6 +281,12 @@ class Windows(Dataset[Window]):
         pose = self.maps.for_clip(excerpt.clip).files()["pose"]
         positions = excerpt.transform.points(face_positions(pose, frames))
         return torch.from_numpy(np.where(np.isnan(positions), -1, np.rint(positions)).astype(np.int16))
+
+
+def window_size(p: params.Train, clips: pd.DataFrame) -> tuple[int, int]:
+    """Returns the width and height of the windows of these clips."""
+    width, height = p.augmentation.crop or (int(clips["width"].iloc[0]), int(clips["height"].iloc[0]))
+    return width, height
 
 
 def single_frames(window: Window) -> Window:

@@ -15,9 +15,9 @@ import torch.nn.functional as F
 from jaxtyping import Float, UInt8
 from torch import Tensor
 
+from models.frame_generator import FrameGenerator
 from models.plain_unet import UNet
 from models.video_generator import Generated
-from pipeline.inference.generator import SingleFrameNetwork
 
 SIDE = 128
 """The size at which the network works."""
@@ -49,7 +49,9 @@ class Mix:
     added: Float[Tensor, "b 3 s s"]
 
 
-class PortraitNetwork(SingleFrameNetwork):
+class PortraitNetwork(FrameGenerator):
+    each_alone = True
+
     def __init__(self, *, width: int, downsamplings: int, blocks: int, **_unused: Any) -> None:
         """Takes the arguments of VideoGenerator."""
         super().__init__()

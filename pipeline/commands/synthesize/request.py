@@ -17,6 +17,7 @@ from pipeline.io.images.files import IMAGES
 from pipeline.io.palettes import class_lists
 from pipeline.io.video.writing import FORMATS
 from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.runtime import user_code
 from pipeline.runtime.hashing import file_sha256, key_of
 
 MARKER = "synthesized.json"
@@ -164,7 +165,7 @@ def model_key(model: Model, clip: str | None) -> str:
     places = [folder.networks, folder.labeller.parent, first_frames]
     files = [file for place in places for pattern in MODEL_FILES for file in sorted(place.glob(pattern))]
     if folder.generator_file and folder.generator_file.is_file():
-        files.append(folder.generator_file)
+        files += [folder.generator_file, *user_code.imported_files(folder.generator_file)]
     if clip and folder.entry:
         files += [place / f"{stage}.zip" for stage, place in sorted(Maps.of_clip(model.name, clip).folders.items())]
     settings = None

@@ -10,7 +10,7 @@ from pipeline.context import StageContext, TrainingContext
 from pipeline.engine import needed_weights
 from pipeline.engine.cache.keys import CodeVersion, StageKeys
 from pipeline.engine.declaration import Stage
-from pipeline.engine.job_kinds import Inputs, own_code_hashes
+from pipeline.engine.job_kinds import Inputs
 from pipeline.errors import InputError
 from pipeline.io.store import Store
 from pipeline.params.file import Params
@@ -26,7 +26,7 @@ class TrainingKeys(StageKeys):
     def __init__(self, stage: Stage, dataset: str, all_params: Params, store: Store) -> None:
         super().__init__(stage, dataset, all_params, store)
         if isinstance(p := self.sections.get("p"), params.Train) and p.own_files():
-            self.shared["own_losses"] = own_code_hashes(p)  # stored keys have this name
+            self.shared["own_losses"] = p.own_hashes()  # stored keys have this name
 
     def add_folders(self, context: StageContext, key: str, inputs: Inputs) -> TrainingContext:
         return TrainingContext(

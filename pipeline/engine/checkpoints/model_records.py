@@ -40,9 +40,12 @@ class ModelRecord:
         stages = reachable(["train"], lambda name: STAGES[name].reads())
         sections = {name for stage in stages for name in STAGES[stage].section_names()}
         named = {name: file for section in sections for name, file in file_hashes.named_files(entry, section)}
-        copied = [*p.own_files().values()]
-        copied += filter(None, [params.palette_file(entry.source), params.other_paths(entry.source).get("sequences")])
-        own_code = [file for file in named.values() if file.suffix == ".py"]
+        tables = filter(None, [params.palette_file(entry.source), params.other_paths(entry.source).get("sequences")])
+        copied = {_portable(str(file)): file for file in (*(loss.path for loss in p.own_terms().values()), *tables)}
+        if generator := p.generator.path:
+            copied |= {provenance.copy_name(file, generator): file for file in p.generator.own_files().values()}
+        backends = {file for file in named.values() if file.suffix == ".py"} - {*copied.values()}
+        recorded = {_portable(str(file)): file for file in backends} | copied
         weights = keys.shared["weights"].get("train.initial_weights")
         machine = keys.all_params.machine
         values = {
@@ -52,13 +55,11 @@ class ModelRecord:
             "initial_weights": {_portable(p.initial_weights): weights} if weights else {},
             "machine": {"device": machine.device, "threads": keys.threads, "devices": machine.devices},
             "versions": {"vid2vid": version("vid2vid-pipeline"), **keys.libraries},
-            "own_files": {
-                _portable(str(file)): file_sha256(file) for file in sorted({*own_code, *copied}) if file.is_file()
-            },
+            "own_files": {name: file_sha256(file) for name, file in sorted(recorded.items()) if file.is_file()},
             "edited_code": fingerprint.edited_modules(source_code.all_modules()),
             "settings": portable_settings(entry, keys.dataset, sections),
         }
-        own_files = {_portable(str(file)): file.read_bytes() for file in copied if file.is_file()}
+        own_files = {name: file.read_bytes() for name, file in copied.items() if file.is_file()}
         return cls(values, own_files, upstream.folders["dataset"])
 
     def write(self, networks: Path) -> None:

@@ -7,10 +7,14 @@ from pipeline import params, paths
 from pipeline.errors import InputError
 from pipeline.io import manifest, palettes
 from pipeline.params.file import Params
+from pipeline.preprocessing.conditions.condition import Condition
 from pipeline.preprocessing.conditions.edges import EdgeCondition
+from pipeline.preprocessing.conditions.extra import ExtraMapCondition
+from pipeline.preprocessing.conditions.face import FaceCondition
 from pipeline.preprocessing.conditions.instances import InstanceCondition
 from pipeline.preprocessing.conditions.labels import LabelCondition
 from pipeline.preprocessing.conditions.maps import MapKind, Maps
+from pipeline.preprocessing.conditions.pose import PoseCondition
 
 
 def expected_kind(dataset: str, all_params: Params, stages: Collection[str]) -> MapKind | None:
@@ -19,16 +23,28 @@ def expected_kind(dataset: str, all_params: Params, stages: Collection[str]) -> 
 
 
 def _kind_of_settings(dataset: str, all_params: Params) -> MapKind | None:
-    """Returns the maps, if they are known labels, instances and edges. Others only show when they are computed."""
+    """Returns the maps, unless some of them only show their channels when they are extracted."""
     entry = all_params.entry(dataset)
-    if entry.pose.backend or entry.extra_inputs or entry.edges.backend not in (None, "canny", "hed"):
-        return None
     palette = _given_palette(dataset, all_params) if entry.segmentation.backend else None
-    if entry.segmentation.backend and not palette:
+    irises = bool(entry.edges.options.get("iris_weights"))
+    edges = {"canny": EdgeCondition(), "hed": EdgeCondition(), "face_sketch": FaceCondition(irises)}
+    by_backend: list[tuple[str | None, Condition | None]] = [
+        (entry.segmentation.backend, LabelCondition(palette) if palette else None),
+        (entry.instances.backend, InstanceCondition()),
+        (entry.edges.backend, edges.get(entry.edges.backend or "")),
+        (entry.pose.backend, _pose_condition(entry.pose)),
+    ]
+    for name in sorted(entry.extra_inputs):
+        backend = entry.extra_maps[name].backend
+        by_backend.append((backend, ExtraMapCondition(name) if backend == "transformers" else None))  # it is depth
+    conditions = [condition for backend, condition in by_backend if backend]
+    return MapKind(*conditions) if all(conditions) else None
+
+
+def _pose_condition(p: params.Pose) -> PoseCondition | None:
+    if p.own_file or p.backend == "given":
         return None
-    labels = LabelCondition(palette) if palette else None
-    instances = InstanceCondition() if entry.instances.backend else None
-    return MapKind(labels, instances, EdgeCondition() if entry.edges.backend else None)
+    return PoseCondition(layers=2 if p.backend == "densepose_and_openpose" else 1)
 
 
 def _given_palette(dataset: str, all_params: Params) -> palettes.Palette | None:

@@ -1,73 +1,108 @@
-"""Runs a custom generator on random maps, so that its mistakes show before any stage runs."""
+"""Tries a custom generator before any stage runs. training/generator_check.py has the rehearsal."""
 
-from collections.abc import Collection, Iterator
-from copy import deepcopy
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Collection, Iterator
+from concurrent.futures.process import BrokenProcessPool
+from contextlib import closing, suppress
+from pathlib import Path
+from typing import Any, TypeVar
 
-from pipeline import params
+from pipeline import params, paths
 from pipeline.engine.checks.expected_maps import expected_kind
-from pipeline.errors import InputError, format_names, is_out_of_memory
+from pipeline.engine.workers.worker_process import Worker
+from pipeline.errors import InputError, is_out_of_memory
+from pipeline.params import yaml_file
 from pipeline.params.file import Params
-from pipeline.preprocessing.backends import _own_files
-from pipeline.runtime.progress import notice
+from pipeline.preprocessing.conditions.extra import ExtraMapCondition
+from pipeline.preprocessing.conditions.maps import MapKind
+from pipeline.runtime import determinism, torchrun, user_code
+from pipeline.runtime.progress import notice_all, waiting
 
-if TYPE_CHECKING:
-    from pipeline.inference.custom_generator import CustomGenerator
+T = TypeVar("T")
 
-BATCH_SIZE = 2
-"""With 1, a state would pass whose first axis is not the batch."""
-STAND_IN_CHANNELS = 3
+STAND_INS = [MapKind(ExtraMapCondition("stand_in", channels)) for channels in (3, 1)]
 """For maps whose channels are only known once they are extracted."""
-TOLERANCE = 1e-3
-"""A frame may exceed [-1, 1] by this much, through rounding."""
 
 
 def problems(dataset: str, all_params: Params, stages: Collection[str]) -> Iterator[str]:
     """Yields why the custom generator cannot be trained. `stages`: those that will run."""
+    if torchrun.this_process().rank:  # all processes would use the first GPU
+        return
     entry, kind = all_params.entry(dataset), expected_kind(dataset, all_params, stages)
     width, height = entry.train.augmentation.crop or (entry.clips.width, entry.clips.height)
     try:
-        _run(entry.train, (kind.channels if kind else STAND_IN_CHANNELS, height, width), all_params.machine.device)
-    except Exception as error:
-        if isinstance(error, InputError):
-            yield f"a generator that works: {error}"
-        elif not is_out_of_memory(error):  # the training may have a smaller batch
-            raise
+        arguments = entry.train, kind, (width, height), all_params.machine
+        notice_all(in_own_process(entry.train.generator.file, _check_reproducibly, *arguments))
+    except InputError as error:
+        guessed = f". Its maps are not known yet: `vid2vid run {dataset} --stage dataset` extracts them"
+        yield f"a generator that works: {error}{'' if kind else guessed}"
 
 
-def _run(p: params.Train, shape: tuple[int, int, int], device: str) -> None:
-    """`shape`: channels, height and width of the maps."""
+def in_own_process(file: object, function: Callable[..., T], *arguments: Any) -> T:
+    """Calls a function that runs the user's file. The process ends, and so frees the GPU, before this returns."""
+    with closing(Worker(None, Path.cwd())) as worker, waiting(f"trying {file} on random maps"):
+        try:
+            return worker.submit(function, *arguments).result()
+        except BrokenProcessPool:
+            raise InputError(f"{file}: the process that tried it was killed (out of memory?)") from None
+
+
+def with_possible_maps(function: Callable[[MapKind], T], kind: MapKind | None) -> T:
+    """Calls the function with `kind`, or with one stand-in after the other until it raises no InputError."""
+    errors = []
+    for possible in [kind] if kind else STAND_INS:
+        try:
+            return function(possible)
+        except InputError as error:
+            errors.append(InputError(str(error)))
+    raise errors[0]
+
+
+def untracked_files(p: params.Generator) -> list[str]:
+    """Returns the files that the generator has imported in this process, but that `code` lacks."""
+    assert p.path
+    tracked = {file.resolve() for file in p.own_files().values()}
+    imported = (file for file in user_code.imported_files(p.path) if file.resolve() not in tracked)
+    return [paths.as_setting(file).as_posix() for file in imported]
+
+
+def _check_reproducibly(p: params.Train, kind: MapKind | None, size: tuple[int, int], m: params.Machine) -> list[str]:
     import torch  # it takes seconds
 
-    from pipeline.inference.custom_generator import CustomGenerator, seeded
-
-    file, device = p.generator.path, device if torch.cuda.is_available() else "cpu"
-    assert file
-    with seeded(torch.device(device), p.seed):
-        generator = CustomGenerator(file, shape[0], p.generator.options).to(device)
-        if generator.has_objective and p.own_terms():
-            raise InputError(f"{file} has its own loss, which replaces train.losses: move those terms there")
-        if generator.has_optimizer:
-            _warn_of_untrained(generator)
-        with _own_files.naming_the_line(file):
-            deepcopy(generator if p.ema_decay else None)  # as for the averaged weights
-        maps = torch.rand(BATCH_SIZE, max(2, p.window_frames), *shape, device=device)
-        with torch.no_grad():
-            largest = float(generator(maps[:, :2], None, None).image.abs().max())  # the second frame gets a state
-        if not largest <= 1 + TOLERANCE:
-            raise InputError(f"{file}: forward must return values in [-1, 1], not {largest:.3g}: end it with tanh")
-        if generator.has_objective:
-            window = maps[:, : min(phase.window_frames for phase in p.phases())]
-            generator.loss(window, torch.rand(*window.shape[:2], 3, *shape[1:], device=device) * 2 - 1)
-        else:
-            generator(maps[:, :1], None, None)
-    notice(f"{file} works on random maps of {shape[2]}x{shape[1]}")
-    if modules := _own_files.imported_siblings(file):
-        notice(f"warning: {file} imports {format_names(modules)}: edits there retrain nothing, so also edit this file")
+    device = m.device if torch.cuda.is_available() else "cpu"
+    if device == "cpu" and (m.device == "cuda" or p.precision == "float16"):  # the settings are for another machine
+        p = p.model_copy(update={"precision": "float32"})
+    determinism.make_reproducible(device, m.threads)
+    return check(p, kind, size, device)
 
 
-def _warn_of_untrained(generator: "CustomGenerator") -> None:
-    trained = {parameter for group in generator.optimizer().param_groups for parameter in group["params"]}
-    parameters = generator.module.named_parameters()
-    if names := [name for name, parameter in parameters if parameter.requires_grad and parameter not in trained]:
-        notice(f"warning: {generator.file}: the optimizer lacks {format_names(names)}: add them, or freeze them")
+def check(p: params.Train, kind: MapKind | None, size: tuple[int, int], device: str) -> list[str]:
+    """Returns the lines to print, or raises InputError. `size`: the width and height of the training windows."""
+    from pipeline.training.generator_check import rehearse  # it imports torch
+
+    file = p.generator.file
+    try:
+        lines = with_possible_maps(lambda maps: rehearse(p, maps, size, device), kind)
+    except InputError as error:
+        raise InputError(f"{error}{_advice_on_size(p, kind, size)}") from None
+    except Exception as error:
+        if not is_out_of_memory(error):
+            raise
+        return [f"warning: {file} is not checked, because the {device} has too little free memory"]
+    if missing := untracked_files(p.generator):
+        lines.append(
+            f"warning: {file} imports files whose edits retrain nothing: "
+            f"add {yaml_file.in_one_line(missing)} to train.generator.code"
+        )
+    return [f"{file} trains, resumes and loads on random maps of {size[0]}x{size[1]}", *lines]
+
+
+def _advice_on_size(p: params.Train, kind: MapKind | None, size: tuple[int, int]) -> str:
+    """Returns the end of an error message if the generator fails on frames of this size, but takes padded ones."""
+    from pipeline.inference.size_multiple import find_multiple, takes_size  # these import torch
+    from pipeline.training.setup import custom_generator
+
+    with suppress(InputError):
+        generator = custom_generator(p, kind or STAND_INS[0])
+        if not takes_size(generator, p.generator.multiple, size) and (multiple := find_multiple(generator, size)):
+            return f"; it fails on {size[0]}x{size[1]} pixels, so set train.generator.multiple to {multiple}"
+    return ""

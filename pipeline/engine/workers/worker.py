@@ -3,7 +3,7 @@
 import sys
 import time
 import traceback
-from contextlib import AbstractContextManager, nullcontext
+from contextlib import nullcontext
 from dataclasses import dataclass, field, replace
 from importlib import import_module
 from pathlib import Path
@@ -15,8 +15,7 @@ from pipeline.errors import BadFootage, InputError, prefix_name, storage_problem
 from pipeline.io.manifest import WHOLE
 from pipeline.io.store import InUse
 from pipeline.preprocessing.backends import own_hash
-from pipeline.preprocessing.backends._own_files import describe_error
-from pipeline.runtime import allocator, determinism, fingerprint, log, source_code
+from pipeline.runtime import allocator, determinism, fingerprint, log, source_code, user_code
 from pipeline.runtime.costs import Cost, cost_since
 
 
@@ -80,7 +79,7 @@ def failure(job: Job, error: Exception) -> Outcome:
     if problem:
         return Outcome(job.name, "failed", problem)
     own_file = getattr(job.arguments.get("p"), "own_file", None)
-    problem = describe_error(error, own_file) if own_file else f"{type(error).__name__}: {error}"
+    problem = user_code.describe_error(error, own_file) if own_file else f"{type(error).__name__}: {error}"
     return Outcome(job.name, "failed", problem, "".join(traceback.format_exception(error)))
 
 
@@ -97,7 +96,7 @@ def call(job: Job, out: Path) -> None:
         with allocator.fast_imports():
             function = job.called.load()
         _require_code_of_key(job)  # before a long training
-        with log.in_stage(job.stage.name), _only_own_code_of_key(job):
+        with log.in_stage(job.stage.name), user_code.expecting(job.own_hashes):
             function(**job.arguments, context=replace(job.context, out=out))
     if job.record and paths.networks(out).is_dir():  # of several processes, only the first one writes a result
         job.record.write(paths.networks(out))
@@ -112,14 +111,6 @@ def import_stages(stages: list[Stage]) -> bool:
         if "torch" in sys.modules and any(stage.trains_generator for stage in stages):
             import_module("torch._dynamo")  # the first optimizer would import it
     return "torch" in sys.modules
-
-
-def _only_own_code_of_key(job: Job) -> AbstractContextManager[None]:
-    if not job.own_hashes:
-        return nullcontext()
-    from pipeline.training import own_losses  # it imports torch
-
-    return own_losses.expecting(job.own_hashes)
 
 
 def _require_code_of_key(job: Job) -> None:

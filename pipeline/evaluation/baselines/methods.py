@@ -10,12 +10,12 @@ from models.baselines.covst import Covst
 from models.baselines.map_predictor import MapPredictor
 from models.baselines.mcnet import MCNet
 from models.baselines.prednet import PredNet
+from models.frame_generator import FrameGenerator
 from models.video_generator import VideoGenerator
 from pipeline import params, paths
 from pipeline.context import TrainingContext
 from pipeline.errors import InputError
-from pipeline.inference import synthesize
-from pipeline.inference.generator import BuiltInNetwork
+from pipeline.inference import provenance, synthesize
 from pipeline.io import outputs
 from pipeline.io.split_table import read_index
 from pipeline.params.tasks import Task
@@ -42,7 +42,7 @@ class Method:
     change: Callable[[params.Train], params.Train]
     paper: str = ""
     """The paper's result: FID with I3D / ResNeXt, or how often people preferred the full model."""
-    network: type[BuiltInNetwork] = VideoGenerator
+    network: type[FrameGenerator] = VideoGenerator
 
     @property
     def predicts(self) -> bool:
@@ -141,8 +141,8 @@ def run(
     `generator`: the settings of the method `custom`. `p` has the built-in generator.
     """
     chosen = METHODS[method]
-    full = p
-    p = full.with_generator(generator) if generator and method == "custom" else chosen.change(full)
+    full = p.model_copy(update={"accumulate": 1})  # only a custom generator accumulates
+    p = p.with_generator(generator) if generator and method == "custom" else chosen.change(full)
     is_unused = method == "no_video_discriminator" and p.refiner and not any(one.discriminators for one in p.phases())
     if method not in ("vid2vid", "custom") and chosen.network is VideoGenerator and (p == full or is_unused):
         raise InputError(
@@ -187,4 +187,4 @@ def _link_generator(trained: Path, out: Path) -> None:
     description = json.loads((paths.networks(trained) / "generator.json").read_text())
     if "refiner" in description:
         description["refiner"] = None
-    (paths.networks(out) / "generator.json").write_text(json.dumps(description, indent=1, sort_keys=True))
+    (paths.networks(out) / "generator.json").write_text(provenance.format_description(description))

@@ -13,7 +13,6 @@ import numpy as np
 from pipeline.errors import InputError
 from pipeline.io.keypoints import POINTS
 from pipeline.io.palettes import VOID, Palette
-from pipeline.preprocessing.backends._own_files import GUIDE
 from pipeline.preprocessing.backends.edges import LandmarkDetector
 from pipeline.preprocessing.backends.extra_maps import TYPES
 from pipeline.preprocessing.backends.instances import DetectedObject, Objects
@@ -21,6 +20,7 @@ from pipeline.preprocessing.backends.optical_flow import KnownMotion, Motion
 from pipeline.preprocessing.backends.pose import Person, Poses
 from pipeline.preprocessing.backends.segmentation import Labels
 from pipeline.runtime.progress import notice
+from pipeline.runtime.user_code import GUIDE
 
 
 @dataclass(frozen=True)

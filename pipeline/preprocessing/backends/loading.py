@@ -5,6 +5,7 @@ import importlib
 import inspect
 import json
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -13,8 +14,7 @@ from pydantic import ConfigDict, ValidationError, create_model
 from pipeline import params
 from pipeline.errors import InputError
 from pipeline.params.file import format_error
-from pipeline.preprocessing.backends import _own_files, _own_models
-from pipeline.runtime import fingerprint, source_code
+from pipeline.runtime import fingerprint, source_code, user_code
 
 PACKAGE = "pipeline.preprocessing.backends"
 FOLDER = Path(__file__).parent
@@ -41,7 +41,7 @@ def load(section: params.Backend, **passed: Any) -> Any:
     # It is imported by name, so that the contracts of other kinds do not count as code of a stage.
     contracts = importlib.import_module(f"{PACKAGE}._contracts")
     contract = contracts.Contract(params.section_name(type(section)), section.own_file)
-    calling = _own_models.finder_for(section.own_file.absolute()).wrap_calls
+    calling = partial(user_code.with_imports, section.own_file)
     built = getattr(contract, contract.kind)(calling(build)(**arguments))
     if callable(built):
         return calling(built)
@@ -50,7 +50,7 @@ def load(section: params.Backend, **passed: Any) -> Any:
 
 def _import_build(section: params.Backend) -> Any:
     module = (
-        _own_files.import_file(section.own_file)
+        user_code.import_file(section.own_file)
         if section.own_file
         else importlib.import_module(backend_module(section))
     )
@@ -59,7 +59,7 @@ def _import_build(section: params.Backend) -> Any:
 
 def own_hash(section: params.Backend) -> str | None:
     """Returns the sha256 of a user's back-end."""
-    return _own_files.sha256(section.own_file) if section.own_file else None
+    return user_code.sha256(section.own_file) if section.own_file else None
 
 
 def uses_segmentation_model(section: params.Segmentation) -> bool:
@@ -68,7 +68,7 @@ def uses_segmentation_model(section: params.Segmentation) -> bool:
         return section.backend == "given"
     file = section.own_file or FOLDER / "segmentation" / f"{section.backend}.py"
     is_misspelled = not (section.own_file or file.is_file())  # `backend_module` reports that
-    return is_misspelled or _own_files.has_argument(file, "segmentation_model")
+    return is_misspelled or user_code.has_argument(file, "segmentation_model")
 
 
 def built_in_modules() -> dict[str, str]:

@@ -16,11 +16,15 @@ from pipeline.__main__ import main
 from pipeline.engine.checks import generator_file
 from pipeline.errors import InputError
 from pipeline.inference import segments
+from pipeline.inference.custom_generator import CustomGenerator
 from pipeline.inference.segments import InferenceState, MapStream
 from pipeline.io import video
 from pipeline.params.file import load
+from pipeline.preprocessing.conditions.edges import EdgeCondition
+from pipeline.preprocessing.conditions.maps import MapKind
+from pipeline.runtime import user_code
 from tests.conftest import IN_PROCESS, change_params
-from tests.support.custom_generators import EXAMPLES, write_generator
+from tests.support.custom_generators import CLONED, write_cloned, write_generator
 from tests.support.documents import custom_code
 from tests.support.dry_runs import dry, outdated  # noqa: F401
 from tests.support.video_frames import pan
@@ -28,51 +32,153 @@ from tests.support.video_frames import pan
 RETURN, METHODS = "return frame, (frame,)", "# more methods"
 
 
+OPTIMIZER = 'return torch.optim.AdamW([{"params": self.body.parameters()}, {"params": slow, "lr": 0.001}], lr=0.01)'
+EXTRA_STATE = """gain = 1.0
+    def get_extra_state(self): return {value}
+    def set_extra_state(self, state): self.gain = state["gain"]"""
+USES_EXTRA_STATE = "self.gain *= 0.8 if self.training else 1; return frame * self.gain, (frame,)"
+COUNTING_LOSS = """calls = 0
+    def loss(self, maps, real):
+        self.calls += 1
+        return {"l1": (self(maps[:, 0], None)[0] - real[:, 0]).abs().mean() * self.calls}"""
+ORDERED = """mine = Mine(map_channels, width)
+    mine.sometimes.register_forward_hook(lambda _, __, x: x * next(iter(gains.values())))
+    return mine"""
+
+
+def scheduled(scheduler, result="o, s"):
+    return f"o = torch.optim.AdamW(self.parameters()); s = torch.optim.lr_scheduler.{scheduler}; return {result}"
+
+
+def change_generator(**settings):
+    change_params(paths.PARAMS, {"datasets": {"smoke": {"train": {"generator": settings}}}})
+
+
 def use(file, **train):
     shutil.copyfile(paths.CHECKOUT / paths.PARAMS, paths.PARAMS)
     change_params(paths.PARAMS, {"datasets": {"smoke": {"train": {"generator": {"file": str(file)}, **train}}}})
 
 
-def problems():
-    return "".join(generator_file.problems("smoke", load(paths.PARAMS), ["clips", "train"]))
+def check():
+    """Returns the lines of the check, which runs in this process here."""
+    p = load(paths.PARAMS).entry("smoke").train
+    return "\n".join(generator_file.check(p, MapKind(EdgeCondition()), (40, 24), "cpu"))
 
 
 @pytest.mark.parametrize(
     ("old", "new", "expected"),
     [
         (RETURN, "return frame", r"forward must return \(frame, state\), not a tensor"),
-        (RETURN, "return frame[..., 1:], None", r"a frame of the shape \(2, 3, 32, 64\), not .* \(2, 3, 32, 63\)"),
+        (RETURN, "return frame[..., 1:], None", r"a frame of the shape \(\d, 3, 24, 40\), not .* 24, 39\)"),
         (RETURN, "return frame, frame", "the state must be a tuple of tensors"),
         (RETURN, "return frame, (frame, frame[0])", r"state\[1\] must be a tensor with the batch first"),
         (RETURN, "return frame * 255, None", r"values in \[-1, 1\]"),
         (RETURN, "return frame.detach(), None", "has no gradient"),
-        ("state[0]", "state[1]", "works: mine.py, line 13: IndexError"),
+        ("state[0]", "state[1]", "^mine.py, line 13: IndexError"),
         ("return Mine(", "Mine(", "build must return a torch.nn.Module, not None"),
         ("width=4", "width", "does not fit its options in train.generator: missing .* 'width'"),
         ("def build", "def make", "no function `build`: docs/guide/custom-code.md"),
         ("return torch.optim", "torch.optim", "optimizer must return a torch.optim.Optimizer"),
         (METHODS, "def loss(self, maps, real): return real.mean()", "loss must return named terms"),
         (METHODS, "def loss(self, maps, real): return {'l1': real}", "the term l1 is a tensor of the shape"),
+        (RETURN, "self.n = getattr(self, 'n', 1) * 0.9; return frame * self.n, None", "after saving and loading"),
+        (RETURN, "return frame + 0 * maps.view(len(maps), -1, 16, 16).sum(), None", "40x24 .*multiple to 16$"),
+        (METHODS, EXTRA_STATE.format(value="{'gain': range(2)}"), "get_extra_state may return only"),
+        (OPTIMIZER, scheduled("LambdaLR(o, lambda n: n / 5)", "o"), r"rate at 0: return \(optimizer, scheduler\)"),
+        (OPTIMIZER, scheduled("OneCycleLR(o, 0.1, total_steps=10)"), r"its scheduler must last for \d+ steps"),
+        (OPTIMIZER, scheduled("ReduceLROnPlateau(o)"), "needs a metric"),
     ],
 )
 def test_a_mistake_is_named(project, old, new, expected):
-    use(write_generator(Path("mine.py"), {old: new}))
-    assert re.search(expected, problems())
+    use(write_generator(Path("mine.py"), {old: new}), steps=50)
+    with pytest.raises(InputError, match=expected):
+        check()
 
 
-def test_the_example_of_the_guide_passes_and_an_untracked_import_is_named(project, capsys):
-    code, methods = custom_code("class Mine"), indent(custom_code("def optimizer", "py"), "    ")
+@pytest.mark.parametrize(
+    ("old", "new", "expected"),
+    [
+        ("*self.sometimes.parameters(), ", "", "the optimizer lacks sometimes.weight"),
+        (".tanh()", ".sigmoid()", "never negative"),
+        (OPTIMIZER, "return torch.optim.SGD(self.parameters(), lr=0.0)", "no weight has changed"),
+        (OPTIMIZER, scheduled("StepLR(o, 5)", "o"), "scheduler has no effect"),
+        (
+            "self.head(self.body(",
+            "self.head(torch.utils.checkpoint.checkpoint(self.body, use_reentrant=True, *(",
+            "body.0.weight.* got no gradient",
+        ),
+        (METHODS, COUNTING_LOSS, "resuming changes body.0.weight"),
+        ("import torch\n", "import torch, my_layers\n", r"add \[my_layers.py\] to train.generator.code"),
+    ],
+)
+@pytest.mark.filterwarnings("ignore:None of the inputs have requires_grad")
+def test_a_doubtful_generator_only_gets_a_warning(project, capsys, old, new, expected):
     Path("my_layers.py").touch()
-    Path("mine.py").write_text("import my_layers\n" + code.replace("\n\ndef build", f"\n{methods}\ndef build"))
+    checkpointed = {"dim=1)))": "dim=1).detach(),)))"} if "checkpoint" in new else {}
+    use(write_generator(Path("mine.py"), {old: new} | checkpointed))
+    assert re.search(f"warning: .*{expected}", check() + capsys.readouterr().err)
+
+
+@pytest.mark.parametrize(
+    "changes",
+    [
+        {
+            "self.frozen =": "self.register_buffer('b', torch.rand(3, 1, 1), persistent=False); self.frozen =",
+            ").tanh()": ").tanh() * self.b",
+        },
+        {"width=4": "width=4, gains=None", "return Mine(map_channels, width)": ORDERED},
+        {"lr=0.01": "lr=numpy.float32(0.1) / numpy.sqrt(4)", "import torch\n": "import numpy, torch\n"},
+        {METHODS: EXTRA_STATE.format(value="{'gain': self.gain}"), RETURN: USES_EXTRA_STATE},
+        {"nn.Conv2d(channels + 3, width, 1), nn.BatchNorm2d(width)": "nn.LazyConv2d(width, 1), nn.LazyBatchNorm2d()"},
+        {"nn.Conv2d(3, 3, 1)": "nn.utils.weight_norm(nn.Conv2d(3, 3, 1))"},
+        {
+            "self.head(self.body(": "torch.utils.checkpoint.checkpoint(self.head, use_reentrant=True, *(self.body(",
+            "dim=1)))": "dim=1)),))",
+        },
+    ],
+    ids=["unsaved buffer", "order of options", "NumPy rate", "extra state", "lazy", "weight norm", "checkpoint"],
+)
+@pytest.mark.filterwarnings("ignore:.*(weight_norm|None of the inputs)")
+def test_real_model_code_survives_averaging_resuming_and_loading(project, changes):
+    use(write_generator(Path("mine.py"), changes | {"< 0.5": "< 2"}), ema_decay=0.5)
+    if "width=4" in changes:
+        change_generator(options={"gains": {"z": 1.0, "a": 0.1}})
+    assert check() == "mine.py trains, resumes and loads on random maps of 40x24"
+
+
+def test_two_repositories_keep_their_own_modules(project):
+    for name, gain in (("a", 1.0), ("b", 2.0)):
+        write_cloned(Path(name), gain)
+    built = [CustomGenerator(Path(name, "mine.py"), 1, {}) for name in "aba"]
+    assert [generator.module.gain for generator in built] == [1, 2, 1]
+    assert user_code.imported_files(Path("a/mine.py")) == [project / "a" / name for name in CLONED]
+
+
+def test_code_counts_in_the_key_without_compiled_files(project):
+    write_cloned(Path(), 1.0)
     use("mine.py")
-    assert problems() == ""
-    assert "mine.py imports my_layers" in capsys.readouterr().err
+    assert list(load(paths.PARAMS).entry("smoke").train.own_hashes()) == ["mine.py"]
+    change_generator(code=["repo"])
+    for ignored in ("repo/.git/HEAD", "repo/util/__pycache__/config.pyc"):
+        Path(ignored).parent.mkdir()
+        Path(ignored).touch()
+    assert list(load(paths.PARAMS).entry("smoke").train.own_hashes()) == ["mine.py", *CLONED]
+    change_generator(code=["."])
+    with pytest.raises(InputError, match="holds the results of the project"):
+        load(paths.PARAMS).entry("smoke")
 
 
-def test_a_layer_that_the_optimizer_lacks_is_named(project, capsys):
-    use(write_generator(Path("mine.py"), {"*self.sometimes.parameters(), ": ""}))
-    assert problems() == ""
-    assert "the optimizer lacks sometimes.weight" in capsys.readouterr().err
+def test_accumulation_needs_an_objective(project):
+    use(write_generator(Path("mine.py")), accumulate=2)
+    with pytest.raises(InputError, match="accumulate needs a method `loss`"):
+        check()
+
+
+def test_the_example_of_the_guide_passes(project):
+    code, methods = custom_code("class Mine"), indent(custom_code("def optimizer", "py"), "    ")
+    Path("mine.py").write_text(code.replace("\n\ndef build", f"\n{methods}\ndef build"))
+    use("mine.py")
+    assert "warning" not in check()
 
 
 def test_a_refiner_is_refused(project):
@@ -84,12 +190,11 @@ def test_a_refiner_is_refused(project):
 @pytest.mark.slow
 def test_from_new_to_the_tables_and_an_exported_model(project, dry, monkeypatch):  # noqa: F811
     video.write_mp4(Path("pan.mp4"), pan(24), "15/1", 18)
-    write_generator(Path("mine.py"))
-    new = ["new", "pan.mp4", "--task", "edges", "--quick", "--generator"]
-    assert not main([*new, str(EXAMPLES / "flow_matching.py"), "--name", "objective"])
-    assert load(paths.PARAMS).entry("objective").train.ema_decay > 0
-    assert not main([*new, "mine.py", "--name", "mine"])
-    assert load(paths.PARAMS).entry("mine").train.generator.options == {"width": 4}
+    write_cloned(Path(), 1.0)
+    assert not main(["new", "pan.mp4", "--task", "edges", "--quick", "--generator", "mine.py", "--name", "mine"])
+    train = load(paths.PARAMS).entry("mine").train
+    assert (train.generator.code, train.generator.multiple, train.ema_decay) == (CLONED, 32, 0.99)
+    assert train.generator.options == {"start_weights": "start/net.pt"}
     tiny = {"clips": {"width": 64, "height": 48}, "train": {"step_share": 0.001}, "evaluate": {"pairs": 1}}
     tiny["tables"] = {"methods": ["vid2vid"]}
     change_params(paths.PARAMS, {"machine": IN_PROCESS, "datasets": {"mine": tiny}})
@@ -99,11 +204,17 @@ def test_from_new_to_the_tables_and_an_exported_model(project, dry, monkeypatch)
     assert not main(["export", "mine", "shared"])
     with pytest.raises(InputError, match=r"never runs code: read shared/own_files/mine\.py"):
         vid2vid.load("shared")
-    model = vid2vid.load("shared", generator="shared/own_files/mine.py")
-    assert not model.generator.network.module.training
     maps = [{"edge": np.eye(48, 64, t, np.uint8)} for t in range(5)]
-    frames = np.stack([*model.generate(maps, seed=1)])
-    assert np.array_equal(frames, [*vid2vid.load("mine").generate(maps, seed=1)])
+    frames = np.stack([*vid2vid.load("mine").generate(maps, seed=1)])
+    with monkeypatch.context() as elsewhere:
+        Path("empty").mkdir()
+        elsewhere.chdir("empty")
+        model = vid2vid.load("../shared", generator="../shared/own_files/mine.py")
+        assert np.array_equal(frames, [*model.generate(maps, seed=1)])
+    assert not model.generator.network.module.training
+    assert all(
+        file.is_relative_to(project / "shared") for file in user_code.imported_files(model.generator.network.file)
+    )
     assert not np.array_equal(frames, [*model.generate(maps, seed=2)])
     monkeypatch.setattr(segments, "SEGMENT_FRAMES", 2)
     stream = MapStream(5, lambda state: ((one, False) for one in model._convert_maps(maps)))
@@ -111,7 +222,7 @@ def test_from_new_to_the_tables_and_an_exported_model(project, dry, monkeypatch)
     with pytest.raises(SystemExit, match="has a custom generator"):
         main(["export", "shared", "page", "--onnx"])
 
-    write_generator(Path("mine.py"), {"0.5": "0.4"})
+    Path("repo/util/config.py").write_text("GAIN = 0.5\n")
     changed = outdated(dry("mine", "tables"))
     assert changed.keys() == {"train", "methods", "tables"}
-    assert "mine.py" in changed["train"][1] and changed["methods"][0].startswith("1 of 2")
+    assert "repo/util/config.py" in changed["train"][1] and changed["methods"][0].startswith("1 of 2")

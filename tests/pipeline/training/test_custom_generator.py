@@ -1,6 +1,7 @@
 """Trains generators that are files."""
 
 import random
+from copy import deepcopy
 
 import numpy as np
 import pandas as pd
@@ -8,9 +9,11 @@ import pytest
 import torch
 
 from pipeline import paths
+from pipeline.inference import generate
 from pipeline.inference.custom_generator import CustomGenerator, seeded
+from pipeline.inference.generator import TrainedGenerator, save_generator
 from pipeline.training import setup
-from tests.support.custom_generators import EXAMPLES, write_generator
+from tests.support.custom_generators import EXAMPLES, SCHEDULED, write_generator
 from tests.support.tiny_trainings import TINY, VALIDATION, section, terms, weights
 from tests.support.training_runs import call_in_step
 
@@ -62,3 +65,65 @@ def test_an_objective_replaces_our_losses_and_generates_only_previews(folder, mo
     losses = pd.read_csv(paths.losses(out))
     assert losses["generator_total"].tolist() == losses["flow_matching_loss"].tolist()
     assert losses["flow_matching_loss"].is_monotonic_decreasing
+
+
+def test_accumulated_batches_give_the_update_of_one_large_batch(folder, tmp_path):
+    (file := tmp_path / "mine.py").write_text(SCHEDULED)
+    settings = custom(file) | {"steps": 4, "log_every": 1}
+    large = folder.train("large batch", **settings, batch_size=6)
+    accumulated = folder.train("accumulated", **settings, batch_size=2, accumulate=3)
+    torch.testing.assert_close(weights(accumulated), weights(large))
+    tables = [pd.read_csv(paths.losses(out)) for out in (accumulated, large)]
+    pd.testing.assert_frame_equal(*tables, rtol=1e-4)
+    assert tables[0]["learning_rate"].tolist() == [0, 0.125, 0.25, 0.375]
+
+
+def test_a_scheduler_resumes_exactly(folder, tmp_path, monkeypatch):
+    (file := tmp_path / "mine.py").write_text(SCHEDULED)
+    settings = custom(file) | {"steps": 4, "accumulate": 2}
+    with monkeypatch.context() as patch, pytest.raises(ZeroDivisionError):
+        call_in_step(3, lambda: 1 / 0, patch)
+        folder.train("scheduled resumed", **settings)
+    assert folder.saved_step("scheduled resumed") == 2
+    resumed, whole = (weights(folder.train(name, **settings)) for name in ("scheduled resumed", "scheduled"))
+    torch.testing.assert_close(resumed, whole, rtol=0, atol=0)
+
+
+def test_padding_is_cropped_again(tmp_path):
+    (file := tmp_path / "mine.py").write_text(SCHEDULED)
+    plain, padded = (CustomGenerator(file, 2, {}, multiple=multiple) for multiple in (1, 16))
+    shapes, maps = [], torch.rand(1, 1, 2, 5, 17)
+    padded.module.register_forward_pre_hook(lambda _, inputs: shapes.append(inputs[0].shape[-2:]))
+    torch.testing.assert_close(padded(maps, None, None).image, plain(maps, None, None).image)
+    padded.loss(maps, torch.rand(1, 1, 3, 5, 17))
+    assert shapes == [(16, 32)] * 2
+
+
+def test_compilation_reaches_the_loss_of_each_copy(tmp_path):
+    (file := tmp_path / "mine.py").write_text(SCHEDULED.replace("()}", "(), 'traced': torch.tensor(is_compiling())}"))
+    generator, video = CustomGenerator(file, 3, {}), torch.rand(1, 1, 3, 4, 4)
+    generator.compile(backend="eager")
+    other = deepcopy(generator)
+    torch.nn.init.constant_(other.module.bias, 100)
+    assert generator.loss(video, video)["traced_loss"] == 1
+    assert other.loss(video, video)["l2_loss"].item() == pytest.approx((1 - video).square().mean().item())
+
+
+@pytest.mark.parametrize(
+    ("precision", "has_bfloat16", "expected"),
+    [
+        ("float32", True, None),
+        ("float16", False, torch.float16),
+        ("bfloat16", True, torch.bfloat16),
+        ("bfloat16", False, None),
+    ],
+)
+def test_inference_on_a_gpu_has_the_precision_of_the_training(
+    folder, tmp_path, monkeypatch, precision, has_bfloat16, expected
+):
+    monkeypatch.setattr("torch.cuda.is_bf16_supported", lambda **_: has_bfloat16)
+    (file := tmp_path / "mine.py").write_text(SCHEDULED)
+    generator = setup.custom_generator(section(**custom(file), precision=precision), folder.kind)
+    save_generator(tmp_path, generator, generator.arguments, folder.kind)
+    loaded = TrainedGenerator(tmp_path, "cpu", file).network
+    assert (generate._autocast_type(loaded, "cuda"), generate._autocast_type(loaded, "cpu")) == (expected, None)

@@ -10,7 +10,7 @@ from safetensors.torch import load_file
 from torch.multiprocessing.spawn import ProcessExitedException
 
 from pipeline import paths
-from tests.support.custom_generators import write_generator
+from tests.support.custom_generators import UNEVEN, write_generator
 from tests.support.processes import wait_for
 from tests.support.tiny_trainings import TINY, Folder, weights
 from tests.support.training_ranks import join, start_two, train_alone, train_in_two
@@ -85,3 +85,13 @@ def test_two_processes_resume_a_custom_generator_that_uses_other_layers_in_each(
     whole = weights(train_in_two(folder, "whole", **settings))
     train_in_two(folder, "resumed", **settings | {"steps": 2})
     torch.testing.assert_close(weights(train_in_two(folder, "resumed", **settings)), whole, rtol=0, atol=0)
+
+
+def test_two_processes_share_their_weights_and_may_return_other_terms(tmp_path: Path) -> None:
+    (file := tmp_path / "mine.py").write_text(UNEVEN)
+    settings = {"generator": {**TINY["generator"], "file": str(file)}, "earlier_phases": [], "steps": 3}
+    out = train_in_two(Folder(tmp_path), "uneven", **settings, accumulate=2)
+    losses = pd.read_csv(paths.losses(out))
+    assert losses["first_loss"].tolist() == losses["second_loss"].tolist() and losses["first_loss"].nunique() == 3
+    assert losses["extra_loss"].tolist() == [7] * 3
+    assert weights(out)["module.unused"] == 1

@@ -6,16 +6,18 @@ import torch.nn.functional as F
 from jaxtyping import Float
 from torch import Tensor
 
+from models.frame_generator import FrameGenerator
 from models.plain_unet import UNet
 from models.video_generator import Generated
-from pipeline.inference.generator import SingleFrameNetwork
 
 GAIN = 0.3
 """The output is multiplied by it, so that the first steps change the picture only a little."""
 
 
-class EditNetwork(UNet, SingleFrameNetwork):
+class EditNetwork(UNet, FrameGenerator):
     """Works on squares of 2x2 pixels. Untrained, it changes nothing."""
+
+    each_alone = True
 
     def __init__(self, *, width: int, downsamplings: int, blocks: int, **_unused: Any) -> None:
         """Takes the arguments of VideoGenerator."""

@@ -1,0 +1,75 @@
+"""Loads a trained custom generator, whose code is the file that the user names."""
+
+from contextlib import nullcontext
+from pathlib import Path
+from typing import Any
+
+from safetensors.torch import load_file
+
+from pipeline import paths
+from pipeline.errors import InputError, one_line
+from pipeline.inference import provenance
+from pipeline.inference.custom_generator import CustomGenerator
+from pipeline.runtime import user_code
+from pipeline.runtime.progress import notice
+
+SELF_CONTAINED = "self_contained"
+"""In the description of an exported model: whether own_files/ holds all that its generator needs."""
+
+
+def load_custom(folder: Path, description: dict[str, Any], file: Path | None) -> CustomGenerator:
+    """Returns the generator in `eval()`. `description` is the content of the folder's generator.json."""
+    weights, arguments = load_file(folder / "generator.safetensors"), _arguments(folder, description["generator"])
+    copies, name = folder / provenance.OWN_FILES, description["generator"]["file"]
+    alike = [copy for copy in sorted(copies.rglob("*.py")) if copy.name == name]
+    original = min(alike, key=lambda copy: bool(provenance.edited_since_training(folder, [copy])), default=name)
+    advice = f"read {original}, then name it with --generator, or with vid2vid.load(..., generator=FILE)"
+    if not file:
+        raise InputError(f"{folder} has a custom generator, and a model never runs code: {advice}")
+    if not file.is_file():
+        raise InputError(f"there is no file {file}: {advice}")
+    copies, absolute = paths.normalized(copies), paths.normalized(file)
+    arguments["options"] = _with_copied_weights(arguments["options"], copies)
+    is_copy = description.get(SELF_CONTAINED) and absolute.is_relative_to(copies)
+    with user_code.in_copied_project(copies, absolute) if is_copy else nullcontext():
+        network = CustomGenerator(absolute if is_copy else file, **arguments)
+    tracked = {Path(name).name for name in description["generator"].get("code", {})}
+    imported = [one for one in user_code.imported_files(network.file) if one.name in tracked]
+    for edited in provenance.edited_since_training(folder, [file, *imported]):
+        notice(f"warning: {edited} differs from the file that trained this model, which has a copy in own_files/")
+    try:
+        network.load_state_dict(weights)
+    except RuntimeError as error:
+        problem = one_line(str(error).partition("\n")[2])
+        raise InputError(f"the weights in {folder} do not fit {file} ({problem}): retrain, or use {original}") from None
+    return network.eval()
+
+
+def weights_copy_name(value: str) -> Path:
+    """Returns the path in own_files/ of the weights that an option names."""
+    path = Path(value).expanduser()
+    is_outside = path.is_absolute() or ".." in path.parts
+    return Path("weights", *(part for part in path.parts[-2:] if part not in ("/", ".."))) if is_outside else path
+
+
+def _arguments(folder: Path, saved: dict[str, Any]) -> dict[str, Any]:
+    """Returns those of CustomGenerator. A model of release 0.14 has some, and their order, only in its record."""
+    train = provenance.read(folder).get("settings", {}).get("train", {})
+    options = train.get("generator", {}).get("options")
+    return {
+        "map_channels": saved["map_channels"],
+        "options": options if "seed" not in saved and options == saved["options"] else dict(saved["options"]),
+        **{name: value for name, value in (train | saved).items() if name in ("multiple", "seed", "precision")},
+    }
+
+
+def _with_copied_weights(options: dict[str, Any], copies: Path) -> dict[str, Any]:
+    """Points each option that ends in `weights` to the model's copy of that file, if it has one."""
+    changed: dict[str, Any] = {}
+    for name, value in options.items():
+        if isinstance(value, dict):
+            changed[name] = _with_copied_weights(value, copies)
+        elif name.endswith("weights") and isinstance(value, str) and value:
+            copy = copies / weights_copy_name(value)
+            changed[name] = str(copy) if copy.exists() else value
+    return options | changed
