@@ -15,7 +15,7 @@ from safetensors.torch import load_file
 from pipeline import params, paths
 from pipeline.errors import InputError
 from pipeline.inference.generator import TrainedImageGenerator, save_generator
-from pipeline.training import setup, trainer
+from pipeline.training import objectives, setup, trainer
 from pipeline.training.devices import Devices
 from tests.support.quick_bfloat16 import QuickBfloat16
 from tests.support.tiny_trainings import PHASES, SMALL, TINY, VALIDATION, section, terms, weights
@@ -74,7 +74,8 @@ def test_after_a_signal_the_training_finishes_its_step_and_saves(folder, monkeyp
 
 def test_a_nan_stops_the_training_before_it_is_saved(folder, monkeypatch):
     total = trainer.total
-    monkeypatch.setattr(trainer, "total", lambda terms, weights: total(terms, weights) * math.nan)
+    for module in (objectives, trainer):
+        monkeypatch.setattr(module, "total", lambda terms, weights: total(terms, weights) * math.nan)
     with pytest.raises(
         InputError, match="diverged at step 1: NaN or infinite .*generator_total, generator_gradient.*; try"
     ):
