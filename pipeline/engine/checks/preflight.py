@@ -64,7 +64,7 @@ def check_stages(
     if "train" in stages or ("clips" in stages and not knows_targets):
         later = STAGES.keys() - reachable(stages, lambda name: STAGES[name].reads())
         with suppress(InputError):  # the stage with the wrong setting reports it
-            if lines := list_missing(later, dataset, all_params):
+            if lines := list_missing(later, dataset, all_params, tries_generator="train" not in stages):
                 notice("\n  ".join([f"later stages of {dataset} will need:", *lines]))
     if "clips" in stages:
         _say_what_is_slow(dataset, all_params, trains="train" in stages or not knows_targets)
@@ -115,13 +115,13 @@ def _suggest_detector(stages: set[str], dataset: str, entry: params.Entry) -> No
             )
 
 
-def list_missing(stages: set[str], dataset: str, all_params: Params) -> list[str]:
-    """Returns what these stages lack."""
+def list_missing(stages: set[str], dataset: str, all_params: Params, *, tries_generator: bool = True) -> list[str]:
+    """Returns what these stages lack. `tries_generator`: rehearse a custom generator, which takes seconds."""
     entry, machine = all_params.entry(dataset), all_params.machine
     lines = [line for name in section_names(stages, entry) for line in missing_for_section(dataset, entry, name)]
     if "train" in stages and entry.train.initial_weights:
         lines += initial_weights.problems(dataset, all_params, stages)
-    if stages & {"train", "methods"} and entry.train.generator.file:
+    if stages & {"train", "methods"} and entry.train.generator.file and tries_generator:
         lines += generator_file.problems(dataset, all_params, stages)
     if stages & TRAININGS and entry.train.precision == "float16" and machine.device == "cpu":
         lines.append(f"datasets.{dataset}.train.precision: float16 needs a GPU, but machine.device is cpu: use float32")
