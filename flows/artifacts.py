@@ -16,7 +16,7 @@ from flows import environment
 from flows.training_view import TrainingView
 from pipeline import paths
 from pipeline.engine.stages import STAGES
-from pipeline.params.metrics import METHOD_LABELS, METRICS, format_score
+from pipeline.params.metrics import METRICS, format_score, method_labels
 
 TRAINING_SECONDS = 10.0
 """How often the page of a training is renewed."""
@@ -43,7 +43,7 @@ class Artifacts:
     def show_scores(self, dataset: str) -> None:
         """Shows the report's table of scores, with a column for each method."""
         scores = json.loads((paths.stage(dataset, "evaluate") / "metrics.json").read_text())
-        methods = {label: scores[method] for method, label in METHOD_LABELS.items() if method in scores}
+        methods = {label: scores[method] for method, label in method_labels(scores).items()}
         rows: list[dict[str, object]] = []
         for metric in METRICS:
             values = {label: of_method.get(metric.key) for label, of_method in methods.items()}

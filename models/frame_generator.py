@@ -25,6 +25,8 @@ class FrameGenerator(nn.Module):
     """Whether it needs the mask of the foreground."""
     sees_real_flow = False
     """Whether it needs the optical flow of the real video."""
+    takes_reference = False
+    """Whether `forward` and `step` need the keyword `guidance`: see reference_generator.py."""
     multiple = 1
     """It pads frames so that height and width are multiples of this number."""
     has_static_graph = True

@@ -19,6 +19,7 @@ from models.generator import GeneratedFrame, Image, without_colour
 from models.map_flow import box_filter, halve, map_flow
 from models.maps import dilate
 from models.plain_unet import UNet
+from models.reference_generator import GUIDANCE_CHANNELS, with_detail
 from models.video_generator import Generated, State, VideoGenerator
 from models.warp import warp
 
@@ -64,6 +65,7 @@ class Refiner(FrameGenerator):
         static_background: bool = False,
         grey: bool = False,
         each_alone: bool = False,
+        reference: bool = False,
     ) -> None:
         """`grey`: generate no colours. `each_alone`: ignore the previous output.
 
@@ -71,6 +73,7 @@ class Refiner(FrameGenerator):
         `distances`: the adjacent channels that hold distances, counted from the first one after the classes.
         `tracked_channels`: motion is estimated from only this many first channels of `encode`; None = from all.
         `static_background`: pixels do not move where the maps are empty, as they are around a pose.
+        `reference`: take the detail of a warped reference frame.
         """
         super().__init__()
         self.classes, self.distances, self.grey, self.each_alone = classes, list(distances), grey, each_alone
@@ -78,14 +81,15 @@ class Refiner(FrameGenerator):
         """They are saved with the weights."""
         self.arguments |= {"classes": classes, "distances": self.distances, "tracked_channels": tracked_channels}
         self.arguments |= {"static_background": static_background, "grey": grey, "each_alone": each_alone}
-        self.static_background = static_background
+        self.arguments |= {"reference": True} if reference else {}  # earlier releases read the others
+        self.static_background, self.takes_reference = static_background, reference
         self.multiple = PATCH * 2**downsamplings
         if classes:
             self.embedding = nn.Parameter(torch.rand(classes, EMBEDDING))
             map_channels += EMBEDDING - classes
         self.tracked_channels = tracked_channels or map_channels
         # The base frame, the maps, and how each differs from its warped past.
-        inputs = 3 + map_channels + 3 + self.tracked_channels
+        inputs = 3 + map_channels + 3 + self.tracked_channels + reference * GUIDANCE_CHANNELS
         outputs = 3 + 1  # the residual and the mask
         self.network = UNet(inputs * PATCH**2, outputs * PATCH**2, width=width, downsamplings=downsamplings, blocks=1)
 
@@ -114,6 +118,7 @@ class Refiner(FrameGenerator):
         past: Float[Tensor, "b past 3 h w"] | State | None,
         *,
         base: Float[Tensor, "b t 3 h w"] | None = None,
+        guidance: Float[Tensor, "b t 5 h w"] | None = None,
         **_unused: Any,
     ) -> Generated:
         """Refines a video. Without `base`, the maps are the base frames. No gradient reaches past frames."""
@@ -123,16 +128,25 @@ class Refiner(FrameGenerator):
         maps = self.encode(maps)
         frames = []
         for t in range(maps.shape[1] - 1):
-            frames.append(self.refine(maps[:, t : t + 2], None if base is None else base[:, t], previous))
+            own_base, own_guidance = (None if x is None else x[:, t] for x in (base, guidance))
+            frames.append(self.refine(maps[:, t : t + 2], own_base, previous, own_guidance))
             previous = frames[-1].image.detach()
         return Generated.from_frames(frames, State((frames[-1].image,)))
 
-    def refine(self, maps: Float[Tensor, "b 2 c h w"], base: Image | None, previous: Image | None) -> GeneratedFrame:
+    def refine(
+        self,
+        maps: Float[Tensor, "b 2 c h w"],
+        base: Image | None,
+        previous: Image | None,
+        guidance: Tensor | None = None,
+    ) -> GeneratedFrame:
         """Refines one frame. `maps` are the encoded maps of the previous frame and of this one."""
         now = maps[:, 1]
         earlier, tracked = maps[:, :, : self.tracked_channels].detach().unbind(dim=1)
         if base is None:
             base = (2 * now).sub_(1).expand(-1, 3, -1, -1)
+        if guidance is not None:
+            base, now = with_detail(base, guidance), torch.cat([now, guidance], dim=1)
         if previous is None or self.each_alone:
             raw, _ = self._predict(base, now, base, torch.zeros_like(tracked))
             return GeneratedFrame.without_warping(raw)
@@ -238,6 +252,7 @@ class RefinedGenerator(FrameGenerator):
         self.past_frames = max(network.past_frames for network in networks)
         self.multiple = max(network.multiple for network in networks)
         self.sees_real_flow = any(network.sees_real_flow for network in networks)
+        self.takes_reference = any(network.takes_reference for network in networks)
 
     @property
     def each_alone(self) -> bool:  # type: ignore[override]
@@ -266,7 +281,12 @@ class RefinedGenerator(FrameGenerator):
         return State(of_coarse if self.refiner is None else (past[:, -1], *of_coarse))
 
     def step(
-        self, maps: TwoScaleMaps, foreground: Float[Tensor, "b 1 _ _"] | None, state: State, *real_flow: Tensor
+        self,
+        maps: TwoScaleMaps,
+        foreground: Float[Tensor, "b 1 _ _"] | None,
+        state: State,
+        *real_flow: Tensor,
+        guidance: Tensor | None = None,
     ) -> tuple[GeneratedFrame, State]:
         """Generates the next frame. Returns it with the new state. `foreground` has the coarse size."""
         previous, base = None, None
@@ -276,12 +296,13 @@ class RefinedGenerator(FrameGenerator):
             factor = self.factor(maps.size)
             small_flow = [downscale(flow, factor) / factor for flow in real_flow]
             seen = maps.coarse[:, -1:].expand_as(maps.coarse) if self.coarse.each_alone else maps.coarse
-            small, state = self.coarse.step(seen, foreground, state, *small_flow)
+            small_guidance = {} if guidance is None else {"guidance": downscale(guidance, factor)}
+            small, state = self.coarse.step(seen, foreground, state, *small_flow, **small_guidance)
             base = upscale(small.image.contiguous(), factor, maps.size)
             if self.refiner is None:
                 return GeneratedFrame.without_warping(base), state
         assert self.refiner is not None and maps.fine is not None
-        frame = self.refiner.refine(maps.fine, base, previous)
+        frame = self.refiner.refine(maps.fine, base, previous, guidance)
         if base is not None and previous is not None and self._stabilizes:
             frame = stabilize(frame.image, base, previous=previous, coarse_flow=small.optical_flow, factor=factor)
         return frame, State((frame.image, *(state.past or ())))

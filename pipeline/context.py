@@ -13,6 +13,8 @@ from pipeline.runtime import progress
 ForClips = Callable[[str, Mapping[str, Callable[[], Any]], int], list[Any]]
 """Takes a title, a function for each clip, and the number of pixels that they read. Returns their results, which must
 suit JSON. A function that needs a GPU is a `partial` with the keyword `device`."""
+ClipFiles = Callable[[str, Mapping[str, Callable[[Path], None]], int], list[Path]]
+"""The same for functions that write to a file, whose path they take. Returns these files."""
 InParts = Callable[[str, Sequence[Callable[[Path], None]]], list[Path]]
 """Takes a title and calls, each of which writes to a folder. Returns these folders."""
 
@@ -34,8 +36,9 @@ class StageContext:
     carried: dict[str, Any] | None = None
     """If the clip is a segment of a video: the state that the stage passes on to the next segment."""
     for_clips: ForClips = one_by_one
+    clip_files: ClipFiles | None = None
     in_parts: InParts | None = None
-    """The engine's versions of these two use all workers, and cache each result: see engine/workers/subjobs.py."""
+    """The engine's versions of these three use all workers, and cache each result: see engine/workers/subjobs.py."""
 
 
 @dataclass(frozen=True, kw_only=True)

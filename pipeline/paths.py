@@ -75,6 +75,11 @@ def normalized(path: str | Path) -> Path:
     return Path(os.path.normpath(Path(path).absolute()))
 
 
+def map_motion(dataset: Path, clip: str) -> Path:
+    """Takes the output of the stage `dataset`."""
+    return dataset / "map_motion" / f"{clip}.zip"
+
+
 def as_setting(path: Path) -> Path:
     """Returns a path for params.yaml: relative inside the project, so that it holds in a clone, and else absolute.
 

@@ -160,6 +160,18 @@ GENERAL_OPTIONS = (
         conflicts=(TRAINS_HERE,),
     ),
     Option(
+        "--reference",
+        ("edges", "depth", "street"),
+        "train a model that also takes one real frame, and so can generate scenes that it was not trained on: "
+        "see docs/guide/reference-frame.md",
+        SWITCH,
+        remedy="it warps a frame along the motion of edges, depth or labels",
+        conflicts=(
+            TRAINS_HERE,
+            Conflict(("--clip-frames", "--frames-per-second"), "add --resolution", ("--resolution", "--generator")),
+        ),
+    ),
+    Option(
         "--max-frames",
         FOOTAGE_TASKS,
         "train on about this many frames, from all groups; default: 600 with --quick, 3,000 on a CPU, "

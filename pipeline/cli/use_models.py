@@ -53,6 +53,12 @@ def _add_synthesize(commands: Commands) -> None:
         help="model for the first frames: data/NAME/train_image_generator",
     )
     first.add_argument("--first-frames", type=Path, metavar="FOLDER", help="images of the first frames")
+    first.add_argument(
+        "--reference",
+        type=Path,
+        metavar="IMAGE",
+        help="for a model of `new --reference`: how the first frame looks; or a folder of images, numbered by frame",
+    )
     video.add_argument(
         "--frames-per-second",
         type=float,

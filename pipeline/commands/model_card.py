@@ -68,6 +68,7 @@ def write(dataset: str, folder: Path, licence: str | None, *, has_results: bool 
         "seconds": sum(row["num_frames"] / float(Fraction(row["frames_per_second"])) for row in seen),
         "has_generator": train.generator_steps > 0,
         "custom_file": getattr(model.generator.network, "file", Path()).name,
+        "takes_reference": model.generator.network.takes_reference,
         "width": width,
         "height": height,
         "classes": list(kind.palette.names().values()) if kind.palette else [],

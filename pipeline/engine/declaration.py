@@ -85,7 +85,7 @@ class Stage:
     """Whether the device counts in its cache keys, and for `per="dataset"` also the number of threads.
     Set it if the stage itself computes with torch. A backend declares `MACHINE_IN_KEY` instead."""
     has_clip_subjobs: bool = False
-    """Whether it calls `context.for_clips`."""
+    """Whether it calls `context.for_clips` or `context.clip_files`."""
     has_checkpoints: bool = False
     """Whether it can resume. It then gets a `TrainingContext`."""
     trains_generator: bool = False

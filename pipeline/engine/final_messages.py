@@ -35,7 +35,8 @@ def show_result(targets: list[Target], all_params: Params) -> None:
         return
     if stage == "report":
         _show_main_scores(dataset)
-        if all_params.entry(dataset).segmentation.backend:
+        entry = all_params.entry(dataset)
+        if entry.segmentation.backend and not (entry.train.generator.reference or entry.train.generator.file):
             log.say(f"To draw on the labels: vid2vid play {dataset}")
         warn_of_older_blur(dataset, STAGES[stage].version)
     if (warnings := paths.warnings(target.folder)).is_file():

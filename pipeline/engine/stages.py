@@ -171,6 +171,7 @@ STAGES = {
             inputs=("clips", MAPS, "optical_flow"),
             settings={"p": params.Dataset},
             after=("captions",),
+            has_clip_subjobs=True,
         ),
         Stage(
             "train",

@@ -14,7 +14,7 @@ from pipeline import params
 from pipeline.errors import InputError
 from pipeline.io import arrays
 from pipeline.io.split_table import read_index
-from pipeline.params.metrics import REAL
+from pipeline.params.metrics import REAL, WARPED_REFERENCE
 from pipeline.runtime.progress import track
 
 T = TypeVar("T")
@@ -69,7 +69,13 @@ class RealClip:
     def baselines(self, stage: Path) -> dict[str, ReadFrame]:
         """Returns further videos to compare with, by the name of their method."""
         saved = arrays.reading(stage / self.name / "frames.zip")
-        return {"unchanged_input": lambda t: saved["input"][self.given + t]} if "input" in saved else {}
+        videos: dict[str, ReadFrame] = {}
+        if "input" in saved:
+            videos["unchanged_input"] = lambda t: saved["input"][self.given + t]
+        if WARPED_REFERENCE in saved:
+            videos[WARPED_REFERENCE] = lambda t: saved[WARPED_REFERENCE][self.given + t]
+            videos["copy_first_frame"] = lambda t: saved[WARPED_REFERENCE][0]  # the reference, which is not scored
+        return videos
 
 
 Videos = Callable[[RealClip], Mapping[str, ReadFrame]]

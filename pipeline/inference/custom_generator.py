@@ -20,6 +20,7 @@ from torch.nn.parameter import is_lazy
 
 from models.frame_generator import FrameGenerator
 from models.generator import GeneratedFrame
+from models.reference_generator import GUIDANCE_CHANNELS
 from models.video_generator import Generated, State
 from pipeline.errors import InputError, format_names
 from pipeline.inference import extra_state
@@ -43,14 +44,18 @@ class CustomGenerator(FrameGenerator):
         multiple: int = 1,
         seed: int = 0,
         precision: str = "float32",
+        reference: bool = False,
     ) -> None:
-        """The same `seed` gives the same module, with any random tensors that its `state_dict` lacks."""
+        """The same `seed` gives the same module, with any random tensors that its `state_dict` lacks.
+
+        With `reference`, the module's maps end with the channels of the guidance.
+        """
         super().__init__()
-        self.file, self.multiple = file, multiple
+        self.file, self.multiple, self.takes_reference = file, multiple, reference
         self.arguments: dict[str, Any] = {"map_channels": map_channels, "options": options}
         """They are saved with the weights."""
-        self.arguments |= {"multiple": multiple, "seed": seed, "precision": precision}
-        self.module: Any = _build(file, map_channels, options, seed)
+        self.arguments |= {"multiple": multiple, "seed": seed, "precision": precision, "reference": reference}
+        self.module: Any = _build(file, map_channels + reference * GUIDANCE_CHANNELS, options, seed)
         self.has_objective = hasattr(self.module, "loss")
         self._call_loss: Callable[..., Any] = _call_loss
         self.register_state_dict_post_hook(extra_state.encode)  # type: ignore[no-untyped-call]
@@ -73,25 +78,35 @@ class CustomGenerator(FrameGenerator):
             yield
 
     def forward(
-        self, maps: Float[Tensor, "b t c h w"], foreground: None, past: State | None, **unused: object
+        self,
+        maps: Float[Tensor, "b t c h w"],
+        foreground: None,
+        past: State | None,
+        *,
+        guidance: Tensor | None = None,
+        **unused: object,
     ) -> Generated:
         """Generates a video. Gradients pass through all of its frames."""
         frames, state = [], past or State(None)
         with self._mode():
-            for now in maps.unbind(dim=1):
+            for now in self._with_guidance(maps, guidance).unbind(dim=1):
                 frame, state = self._next(now, state)
                 frames.append(frame)
         self._require_gradient([frame.image for frame in frames], "forward")
         return Generated.from_frames(frames, state)
 
-    def step(self, maps: Float[Tensor, "b 1 c h w"], foreground: None, state: State) -> tuple[GeneratedFrame, State]:
+    def step(
+        self, maps: Float[Tensor, "b 1 c h w"], foreground: None, state: State, *, guidance: Tensor | None = None
+    ) -> tuple[GeneratedFrame, State]:
         """Generates only the next frame. The caller chooses the random numbers: see `running`."""
-        return self._next(maps[:, -1], state)
+        return self._next(self._with_guidance(maps[:, -1], guidance), state)
 
-    def loss(self, maps: Float[Tensor, "b t c h w"], real: Float[Tensor, "b t 3 h w"]) -> dict[str, Tensor]:
+    def loss(
+        self, maps: Float[Tensor, "b t c h w"], real: Float[Tensor, "b t 3 h w"], guidance: Tensor | None = None
+    ) -> dict[str, Tensor]:
         """Returns the terms of the module's own objective, by their columns in losses.csv."""
         with self._mode(), user_code.naming_the_line(self.file):
-            terms = self._call_loss(self.module, self._padded(maps), self._padded(real))
+            terms = self._call_loss(self.module, self._padded(self._with_guidance(maps, guidance)), self._padded(real))
         if not (isinstance(terms, dict) and terms):
             raise InputError(f'{self.file}: loss must return named terms, as in {{"l1": x}}, not {_describe(terms)}')
         for name, term in terms.items():
@@ -136,6 +151,12 @@ class CustomGenerator(FrameGenerator):
 
     def _lazy_weights(self) -> list[str]:
         return [name for name, weight in self.module.named_parameters() if is_lazy(weight)]
+
+    def _with_guidance(self, maps: Float[Tensor, "*b c h w"], guidance: Tensor | None) -> Float[Tensor, "*b _ h w"]:
+        """Appends the guidance. Probes with random maps have none, and get noise."""
+        if self.takes_reference and guidance is None:
+            guidance = torch.rand(*maps.shape[:-3], GUIDANCE_CHANNELS, *maps.shape[-2:], device=maps.device)
+        return maps if guidance is None else torch.cat([maps, guidance], dim=-3)
 
     def _padded(self, video: Float[Tensor, "b t c h w"]) -> Float[Tensor, "b t c _ _"]:
         """Repeats the last row and column, up to the next multiple."""

@@ -59,7 +59,11 @@ def _arguments(folder: Path, saved: dict[str, Any]) -> dict[str, Any]:
     return {
         "map_channels": saved["map_channels"],
         "options": options if "seed" not in saved and options == saved["options"] else dict(saved["options"]),
-        **{name: value for name, value in (train | saved).items() if name in ("multiple", "seed", "precision")},
+        **{
+            name: value
+            for name, value in (train | saved).items()
+            if name in ("multiple", "seed", "precision", "reference")
+        },
     }
 
 

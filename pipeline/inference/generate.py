@@ -14,6 +14,7 @@ from models.video_generator import Generated, State
 from pipeline.errors import InputError
 from pipeline.inference.appearances import Appearances
 from pipeline.inference.generator import TrainedGenerator, TrainedImageGenerator
+from pipeline.inference.references import GUIDANCE, ShotGuide
 from pipeline.inference.step import Window, forward_input, next_window, step
 from pipeline.params.extra_maps import INPUT
 from pipeline.preprocessing.conditions.extra import ExtraMapCondition
@@ -21,6 +22,7 @@ from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.preprocessing.conditions.tensors import (
     foreground_from_maps,
     frames_to_tensor,
+    guidance_to_tensor,
     maps_as_tensors,
     tensor_to_frames,
 )
@@ -42,6 +44,7 @@ class ShotState:
     """Those that were given, until the generator has taken over."""
     window: Window | None = None
     past: tuple[Tensor, ...] | None = None
+    guide: ShotGuide = field(default_factory=ShotGuide)
 
     def move_to(self, device: str) -> None:
         if self.window:
@@ -131,6 +134,8 @@ def generate(
 ) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
     """Yields the frames of a video. `maps` has one item for each frame: see `read_frame_maps`.
 
+    If the generator takes a reference, they must include their guidance: see `ShotGuide`.
+
     `first_frames`: start with these `past_frames` frames instead of generated ones; there may be fewer if the whole
     video is shorter.
     `optical_flow`: from each frame to the one before, in pixels, if the generator `sees_real_flow`.
@@ -146,7 +151,8 @@ def generate(
     dtype = _autocast_type(network, device)
     motions = repeat(None) if optical_flow is None else optical_flow
     for stored, motion in zip(read_ahead(maps), motions, strict=False):
-        tensors = {name: values.to(device) for name, values in maps_as_tensors(stored).items()}
+        guidance = {"guidance": guidance_to_tensor(stored[GUIDANCE], device)} if network.takes_reference else {}
+        tensors = {name: values.to(device) for name, values in maps_as_tensors(stored).items() if name != GUIDANCE}
         shot.window = next_window(network, tensors, shot.window)
         shot.num_frames += 1
         if shot.num_frames <= len(shot.first_frames):
@@ -154,7 +160,7 @@ def generate(
             continue
         flow = None if motion is None else torch.from_numpy(motion).to(device)
         with torch.autocast(device, dtype, enabled=bool(dtype)), network.running(seed, shot.num_frames):
-            rgb, state = step(network, generator.kind, shot.window, State(shot.past), flow)
+            rgb, state = step(network, generator.kind, shot.window, State(shot.past), flow, **guidance)
         shot.past = state.past
         shot.first_frames.clear()
         yield np.stack([channel.numpy() for channel in rgb.cpu().unbind(dim=-1)], axis=-1)  # faster than contiguous()

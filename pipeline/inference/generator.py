@@ -21,6 +21,7 @@ from models.feature_encoder import FEATURES
 from models.frame_generator import FrameGenerator
 from models.image_generator import FrameByFrame
 from models.nvidia_checkpoint import RUNNING_STATISTICS
+from models.reference_generator import ReferenceGenerator
 from models.refiner import RefinedGenerator, Refiner
 from models.slim import slim_weights
 from models.video_generator import VideoGenerator
@@ -36,7 +37,9 @@ from pipeline.runtime.progress import notice
 MATCH_BY_NAME = "set train.initial_channels to by_name"
 
 
-CLASSES: dict[str, type[FrameGenerator]] = {cls.__name__: cls for cls in (VideoGenerator, FrameByFrame, *BASELINES)}
+CLASSES: dict[str, type[FrameGenerator]] = {
+    cls.__name__: cls for cls in (VideoGenerator, FrameByFrame, ReferenceGenerator, *BASELINES)
+}
 """Those that a model's description may name. It must never name a file to run."""
 
 

@@ -1,5 +1,6 @@
 """A model that generates frames from maps, such as labels, edges or poses."""
 
+from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from fractions import Fraction
 from functools import cached_property
@@ -27,6 +28,7 @@ from pipeline.inference.generate import (
 )
 from pipeline.inference.generator import TrainedImageGenerator
 from pipeline.inference.model import GivenMaps, Model, Options, StoredClip
+from pipeline.inference.references import GUIDANCE, ShotGuide
 from pipeline.inference.segment_extraction import SegmentExtractor
 from pipeline.inference.segments import (
     InferenceState,
@@ -42,6 +44,7 @@ from pipeline.io.file_order import sort_by_number, sort_folders
 from pipeline.io.images.files import filter_images, group_by_folder
 from pipeline.io.images.pixels import Picture
 from pipeline.io.video.encoding import encoding
+from pipeline.params.metrics import WARPED_REFERENCE
 from pipeline.preprocessing.clips.given_maps.array_files import FLOAT_IMAGES
 from pipeline.preprocessing.clips.given_maps.reading import MapFiles
 from pipeline.preprocessing.clips.scene_cuts import shot_ranges
@@ -118,9 +121,20 @@ class MapModel(Model):
         return self._generate(with_appearances(lambda: checked, self.generator, seed), None, seed)
 
     def _generate(
-        self, maps: Iterator[FrameMaps], first_frames: np.ndarray | None, seed: int, shot: ShotState | None = None
+        self,
+        maps: Iterator[FrameMaps],
+        first_frames: np.ndarray | None,
+        seed: int,
+        shot: ShotState | None = None,
+        start: int = 0,
     ) -> Iterator[Picture]:
+        """Generates frames of one shot. `start`: the number of the first one in the video."""
         shot = shot or ShotState()
+        if self.generator.network.takes_reference:
+            if not shot.num_frames and start not in self.reference_frames:
+                lacking = f"the shot from frame {start} begins without a" if self.reference_frames else "there is no"
+                notice(f"warning: {lacking} reference frame, so its colours are guessed: see synthesize --reference")
+            maps = shot.guide.add_guidance(maps, self.kind, self.reference_frames, start)
         if first_frames is None and self.image_generator:
             first = list(islice(maps, max(0, self.generator.network.past_frames - shot.num_frames)))
             first_frames = generate_single_frames(self.image_generator, first, self.device) if first else None
@@ -176,6 +190,8 @@ class MapModel(Model):
         """Yields the frames of each remaining segment. When those of a segment have been read, `state` can be saved."""
         if state.num_frames and state.num_frames == stream.num_frames:
             return
+        if stream.num_frames and (last := max(self.reference_frames, default=0)) >= stream.num_frames:
+            raise InputError(f"there is a reference for frame {last}, but the last frame is {stream.num_frames - 1}")
         frames = stream.read(state)
         past_frames = self.generator.network.past_frames
         # Reading a segment's first frame extracts its maps. That must happen here, and not in the prefetching thread.
@@ -198,7 +214,9 @@ class MapModel(Model):
         for follows_cut, maps in split_at_cuts(frames):
             if follows_cut:
                 state.shot = ShotState()
-            for rgb in self._generate(maps, None if follows_cut else first_frames, state.seed, state.shot):
+            for rgb in self._generate(
+                maps, None if follows_cut else first_frames, state.seed, state.shot, state.num_frames
+            ):
                 state.num_frames += 1
                 yield rgb
 
@@ -247,7 +265,9 @@ class MapModel(Model):
     ) -> Iterator[Picture]:
         stored = read_frame_maps(maps, range(len(maps)), self.generator, seed)
         for shot in shots:
-            yield from self._generate(islice(stored, len(shot)), None if shot.start else first_frames, seed)
+            yield from self._generate(
+                islice(stored, len(shot)), None if shot.start else first_frames, seed, start=shot.start
+            )
 
     # The stage `synthesize`
 
@@ -259,12 +279,16 @@ class MapModel(Model):
             arrays.write(out / "frames.zip", made_by)
             return
         first = frames[: self.generator.network.past_frames]
-        made = self._generate_clip(clip, frames, self._first_frames(clip, first, p))
+        warped = deque[Picture]()
+        if takes_reference := self.generator.network.takes_reference:
+            made = self._generate_with_reference(clip, frames, warped.append)
+        else:
+            made = self._generate_clip(clip, frames, self._first_frames(clip, first, p))
 
         real = arrays.reading(clip.folder / "frames.zip").attributes
         attributes = {name: real[name] for name in ("clip", "sequence", "split", "frames_per_second")}
         attributes |= {"first_frame": real["first_frame"] + frames.start, "begins_with": p.first_frame}
-        attributes["given_frames"] = len(first) if p.first_frame == "given" else 0
+        attributes["given_frames"] = len(first) if p.first_frame == "given" else int(takes_reference)
         with (
             arrays.writing(out / "frames.zip", {**made_by, **attributes}) as writer,
             encoding(out / "video.mp4", Fraction(real["frames_per_second"]), p.crf, generated=True) as encode,
@@ -275,6 +299,8 @@ class MapModel(Model):
             def save_each() -> Iterator[Picture]:
                 for t, rgb in enumerate(made, start=frames.start):
                     save("rgb", rgb)
+                    if takes_reference:
+                        save(WARPED_REFERENCE, warped.popleft())
                     if p.save_input:
                         save("input", clip.maps.picture(t))
                     yield rgb
@@ -299,6 +325,19 @@ class MapModel(Model):
         return generate(
             self.generator, read_frame_maps(clip.maps, frames, self.generator), self.device, first_frames, flows
         )
+
+    def _generate_with_reference(
+        self, clip: StoredClip, frames: range, on_warp: Callable[[Picture], None]
+    ) -> Iterator[Picture]:
+        """Takes the first real frame as the reference. `on_warp` gets the warped reference before each frame."""
+        references = {0: arrays.reading(clip.folder / "frames.zip")["rgb"][frames.start]}
+
+        def read_guided() -> Iterator[FrameMaps]:
+            for maps in ShotGuide().add_guidance(clip.maps.read_each_frame(frames), self.kind, references, 0):
+                on_warp(np.ascontiguousarray(maps[GUIDANCE][..., :3]))
+                yield maps
+
+        return generate(self.generator, read_guided(), self.device)
 
     def _shown(self, clip: StoredClip, frames: range, made: Iterator[Picture], out: Path) -> Iterator[Picture]:
         """Turns these generated frames of the clip into what video.mp4 shows. `out` is the folder of the result."""

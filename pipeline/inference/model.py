@@ -5,16 +5,18 @@ MapModel is that of the paper, and each application has its own. Importing this 
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from copy import copy
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Self
 
 import numpy as np
 
 from pipeline import params
 from pipeline.errors import InputError
 from pipeline.inference.folder import ModelFolder
+from pipeline.inference.references import GivenReference, References, by_frame
 from pipeline.io.images.pixels import Picture
 from pipeline.io.recording import Recording, read_video
 from pipeline.params.tasks import Task, require_ability
@@ -60,6 +62,7 @@ class Model(ABC):
         self.name = folder.name
         self.task: Task = task
         self.device = device
+        self.reference_frames: References = {}
 
     @cached_property
     def generator(self) -> "TrainedGenerator":
@@ -82,6 +85,18 @@ class Model(ABC):
 
     def __repr__(self) -> str:
         return f"<model {self.name}: {self.kind} to video>"
+
+    def with_reference(self, reference: GivenReference) -> Self:
+        """Returns a model whose videos look like this frame. It must have been trained with `new --reference`.
+
+        `reference` shows the first frame: an RGB array, or an image file.
+        For later frames and shots, give a dictionary of these by the frame's number, or a folder of numbered images.
+        """
+        if not self.generator.network.takes_reference:
+            raise InputError(f"{self.name} takes no reference frame: train a model with `vid2vid new --reference`")
+        guided = copy(self)
+        guided.reference_frames = by_frame(reference)
+        return guided
 
     def translate(
         self,

@@ -17,9 +17,11 @@ import torch
 from pipeline.errors import InputError
 from pipeline.inference.generate import FrameMaps, ShotState, require_suitable, with_appearances
 from pipeline.inference.generator import TrainedGenerator
+from pipeline.inference.references import ActiveReference, ShotGuide
 from pipeline.io import arrays, torch_files
 from pipeline.preprocessing.backends.instances import DetectedObject
 from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.preprocessing.conditions.reference import MapTracker
 from pipeline.preprocessing.instance_tracking import InstanceTracker, LostObject
 from pipeline.preprocessing.pose_tracking import DetectedPerson, Detections
 from pipeline.runtime.frame_lists import format_frames
@@ -71,6 +73,7 @@ class MapStream:
 
 SAVED_TYPES: list[Any] = [
     *(InferenceState, ShotState, InstanceTracker, LostObject, DetectedObject, Detections, DetectedPerson, Box, bytes),
+    *(ShotGuide, ActiveReference, MapTracker),
     *(np.ndarray, np.dtype, *(getattr(np.dtypes, name) for name in np.dtypes.__all__)),
     *(value.__reduce__()[0] for value in (np.zeros(1), np.float32(0))),  # these functions rebuild arrays and scalars
 ]

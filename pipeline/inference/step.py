@@ -31,11 +31,17 @@ def next_window(network: Any, maps: Mapping[str, Tensor], past: Mapping[str, Ten
 
 
 def step(
-    network: Any, kind: MapKind, window: Window, state: State, optical_flow: Float[Tensor, "h w 2"] | None = None
+    network: Any,
+    kind: MapKind,
+    window: Window,
+    state: State,
+    optical_flow: Float[Tensor, "h w 2"] | None = None,
+    **guidance: Tensor,
 ) -> tuple[UInt8[Tensor, "h w 3"], State]:
     """Generates the last frame of the window.
 
     `optical_flow` leads to the frame before, if the network `sees_real_flow`.
+    A network that `takes_reference` needs the keyword `guidance`.
     """
     maps: Tensor | TwoScaleMaps
     if isinstance(network, RefinedGenerator):
@@ -47,7 +53,7 @@ def step(
         maps = channels = network_input(window, kind)[None]
     foreground = foreground_from_maps(channels[:, -1], kind) if network.foreground and channels is not None else None
     motion = [] if optical_flow is None else [optical_flow.movedim(-1, 0)[None].float()]
-    frame, state = network.step(maps, foreground, state, *motion)
+    frame, state = network.step(maps, foreground, state, *motion, **guidance)
     return (frame.image[0].float() + 1).mul_(127.5).round_().clamp_(0, 255).to(torch.uint8).movedim(0, -1), state
 
 

@@ -33,8 +33,7 @@ class FrameFolder:
         self._images = images.ImageSequence([path / file for file in files], accurate=accurate)
         self.size = self.width, self.height = images.read_size(path / files[0])
         self.bits = 16 if images.is_deep(path / files[0]) else 8
-        named = [numbers[-1] for file in files if (numbers := numbers_in_name(file))]
-        self.numbers: Sequence[int] = named if len(set(named)) == len(files) else range(len(files))
+        self.numbers = frame_numbers(files)
         """The number by which users name each frame: that in the name of its file, if they all differ."""
 
     @property
@@ -111,6 +110,12 @@ def recording_files(names: list[str], *, natural_order: bool = True) -> list[str
 
 def read_frame(recording: Recording, t: int) -> Picture:
     return next(recording.read(range(t, t + 1)))
+
+
+def frame_numbers(files: Sequence[str]) -> Sequence[int]:
+    """Returns the last number in the name of each file, if these all differ. Otherwise, the frames count from 0."""
+    named = [numbers[-1] for file in files if (numbers := numbers_in_name(file))]
+    return named if len(set(named)) == len(files) else range(len(files))
 
 
 def numbers_in_name(name: str) -> list[int]:

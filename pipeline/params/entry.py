@@ -119,6 +119,7 @@ class Entry(Section):
             *_problems_of_extra_maps(self),
             *problems_of_task(self),
             *_problems_of_custom_generator(self),
+            *_problems_of_reference(self),
             *_problems_of_training(self),
             *_problems_of_refiner(self),
             *_problems_of_clip_length(self),
@@ -347,6 +348,31 @@ def _problems_of_custom_generator(e: Entry) -> Iterator[str]:
             yield f"train.{name} does not work with train.generator.file: set it to null"
     if e.synthesize.first_frame != "itself":
         yield "synthesize.first_frame must be itself with train.generator.file, which takes no past frames"
+
+
+def _problems_of_reference(e: Entry) -> Iterator[str]:
+    p = e.train
+    has_outlines = e.segmentation.backend or e.edges.backend or e.extra_inputs
+    is_of_people = e.pose.backend or str(e.edges.backend).startswith("face_")
+    if e.dataset.map_motion and (e.application or is_of_people or not has_outlines):
+        yield "dataset.map_motion is for plain models of edges, depth or labels: set it to false"
+    if not p.generator.reference:
+        return
+    if not e.dataset.map_motion:
+        yield "train.generator.reference needs the motion of the maps: set dataset.map_motion to true"
+    unsupported = {
+        "train.appearance": p.appearance,
+        "train.initial_weights": p.initial_weights,
+        "train.generator.scales above 1": p.generator.scales > 1,
+        "train.generator.residual": p.generator.residual,
+        "train.augmentation.add_things": p.augmentation.add_things,
+        "train.augmentation.drop_edges": p.augmentation.drop_edges,
+        "train.refiner.coarse_side null": p.refiner and not p.refiner.coarse_side,
+        "train.start_from_nothing below 1": p.start_from_nothing < 1,
+        f"synthesize.first_frame {e.synthesize.first_frame}": e.synthesize.first_frame != "itself",
+    }
+    for setting in filter(unsupported.get, unsupported):
+        yield f"{setting} does not work with train.generator.reference: turn one of them off"
 
 
 def _problems_of_refiner(e: Entry) -> Iterator[str]:

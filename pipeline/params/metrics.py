@@ -255,8 +255,11 @@ FROZEN = ("copy_first_frame", "last_training_frame")
 
 UNEDITED = "unedited"
 """The footage before an edit."""
+WARPED_REFERENCE = "warped_reference"
+"""The baseline of a model that takes a reference frame. Only such a model has it."""
 METHOD_LABELS = {
     "vid2vid": "vid2vid",
+    WARPED_REFERENCE: "warped reference",
     "unchanged_input": "unchanged input",
     "enlarged": "generated frames, upscaled",
     "last_training_frame": "last training frame, frozen",
@@ -269,6 +272,12 @@ METHOD_LABELS = {
 """Name of a method in metrics.json -> its name on the web pages. Of the baselines, the most telling comes first."""
 
 
+def method_labels(scores: Mapping[str, Any]) -> dict[str, str]:
+    """Returns the labels of the methods in metrics.json. That of a model which has seen a real frame says so."""
+    labels = {method: label for method, label in METHOD_LABELS.items() if method in scores}
+    return labels | {"vid2vid": "vid2vid with reference"} if WARPED_REFERENCE in scores else labels
+
+
 def format_score(value: float | None) -> str:
     """Returns three significant digits or a whole number, without an exponent."""
     if value is None:
@@ -278,7 +287,7 @@ def format_score(value: float | None) -> str:
 
 def format_table(scores: Mapping[str, Any], methods: Sequence[str], metrics: Sequence[Metric] = METRICS) -> str:
     """Formats metrics.json for the terminal, with a column for each method and a row for each score of the first."""
-    rows = [["", *(METHOD_LABELS[method] for method in methods)]]
+    rows = [["", *(method_labels(scores)[method] for method in methods)]]
     for metric in metrics:
         values = [scores[method].get(metric.key) for method in methods]
         if values[0] is not None:

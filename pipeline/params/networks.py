@@ -59,6 +59,10 @@ class Generator(Section):
     The untrained generator then returns its input, and can change it by up to 64 levels."""
     grey: bool = False
     """Whether the generated frames have no colour."""
+    reference: bool = False
+    """Whether the model also takes one real frame, and so can generate scenes that it was not trained on. A U-Net then
+    corrects that frame, warped along the motion of the maps: of the settings above, it uses `width`, `downsamplings`,
+    `blocks` and `grey`. A custom generator gets it as further channels. Needs `dataset.map_motion`."""
     file: Annotated[str, Field(pattern=r"\.py$")] | None = None
     """A Python file with a custom generator: see docs/guide/custom-code.md. Of the settings above, only `norm`
     and `scales` still apply, to the discriminators and the phases. The baselines of the tables use all."""
@@ -76,7 +80,7 @@ class Generator(Section):
 
     @property
     def warps(self) -> bool:
-        return self.warping and not self.file
+        return self.warping and not (self.file or self.reference)
 
     def built_in(self) -> "Generator":
         """Returns the settings without the custom generator."""
@@ -93,7 +97,7 @@ class Generator(Section):
     def arguments(self) -> dict[str, Any]:
         """Returns the network's arguments. Leaves out the newer ones when they are off."""
         newer = ("residual", "grey", "computed_motion")
-        return self.model_dump(exclude={*CUSTOM, *(name for name in newer if not getattr(self, name))})
+        return self.model_dump(exclude={*CUSTOM, "reference", *(name for name in newer if not getattr(self, name))})
 
     @model_validator(mode="after")
     def _each_alone_cannot_warp(self) -> "Generator":

@@ -220,3 +220,5 @@ class Dataset(Section):
     """Names of clips to leave out."""
     min_frames: Count
     """Clips are left out if the face or person is visible in fewer frames in a row."""
+    map_motion: bool = False
+    """Also store the motion of the maps, from each frame of a clip to its first, for `train.generator.reference`."""

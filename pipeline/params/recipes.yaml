@@ -201,7 +201,38 @@ overlays:
     train:
       refiner: {sequence_frames: 1, weights: {image_gan: 0.3}}
 
-  # 7. Custom generators. Muon and our highest learning rates may not suit them.
+  # 7. With a reference frame, a U-Net generates each frame alone. It learns far more from single frames than from
+  # sequences, so these only remove flicker.
+
+  reference:
+    dataset: {map_motion: true}
+    train:
+      generator: {reference: true, computed_motion: false}
+      augmentation: {flip: 0.5, drop_reference: 0.1, recolour: 0.8, add_things: 0, drop_edges: 0.0}
+  reference, not own_network, not own_objective:
+    train:
+      generator: {width: 32, blocks: 2}
+      optimizer: muon
+      discriminators: false
+      learning_rate: 0.0003
+      window_frames: 2
+      sequence_frames: 2
+      video_discriminator: {strides: [1]}
+  reference, quick, not own_network, not own_objective:
+    train:
+      earlier_phases: [{steps: 1200, learning_rate: 0.001, <<: *single}]
+      steps: 100
+  reference, cpu, not own_network, not own_objective:
+    train:
+      earlier_phases: [{steps: 4000, learning_rate: 0.001, <<: *single}]
+      steps: 300
+  reference, gpu, not own_network, not own_objective:
+    train:
+      generator: {width: 64, downsamplings: 4}
+      earlier_phases: [{steps: 20000, learning_rate: 0.001, <<: *single, batch_size: 4}]
+      steps: 4100
+
+  # 8. Custom generators. Muon and our highest learning rates may not suit them.
 
   own_network:
     train: {optimizer: adam, learning_rate: 0.0005}
@@ -235,7 +266,7 @@ overlays:
   own_objective, cpu: {train: {steps: 4500, ema_decay: 0.995}}
   own_objective, gpu: {train: {steps: 30000, batch_size: 8, ema_decay: 0.999}}
 
-  # 8. Datasets for other trainers. Clips keep their length, and nothing is computed only for our training.
+  # 9. Datasets for other trainers. Clips keep their length, and nothing is computed only for our training.
 
   other_trainer:
     optical_flow: {strides: [1]}

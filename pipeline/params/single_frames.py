@@ -63,7 +63,7 @@ class TrainImageGenerator(Section):
         """Returns `train` with the settings of this section. Unused ones get fixed values, as in `per_frame`."""
         unused: dict[str, Any] = dict.fromkeys(("width", "downsamplings", "blocks", "fine_blocks", "past_frames"), 1)
         unused |= {**NO_WARPING, "architecture": "paper", "foreground": False, "each_alone": False}
-        unused |= {"residual": False, "grey": False, "computed_motion": False}
+        unused |= {"residual": False, "grey": False, "computed_motion": False, "reference": False}
         norm = "instance" if train.generator.norm == "paper" else train.generator.norm  # as published
         used = {"scales": 2 if self.earlier_phases else 1, "norm": norm}
         changes: dict[str, Any] = {

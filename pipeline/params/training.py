@@ -270,10 +270,15 @@ class Augmentation(Section):
     The model then also knows what an object looks like that somebody has drawn with `vid2vid play`."""
     blinks: Fraction = 0.0
     """Probability of placing a sequence on a blink, for face sketches with irises. Few frames show closed eyes."""
+    drop_reference: Fraction = 0.0
+    """Probability of leaving out the reference frame, so that the model also works without one."""
+    recolour: Fraction = 0.0
+    """Probability of changing the colours of a sequence together with its reference frame.
+    The model must then take the colours from the reference, and cannot learn them by heart."""
 
     def off(self) -> "Augmentation":
         """Returns the settings without random changes, to compare losses. Frames keep their size and spacing."""
-        probabilities = dict.fromkeys(("flip", "drop_parts", "drop_edges", "blinks"), 0.0)
+        probabilities = dict.fromkeys(("flip", "drop_parts", "drop_edges", "blinks", "drop_reference", "recolour"), 0.0)
         return self.model_copy(update={**probabilities, "scale_range": [1.0, 1.0], "add_things": 0})
 
 
@@ -514,7 +519,8 @@ class Train(PhaseSettings):
     def for_comparison(self) -> "Train":
         """Turns off the settings that only some methods of the tables support."""
         validation = self.validation.model_copy(update={"every": None, "take": "last"})
-        changes = {"appearance": None, "initial_weights": None, "validation": validation}
+        changes: dict[str, Any] = {"appearance": None, "initial_weights": None, "validation": validation}
+        changes["generator"] = self.generator.model_copy(update={"reference": False})
         return self.generator_settings().model_copy(update=changes)
 
     def work(self, phase: Phase) -> float:

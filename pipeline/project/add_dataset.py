@@ -116,7 +116,7 @@ def from_footage(name: str, path: Path, task: Any, choices: Choices, *, quick: b
         new_from_pairs.run(name, path, quick=quick, **given)
     elif choices.for_diffusion:
         for_diffusion.run(name, path, task=task, quick=quick, **given)
-    elif choices.keeps_all or choices.resolution or choices.storage == "video":
+    elif choices.keeps_all or choices.resolution or choices.reference or choices.storage == "video":
         new_from_footage.run(name, path, task=task, quick=quick, **given)
     else:
         new_from_footage.function_for_task(task)(name, path, quick=quick, **given)

@@ -54,6 +54,7 @@ class Choices:
     """The limit of the training frames. None = that of the recipe."""
     groups: GroupChoice = GroupChoice()  # noqa: RUF009  # it is frozen
     generator: GeneratorChoice | None = None
+    reference: bool = False
     min_videos_to_sample: int | None = None
     """Long footage of at least this many videos is only sampled. None = it is read whole, as applications need."""
 

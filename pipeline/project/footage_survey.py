@@ -201,7 +201,7 @@ def _complete_street(draft: Draft, sequences: list[SourceSequence], all_params: 
     assert not isinstance(source, params.FaceForensics)
     if task_maps.sees_real_edges(source, draft.choices, has_labels="labels" in tags):
         tags.add("real_edges")
-    elif tags & {"refiner", "stills"}:
+    elif tags & {"refiner", "stills"} and "reference" not in tags:
         tags.add("adversarial")
     if "labels" in tags and draft.resolution.coarse_side:
         draft.change(**task_maps.coarse_label_settings(draft.settings(), draft.resolution, all_params))
@@ -213,6 +213,7 @@ def _clip_tags(choices: Choices, sizing: Resolution) -> set[Tag]:
     conditions: dict[Tag, object] = {
         "refiner": sizing.coarse_side and not choices.generator,
         "large_frames": min(sizing.size) >= resolution.LARGE_SIDE,
+        "reference": choices.reference,
         "other_trainer": choices.keeps_all,
         "diffusion": choices.for_diffusion,
         "short_clips": choices.clip_frames and choices.clip_frames < FEWEST,

@@ -34,17 +34,20 @@ class GeneratorChoice:
         kind, size = None, (settings["clips"]["width"], settings["clips"]["height"])
         with suppress(InputError):  # the settings are not complete yet, so they may be refused
             kind = expected_kind(dataset, load(paths.PARAMS).with_dataset(dataset, settings), STAGES)
-        return generator_file.in_own_process(self.file, _inspect, self.file, kind, size)
+        takes_reference = settings["train"]["generator"].get("reference", False)
+        return generator_file.in_own_process(self.file, _inspect, self.file, kind, size, takes_reference)
 
 
-def _inspect(file: Path, kind: MapKind | None, size: tuple[int, int]) -> tuple[Tag, dict[str, Any]]:
+def _inspect(file: Path, kind: MapKind | None, size: tuple[int, int], reference: bool) -> tuple[Tag, dict[str, Any]]:
     """Lists the default options, too, because `dvc exp run -S` changes only those that are listed."""
     from pipeline.inference.custom_generator import CustomGenerator  # these import torch
     from pipeline.inference.size_multiple import find_multiple
 
     after_channels = [*inspect.signature(user_code.import_file(file).build).parameters.values()][1:]
     options = {option.name: option.default for option in after_channels if _is_plain(option.default)}
-    generator = generator_file.with_possible_maps(lambda maps: CustomGenerator(file, maps.channels, options), kind)
+    generator = generator_file.with_possible_maps(
+        lambda maps: CustomGenerator(file, maps.channels, options, reference=reference), kind
+    )
     multiple = find_multiple(generator, size) or 1
     code = [paths.as_setting(imported).as_posix() for imported in user_code.imported_files(file)]
     settings = {"file": str(file), "options": options, "code": code, "multiple": multiple}

@@ -5,6 +5,7 @@ from pathlib import Path
 
 from pipeline import params
 from pipeline.errors import format_names, with_unit
+from pipeline.params.extra_maps import INPUT
 from pipeline.preprocessing.clips import groups
 from pipeline.preprocessing.clips.planning import Planned
 from pipeline.preprocessing.clips.sources import Footage
@@ -32,6 +33,17 @@ def group_lines(entry: params.Entry, paths: Sequence[str], *, is_guessed: bool) 
     elif source.test_frames:
         yield "", f"with fewer than {MANY_GROUPS}, none is held out, so the test frames show known scenes"
         yield "", f"--group-by '{source.group_by}' holds one out, and '*/{source.group_by}' names smaller groups"
+
+
+def unseen_lines(entry: params.Entry, *, holds_out_videos: bool) -> Lines:
+    """Says what a model can know of the test videos."""
+    if entry.train.generator.reference:
+        yield "reference", "the model also gets the first real frame of each clip, which is then not scored"
+    elif holds_out_videos and (entry.pose.backend or isinstance(entry.source, params.FaceForensics)):
+        yield "unseen", "a model cannot know what an unseen person looks like: it will draw those of the training"
+    elif holds_out_videos and not entry.segmentation.backend and INPUT not in entry.extra_maps:
+        yield "unseen", "these maps do not say what an unseen scene looks like, so its colours will be wrong:"
+        yield "", "add --reference, for a model that also takes one real frame"
 
 
 def share_lines(entry: params.Entry, footage: Mapping[str, Footage], planned: Mapping[str, Planned]) -> Lines:

@@ -52,6 +52,7 @@ def show(
         *_edge_lines(entry),
         *_extra_map_lines(entry),
         *_clip_lines(entry, clips, len(planned)),
+        *selection_summary.unseen_lines(entry, holds_out_videos=bool(draft.tested) and not draft.choices.keeps_all),
         *selection_summary.share_lines(entry, footage, planned),
         *selection_summary.filter_lines(entry),
         *selection_summary.people_lines(entry, footage),

@@ -3,6 +3,8 @@
 All frames, maps and optical flow of a sequence get the same transform.
 """
 
+from dataclasses import dataclass
+
 import numpy as np
 from jaxtyping import Bool, UInt8
 
@@ -10,6 +12,10 @@ from pipeline import params
 from pipeline.io.keypoints import PARTS
 from pipeline.preprocessing.conditions.transform import Transform
 from pipeline.preprocessing.pose_map import LIMBS, DroppedBodyParts
+
+GAINS = 0.7, 1.1
+INVERTED = 0.15
+"""A recoloured sequence has its contrast scaled by a factor in GAINS, and is a negative with this probability."""
 
 
 def random_transform(random: np.random.Generator, p: params.Augmentation, height: int, width: int) -> Transform:
@@ -42,6 +48,27 @@ def random_dropped_parts(random: np.random.Generator, p: params.Augmentation) ->
 def random_edgeless_classes(random: np.random.Generator, p: params.Augmentation, num_labels: int) -> list[int]:
     """Chooses the classes whose edges are left out in all frames of a sequence."""
     return np.flatnonzero(random.random(num_labels) < p.drop_edges).tolist() if p.drop_edges else []
+
+
+@dataclass(frozen=True)
+class Recolouring:
+    """Permutes the colour channels, and scales their distance from grey. A negative gain inverts them."""
+
+    order: tuple[int, ...] = (0, 1, 2)
+    gain: float = 1.0
+
+    def __call__(self, rgb: UInt8[np.ndarray, "*t h w 3"]) -> UInt8[np.ndarray, "*t h w 3"]:
+        if self == Recolouring():
+            return rgb
+        levels = (127.5 + self.gain * (np.arange(256) - 127.5)).round().clip(0, 255).astype(np.uint8)
+        return np.asarray(levels[rgb.take(self.order, axis=-1)])
+
+
+def random_recolouring(random: np.random.Generator, p: params.Augmentation) -> Recolouring:
+    if random.random() >= p.recolour:
+        return Recolouring()
+    sign = -1 if random.random() < INVERTED else 1
+    return Recolouring(tuple(random.permutation(3).tolist()), sign * random.uniform(*GAINS))
 
 
 def without_edges(

@@ -16,6 +16,7 @@ from models.feature_encoder import class_colours
 from models.maps import halve_size
 from models.video_generator import Generated, State
 from pipeline import params
+from pipeline.inference.references import GUIDANCE
 from pipeline.io.arrays import CONFIDENT
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.preprocessing.conditions.tensors import foreground_from_maps, network_input, window_input
@@ -96,6 +97,8 @@ class Batch:
         extra = {name.removeprefix("extra/"): x for name, x in window.items() if name.startswith("extra/")}
         if "base" in window:
             extra["base"] = _halve_frames(window["base"], halvings)
+        if GUIDANCE in window:
+            extra["guidance"] = window[GUIDANCE].movedim(-1, -3) / 255
         real = _halve_frames(window["real"], halvings)
         return cls(
             maps=maps,

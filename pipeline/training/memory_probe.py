@@ -10,9 +10,11 @@ import pandas as pd
 import torch
 
 from models.frame_generator import FrameGenerator
+from models.reference_generator import GUIDANCE_CHANNELS
 from models.video_generator import VideoGenerator
 from pipeline import params
 from pipeline.errors import InputError, exceeds_cuda_index, is_out_of_memory
+from pipeline.inference.references import GUIDANCE
 from pipeline.params.training import RefinerPhase
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.preprocessing.conditions.tensors import maps_as_tensors
@@ -66,6 +68,8 @@ def blank_window(
             "seen": blank(past + frames, height, width, 3),
             "appearance_id": blank(past + frames, height, width, dtype=torch.int32),
         }
+    if p.generator.reference:
+        window[GUIDANCE] = blank(frames, height, width, GUIDANCE_CHANNELS)
     for stride in strides:
         if groups := frame_groups(step, stride):
             window[f"group_flow/{stride}"] = blank(len(groups), 2, height, width, 2, dtype=torch.float16)

@@ -127,7 +127,7 @@ class OwnObjective:
         num_batches, values = 1 + len(first.accumulated), defaultdict[str, list[Tensor]](list)
         for batch in chain([first], (make_batch() for make_batch in first.accumulated)):
             with autocast(p, step_input):
-                terms = generator.loss(batch.maps, batch.real)
+                terms = generator.loss(batch.maps, batch.real, **batch.extra)
             torch.autograd.backward(scaler.scale(total(terms, dict.fromkeys(terms, 1 / num_batches))))
             for name, term in terms.items():
                 values[name].append(term.detach())
@@ -135,7 +135,7 @@ class OwnObjective:
         return StepLosses({"generator": means}, {name: len(own) / num_batches for name, own in values.items()})
 
     def test_loss(self, generator: Any, step_input: StepInput, p: params.Train) -> dict[str, float]:
-        terms = generator.loss(step_input.batch.maps, step_input.batch.real)
+        terms = generator.loss(step_input.batch.maps, step_input.batch.real, **step_input.batch.extra)
         return {f"test_{name}": float(term) for name, term in terms.items()}
 
 

@@ -4,7 +4,7 @@ import shutil
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
-from functools import cached_property
+from functools import cached_property, partial
 from itertools import groupby
 from pathlib import Path
 from typing import Any
@@ -28,7 +28,7 @@ from pipeline.training.schedule import Schedule, TrainingStep
 from pipeline.training.trainer import Trainer
 from pipeline.training.training_state import TrainingState
 from pipeline.training.validation import Validation, hold_out
-from pipeline.training.windows import Windows, window_size
+from pipeline.training.windows import Windows, stored_guidance, window_size
 
 
 @dataclass(frozen=True)
@@ -38,6 +38,7 @@ class TrainingData:
     clips: Path
     maps: Maps
     optical_flow: Path | None
+    dataset: Path
     training: pd.DataFrame
     validation: pd.DataFrame
     test: pd.DataFrame
@@ -47,7 +48,7 @@ class TrainingData:
         cls, clips: Path, maps: Maps, optical_flow: Path | None, dataset: Path, p: params.TrainingValidation
     ) -> "TrainingData":
         training, validation = hold_out(read_index(dataset, "train"), p)
-        return cls(clips, maps, optical_flow, training, validation, read_index(dataset, "test"))
+        return cls(clips, maps, optical_flow, dataset, training, validation, read_index(dataset, "test"))
 
     def with_at_most(self, count: int | None) -> "TrainingData":
         """Returns the data with at most this many evenly spaced training clips."""
@@ -162,7 +163,8 @@ def build(
             data = data.with_at_most(p.refiner.max_base_clips)
             own_clips = list(data.training["clip"])[devices.rank :: devices.world_size]
             folder = _folder_of_base_frames(work)
-            base_frames = BaseFrames(folder, generator.trainer, data.maps, p.refiner.coarse_side, own_clips)
+            guidance = partial(stored_guidance, data.clips, data.dataset) if p.generator.reference else None
+            base_frames = BaseFrames(folder, generator.trainer, data.maps, p.refiner.coarse_side, own_clips, guidance)
         trainer = setup.refiner_trainer(p.refiner_settings(), data.kind, devices)
         refiner = _part(trainer, RefinerWindows, p.refiner_settings(), data, devices, base_frames=base_frames)
     return Training(p, devices, work, generator, refiner)
@@ -172,7 +174,7 @@ def _part(
     trainer: Trainer, reader: type[Windows], p: params.Train, data: TrainingData, devices: Devices, **options: Any
 ) -> Part:
     options |= {"past_frames": trainer.generator.past_frames, "rank": devices.rank, "world_size": devices.world_size}
-    windows = reader(data.clips, data.optical_flow, data.maps, data.training, p, **options)
+    windows = reader(data.clips, data.optical_flow, data.maps, data.training, p, dataset=data.dataset, **options)
     test_windows = diagnostics.test_windows(windows, data.test) if reader.reads_test_clips else None
     if test_windows and test_windows.kind != data.kind:
         raise InputError(

@@ -1,6 +1,6 @@
 """Training windows for high resolution: downscaled whole frames for the generator, and crops for the refiner."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from copy import deepcopy
 from dataclasses import dataclass, field, replace
 from functools import cached_property
@@ -16,14 +16,16 @@ import torch
 from jaxtyping import Int, UInt8
 from torch import Tensor
 
-from models.refiner import downscaling_factor, subsample
+from models.refiner import downscale, downscaling_factor, subsample
 from models.video_generator import State
 from pipeline import params
+from pipeline.inference.references import GUIDANCE
 from pipeline.io import arrays, outputs
 from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.preprocessing.conditions.tensors import (
     coarse_input,
     foreground_from_maps,
+    guidance_to_tensor,
     maps_as_tensors,
     tensor_to_frames,
 )
@@ -76,7 +78,7 @@ class CoarseWindows(Windows):
         small = {COARSE_MAPS: coarse_input(maps, self.kind, factor).movedim(1, -1)}
         small["faces"] = window.pop("faces") // factor
         small["confidence"] = subsample(window.pop("confidence"), factor)
-        for name in ("before", "real"):
+        for name in window.keys() & {"before", "real", GUIDANCE}:
             small[name] = torch.from_numpy(_downscale_frames(window.pop(name).numpy(), factor))
         for name, flow in window.items():
             small[name] = torch.unflatten(subsample(flow.flatten(0, -4), factor), 0, flow.shape[:-3]) / factor
@@ -101,6 +103,8 @@ class BaseFrames:
     coarse_side: int
     own_clips: list[str]
     """This process generates them at the first read. Others are generated when they are needed and missing."""
+    guidance: Callable[[str, range], Iterator[np.ndarray]] | None = None
+    """Yields that of some frames of a clip, if the generator takes a reference."""
     _lock: Lock = field(default_factory=Lock)
 
     def read(self, clip: str, frames: list[int], size: tuple[int, int]) -> UInt8[np.ndarray, "t h w 3"]:
@@ -116,7 +120,7 @@ class BaseFrames:
         file = self.folder / f"{clip}.zip"
         if not file.is_file():
             with outputs.replacing(file) as new:
-                arrays.write(new, {}, rgb=self._generate(self.maps.for_clip(clip)))
+                arrays.write(new, {}, rgb=self._generate(clip))
         return file
 
     @cached_property
@@ -124,9 +128,11 @@ class BaseFrames:
         return deepcopy(self.trainer.result())  # batch norms would change their running statistics
 
     @torch.no_grad()
-    def _generate(self, maps: Maps) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
+    def _generate(self, clip: str) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
         device = next(self._generator.parameters()).device
         state, window = State(None), list[Tensor]()
+        maps = self.maps.for_clip(clip)
+        guidance = self.guidance(clip, range(len(maps))) if self.guidance else None
         for stored in maps.read_each_frame(range(len(maps))):
             tensors = {name: values[None].to(device) for name, values in maps_as_tensors(stored).items()}
             factor = downscaling_factor(next(iter(stored.values())).shape[:2], self.coarse_side)
@@ -134,7 +140,8 @@ class BaseFrames:
             foreground = foreground_from_maps(small, self.trainer.kind) if self._generator.foreground else None
             has_past = window and not self._generator.each_alone
             window = [*window[1:], small] if has_past else [small] * (self._generator.past_frames + 1)
-            frame, state = self._generator.step(torch.stack(window, dim=1), foreground, state)
+            extra = {"guidance": downscale(guidance_to_tensor(next(guidance), device), factor)} if guidance else {}
+            frame, state = self._generator.step(torch.stack(window, dim=1), foreground, state, **extra)
             yield tensor_to_frames(frame.image[0])
 
 
@@ -151,7 +158,9 @@ class RefinerWindows(Windows):
 
     def with_clips(self, index: pd.DataFrame, p: params.Train) -> Windows:
         folders = self.clips, self.optical_flow, self.maps
-        return RefinerWindows(*folders, index, p, past_frames=self.past_frames, base_frames=self.base_frames)
+        return RefinerWindows(
+            *folders, index, p, past_frames=self.past_frames, dataset=self.dataset, base_frames=self.base_frames
+        )
 
     def _samples(self, excerpt: Excerpt, step: TrainingStep) -> list[Window]:
         assert self.p.refiner
@@ -229,10 +238,10 @@ def _upscale_frames(
     return np.stack(large)[:, : size[0], : size[1]]
 
 
-def _downscale_frames(frames: UInt8[np.ndarray, "t h w 3"], factor: int) -> UInt8[np.ndarray, "t _ _ 3"]:
+def _downscale_frames(frames: UInt8[np.ndarray, "t h w c"], factor: int) -> UInt8[np.ndarray, "t _ _ c"]:
     """Averages the same squares as `models.refiner.downscale`, without converting large frames to floats."""
     height, width = frames.shape[1:3]
-    small = np.empty((len(frames), ceil(height / factor), ceil(width / factor), 3), np.uint8)
+    small = np.empty((len(frames), ceil(height / factor), ceil(width / factor), frames.shape[-1]), np.uint8)
     for frame, out in zip(frames, small, strict=True):
         padded = cv2.copyMakeBorder(frame, 0, -height % factor, 0, -width % factor, cv2.BORDER_REPLICATE)
         cv2.resize(padded, out.shape[1::-1], out, interpolation=cv2.INTER_AREA)

@@ -14,6 +14,7 @@ from models.feature_discriminator import FrameDiscriminator, MotionDiscriminator
 from models.frame_generator import FrameGenerator
 from models.image_generator import FrameByFrame
 from models.perceptual import PerceptualNetwork, mobilenet_v2, vgg19
+from models.reference_generator import ReferenceGenerator
 from models.refiner import RefinedGenerator, Refiner
 from models.video_generator import VideoGenerator
 from pipeline import params
@@ -86,7 +87,7 @@ def vid2vid_trainer(
         )
     if p.generator.residual and not (isinstance(maps.only, ExtraMapCondition) and maps.channels in (1, 3)):
         raise InputError(f"train.generator.residual needs one extra map of 1 or 3 channels, but the maps are {maps}")
-    arguments = generator_arguments(p, maps)
+    arguments, network = generator_arguments(p, maps), _built_in_network(p, network)
     generator = network(**arguments, checkpointing=p.checkpointing)
     if network is VideoGenerator:  # other methods keep their own
         _initialize(generator, p)
@@ -95,6 +96,10 @@ def vid2vid_trainer(
     if p.initial_weights and isinstance(generator, VideoGenerator):
         load_initial_weights(generator, p, maps)
     return _build_trainer(generator, arguments, p, maps, devices)
+
+
+def _built_in_network(p: params.Train, network: type[FrameGenerator] = VideoGenerator) -> type[FrameGenerator]:
+    return ReferenceGenerator if p.generator.reference else network
 
 
 def custom_trainer(p: params.Train, maps: MapKind, devices: Devices, size: tuple[int, int]) -> Trainer:
@@ -119,7 +124,13 @@ def custom_generator(p: params.Train, maps: MapKind) -> CustomGenerator:
     code = {provenance.copy_name(one, file): user_code.sha256(one) for one in files.values() if one != file}
     identity = {"file": file.name, "sha256": user_code.sha256(file), "code": code}
     generator = CustomGenerator(
-        file, maps.channels, p.generator.options, multiple=p.generator.multiple, seed=p.seed, precision=p.precision
+        file,
+        maps.channels,
+        p.generator.options,
+        multiple=p.generator.multiple,
+        seed=p.seed,
+        precision=p.precision,
+        reference=p.generator.reference,
     )
     generator.arguments |= identity
     return generator
@@ -175,6 +186,7 @@ def _new_refiner(p: params.Train, maps: MapKind) -> Refiner:
         static_background=bool(maps.body_channels),
         grey=p.generator.grey,
         each_alone=p.phases()[-1].sequence_frames == 1,
+        reference=p.generator.reference,
     )
 
 
@@ -192,7 +204,7 @@ def write_generator_of_state(state: Path, p: params.Train, maps: MapKind, folder
     saved = read_training_state(state, lazily=True)
     arguments = generator_arguments(p, maps) if p.generator_steps and not p.generator.file else {}
     with torch.device("meta"):
-        generator: FrameGenerator | None = VideoGenerator(**arguments) if arguments else None
+        generator: FrameGenerator | None = _built_in_network(p)(**arguments) if arguments else None
         refiner = _new_refiner(p, maps) if saved["step"] > p.generator_steps else None
     if p.generator.file:
         custom = custom_generator(p, maps)

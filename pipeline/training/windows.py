@@ -3,8 +3,8 @@
 A window depends only on the seed and the number of the step, so a resumed training sees the same windows.
 """
 
-from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
 from typing import ClassVar, TypeVar
@@ -17,12 +17,13 @@ from torch import Tensor
 from torch.utils.data import Dataset, default_collate
 
 from models.discriminator import temporal_groups
-from pipeline import params
+from pipeline import params, paths
 from pipeline.errors import InputError
+from pipeline.inference.references import GUIDANCE
 from pipeline.io import arrays, stored_flow
 from pipeline.io.images.pixels import Region
 from pipeline.preprocessing import eyes
-from pipeline.preprocessing.conditions import objects
+from pipeline.preprocessing.conditions import objects, reference
 from pipeline.preprocessing.conditions.appearance_ids import appearance_ids
 from pipeline.preprocessing.conditions.face import FaceCondition
 from pipeline.preprocessing.conditions.instances import InstanceCondition
@@ -32,8 +33,10 @@ from pipeline.preprocessing.conditions.transform import Transform
 from pipeline.preprocessing.pose_map import DroppedBodyParts
 from pipeline.training.added_objects import AddedObject, CutOut, crop_objects, paste_objects, random_objects
 from pipeline.training.augmentation import (
+    Recolouring,
     random_dropped_parts,
     random_edgeless_classes,
+    random_recolouring,
     random_spacing,
     random_transform,
     without_edges,
@@ -59,6 +62,7 @@ seen, appearance_id        real frames (uint8 b _ h w 3) and instance ids (int32
                            the encoder of `train.appearance`
 faces                      int16 b t 2         (x, y) of the main person's face, -1 if there is none
 base                       uint8 b t h w 3     the refiner's base frames, unless these are its input
+reference/guidance         uint8 b t h w 5     the warped reference frame: see models/reference_generator.py
 extra/NAME                 a further argument of the generator
 """
 
@@ -84,6 +88,9 @@ class Excerpt:
     added: list[AddedObject]
     regions: Sequence[Region] = ()
     """If only crops of the frames are used: where these are in the clip."""
+    has_reference: bool = False
+    """Whether the generator gets the first frame of the clip."""
+    recolour: Recolouring = Recolouring()  # noqa: RUF009  # it is frozen
 
     def take(self, stored: arrays.ArrayView, frames: list[int]) -> np.ndarray:
         """Reads frames for the transform. Compact storage skips the pixels that would be cropped or averaged."""
@@ -120,6 +127,7 @@ class Windows(Dataset[Window]):
         past_frames: int,
         rank: int = 0,
         world_size: int = 1,
+        dataset: Path = Path(),
     ) -> None:
         """Raises InputError if a clip is too short for a window.
 
@@ -127,9 +135,10 @@ class Windows(Dataset[Window]):
 
         `past_frames`: number of past frames that the generator sees.
         `rank` of `world_size`: this process, if several train together.
+        `dataset`: the output of that stage, for `train.generator.reference`.
         """
         self.clips, self.optical_flow, self.maps = clips, optical_flow, maps
-        self.p, self.past_frames = p, past_frames
+        self.p, self.past_frames, self.dataset = p, past_frames, dataset
         self.rank, self.world_size = rank, world_size
         self.index, self.num_frames = index, index["num_frames"].to_numpy()
         longest_window = max(phase.window_frames for phase in p.phases())
@@ -147,7 +156,9 @@ class Windows(Dataset[Window]):
 
     def with_clips(self, index: pd.DataFrame, p: params.Train) -> "Windows":
         """Returns the windows of other clips, for a single process."""
-        return type(self)(self.clips, self.optical_flow, self.maps, index, p, past_frames=self.past_frames)
+        return type(self)(
+            self.clips, self.optical_flow, self.maps, index, p, past_frames=self.past_frames, dataset=self.dataset
+        )
 
     def __getitem__(self, number: int) -> Window:
         step = self.schedule[number]
@@ -181,7 +192,10 @@ class Windows(Dataset[Window]):
             past_maps = self.past_frames
         edgeless = random_edgeless_classes(random, augmentation, self.kind.num_labels)
         added = random_objects(random, self._objects, augmentation.add_things, transform.size) if self._objects else []
-        return Excerpt(clip["clip"], start, spacing, past_frames, past_maps, transform, dropped, edgeless, added)
+        excerpt = Excerpt(clip["clip"], start, spacing, past_frames, past_maps, transform, dropped, edgeless, added)
+        if self.p.generator.reference and random.random() >= augmentation.drop_reference:
+            return replace(excerpt, has_reference=True, recolour=random_recolouring(random, augmentation))
+        return excerpt
 
     def _random_start(self, random: np.random.Generator, length: int, spacing: int) -> tuple[pd.Series, int]:
         """Returns a clip and the first frame of a sequence. All possible first frames are equally likely."""
@@ -217,7 +231,15 @@ class Windows(Dataset[Window]):
 
     def _rgb(self, excerpt: Excerpt, frames: list[int]) -> Tensor:
         stored = excerpt.take(arrays.reading(self.clips / excerpt.clip / "frames.zip")["rgb"], frames)
-        return torch.from_numpy(paste_objects(excerpt.transform.rgb(stored), "rgb", excerpt.added))
+        return torch.from_numpy(paste_objects(excerpt.recolour(excerpt.transform.rgb(stored)), "rgb", excerpt.added))
+
+    def _guidance(self, excerpt: Excerpt, frames: list[int]) -> Tensor:
+        """Warps the whole reference before it is cropped, so that a crop also gets what has moved into it."""
+        if not excerpt.has_reference:
+            return torch.from_numpy(np.stack([reference.without_reference(*excerpt.transform.size)] * len(frames)))
+        whole = np.stack([*stored_guidance(self.clips, self.dataset, excerpt.clip, frames)])
+        rgb, others = (excerpt.transform.rgb(part) for part in np.split(whole, [3], axis=-1))  # OpenCV takes up to 4
+        return torch.from_numpy(np.concatenate([excerpt.recolour(rgb), others], axis=-1))
 
     def _samples(self, excerpt: Excerpt, step: TrainingStep) -> list[Window]:
         """Returns what a sequence adds to the batch."""
@@ -231,10 +253,12 @@ class Windows(Dataset[Window]):
         available = first + excerpt.past_frames
         before = min(max(self.past_frames, for_discriminators), available)
         rgb = self._rgb(excerpt, excerpt.frames(range(first - before, end)))
+        frames = excerpt.frames(range(first, end))
         return {
+            **({GUIDANCE: self._guidance(excerpt, frames)} if self.p.generator.reference else {}),
             "before": rgb[:before],
             "real": rgb[before:],
-            "faces": self._faces(excerpt, excerpt.frames(range(first, end))),
+            "faces": self._faces(excerpt, frames),
             **self._maps(excerpt, excerpt.map_frames(range(first - self.past_frames, end))),
             **self._flow(excerpt, step, strides),
         }
@@ -281,6 +305,13 @@ class Windows(Dataset[Window]):
         pose = self.maps.for_clip(excerpt.clip).files()["pose"]
         positions = excerpt.transform.points(face_positions(pose, frames))
         return torch.from_numpy(np.where(np.isnan(positions), -1, np.rint(positions)).astype(np.int16))
+
+
+def stored_guidance(clips: Path, dataset: Path, clip: str, frames: Iterable[int]) -> Iterator[reference.Guidance]:
+    """Yields the guidance of these frames of a clip, whose first frame is the reference."""
+    first = arrays.reading(clips / clip / "frames.zip")["rgb"][0]
+    for t in frames:
+        yield reference.guidance(first, reference.read_motion(paths.map_motion(dataset, clip), t))
 
 
 def window_size(p: params.Train, clips: pd.DataFrame) -> tuple[int, int]:

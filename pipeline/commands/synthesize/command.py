@@ -47,6 +47,8 @@ def run(**options: Any) -> None:
     inputs = partial(_input_files, model)
     request = replace(request, crf=crf, model_key=model_key(model, request.clip))
     if request.has_folder_output:
+        if request.reference:
+            raise InputError("--reference is for one video: name that with --video, and a file with --out")
         return video_folder.run(request, inputs, partial(_synthesize, model))
     request.require_outputs([*inputs([request])])
     video_folder.require_one_recording(request)
@@ -69,6 +71,10 @@ def _require_supported(model: Model, request: Request) -> None:
         raise InputError(f"--generator: {request.model} has no custom generator: leave it out")
     if (request.first_frames or request.image_generator) and is_custom(model.folder.networks):
         raise InputError("a custom generator begins a video itself: leave out --first-frames and --image-generator")
+    if (request.first_frames or request.image_generator) and model.generator.network.takes_reference:
+        raise InputError(f"{request.model} begins a video with --reference, not --first-frames or --image-generator")
+    if request.reference:
+        model.with_reference(request.reference)  # reports bad images before any work
     model.options(request.seed, request.face, request.whole_frame)
     if not request.video or request.first_frames or request.image_generator:
         require_ability(model.task, "stored_maps", request.model)
@@ -100,6 +106,8 @@ def _synthesize(model: Model, request: Request, on_finish: Callable[[], None] = 
         if not (isinstance(model, MapModel) and model.works_in_segments):
             _run_application(model, request, original)
             return on_finish()
+        if request.reference:
+            model = model.with_reference(input_maps.references(model, request, video))
         rate = input_maps.frame_rate(model, request, video)  # a mistake must not discard an interrupted run
         if request.maps and outputs.work_folder(request.out).exists():  # validate before discarding work
             with arrays.temporary_folder() as scratch:

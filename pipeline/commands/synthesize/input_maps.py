@@ -22,12 +22,14 @@ from pipeline.inference.generate import FrameMaps, generate_single_frames, requi
 from pipeline.inference.generator import TrainedImageGenerator
 from pipeline.inference.map_model import MapModel
 from pipeline.inference.model import Model
+from pipeline.inference.references import References, by_frame
 from pipeline.inference.segments import InferenceState, MappedFrame, MapStream, WorkFolder
 from pipeline.io import arrays, folders, manifest
 from pipeline.io.annotations.label_files import SAMPLE_SIZE
 from pipeline.io.annotations.street_palettes import STREETS, looks_like_street
-from pipeline.io.images.files import IMAGES
-from pipeline.io.recording import DEFAULT_RATE
+from pipeline.io.file_order import sort_by_number
+from pipeline.io.images.files import IMAGES, filter_images, group_by_folder
+from pipeline.io.recording import DEFAULT_RATE, Recording, frame_numbers
 from pipeline.io.video import Video
 from pipeline.io.video.encoding import is_own_result
 from pipeline.io.video.writing import FORMATS
@@ -46,7 +48,9 @@ FAR_SIZE = 1.5
 def input_files(model: Model, request: Request) -> Iterator[Path]:
     """Yields the files that the request may read, and any original video beside them."""
     yield from model.folder.networks.glob("*.safetensors")
-    for given in filter(None, (request.video, request.maps, request.first_frames, request.image_generator)):
+    for given in filter(
+        None, (request.video, request.maps, request.first_frames, request.image_generator, request.reference)
+    ):
         path = given.expanduser()
         yield path
         files = [path / name for name in folders.list_files(path)] if path.is_dir() else []
@@ -239,6 +243,18 @@ def first_frames(model: MapModel, request: Request, maps: list[FrameMaps]) -> np
         notice(f"pix2pixHD is not trained yet, so the video begins with {len(maps)} real frames of the clip")
         return _frames_of_clip(model, request.clip)["rgb"][: len(maps)]
     return None
+
+
+def references(model: MapModel, request: Request, video: Iterable[np.ndarray] | None) -> References:
+    """Returns the images of --reference. If the frames or maps are numbered files, the images have their numbers."""
+    assert request.reference
+    numbers = None
+    if isinstance(video, Recording) and not isinstance(video, Video):
+        numbers = video.numbers
+    elif request.maps and request.maps.is_dir():
+        folders_of_maps = group_by_folder(filter_images(folders.list_files(request.maps)), ".")
+        numbers = frame_numbers(sort_by_number(next(iter(folders_of_maps.values()), []))) or None
+    return by_frame(request.reference, numbers)
 
 
 def _lacks_first_frames(model: MapModel) -> bool:

@@ -67,6 +67,7 @@ class Request:
     device: str | None
     stills: bool = False
     generator: Path | None = None
+    reference: Path | None = None
     crf: int = 0
     model_key: str = ""
     """These two are set once the model is loaded."""
@@ -84,7 +85,7 @@ class Request:
             raise InputError(f"{'--palette' if self.palette else '--scale-maps'} only works with --maps")
         if self.stills:
             self._check_stills()
-        for path in (self.maps, self.first_frames):
+        for path in (self.maps, self.first_frames, self.reference):
             if path and not path.exists():
                 raise InputError(f"{path}: no such folder or file")
         if self.format and not self.has_folder_output and self.out.suffix.lower() != f".{self.format}":
@@ -95,7 +96,7 @@ class Request:
             raise InputError("--stills only works with --maps")
         if self.out.is_file() or self.out.suffix.lower() in (*FORMATS, *IMAGES):
             raise InputError(f"--stills writes one image per map, so --out must be a folder, not {self.out}")
-        for name in ("lossless", "first_frames", "format"):
+        for name in ("lossless", "first_frames", "format", "reference"):
             if getattr(self, name):
                 raise InputError(f"--{name.replace('_', '-')} is for videos: leave it out with --stills")
 
@@ -149,6 +150,8 @@ class Request:
         written = [path.resolve() for path in self.output_paths()]
         ignored = "model", "out", "format", "device", "own_images", "stills", "generator"
         values = {name: value for name, value in vars(self).items() if name not in ignored}
+        if not self.reference:  # as in the keys of earlier releases
+            del values["reference"]
         values["lossless"] = str(self.lossless.resolve()) if self.lossless else None
         values["palette"] = class_lists.load(self.palette).as_attributes() if self.palette else None
         inputs = {name: _file_states(path, written) for name, path in values.items() if isinstance(path, Path)}

@@ -9,7 +9,7 @@ A long video has a subjob for each part. Their results are in the job's folder `
 import json
 import pickle
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -25,7 +25,7 @@ from pipeline.io.store import Store
 from pipeline.runtime import determinism, progress
 from pipeline.runtime.hashing import key_of
 
-FILE = "part.json"
+JSON_FILE, OTHER_FILE = "part.json", "part"
 FEW_PIXELS = 50_000_000
 """With fewer in all clips together, one worker computes all subjobs, because starting others takes seconds."""
 FEW_PIXELS_FOR_IDLE_WORKERS = 1_000_000
@@ -33,61 +33,79 @@ FEW_PIXELS_FOR_IDLE_WORKERS = 1_000_000
 
 
 def with_subjobs(job: Job, dataset: str) -> Job:
-    """Gives the job's context an `in_parts` or a `for_clips` that uses all workers."""
+    """Gives the job's context an `in_parts`, or a `for_clips` and a `clip_files`, that use all workers."""
     if job.stage.per == "sequence":
         return replace(job, context=replace(job.context, in_parts=partial(_in_parts, job)))
     if not job.key_fields:
         return job
-    planned = job.store.root / "planned" / f"{job.stage.name}@{dataset}.parts"
+    split = f".{job.name}" if job.stage.per == "split" else ""
+    planned = job.store.root / "planned" / f"{job.stage.name}@{dataset}{split}.parts"
     few_pixels = FEW_PIXELS_FOR_IDLE_WORKERS if pool.num_idle_workers() > 1 else FEW_PIXELS
-    return replace(job, context=replace(job.context, for_clips=partial(_for_clips, job, planned, [], few_pixels)))
+    subjobs = ClipSubjobs(job, planned, few_pixels)
+    return replace(job, context=replace(job.context, for_clips=subjobs.results, clip_files=subjobs.files))
 
 
-def _for_clips(
-    job: Job,
-    planned: Path,
-    rows: list[Row],
-    few_pixels: int,
-    title: str,
-    calls: Mapping[str, Callable[[], Any]],
-    pixels: int,
-) -> list[Any]:
-    """Returns the result of each call. Raises SubjobsMissing if the workers have to compute some first.
+@dataclass(frozen=True)
+class ClipSubjobs:
+    """Its methods raise SubjobsMissing if the workers have to compute some subjobs first."""
 
-    `rows`: the subjobs of all calls so far. `store prune` keeps them, because they are written to `planned`.
-    """
-    subjobs = [_make_subjob(job, title, clip, call) for clip, call in calls.items()]
-    rows.extend({"clip": subjob.name, "key": subjob.key} for subjob in subjobs)
-    manifest.write(planned, rows)
-    missing = [subjob for subjob in subjobs if not subjob.is_stored()]
-    if missing and pixels >= few_pixels:
-        raise worker.SubjobsMissing(title, missing)
-    outcomes = [worker.compute(subjob) for subjob in progress.track(missing, title, len(missing))]
-    determinism.make_reproducible(job.device, job.threads)  # a subjob has set one thread
-    if failed := [outcome for outcome in outcomes if outcome.state == "failed"]:
-        raise InputError("\n".join(f"{outcome.name}: {outcome.problem}" for outcome in failed))
-    return [json.loads((job.store.path(subjob.key) / FILE).read_text()) for subjob in subjobs]
+    job: Job
+    planned: Path
+    few_pixels: int
+    rows: list[Row] = field(default_factory=list)
+    """The subjobs of all calls so far. `store prune` keeps them, because they are written to `planned`."""
+
+    def results(self, title: str, calls: Mapping[str, Callable[[], Any]], pixels: int) -> list[Any]:
+        subjobs = []
+        for clip, call in calls.items():
+            device = getattr(call, "keywords", {}).get("device", "cpu")
+            subjobs.append(_make_subjob(self.job, title, clip, partial(_write_json, call), JSON_FILE, device))
+        files = self._compute(title, subjobs, pixels)
+        determinism.make_reproducible(self.job.device, self.job.threads)  # a subjob has set one thread
+        return [json.loads(file.read_text()) for file in files]
+
+    def files(self, title: str, calls: Mapping[str, Callable[[Path], None]], pixels: int) -> list[Path]:
+        subjobs = [_make_subjob(self.job, title, clip, call, OTHER_FILE, "cpu") for clip, call in calls.items()]
+        return self._compute(title, subjobs, pixels)
+
+    def _compute(self, title: str, subjobs: list[Job], pixels: int) -> list[Path]:
+        self.rows.extend({"clip": subjob.name, "key": subjob.key} for subjob in subjobs)
+        manifest.write(self.planned, self.rows)
+        missing = [subjob for subjob in subjobs if not subjob.is_stored()]
+        if missing and pixels >= self.few_pixels:
+            raise worker.SubjobsMissing(title, missing)
+        outcomes = [worker.compute(subjob) for subjob in progress.track(missing, title, len(missing))]
+        if failed := [outcome for outcome in outcomes if outcome.state == "failed"]:
+            raise InputError("\n".join(f"{outcome.name}: {outcome.problem}" for outcome in failed))
+        return [self.job.store.path(subjob.key) / subjob.stage.files[0] for subjob in subjobs]
 
 
-def _make_subjob(job: Job, title: str, clip: str, call: Callable[[], Any]) -> Job:
+def _make_subjob(job: Job, title: str, clip: str, call: Callable[[Path], None], file: str, device: str) -> Job:
     assert job.key_fields
     inputs = {}
     for read, keys in job.key_fields["inputs"].items():
+        if read not in STAGES:  # the name of a split
+            continue
         if STAGES[read].clip_by_clip:
             inputs[read] = keys.get(clip)
         else:  # the table of the test split changes with every new clip
             inputs[read] = {name: key for name, key in keys.items() if name != "test"}
-    key = key_of({**job.key_fields, "threads": 1, "inputs": inputs, "part": title})
-    stage = replace(job.stage, function=f"{__name__}:write", per="clip", files=(FILE,))
-    device = getattr(call, "keywords", {}).get("device", "cpu")
-    arguments = {"call": pickle.dumps(call)}  # the driver passes it on, and must not import torch
-    context = StageContext(Path(), device=device)
+    fields = {**job.key_fields, "threads": 1, "inputs": inputs, "part": title}
+    if job.stage.per == "split":  # its settings only choose the clips
+        fields["parameters"] = {}
+    stage = replace(job.stage, function=f"{__name__}:write", per="clip", files=(file,))
+    arguments = {"call": pickle.dumps(call), "file": file}  # the driver passes it on, and must not import torch
+    context, key = StageContext(Path(), device=device), key_of(fields)
     return Job(stage, clip, key, job.store, stage, arguments, context, job.libraries, device, threads=1, code=job.code)
 
 
-def write(call: bytes, context: StageContext) -> None:
-    """Runs the pickled call and saves its result."""
-    (context.out / FILE).write_text(json.dumps(pickle.loads(call)()))
+def write(call: bytes, file: str, context: StageContext) -> None:
+    """Runs the pickled call, which writes this file."""
+    pickle.loads(call)(context.out / file)
+
+
+def _write_json(call: Callable[[], Any], file: Path) -> None:
+    file.write_text(json.dumps(call()))
 
 
 def _in_parts(job: Job, title: str, calls: Sequence[Callable[[Path], None]]) -> list[Path]:

@@ -27,7 +27,7 @@ from pipeline.training import train
 
 TRAINED_AGAIN = (
     "vid2vid is retrained for the tables, "
-    "because other methods cannot use train.initial_weights, train.appearance or train.validation"
+    "because other methods cannot use train.initial_weights, train.appearance, train.validation or a reference frame"
 )
 
 

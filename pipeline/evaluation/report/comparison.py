@@ -20,7 +20,7 @@ from pipeline.evaluation.report.players import PlayerVideo, real_video_caption, 
 from pipeline.io import arrays
 from pipeline.io.split_table import read_index
 from pipeline.io.tables import escape_formula
-from pipeline.params.metrics import METRICS, Metric
+from pipeline.params.metrics import METRICS, WARPED_REFERENCE, Metric
 from pipeline.runtime.progress import track
 from pipeline.training.curves import MAX_POINTS
 from pipeline.training.diagnostics import TEST_LOSS, TEST_WINDOWS
@@ -60,9 +60,13 @@ class TableRow(NamedTuple):
 def write(experiments: Sequence[Evaluated], out: Path) -> list[str]:
     """Writes the page to a new folder. Returns the lines for the terminal."""
     scores = [row for metric in METRICS if (row := _score_row(metric, experiments))]
-    labels, settings = [one.label for one in experiments], _differing_settings(experiments)
+    has_reference = [WARPED_REFERENCE in one.scores for one in experiments]
+    labels = [f"{one.label} (ref.)" if has else one.label for one, has in zip(experiments, has_reference, strict=True)]
+    settings = _differing_settings(experiments)
     clips, are_all_same = _common_clips(experiments)
     notes = [] if are_all_same else ["The test clips differ, so the scores cannot be compared."]
+    if any(has_reference):
+        notes.append("(ref.) marks a model that gets the first real frame of each clip, which is then not scored.")
     if clips:
         scores.append(_wins(list(clips.values())))
         notes.append("With one seed, a small lead can be chance. A clip is won by the lowest ResNet feature distance.")

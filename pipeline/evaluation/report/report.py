@@ -22,7 +22,7 @@ from pipeline.io import arrays
 from pipeline.io.palettes import Class, Palette
 from pipeline.io.split_table import read_index
 from pipeline.params.extra_maps import INPUT
-from pipeline.params.metrics import METHOD_LABELS, METRICS, REAL
+from pipeline.params.metrics import METRICS, REAL, WARPED_REFERENCE, method_labels
 from pipeline.preprocessing.conditions.edges import EdgeCondition
 from pipeline.preprocessing.conditions.maps import MapKind, Maps
 from pipeline.preprocessing.segmenter.scores import label_scores
@@ -69,7 +69,9 @@ def run(
         ],
         "live": _live_input(kind),
         "has_generator": bool(training.generator_steps),
-        "can_be_played": bool(training.generator_steps) and not training.generator.file,
+        "can_be_played": bool(training.generator_steps)
+        and not (training.generator.file or training.generator.reference),
+        "takes_reference": training.generator.reference,
         "has_refiner": training.trains_refiner,
         "sees_real_edges": bool(kind.palette) and kind.has(EdgeCondition),
         "takes_video": not kind.palette,
@@ -99,7 +101,7 @@ def _label_miou(clips: Path, maps: Maps, clip: str) -> float | None:
 def score_values(evaluate: Path, real: str) -> dict[str, Any]:
     """Returns the values for the table of scores. `real` is the name of the real video there."""
     scores = json.loads((evaluate / "metrics.json").read_text())
-    methods = {key: name for key, name in {**METHOD_LABELS, REAL: real}.items() if key in scores}
+    methods = {key: real if key == REAL else label for key, label in method_labels(scores).items()}
     return {"metrics": METRICS, "methods": methods, "scores": scores}
 
 
@@ -125,15 +127,18 @@ def _write_videos(
     """
     name, first, num_frames = row["clip"], row["start"], row["num_frames"]
     real = arrays.reading(clips / name / "frames.zip")
-    made = arrays.reading(synthesize / name / "frames.zip")["rgb"]  # begins with frame `first` of the clip
+    saved = arrays.reading(synthesize / name / "frames.zip")  # begins with frame `first` of the clip
+    made = saved["rgb"]
     clip_maps = maps.for_clip(name)
-    stored = (
+    stored: tuple[PlayerVideo, ...] = (
         PlayerVideo("made", "made by vid2vid", lambda t: made[t]),
         PlayerVideo(
             "maps", f"from these {' and '.join(clip_maps.kind.names())}", lambda t: clip_maps.picture(first + t)
         ),
         PlayerVideo("real", real_video_caption(real), lambda t: real["rgb"][first + t]),
     )
+    if WARPED_REFERENCE in saved:
+        stored += (PlayerVideo("warped", "the reference, warped along the maps", saved[WARPED_REFERENCE].__getitem__),)
     videos = shown_as(stored, clips / name, synthesize / name, first)
     num_frames = videos[0].num_frames or num_frames
     stills = [videos[0].frame(t) for t in np.linspace(0, num_frames - 1, STILLS).round().astype(int).tolist()]

@@ -4,6 +4,7 @@ If a face or person is missing in some frames of a clip, the longest stretch wit
 Clips whose longest stretch is too short are left out.
 """
 
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -13,8 +14,9 @@ import pandas as pd
 from pipeline import params, paths
 from pipeline.context import StageContext
 from pipeline.errors import InputError
-from pipeline.io import arrays, manifest, palettes
+from pipeline.io import arrays, manifest, outputs, palettes
 from pipeline.io.palettes import Palette
+from pipeline.preprocessing.conditions import reference
 from pipeline.preprocessing.conditions.maps import Maps
 
 POINTS = ("keypoints", "landmarks", "irises")
@@ -27,7 +29,7 @@ def run_split(
     """Writes the tables of one split.
 
     `SPLIT.parquet` has the clips to use, and `SPLIT_classes.csv` the share of each class. A third lists the clips that
-    are left out.
+    are left out. With `p.map_motion`, `map_motion/CLIP.zip` has the motion of each clip's maps.
     """
     if split == "test" and not manifest.clips(clips, split):  # only scores need any
         only_columns = pd.DataFrame(included_clips(clips, "train", [])).assign(start=0).head(0)
@@ -51,6 +53,8 @@ def run_split(
             raise InputError(f"{clip}: the maps are {own_kind}, but those of {rows[0]['clip']} are {kind}")
         if kind.palette:
             pixels += _count_labels(files["segmentation"]["label"], used, kind.palette, clip)
+    if p.map_motion:
+        _store_map_motion(rows, maps, context)
     pd.DataFrame(rows).to_parquet(context.out / f"{split}.parquet", index=False)
     if kind.palette:
         names = {**kind.palette.names(), palettes.VOID: "void"}
@@ -58,6 +62,19 @@ def run_split(
             {"id": list(names), "class": list(names.values()), "share": pixels[list(names)] / pixels.sum()}
         )
         shares.to_csv(context.out / f"{split}_classes.csv", index=False, float_format="%.6f", lineterminator="\n")
+
+
+def _store_map_motion(rows: list[dict[str, Any]], maps: Maps, context: StageContext) -> None:
+    calls = {row["clip"]: partial(reference.write_motion, maps.for_clip(row["clip"])) for row in rows}
+    files = [paths.map_motion(context.out, clip) for clip in calls]
+    files[0].parent.mkdir(exist_ok=True)
+    if context.clip_files:
+        pixels = sum(row["num_frames"] * row["width"] * row["height"] for row in rows)
+        for cached, file in zip(context.clip_files("motion of the maps", calls, pixels), files, strict=True):
+            outputs.link_or_copy(cached, file)
+    else:
+        for write, file in zip(calls.values(), files, strict=True):
+            write(file)
 
 
 def included_clips(clips: Path, split: str, exclude: list[str]) -> list[dict[str, Any]]:

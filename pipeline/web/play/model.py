@@ -56,6 +56,8 @@ class TrainedModel:
                 "the size of its clips"
             )
         self.generator = self.model.generator
+        if self.generator.network.takes_reference:
+            raise InputError(f"{name} takes a reference frame, which play and --onnx cannot give it: use synthesize")
         self.kind: MapKind = self.generator.kind
         require_ability(self.task, ability, self.name)
         if isinstance(self.generator.network, RefinedGenerator):
