@@ -50,7 +50,7 @@ MASK_HELP = "for an edit: {} the thing in this mask, or folder of masks; may be 
 PAIRS_HELP = "for pairs: the folder, video or pattern in PATH with the {0}s; default: train_{1}, train{1} or {1}"
 FOLDER_HELP = "the folder of the {} in PATH, if there is a choice"
 PAIRS_REMEDY = "pairs take --input and --target"
-TRAINS_HERE = Conflict(("--for", "--size"), "the first is for training here, and the second for other trainers")
+TRAINS_HERE = Conflict(("--for", "--size"), "--for and --size are for other trainers, so choose one")
 
 GENERAL_OPTIONS = (
     Option(

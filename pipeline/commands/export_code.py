@@ -2,7 +2,11 @@
 
 import json
 import shutil
+from contextlib import chdir
 from pathlib import Path
+from tempfile import TemporaryDirectory
+
+import torch
 
 from pipeline import paths
 from pipeline.engine.needed_weights import weight_settings
@@ -20,7 +24,7 @@ def complete(folder: Path, file: Path) -> None:
 
     That folder already has the code that the training has tracked.
     """
-    TrainedGenerator(folder, "cpu", file)  # so that its imports are known
+    _generate_frame(folder, file)  # so that its imports are known
     copies, record = folder / provenance.OWN_FILES, provenance.read(folder)
     code = {provenance.copy_name(paths.as_setting(one), file): one for one in (file, *user_code.imported_files(file))}
     for name, needed in (code | _weights(folder)).items():
@@ -50,12 +54,21 @@ def _weights(folder: Path) -> dict[str, Path]:
     return files
 
 
+@torch.no_grad()
+def _generate_frame(folder: Path, file: Path) -> None:
+    """Loads the model, and runs it on blank maps of its training size, because `forward` may import further files."""
+    generator, clips = TrainedGenerator(folder, "cpu", file), provenance.read(folder)["settings"]["clips"]
+    generator.network(torch.zeros(1, 1, generator.kind.channels, clips["height"], clips["width"]), None, None)
+
+
 def _try_copy(folder: Path, copy: Path) -> None:
+    folder, copy = folder.absolute(), copy.absolute()
     try:
-        TrainedGenerator(folder, "cpu", copy)
+        with TemporaryDirectory() as empty, chdir(empty):
+            _generate_frame(folder, copy)
     except InputError as error:
         update_description(folder, **{SELF_CONTAINED: False})
-        problem = str(error).replace(f"{folder.absolute()}/", "")
-        notice(f"warning: the export loads only in this project ({problem}): add that file to train.generator.code")
+        problem = str(error).replace(f"{folder}/", "")
+        notice(f"warning: the export fails elsewhere ({problem}): if it lacks a file, add that to train.generator.code")
     for compiled in [*folder.rglob("__pycache__")]:
         shutil.rmtree(compiled)

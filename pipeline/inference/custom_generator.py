@@ -147,7 +147,9 @@ class CustomGenerator(FrameGenerator):
             if self.has_objective:
                 self.loss(maps[:, :num_frames], torch.rand(2, num_frames, 3, height, width, device=device))
         if names := self._lazy_weights():
-            raise InputError(f"{self.file}: the first frames do not use {format_names(names)}: give them their size")
+            raise InputError(
+                f"{self.file}: the first frames do not use {format_names(names)}: replace these lazy layers"
+            )
 
     def _lazy_weights(self) -> list[str]:
         return [name for name, weight in self.module.named_parameters() if is_lazy(weight)]
@@ -229,7 +231,7 @@ def seeded(device: torch.device, *numbers: int) -> Iterator[None]:
 
 
 def _build(file: Path, map_channels: int, options: dict[str, Any], seed: int) -> nn.Module:
-    with seeded(torch.device("cpu"), seed):  # apart from `build`, because a process imports the file only once
+    with seeded(torch.device("cpu"), seed):  # the import has its own seed, because it runs once per process
         build = user_code.bind_build(file, map_channels, options=deepcopy(options), where="train.generator")
     with seeded(torch.device("cpu"), seed), user_code.naming_the_line(file):
         module = build()

@@ -33,9 +33,10 @@ def load_custom(folder: Path, description: dict[str, Any], file: Path | None) ->
     is_copy = description.get(SELF_CONTAINED) and absolute.is_relative_to(copies)
     with user_code.in_copied_project(copies, absolute) if is_copy else nullcontext():
         network = CustomGenerator(absolute if is_copy else file, **arguments)
-    tracked = {Path(name).name for name in description["generator"].get("code", {})}
-    imported = [one for one in user_code.imported_files(network.file) if one.name in tracked]
-    for edited in provenance.edited_since_training(folder, [file, *imported]):
+    tracked = [Path(name) for name in description["generator"].get("code", {})]
+    imported = [one for one in user_code.imported_files(network.file) if one.name in {one.name for one in tracked}]
+    data = [(copies if is_copy else Path()) / name for name in tracked if name.suffix != ".py"]
+    for edited in provenance.edited_since_training(folder, [file, *imported, *filter(Path.is_file, data)]):
         notice(f"warning: {edited} differs from the file that trained this model, which has a copy in own_files/")
     try:
         network.load_state_dict(weights)

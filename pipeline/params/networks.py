@@ -88,7 +88,10 @@ class Generator(Section):
 
     def own_files(self) -> dict[str, Path]:
         """Returns the file of a custom generator and those of `code`, by their paths from the folder of params.yaml."""
-        files = {self.file: self.path} if self.file and self.path else {}
+        return ({self.file: self.path} if self.file and self.path else {}) | self.code_files()
+
+    def code_files(self) -> dict[str, Path]:
+        files: dict[str, Path] = {}
         for entry in self.code:
             path = Path(entry).expanduser()
             files |= {Path(entry, file.relative_to(path)).as_posix(): file for file in user_code.list_files(path)}

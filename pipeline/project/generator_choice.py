@@ -35,12 +35,22 @@ class GeneratorChoice:
         with suppress(InputError):  # the settings are not complete yet, so they may be refused
             kind = expected_kind(dataset, load(paths.PARAMS).with_dataset(dataset, settings), STAGES)
         takes_reference = settings["train"]["generator"].get("reference", False)
-        return generator_file.in_own_process(self.file, _inspect, self.file, kind, size, takes_reference)
+        try:
+            return generator_file.in_own_process(self.file, _inspect, self.file, kind, size, takes_reference)
+        except InputError as error:
+            if kind:
+                raise
+            raise InputError(
+                f"{error}. Its maps are not known yet, so it got 3 channels, and then 1: if it needs others, leave out "
+                f"--generator, run `vid2vid run {dataset} --stage dataset`, and then set train.generator.file"
+            ) from None
 
 
 def _inspect(file: Path, kind: MapKind | None, size: tuple[int, int], reference: bool) -> tuple[Tag, dict[str, Any]]:
     """Lists the default options, too, because `dvc exp run -S` changes only those that are listed."""
-    from pipeline.inference.custom_generator import CustomGenerator  # these import torch
+    import torch  # it takes seconds
+
+    from pipeline.inference.custom_generator import CustomGenerator
     from pipeline.inference.size_multiple import find_multiple
 
     after_channels = [*inspect.signature(user_code.import_file(file).build).parameters.values()][1:]
@@ -48,7 +58,10 @@ def _inspect(file: Path, kind: MapKind | None, size: tuple[int, int], reference:
     generator = generator_file.with_possible_maps(
         lambda maps: CustomGenerator(file, maps.channels, options, reference=reference), kind
     )
-    multiple = find_multiple(generator, size) or 1
+    generator.multiple = multiple = find_multiple(generator, size) or 1
+    if generator.has_objective:
+        with suppress(InputError), torch.no_grad():  # it may import further files; the check reports its errors
+            generator.loss(*(torch.rand(1, 2, c, *size[::-1]) for c in (generator.arguments["map_channels"], 3)))
     code = [paths.as_setting(imported).as_posix() for imported in user_code.imported_files(file)]
     settings = {"file": str(file), "options": options, "code": code, "multiple": multiple}
     return "own_objective" if generator.has_objective else "own_network", settings

@@ -38,6 +38,8 @@ BATCH_SIZE = 2
 """With 1, a state would pass whose first axis is not the batch."""
 TOLERANCE = 1e-3
 """A frame may exceed [-1, 1] by this much, through rounding."""
+LATE = 0.9
+"""After this share of the steps, a scheduler should still have a learning rate."""
 SAME_LEVELS = 1
 """Two frames are the same if no value differs by more than this, of 255."""
 
@@ -67,21 +69,23 @@ class RandomWindows(Windows):
 
 
 def rehearse(p: params.Train, kind: MapKind, size: tuple[int, int], device: str) -> list[str]:
-    """Returns warnings. Raises InputError if the generator fails, or gives other frames after loading."""
-    assert p.generator.path
-    with TemporaryDirectory() as work, user_code.naming_the_line(p.generator.path):
+    """Returns the lines to print. Raises InputError if the generator fails, or gives other frames after loading."""
+    file = p.generator.path
+    assert file
+    with TemporaryDirectory() as work, user_code.naming_the_line(file):
         check = GeneratorCheck(p, RandomWindows(_settings(p), kind, size), Devices(device, alone=True), Path(work))
         try:
-            return [f"warning: {p.generator.file}: {warning}" for warning in check.run()]
+            warnings = [f"warning: {file}: {warning}" for warning in check.run()]
         except Diverged:
-            return [f"warning: {p.generator.file}: its loss is NaN or infinite on random maps, which ends the check"]
+            return [f"warning: {file}: its loss is NaN or infinite on random maps, so it is not checked further"]
+    return [f"{file} trains, resumes and loads on random maps of {size[0]}x{size[1]}", *warnings]
 
 
 def _settings(p: params.Train) -> params.Train:
-    """Returns those of a trial with small batches. Of our losses, only L1 stays, which needs no download."""
+    """Returns those of a trial with small batches. Of the losses, only L1 stays, which needs no download or data."""
     weights = params.Weights(**dict.fromkeys(params.Weights.model_fields, 0.0) | {"reconstruction": 1.0})
     changes: dict[str, Any] = {"weights": weights, "discriminators_see": "maps_and_frames", "face_discriminator": None}
-    changes |= {"accumulate": min(p.accumulate, 2), "compile": False}
+    changes |= {"accumulate": min(p.accumulate, 2), "compile": False, "losses": {}}
     small = p.with_phases(lambda phase: {"batch_size": min(phase.batch_size, BATCH_SIZE), "discriminators": False})
     trial = trial_settings(small, 2 * max(phase.window_frames for phase in p.phases()))
     return trial.model_copy(update=changes | {"validation": p.validation.model_copy(update={"every": None})})
@@ -99,6 +103,8 @@ class GeneratorCheck:
         """Yields warnings."""
         training, state = self._new_training()
         trainer = training.parts[0].trainer
+        setup.require_suitable_objective(trainer.generator, self.p)
+        self._require_range(trainer.generator)
         yield from self._first_steps(training, state)
         state.save()
         self._take_steps(training, state, [state.step + 1])
@@ -106,7 +112,7 @@ class GeneratorCheck:
         if not self._has_negative_values(trainer.generator):
             yield "its frames are never negative, so no pixel can be darker than grey: return values from -1 to 1"
         self._require_same_frames(training, state.step)
-        self._require_whole_schedule(trainer)
+        yield from self._try_whole_schedule(trainer)
         del training, state, trainer  # the resumed training needs the memory
         gc.collect()
         changed = _changed(weights, self._weights_after_resuming())
@@ -146,17 +152,23 @@ class GeneratorCheck:
             yield f"no weight has changed in {len(numbers)} steps: check the learning rate and the loss"
 
     @torch.no_grad()
-    def _has_negative_values(self, generator: FrameGenerator) -> bool:
-        """Generates two frames in float32, as previews do. Raises InputError if they exceed the range."""
-        width, height = self.windows.size
-        maps = torch.rand(BATCH_SIZE, 2, self.windows.kind.channels, height, width, device=self.devices.device)
-        frames = generator(maps, None, None).image
-        if not (largest := float(frames.abs().max())) <= 1 + TOLERANCE:
+    def _random_frames(self, generator: FrameGenerator, *shape: int, gain: float = 1.0) -> torch.Tensor:
+        """Generates a batch of videos in float32, as previews do."""
+        maps = torch.rand(*shape, self.windows.kind.channels, *self.windows.size[::-1], device=self.devices.device)
+        frames: torch.Tensor = generator(0.5 + gain * (maps - 0.5), None, None).image
+        return frames
+
+    def _require_range(self, generator: FrameGenerator) -> None:
+        largest = float(self._random_frames(generator, BATCH_SIZE, 2).abs().max())  # the second frame gets a state
+        if not largest <= 1 + TOLERANCE:
             problem = f"forward must return values in [-1, 1], not {largest:.3g}: end it with tanh or clamp"
             raise InputError(f"{self.p.generator.file}: {problem}")
+
+    def _has_negative_values(self, generator: FrameGenerator) -> bool:
+        frames = self._random_frames(generator, 1, 1)
         if frames.min() >= 0:  # an untrained network may return little but its biases, unless its input is large
             with suppress(InputError):
-                frames = generator(1000 * torch.randn_like(maps[:1, :1]), None, None).image
+                frames = self._random_frames(generator, 1, 1, gain=1000)
         return bool(frames.min() < 0 or frames.max() == 0)  # a head may start with zeros
 
     def _require_same_frames(self, training: Training, step: int) -> None:
@@ -175,10 +187,14 @@ class GeneratorCheck:
                 "keep what changes in parameters or buffers, and draw random numbers from the global generators"
             )
 
-    def _require_whole_schedule(self, trainer: Trainer) -> None:
+    def _try_whole_schedule(self, trainer: Trainer) -> Iterator[str]:
+        steps = self.p.last_step
         for scheduler in trainer.schedulers.values():
-            with as_input_error(f"{self.p.generator.file}: its scheduler must last for {self.p.last_step} steps"):
-                scheduler.load_state_dict({"steps": self.p.last_step})
+            with as_input_error(f"{self.p.generator.file}: its scheduler must last for {steps} steps"):
+                scheduler.load_state_dict({"steps": (late := int(LATE * steps))})
+                if scheduler.rate <= 0:
+                    yield f"its scheduler has the learning rate 0 at step {late} of {steps}: lengthen it"
+                scheduler.load_state_dict({"steps": steps})
 
     def _weights_after_resuming(self) -> dict[str, torch.Tensor]:
         training, state = self._new_training()

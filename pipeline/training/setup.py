@@ -105,15 +105,19 @@ def _built_in_network(p: params.Train, network: type[FrameGenerator] = VideoGene
 def custom_trainer(p: params.Train, maps: MapKind, devices: Devices, size: tuple[int, int]) -> Trainer:
     torch.manual_seed(p.seed)
     generator = custom_generator(p, maps)
-    if generator.has_objective and p.own_terms():
-        raise InputError(f"{generator.file} has its own loss, which replaces train.losses: move those terms there")
-    if p.accumulate > 1 and not generator.has_objective:
-        raise InputError(f"train.accumulate needs a method `loss` in {generator.file}: raise train.batch_size instead")
+    require_suitable_objective(generator, p)
     generator.place(devices.device)
     generator.initialize_lazy_layers(size, p.window_frames)
     devices.broadcast(generator)  # `build` may draw random numbers that we cannot seed
     objective = OwnObjective() if generator.has_objective else None
     return _build_trainer(generator, generator.arguments, p, maps, devices, objective)
+
+
+def require_suitable_objective(generator: Any, p: params.Train) -> None:
+    if generator.has_objective and p.own_terms():
+        raise InputError(f"{generator.file} has its own loss, which replaces train.losses: move those terms there")
+    if p.accumulate > 1 and not generator.has_objective:
+        raise InputError(f"train.accumulate needs a method `loss` in {generator.file}: raise train.batch_size instead")
 
 
 def custom_generator(p: params.Train, maps: MapKind) -> CustomGenerator:

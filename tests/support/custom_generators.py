@@ -107,6 +107,7 @@ from models.networks import Net
 
 class Mine(Net):
     def forward(self, maps, state):
+        import late
         return super().forward(maps + 0.1 * torch.randn_like(maps)), None
 
     def loss(self, maps, real):
@@ -131,12 +132,12 @@ class Net(nn.Conv2d):
         assert x.shape[-1] % 32 == x.shape[-2] % 32 == 0
         return (self.gain * super().forward(x)).tanh()
 """
-CLONED = ["repo/models/networks.py", "repo/util/__init__.py", "repo/util/config.py"]
+CLONED = ["late.py", "repo/models/networks.py", "repo/util/__init__.py", "repo/util/config.py"]
 
 
 def write_cloned(folder: Path, gain: float) -> None:
     """Writes mine.py around a repository with its own `models`. It starts from weights for maps of one channel."""
-    for name, text in zip(["mine.py", *CLONED], [AROUND_CLONE, NETWORKS, "", f"GAIN = {gain}\n"], strict=True):
+    for name, text in zip(["mine.py", *CLONED], [AROUND_CLONE, "", NETWORKS, "", f"GAIN = {gain}\n"], strict=True):
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_text(text)
     Path("start").mkdir(exist_ok=True)

@@ -169,6 +169,8 @@ def model_key(model: Model, clip: str | None) -> str:
     files = [file for place in places for pattern in MODEL_FILES for file in sorted(place.glob(pattern))]
     if folder.generator_file and folder.generator_file.is_file():
         files += [folder.generator_file, *user_code.imported_files(folder.generator_file)]
+    if folder.entry:
+        files += filter(Path.is_file, folder.entry.train.generator.code_files().values())
     if clip and folder.entry:
         files += [place / f"{stage}.zip" for stage, place in sorted(Maps.of_clip(model.name, clip).folders.items())]
     settings = None

@@ -93,7 +93,7 @@ def check(p: params.Train, kind: MapKind | None, size: tuple[int, int], device: 
             f"warning: {file} imports files whose edits retrain nothing: "
             f"add {yaml_file.in_one_line(missing)} to train.generator.code"
         )
-    return [f"{file} trains, resumes and loads on random maps of {size[0]}x{size[1]}", *lines]
+    return lines
 
 
 def _advice_on_size(p: params.Train, kind: MapKind | None, size: tuple[int, int]) -> str:

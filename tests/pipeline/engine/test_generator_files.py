@@ -2,6 +2,7 @@
 
 import re
 import shutil
+import sys
 from pathlib import Path
 from textwrap import indent
 
@@ -46,6 +47,12 @@ ORDERED = """mine = Mine(map_channels, width)
     return mine"""
 
 
+@pytest.fixture(autouse=True)
+def own_import_path(monkeypatch):
+    """The folder of a generator stays on the path, for what `forward` imports."""
+    monkeypatch.setattr("sys.path", [*sys.path])
+
+
 def scheduled(scheduler, result="o, s"):
     return f"o = torch.optim.AdamW(self.parameters()); s = torch.optim.lr_scheduler.{scheduler}; return {result}"
 
@@ -73,6 +80,7 @@ def check():
         (RETURN, "return frame, frame", "the state must be a tuple of tensors"),
         (RETURN, "return frame, (frame, frame[0])", r"state\[1\] must be a tensor with the batch first"),
         (RETURN, "return frame * 255, None", r"values in \[-1, 1\]"),
+        (RETURN, "return frame * torch.nan, None", r"values in \[-1, 1\], not nan"),
         (RETURN, "return frame.detach(), None", "has no gradient"),
         ("state[0]", "state[1]", "^mine.py, line 13: IndexError"),
         ("return Mine(", "Mine(", "build must return a torch.nn.Module, not None"),
@@ -107,6 +115,7 @@ def test_a_mistake_is_named(project, old, new, expected):
             "self.head(torch.utils.checkpoint.checkpoint(self.body, use_reentrant=True, *(",
             "body.0.weight.* got no gradient",
         ),
+        (OPTIMIZER, scheduled("LambdaLR(o, lambda n: max(0, 1 - n / 10))"), "learning rate 0 at step 4. of"),
         (METHODS, COUNTING_LOSS, "resuming changes body.0.weight"),
         ("import torch\n", "import torch, my_layers\n", r"add \[my_layers.py\] to train.generator.code"),
     ],
@@ -115,7 +124,7 @@ def test_a_mistake_is_named(project, old, new, expected):
 def test_a_doubtful_generator_only_gets_a_warning(project, capsys, old, new, expected):
     Path("my_layers.py").touch()
     checkpointed = {"dim=1)))": "dim=1).detach(),)))"} if "checkpoint" in new else {}
-    use(write_generator(Path("mine.py"), {old: new} | checkpointed))
+    use(write_generator(Path("mine.py"), {old: new} | checkpointed), steps=50, earlier_phases=[])
     assert re.search(f"warning: .*{expected}", check() + capsys.readouterr().err)
 
 
@@ -151,7 +160,7 @@ def test_two_repositories_keep_their_own_modules(project):
         write_cloned(Path(name), gain)
     built = [CustomGenerator(Path(name, "mine.py"), 1, {}) for name in "aba"]
     assert [generator.module.gain for generator in built] == [1, 2, 1]
-    assert user_code.imported_files(Path("a/mine.py")) == [project / "a" / name for name in CLONED]
+    assert user_code.imported_files(Path("a/mine.py")) == [project / "a" / name for name in CLONED[1:]]
 
 
 def test_code_counts_in_the_key_without_compiled_files(project):
@@ -162,7 +171,7 @@ def test_code_counts_in_the_key_without_compiled_files(project):
     for ignored in ("repo/.git/HEAD", "repo/util/__pycache__/config.pyc"):
         Path(ignored).parent.mkdir()
         Path(ignored).touch()
-    assert list(load(paths.PARAMS).entry("smoke").train.own_hashes()) == ["mine.py", *CLONED]
+    assert list(load(paths.PARAMS).entry("smoke").train.own_hashes()) == ["mine.py", *CLONED[1:]]
     change_generator(code=["."])
     with pytest.raises(InputError, match="holds the results of the project"):
         load(paths.PARAMS).entry("smoke")
