@@ -35,6 +35,7 @@ nav:
   - Models:
       - docs/guide/training.md
       - docs/guide/inference.md
+      - docs/guide/reference-frame.md
       - docs/guide/custom-code.md
       - docs/guide/paper.md
       - docs/guide/export.md

@@ -33,7 +33,8 @@ PURPOSES = {
     "captions": "Generates a caption from a few frames of each clip.",
     "quality": "Measures the quality of each clip's conditioning maps.",
     "quality_page": "Shows the clips beside their conditioning maps, the most doubtful first.",
-    "dataset": "Checks that each clip's files fit together, and lists the clips and their classes.",
+    "dataset": "Checks that each clip's files fit together, and lists the clips and their classes. "
+    "For a reference frame, it also stores the motion of their maps.",
     "train": "Trains the video generator.",
     "train_image_generator": "Trains the image generator, which generates the first frames of a video.",
     "synthesize": "Runs inference on the test clips.",

@@ -215,6 +215,19 @@ CASES = {
         },
         prepare=own_loss,
     ),
+    "reference": Case(
+        ["train", "synthesize"],
+        {
+            **GIVEN,
+            "dataset": {"map_motion": True},
+            "train": {
+                **SHORT,
+                "steps": 1,
+                "generator": {"reference": True, "downsamplings": 1},
+                "refiner": {"coarse_side": 16, "crop": 16, "width": 4, "single_frame_steps": 0, "steps": 2},
+            },
+        },
+    ),
     "spade": custom_generator("recurrent_spade.py", levels=1),
     "flow_matching": custom_generator("flow_matching.py", levels=1, steps=1),
     "segformer": Case(

@@ -18,6 +18,7 @@ from pipeline import params
 from pipeline.evaluation import perceptual_distance, video_fid
 from pipeline.evaluation.baselines.methods import METHODS
 from pipeline.inference.generate import generate, generate_single_frames
+from pipeline.inference.references import GUIDANCE
 from pipeline.io import palettes
 from pipeline.params.preprocessing import HUB_EFFICIENTNET
 from pipeline.preprocessing.backends.optical_flow import ptlflow
@@ -28,6 +29,7 @@ from pipeline.preprocessing.conditions.instances import InstanceCondition
 from pipeline.preprocessing.conditions.labels import LabelCondition
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.preprocessing.conditions.pose import PoseCondition
+from pipeline.preprocessing.conditions.reference import without_reference
 from pipeline.preprocessing.segmenter import outlines
 from pipeline.preprocessing.segmenter.gradient_training import OPTIMIZERS
 from pipeline.preprocessing.segmenter.network import FineSegmenter, Segmenter
@@ -157,6 +159,8 @@ def _synthesize(entry: params.Entry) -> None:
     """Generates the first frames as the entry says, and two more."""
     kind, image, devices = kind_of(entry), entry.train_image_generator, Devices("cuda")
     maps, past = kind.blank(entry.clips.height, entry.clips.width), entry.train.generator.past_frames
+    if entry.train.generator.reference:
+        maps[GUIDANCE] = without_reference(entry.clips.height, entry.clips.width)
     first_frames = None
     with mock.patch.multiple(setup, path_of=mock.DEFAULT, load_weights=mock.DEFAULT):
         p = entry.train

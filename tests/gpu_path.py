@@ -211,14 +211,15 @@ def large(name: str = "", *chosen: str) -> Iterator[dict[str, Any]]:
                 yield {"what": f"{entry_name}: {part}", **on_fake_gpu(work)}
 
 
-def recipe(task: str = "edges") -> Iterator[dict[str, Any]]:
+def recipe(task: str = "edges", reference: str = "") -> Iterator[dict[str, Any]]:
     """What `vid2vid new --gpus 1` writes for a task at 1920x1080, or for a `street` at 2048x1024."""
+    choices = Choices(gpus=1, resolution="1080p", reference=bool(reference))
     width, height = (2048, 1024) if task == "street" else (1920, 1080)
     with TemporaryDirectory() as project, chdir(project), redirect_stdout(sys.stderr):
         shutil.copy(PARAMS, paths.PARAMS)
         scene = cv2.resize(np.random.default_rng(0).integers(0, 255, (27, 49, 3), np.uint8), (width + 40, height))
         video.write_mp4(Path("a.mp4"), (scene[:, t : t + width].copy() for t in range(20)), "25/1", 30)
-        new_from_footage.run("a", Path("a.mp4"), task, quick=False, choices=Choices(gpus=1, resolution="1080p"))
+        new_from_footage.run("a", Path("a.mp4"), task, quick=False, choices=choices)
         entry = load(paths.PARAMS).entry("a")
     entry = entry.model_copy(update={"tables": entry.tables.model_copy(update={"methods": ["vid2vid"]})})
     for part, work in gpu_networks.parts(entry, []):

@@ -35,6 +35,7 @@ LARGE = {
 """The most gigabytes that each needs, as on that page. All parts would take a quarter of an hour."""
 REFINED = (
     "recipe street",
+    "recipe edges --reference",
     "recipe face",
     "recipe person",
     "large cityscapes-fast segmentation_model segmentation 2 4 synthesize",

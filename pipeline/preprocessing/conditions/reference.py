@@ -28,9 +28,11 @@ MOTION_SIDE = 120
 BLUR = 0.7
 """The standard deviation of an outline's blur, in pixels. A line of one pixel has no gradient to follow."""
 MATCH_BLUR = 8
-BETTER_MATCH = 0.9
-"""Where the direct flow to the reference has at most this share of the error, it replaces the composed one.
-The error is averaged over MATCH_BLUR pixels."""
+"""The error of a flow is the difference of the outlines that it aligns, averaged over this many pixels."""
+BETTER_MATCH, REAL_MATCH = 0.6, 0.42
+MATCH_MARGIN = 0.5
+"""The direct flow to the reference replaces the composed one where its error is below these shares of the other's error
+and of the outline's contrast, by this many levels. A weaker rule leaves seams, and matches what the reference lacks."""
 FLOW_STEP = 1 / 32
 """The flow is rounded to this many pixels, so that files are smaller."""
 NEUTRAL = 128
@@ -62,7 +64,7 @@ class MapTracker:
             composed = step + warping.warped(self.flow, step)
             # Composing drifts, and loses the background that an object has covered. Matching the first frame does not.
             direct = _optical_flow(now, self.first)
-            is_better = _error(now, self.first, direct) < BETTER_MATCH * _error(now, self.first, composed)
+            is_better = _is_better_match(now, self.first, direct=direct, composed=composed)
             flow = np.where(is_better[..., None], direct, composed)
         self.previous, self.flow = now, flow
         mismatch = cv2.addWeighted(now, 0.5, warping.warped(self.first, flow), -0.5, NEUTRAL)
@@ -139,6 +141,10 @@ def _optical_flow(start: Outline, end: Outline) -> Float32[np.ndarray, "small_h 
     return dis.calc(start, end, None)  # type: ignore[call-overload]
 
 
-def _error(now: Outline, first: Outline, flow: np.ndarray) -> np.ndarray:
-    difference = cv2.absdiff(now, warping.warped(first, flow)).astype(np.float32)
-    return cv2.GaussianBlur(difference, (0, 0), MATCH_BLUR)
+def _is_better_match(now: Outline, first: Outline, *, direct: np.ndarray, composed: np.ndarray) -> np.ndarray:
+    def local_difference(other: np.ndarray) -> np.ndarray:
+        return cv2.GaussianBlur(cv2.absdiff(now, other).astype(np.float32), (0, 0), MATCH_BLUR)
+
+    direct_error, composed_error = (local_difference(warping.warped(first, flow)) for flow in (direct, composed))
+    contrast = local_difference(cv2.blur(now, (MATCH_BLUR + 1,) * 2))
+    return np.asarray(direct_error + MATCH_MARGIN < np.minimum(BETTER_MATCH * composed_error, REAL_MATCH * contrast))

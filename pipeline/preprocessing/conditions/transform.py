@@ -23,7 +23,7 @@ class Transform:
     area_interpolation: bool = False
     """Whether it downscales by averaging pixels, also those of maps."""
 
-    def rgb(self, frames: UInt8[np.ndarray, "t h w 3"]) -> UInt8[np.ndarray, "t height width 3"]:
+    def rgb(self, frames: UInt8[np.ndarray, "t h w c"]) -> UInt8[np.ndarray, "t height width c"]:
         return self._apply(frames, cv2.INTER_CUBIC)
 
     def maps(self, maps: Num[np.ndarray, "t h w *c"]) -> Num[np.ndarray, "t height width *c"]:

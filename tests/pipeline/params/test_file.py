@@ -112,7 +112,7 @@ def test_networks_take_all_settings_of_their_sections():
             "class_colours",
         }
 
-    built_in = params.Generator.model_fields.keys() - {"file", "options", "code", "multiple"}
+    built_in = params.Generator.model_fields.keys() - {"file", "options", "code", "multiple", "reference"}
     assert taken(VideoGenerator) == {*built_in, "skips_empty_past", "halvings"}
     assert taken(FrameByFrame) == {*params.ImageGenerator.model_fields, "norm", "scales"}
 

@@ -1,0 +1,155 @@
+"""Models that take a reference frame, from `new` to an exported model."""
+
+import json
+import re
+from pathlib import Path
+
+import numpy as np
+import pytest
+import torch
+
+import vid2vid
+from flows.run import run
+from models.reference_generator import with_detail
+from pipeline import paths
+from pipeline.__main__ import main
+from pipeline.errors import InputError
+from pipeline.inference import references, segments
+from pipeline.inference.custom_generator import CustomGenerator
+from pipeline.inference.references import GUIDANCE
+from pipeline.io import arrays, video
+from pipeline.io.split_table import read_index
+from pipeline.params.file import load
+from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.training.refiner_windows import CoarseWindows
+from pipeline.training.windows import Windows
+from pipeline.vision import visualize
+from tests.conftest import IN_PROCESS, change_params
+from tests.support.custom_generators import SCHEDULED
+from tests.support.textured_pan import canny, textured_pan
+
+
+@pytest.mark.parametrize(
+    ("names", "numbers", "expected"),
+    [
+        (["frame_0000.png", "shot2_0050.png"], None, [0, 50]),
+        (["7.png"], [5, 6, 7], [2]),
+        (["first.png"], None, "needs the number of its frame"),
+        (["3.png", "frame_3.png"], None, "references for the same frame"),
+        (["0.png"], [5, 6, 7], "have the numbers 5 to 7"),
+        ([], None, "has no images"),
+    ],
+)
+def test_the_files_of_a_folder_name_their_frames(tmp_path, names, numbers, expected):
+    for name in names:
+        visualize.save(tmp_path / name, np.zeros((4, 4, 3), np.uint8))
+    if isinstance(expected, str):
+        with pytest.raises(InputError, match=expected):
+            references.by_frame(tmp_path, numbers)
+    else:
+        assert sorted(references.by_frame(tmp_path, numbers)) == expected
+
+
+def test_a_base_frame_gets_detail_only_where_it_has_kept_the_reference():
+    stripes = (torch.arange(40) % 2 * 0.2 + 0.4).expand(1, 3, 20, 40)
+    guidance, base = torch.cat([stripes, torch.ones(1, 2, 20, 40)], dim=1), torch.zeros(1, 3, 20, 40)
+    base[..., 20:] = 0.8
+    result = with_detail(base, guidance)
+    torch.testing.assert_close(result[..., 3:12], 2 * stripes[..., 3:12] - 1, atol=0.08, rtol=0)
+    torch.testing.assert_close(result[..., 28:], base[..., 28:])
+
+
+def test_a_custom_generator_gets_the_guidance_after_its_maps(tmp_path):
+    (file := tmp_path / "mine.py").write_text(SCHEDULED)
+    generator, seen = CustomGenerator(file, 2, {}, reference=True), []
+    generator.module.register_forward_pre_hook(lambda _, inputs: seen.append(inputs[0]))
+    maps, guidance = torch.rand(1, 1, 2, 4, 4), torch.rand(1, 1, 5, 4, 4)
+    generator(maps, None, None, guidance=guidance)
+    generator.loss(maps, torch.rand(1, 1, 3, 4, 4), guidance=guidance)
+    assert [torch.equal(one, torch.cat([maps, guidance], dim=2)[0]) for one in seen] == [True, True]
+
+
+def assert_guidance_is_augmented_like_the_frames():
+    p = load(paths.PARAMS).entry("mine").train.generator_settings()
+    changes = {"flip": 0.5, "scale_range": [1.0, 1.5], "recolour": 1.0, "drop_reference": 0.0}
+    p = p.model_copy(update={"augmentation": p.augmentation.model_copy(update=changes), "step_share": 1.0})
+    clips, flow, edges, dataset = (paths.stage("mine", name) for name in ("clips", "optical_flow", "edges", "dataset"))
+    for reader in (Windows, CoarseWindows):
+        windows = reader(
+            clips, flow, Maps(edges=edges), read_index(dataset, "train"), p, past_frames=0, dataset=dataset
+        )
+        for window in (windows[number] for number in range(1, 9)):
+            covered = window[GUIDANCE][..., 3] == 255
+            assert (window[GUIDANCE][..., :3].float() - window["real"])[covered].abs().mean() < 10
+
+
+def synthesize(name, *options):
+    assert not main(["synthesize", "--model", "shared", "--out", f"{name}.mp4", "--lossless", name, *options])
+    return np.array([*vid2vid.read_video(name)])
+
+
+@pytest.mark.slow
+def test_from_new_to_an_exported_model(project, monkeypatch, capsys):
+    for seed, name in enumerate(["train/a", "train/b", "test/c"]):
+        Path("raw", name).parent.mkdir(parents=True, exist_ok=True)
+        video.write_mp4(Path("raw", f"{name}.mp4"), textured_pan(12, seed), "15/1", 0)
+    assert not main(["new", "raw", "--task", "edges", "--quick", "--name", "plain"])
+    assert "add --reference" in capsys.readouterr().out
+    assert not main(["new", "raw", "--task", "edges", "--quick", "--name", "mine", "--reference"])
+    refiner = {"coarse_side": 32, "crop": 32, "width": 8, "sequence_frames": 2}
+    train = {"step_share": 0.001, "generator": {"width": 8}, "refiner": refiner, "augmentation": {"crop": None}}
+    change_params(
+        paths.PARAMS, {"machine": IN_PROCESS, "datasets": {"mine": {"train": train, "evaluate": {"pairs": 1}}}}
+    )
+    assert run("mine", "report") == 0
+    assert re.search("vid2vid with reference +warped reference", capsys.readouterr().out)
+    assert "is its reference, and is not scored" in Path("reports/mine/index.html").read_text()
+    scores = json.loads((paths.stage("mine", "evaluate") / "metrics.json").read_text())
+    assert scores["test"]["frames"] == 11
+    assert (
+        min(scores[name]["psnr"] for name in ("vid2vid", "warped_reference")) > scores["copy_first_frame"]["psnr"] + 3
+    )
+    assert_guidance_is_augmented_like_the_frames()
+
+    # The commands and Python give the frames of the stage.
+    assert not main(["export", "mine", "shared"])
+    real, made = (
+        arrays.reading(paths.stage("mine", stage) / "test-c_000000/frames.zip")["rgb"][:]
+        for stage in ("clips", "synthesize")
+    )
+    for folder, images in (("frames", real), ("maps/edges", [canny(rgb)[..., 0] for rgb in real]), ("first", real[:1])):
+        Path(folder).mkdir(parents=True)
+        for t, image in enumerate(images, start=1):
+            visualize.save(Path(folder, f"{t:03d}.png"), image)
+    monkeypatch.setattr(segments, "SEGMENT_FRAMES", 4)
+    assert np.array_equal([*vid2vid.load("mine").with_reference(real[0]).generate(map(canny, real))], made)
+    model = vid2vid.load("shared")  # its weights have 16 bits
+    made = np.array([*model.with_reference(real[0]).generate(map(canny, real))])
+    rate = "--frames-per-second", "15"
+    assert np.array_equal(synthesize("of_video", "--video", "frames", "--reference", "first/001.png", *rate), made)
+    assert np.array_equal(synthesize("of_maps", "--maps", "maps", "--reference", "first", *rate), made)
+
+    save = segments.WorkFolder.save
+    with monkeypatch.context() as patch, pytest.raises(ZeroDivisionError):
+        patch.setattr(segments.WorkFolder, "save", lambda *a: save(*a) or 1 / (getattr(a[2], "num_frames", 0) - 8))
+        synthesize("resumed", "--video", "frames", "--reference", "first", *rate)
+    assert np.array_equal(synthesize("resumed", "--video", "frames", "--reference", "first", *rate), made)
+    assert "resuming after frame 8" in capsys.readouterr().err
+
+    # A reference ends at a cut, and another one begins at its frame.
+    other = textured_pan(12, seed=9) // 2
+    with_cut = np.concatenate([real, other])
+    after_cut = np.array([*model.with_reference(real[0]).translate(with_cut)])[12:]
+    assert "the shot from frame 12 begins without a reference" in capsys.readouterr().err
+    assert np.array_equal(after_cut, [*model.translate(other)])
+    both = np.array([*model.with_reference({0: real[0], 12: other[0]}).translate(with_cut)])
+    assert np.array_equal(both[:12], made) and np.abs(both[12].astype(int) - other[0]).mean() < 15
+    with pytest.raises(SystemExit, match="takes a reference frame, which play and --onnx cannot"):
+        main(["export", "shared", "page", "--onnx"])
+
+    # The motion of a clip is computed once.
+    stored = paths.map_motion(paths.stage("mine", "dataset"), "train-a_000000").stat().st_ino
+    video.write_mp4(Path("raw/train/d.mp4"), textured_pan(12, 4), "15/1", 0)
+    assert run("mine", "dataset") == 0
+    files = {file.stem: file.stat().st_ino for file in paths.stage("mine", "dataset").glob("map_motion/*")}
+    assert len(files) == 4 and files["train-a_000000"] == stored

@@ -1,0 +1,50 @@
+"""Warps a reference along the motion of maps."""
+
+import cv2
+import numpy as np
+import pytest
+
+from pipeline.io import palettes
+from pipeline.preprocessing.conditions import reference
+from pipeline.preprocessing.conditions.edges import EdgeCondition
+from pipeline.preprocessing.conditions.extra import ExtraMapCondition
+from pipeline.preprocessing.conditions.labels import LabelCondition
+from pipeline.preprocessing.conditions.maps import MapKind
+from tests.support.textured_pan import canny, textured_pan
+
+MAPS = {
+    "edge": (EdgeCondition(), canny),
+    "label": (LabelCondition(palettes.load("cityscapes_train")), lambda rgb: rgb[..., 0] % 19),
+    "depth": (ExtraMapCondition("depth", inverse=True), lambda rgb: 1 + rgb[..., :1].astype(np.float32) / 64),
+}
+
+
+def last_guidance(frames, name="edge"):
+    condition, extract = MAPS[name]
+    tracker = reference.MapTracker()
+    *_, motion = (tracker.advance({name: extract(rgb)}, MapKind(condition)) for rgb in frames)
+    return reference.guidance(frames[0], motion), motion
+
+
+@pytest.mark.parametrize("name", MAPS)
+def test_the_reference_follows_a_pan_and_ends_where_the_view_is_new(name):
+    frames = textured_pan(11)
+    guidance, motion = last_guidance(frames, name)
+    assert np.median(motion.flow[:, :70], axis=(0, 1)) == pytest.approx([20, 0], abs=0.25)
+    assert np.abs(guidance[:, :70, :3].astype(int) - frames[-1, :, :70]).mean() < 4
+    assert guidance[2:-2, :70, 3].all() and np.mean(guidance[:, 82:, 3] > 0) < 0.15  # rectangles resemble each other
+
+
+def test_large_frames_keep_the_detail_of_the_reference():
+    frames = textured_pan(5, width=320, height=240, speed=4)
+    guidance, motion = last_guidance(frames)
+    assert motion.flow.shape == (120, 160, 2)
+    assert np.abs(guidance[:, :290, :3].astype(int) - frames[-1, :, :290]).mean() < 2
+
+
+def test_the_background_returns_behind_an_object():
+    frames = np.repeat(textured_pan(1), 40, axis=0)
+    for t, rgb in enumerate(frames):
+        cv2.circle(rgb, (4 * t - 20, 32), 14, (255, 255, 255), -1)
+    assert np.array_equal(frames[0], frames[-1])
+    assert np.abs(last_guidance(frames)[0][..., :3].astype(int) - frames[0]).mean() < 1
