@@ -3,7 +3,7 @@
 python -m benchmarks.reference_frame PROJECT --videos FOLDER edges edges-480p labels depth
 
 edges, edges-480p   FOLDER has videos in train/ and test/
-labels, depth       rendered streets: twelve cities for training, and three others for testing
+labels, depth       rendered streets: 16 cities for training, and three others for testing
 
 Each model runs on one core, both at the same time, in a project of its own below PROJECT. A row takes 10 to 20 minutes.
 The model without a reference is also scored on the first frame. CPU times count only if the projects are new.
@@ -30,8 +30,8 @@ from pipeline.vision import visualize
 
 NAME = "model"
 TEST_FRAMES = 31
-CITIES = {"train": range(10, 22), "test": range(30, 33)}
-STREET = {"num_frames": 40, "width": 208, "height": 120}
+CITIES = {"train": range(10, 26), "test": range(30, 33)}
+STREET = {"num_frames": TEST_FRAMES, "width": 208, "height": 120}
 ROWS = {
     "edges": "--task edges --resolution low",
     "edges-480p": "--task edges --resolution 480p",
@@ -47,7 +47,7 @@ def render_streets(folder: Path, kind: str) -> Path:
     """Writes the frames of each city, with their labels or their depth."""
     for split, cities in CITIES.items() if not folder.exists() else ():
         for city in cities:
-            street = {"city": city, "seed": city, **STREET}
+            street: dict[str, Any] = {"city": city, "seed": city, **STREET}
             depths = sample_world.render_depth(range(STREET["num_frames"]), **street)
             for t, (frame, depth) in enumerate(zip(sample_world.render(**street), depths, strict=True)):
                 image, other = (folder / split / part / f"city{city}" / f"{t:03d}.png" for part in ("images", kind))

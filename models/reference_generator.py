@@ -3,7 +3,7 @@
 Its `guidance` has five channels from 0 to 1:
 
 0 to 2   the warped reference, in RGB. Its border is repeated where the frame shows more
-3        1 where the reference covers the frame, and 0 everywhere without a reference
+3        its coverage: 0 outside of the reference, where the warp distorts it, and everywhere without a reference
 4        0.5 where the maps match the warped maps of the reference
 """
 

@@ -9,7 +9,7 @@ from copy import copy
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Self
 
 import numpy as np
 
@@ -86,7 +86,7 @@ class Model(ABC):
     def __repr__(self) -> str:
         return f"<model {self.name}: {self.kind} to video>"
 
-    def with_reference(self, reference: GivenReference) -> "Model":
+    def with_reference(self, reference: GivenReference) -> Self:
         """Returns a model whose videos look like this frame. It must have been trained with `new --reference`.
 
         `reference` shows the first frame: an RGB array, or an image file.

@@ -211,24 +211,28 @@ overlays:
       augmentation: {flip: 0.5, drop_reference: 0.1, recolour: 0.8, add_things: 0, drop_edges: 0.0}
   reference, not own_network, not own_objective:
     train:
-      generator: {width: 32, blocks: 2}
+      generator: {width: 32, downsamplings: 4, blocks: 2}
       optimizer: muon
       discriminators: false
       learning_rate: 0.0003
       window_frames: 2
       sequence_frames: 2
       video_discriminator: {strides: [1]}
+  reference, refiner:  # it gets real detail, and a discriminator would add coloured speckles elsewhere
+    train:
+      refiner: {discriminators: false}
   reference, quick, not own_network, not own_objective:
     train:
       earlier_phases: [{steps: 1200, learning_rate: 0.001, <<: *single}]
       steps: 100
+      ema_decay: 0.99
   reference, cpu, not own_network, not own_objective:
     train:
       earlier_phases: [{steps: 4000, learning_rate: 0.001, <<: *single}]
       steps: 300
   reference, gpu, not own_network, not own_objective:
     train:
-      generator: {width: 64, downsamplings: 4}
+      generator: {width: 64}
       earlier_phases: [{steps: 20000, learning_rate: 0.001, <<: *single, batch_size: 4}]
       steps: 4100
 

@@ -29,10 +29,13 @@ BLUR = 0.7
 """The standard deviation of an outline's blur, in pixels. A line of one pixel has no gradient to follow."""
 MATCH_BLUR = 8
 """The error of a flow is the difference of the outlines that it aligns, averaged over this many pixels."""
-BETTER_MATCH, REAL_MATCH = 0.6, 0.42
-MATCH_MARGIN = 0.5
-"""The direct flow to the reference replaces the composed one where its error is below these shares of the other's error
-and of the outline's contrast, by this many levels. A weaker rule leaves seams, and matches what the reference lacks."""
+BETTER_MATCH, MATCH_MARGIN = 0.9, 0.5
+"""The direct flow to the reference replaces the composed one where its error is below this share of the other's, by
+this many levels. That also fills new areas with similar parts of the reference. A stricter rule smears them instead."""
+DISTORTIONS = 1.5, 3.0
+"""The coverage falls from 1 to 0 between these factors of stretching or compression."""
+FAR_LEVEL = 0.02
+"""It is added to depth from 0 to 1, so that noise in the distance gives no outlines."""
 FLOW_STEP = 1 / 32
 """The flow is rounded to this many pixels, so that files are smaller."""
 NEUTRAL = 128
@@ -64,7 +67,9 @@ class MapTracker:
             composed = step + warping.warped(self.flow, step)
             # Composing drifts, and loses the background that an object has covered. Matching the first frame does not.
             direct = _optical_flow(now, self.first)
-            is_better = _is_better_match(now, self.first, direct=direct, composed=composed)
+            is_better = _error(now, self.first, direct) + MATCH_MARGIN < BETTER_MATCH * _error(
+                now, self.first, composed
+            )
             flow = np.where(is_better[..., None], direct, composed)
         self.previous, self.flow = now, flow
         mismatch = cv2.addWeighted(now, 0.5, warping.warped(self.first, flow), -0.5, NEUTRAL)
@@ -73,11 +78,22 @@ class MapTracker:
 
 
 def guidance(reference: Picture, motion: MapMotion) -> Guidance:
-    """Returns the warped reference, 255 where it covers the frame, and the mismatch, all at the reference's size."""
+    """Returns the warped reference, its coverage from 0 to 255, and the mismatch, all at the reference's size."""
     size = reference.shape[1], reference.shape[0]
-    covered = warping.stays_inside(motion.flow) * np.uint8(255)
+    covered = round_to_uint8(255 * _coverage(motion.flow))
     warped = warping.warped(reference, motion.flow, cv2.INTER_CUBIC)
     return cv2.merge([warped, resized(covered, size), resized(motion.mismatch, size)])
+
+
+def _coverage(flow: Float32[np.ndarray, "h w 2"]) -> Float32[np.ndarray, "h w"]:
+    """Returns 0 outside of the reference, and where the flow stretches or tears it, as behind a moving object.
+
+    The distortion is the larger of s_max and 1 / s_min, the singular values of the warp's Jacobian.
+    """
+    (a, c), (b, d) = (cv2.split(cv2.Sobel(flow, -1, dx, dy, scale=1 / 8)) for dx, dy in ((1, 0), (0, 1)))
+    mean, half_difference = cv2.magnitude(2 + a + d, c - b) / 2, cv2.magnitude(a - d, c + b) / 2
+    distortion = np.maximum(mean + half_difference, 1 / np.maximum(mean - half_difference, 1e-3))
+    return np.asarray(np.interp(distortion, DISTORTIONS, [1, 0]) * warping.stays_inside(flow), np.float32)
 
 
 def without_reference(height: int, width: int) -> Guidance:
@@ -109,22 +125,21 @@ def outline(maps: Mapping[str, np.ndarray], kind: MapKind) -> Outline:
         grey = _downscaled(maps["label"] * np.uint8(97))  # it overflows, so that similar ids get different levels
     else:
         condition = next(condition for condition in kind if isinstance(condition, ExtraMapCondition))
-        grey = _relief(maps[condition.name], condition)
+        grey = _creases(maps[condition.name], condition)
     return round_to_uint8(cv2.GaussianBlur(grey, (0, 0), BLUR))
 
 
-def _relief(values: Float32[np.ndarray, "h w c"], condition: ExtraMapCondition) -> Float32[np.ndarray, "_ _"]:
-    """Returns the levels of a map such as depth, with brighter slopes.
+def _creases(values: Float32[np.ndarray, "h w c"], condition: ExtraMapCondition) -> Float32[np.ndarray, "_ _"]:
+    """Draws the steps and creases of a map such as depth: sqrt(|Laplacian| / value).
 
-    They have the range of this frame, because that of the dataset changes with each new clip.
+    Planes stay black, because their depth changes without moving with them. The scale of the values does not matter.
     """
     if condition.inverse:
         values = 1 / np.where(values > 0, values, np.inf)
     levels = _downscaled(np.nan_to_num(values, posinf=0, neginf=0).mean(axis=-1))
-    low, high = np.percentile(levels, [1, 99])
-    levels = ((levels - low) / (high - low or 1)).clip(0, 1).astype(np.float32)
-    slope = np.hypot(cv2.Sobel(levels, -1, 1, 0), cv2.Sobel(levels, -1, 0, 1))
-    return np.asarray(128 * (levels + np.sqrt(slope).clip(0, 1)), np.float32)
+    levels = (levels - levels.min()) / (np.ptp(levels) or 1) + FAR_LEVEL
+    curvature = np.abs(cv2.Laplacian(levels, -1, ksize=3)) / cv2.blur(levels, (3, 3))
+    return np.pad(255 * np.sqrt(curvature[1:-1, 1:-1].clip(0, 1)), 1, mode="edge").astype(np.float32)
 
 
 def _downscaled(image: np.ndarray) -> Float32[np.ndarray, "_ _"]:
@@ -141,10 +156,6 @@ def _optical_flow(start: Outline, end: Outline) -> Float32[np.ndarray, "small_h 
     return dis.calc(start, end, None)  # type: ignore[call-overload]
 
 
-def _is_better_match(now: Outline, first: Outline, *, direct: np.ndarray, composed: np.ndarray) -> np.ndarray:
-    def local_difference(other: np.ndarray) -> np.ndarray:
-        return cv2.GaussianBlur(cv2.absdiff(now, other).astype(np.float32), (0, 0), MATCH_BLUR)
-
-    direct_error, composed_error = (local_difference(warping.warped(first, flow)) for flow in (direct, composed))
-    contrast = local_difference(cv2.blur(now, (MATCH_BLUR + 1,) * 2))
-    return np.asarray(direct_error + MATCH_MARGIN < np.minimum(BETTER_MATCH * composed_error, REAL_MATCH * contrast))
+def _error(now: Outline, first: Outline, flow: np.ndarray) -> np.ndarray:
+    difference = cv2.absdiff(now, warping.warped(first, flow)).astype(np.float32)
+    return cv2.GaussianBlur(difference, (0, 0), MATCH_BLUR)

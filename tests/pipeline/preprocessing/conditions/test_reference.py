@@ -27,12 +27,17 @@ def last_guidance(frames, name="edge"):
 
 
 @pytest.mark.parametrize("name", MAPS)
-def test_the_reference_follows_a_pan_and_ends_where_the_view_is_new(name):
+def test_the_reference_follows_a_pan(name):
     frames = textured_pan(11)
     guidance, motion = last_guidance(frames, name)
     assert np.median(motion.flow[:, :70], axis=(0, 1)) == pytest.approx([20, 0], abs=0.25)
     assert np.abs(guidance[:, :70, :3].astype(int) - frames[-1, :, :70]).mean() < 4
-    assert guidance[2:-2, :70, 3].all() and np.mean(guidance[:, 82:, 3] > 0) < 0.15  # rectangles resemble each other
+    assert guidance[2:-2, :70, 3].mean() > 240
+
+
+def test_the_reference_covers_nothing_beyond_its_border():
+    motion = reference.MapMotion(np.full((4, 10, 2), (3, 0), np.float32), np.zeros((4, 10), np.uint8))
+    assert reference.guidance(np.zeros((4, 10, 3), np.uint8), motion)[0, :, 3].tolist() == [255] * 7 + [0] * 3
 
 
 def test_large_frames_keep_the_detail_of_the_reference():
@@ -40,6 +45,14 @@ def test_large_frames_keep_the_detail_of_the_reference():
     guidance, motion = last_guidance(frames)
     assert motion.flow.shape == (120, 160, 2)
     assert np.abs(guidance[:, :290, :3].astype(int) - frames[-1, :, :290]).mean() < 2
+
+
+@pytest.mark.parametrize(("stretch", "expected"), [(1, 255), (2.25, 128), (4, 0), (1 / 4, 0)])
+def test_a_distorted_reference_covers_less(stretch, expected):
+    flow = np.zeros((9, 9, 2), np.float32)
+    flow[..., 0] = (np.arange(9) - 4) * (1 / stretch - 1)
+    motion = reference.MapMotion(flow, np.zeros((9, 9), np.uint8))
+    assert reference.guidance(np.zeros((9, 9, 3), np.uint8), motion)[4, 4, 3] == pytest.approx(expected, abs=1)
 
 
 def test_the_background_returns_behind_an_object():
