@@ -5,6 +5,7 @@ finished data set.
 `python -m docs.picture demo-street`, `demo-edit` and `demo-portrait` use the results of these demos.
 `python -m docs.picture maps` uses a data set named maps, which has all five.
 `python -m docs.picture denoising MODEL VIDEO` uses the model of `benchmarks.resolution`, and the juggler of SAM 2.
+`python -m docs.picture reference-frame MODEL VIDEO` uses a model of `benchmarks.reference_frame`, and SAM 2's coffee.
 """
 
 import sys
@@ -24,6 +25,7 @@ from pipeline import paths, sample_world
 from pipeline.commands.pretrained import synthesize
 from pipeline.engine.checkpoints.named_models import load
 from pipeline.inference import examples
+from pipeline.inference.map_model import MapModel
 from pipeline.io import arrays, palettes
 from pipeline.io.palettes import colours
 from pipeline.io.split_table import read_index
@@ -152,6 +154,18 @@ def denoising() -> None:
     animate("denoising", columns, num_frames=12, frames_per_second=12, zoom=1, quality=85)
 
 
+def reference_frame() -> None:
+    """Above: the maps and the reference. Below: the generated video and the real one."""
+    model, real = vid2vid.load(sys.argv[2]), list(islice(vid2vid.read_video(sys.argv[3]), 31))
+    assert isinstance(model, MapModel)
+    with arrays.temporary_folder() as folder:
+        maps = model.find_maps(real, folder)
+        drawn = [maps.picture(t) for t in range(len(real))]
+    videos = drawn, list(model.with_reference(real[0]).translate(real)), [real[0]] * len(real), real
+    small = [[cv2.resize(frame, (416, 240), interpolation=cv2.INTER_AREA) for frame in video] for video in videos]
+    animate("reference-frame", [small[:2], small[2:]], num_frames=len(real), frames_per_second=15, zoom=1, quality=75)
+
+
 def animate(
     name: str,
     columns: Sequence[Sequence[Sequence[np.ndarray]]],
@@ -184,6 +198,7 @@ if __name__ == "__main__":
         "maps": five_maps,
         "street": street,
         "denoising": denoising,
+        "reference-frame": reference_frame,
         "demo-street": highway,
         "demo-edit": edit,
         "demo-portrait": portrait,

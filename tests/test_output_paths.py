@@ -42,7 +42,7 @@ WRITERS = {
 ONLY_READ = {
     "new": "path edited remove cut_out blur frames labels generator",
     "run": "path",
-    "synthesize": "video maps image_generator first_frames generator",
+    "synthesize": "video maps image_generator first_frames generator reference",
     "predict": "seen",
     "import": "folder",
     "score": "real fake",
