@@ -28,7 +28,7 @@ from pipeline.inference.generate import (
 )
 from pipeline.inference.generator import TrainedImageGenerator
 from pipeline.inference.model import GivenMaps, Model, Options, StoredClip
-from pipeline.inference.references import GUIDANCE, ShotGuide
+from pipeline.inference.references import GUIDANCE, References, ShotGuide
 from pipeline.inference.segment_extraction import SegmentExtractor
 from pipeline.inference.segments import (
     InferenceState,
@@ -131,9 +131,8 @@ class MapModel(Model):
         """Generates frames of one shot. `start`: the number of the first one in the video."""
         shot = shot or ShotState()
         if self.generator.network.takes_reference:
-            if not shot.num_frames and start not in self.reference_frames:
-                lacking = f"the shot from frame {start} begins without a" if self.reference_frames else "there is no"
-                notice(f"warning: {lacking} reference frame, so its colours are guessed: see synthesize --reference")
+            if not shot.num_frames and start not in self.reference_frames.images:
+                self.reference_frames.warn_of_shot_without(start)
             maps = shot.guide.add_guidance(maps, self.kind, self.reference_frames, start)
         if first_frames is None and self.image_generator:
             first = list(islice(maps, max(0, self.generator.network.past_frames - shot.num_frames)))
@@ -190,7 +189,7 @@ class MapModel(Model):
         """Yields the frames of each remaining segment. When those of a segment have been read, `state` can be saved."""
         if state.num_frames and state.num_frames == stream.num_frames:
             return
-        if stream.num_frames and (last := max(self.reference_frames, default=0)) >= stream.num_frames:
+        if stream.num_frames and (last := max(self.reference_frames.images, default=0)) >= stream.num_frames:
             raise InputError(f"there is a reference for frame {last}, but the last frame is {stream.num_frames - 1}")
         frames = stream.read(state)
         past_frames = self.generator.network.past_frames
@@ -330,7 +329,7 @@ class MapModel(Model):
         self, clip: StoredClip, frames: range, on_warp: Callable[[Picture], None]
     ) -> Iterator[Picture]:
         """Takes the first real frame as the reference. `on_warp` gets the warped reference before each frame."""
-        references = {0: arrays.reading(clip.folder / "frames.zip")["rgb"][frames.start]}
+        references = References({0: arrays.reading(clip.folder / "frames.zip")["rgb"][frames.start]})
 
         def read_guided() -> Iterator[FrameMaps]:
             for maps in ShotGuide().add_guidance(clip.maps.read_each_frame(frames), self.kind, references, 0):

@@ -9,7 +9,7 @@ from copy import copy
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Self
+from typing import TYPE_CHECKING, Any, TypeVar
 
 import numpy as np
 
@@ -26,6 +26,8 @@ if TYPE_CHECKING:
     from pipeline.inference.generator import TrainedGenerator
 
 GivenMaps = Iterable[Mapping[str, np.ndarray] | np.ndarray] | Mapping[str, Iterable[np.ndarray]]
+
+AnyModel = TypeVar("AnyModel", bound="Model")
 
 
 @dataclass(frozen=True)
@@ -62,7 +64,7 @@ class Model(ABC):
         self.name = folder.name
         self.task: Task = task
         self.device = device
-        self.reference_frames: References = {}
+        self.reference_frames = References()
 
     @cached_property
     def generator(self) -> "TrainedGenerator":
@@ -86,11 +88,12 @@ class Model(ABC):
     def __repr__(self) -> str:
         return f"<model {self.name}: {self.kind} to video>"
 
-    def with_reference(self, reference: GivenReference) -> Self:
+    def with_reference(self: AnyModel, reference: GivenReference) -> AnyModel:
         """Returns a model whose videos look like this frame. It must have been trained with `new --reference`.
 
         `reference` shows the first frame: an RGB array, or an image file.
         For later frames and shots, give a dictionary of these by the frame's number, or a folder of numbered images.
+        Frames count from 0.
         """
         if not self.generator.network.takes_reference:
             raise InputError(f"{self.name} takes no reference frame: train a model with `vid2vid new --reference`")

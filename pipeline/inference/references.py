@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from numbers import Integral
 from pathlib import Path
 
 import numpy as np
@@ -20,9 +21,21 @@ from pipeline.runtime.progress import notice
 GUIDANCE = "reference/guidance"
 """Its key among the maps of a frame. No map can have this name."""
 
-References = Mapping[int, np.ndarray | Path]
-"""Images or their files, by the number of their frame, counted from 0."""
-GivenReference = np.ndarray | str | Path | Mapping[int, np.ndarray | str | Path]
+
+@dataclass(frozen=True)
+class References:
+    images: Mapping[int, np.ndarray | Path] = field(default_factory=dict)
+    """By the index of their frame."""
+    numbers: Sequence[int] | None = None
+    """The numbers by which the user knows the frames; None = their indices."""
+
+    def warn_of_shot_without(self, t: int) -> None:
+        number = self.numbers[t] if self.numbers else t
+        lacking = f"the shot from frame {number} begins without a" if self.images else "there is no"
+        notice(f"warning: {lacking} reference frame, so its colours are guessed: see synthesize --reference")
+
+
+GivenReference = np.ndarray | str | Path | Mapping[int, np.ndarray | str | Path] | References
 
 
 @dataclass
@@ -43,26 +56,35 @@ class ShotGuide:
         """Yields the maps of each frame with its GUIDANCE. `start`: the number of the first one in the video."""
         for t, maps in enumerate(frames, start):
             height, width = maps[kind.conditions[0].name].shape[:2]
-            if t in references:
-                self.active = ActiveReference(_fitted(references[t], t, (width, height)))
+            if t in references.images:
+                self.active = ActiveReference(_fitted(references.images[t], t, (width, height)))
+            added = without_reference(height, width)
             if self.active:
-                yield maps | {GUIDANCE: guidance(self.active.image, self.active.tracker.advance(maps, kind))}
-            else:
-                yield maps | {GUIDANCE: without_reference(height, width)}
+                motion = self.active.tracker.advance(maps, kind)
+                if self.active.tracker.is_after_cut:
+                    references.warn_of_shot_without(t)
+                    self.active = None
+                else:
+                    added = guidance(self.active.image, motion)
+            yield maps | {GUIDANCE: added}
 
 
 def by_frame(given: GivenReference, numbers: Sequence[int] | None = None) -> References:
-    """Takes an image or a file for the first frame, a folder of numbered images, or either by the frame's number.
+    """Takes an image or a file for the first frame, a folder of numbered images, or either by the frame's index.
 
     `numbers`: those by which the files of a folder name the frames; None = they count from 0.
     """
+    if isinstance(given, References):
+        return given
     if isinstance(given, str | Path) and Path(given).expanduser().is_dir():
-        return _in_folder(Path(given).expanduser(), numbers)
-    references = given if isinstance(given, Mapping) else {0: given}
-    return {t: _checked(image, t) for t, image in references.items()}
+        return References(_in_folder(Path(given).expanduser(), numbers), numbers)
+    by_index = given if isinstance(given, Mapping) else {0: given}
+    if not by_index or not all(isinstance(t, Integral) and t >= 0 for t in by_index):
+        raise InputError(f"the keys of the references are {list(by_index)}, but must be frame numbers from 0")
+    return References({t: _checked(image, t) for t, image in by_index.items()}, numbers)
 
 
-def _in_folder(folder: Path, numbers: Sequence[int] | None) -> References:
+def _in_folder(folder: Path, numbers: Sequence[int] | None) -> dict[int, np.ndarray | Path]:
     references: dict[int, np.ndarray | Path] = {}
     for name in filter_images(folders.list_files(folder)):
         number = next(iter(likeliest_numbers(name)), None)
@@ -83,7 +105,7 @@ def _checked(image: np.ndarray | str | Path, t: int) -> np.ndarray | Path:
     if isinstance(image, str | Path):
         if not (file := Path(image).expanduser()).is_file():
             raise InputError(f"{image}: no such folder or file")
-        images.read_size(file)  # a damaged file must not stop a long video in the middle
+        images.read_layer(file)  # a damaged file must not stop a long video in the middle
         return file
     rgb = np.asarray(image)
     if rgb.dtype != np.uint8 or rgb.shape[2:] != (3,):

@@ -442,7 +442,7 @@ class Train(PhaseSettings):
         assert self.refiner
         *earlier, last = self.phases()
         generator = {"warping": False, "past_frames": 1}  # the losses see only the frames after blending
-        kept = self.augmentation.model_dump(include={"flip", "blinks"})
+        kept = self.augmentation.model_dump(include={"flip", "blinks", "drop_reference"})
         changes = {
             **last.model_dump(include=set(PhaseSettings.model_fields)),
             "earlier_phases": earlier,

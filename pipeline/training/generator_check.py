@@ -18,7 +18,7 @@ from pipeline import params, paths
 from pipeline.errors import InputError, as_input_error, format_names
 from pipeline.inference.generate import generate
 from pipeline.inference.generator import TrainedGenerator
-from pipeline.inference.references import ShotGuide
+from pipeline.inference.references import References, ShotGuide
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.preprocessing.conditions.tensors import maps_as_tensors
 from pipeline.runtime import user_code
@@ -179,7 +179,7 @@ class GeneratorCheck:
         trained.network = training.model(step).eval()
         maps = [self.windows.maps_of(np.random.default_rng(t)) for t in range(2)]
         if self.p.generator.reference:
-            maps = [*ShotGuide().add_guidance(maps, self.windows.kind, {}, 0)]
+            maps = [*ShotGuide().add_guidance(maps, self.windows.kind, References(), 0)]
         before, after = (np.array([*generate(generator, maps, device)], int) for generator in (trained, loaded))
         if (difference := np.abs(after - before).max()) > SAME_LEVELS:
             raise InputError(

@@ -104,7 +104,7 @@ class BaseFrames:
     own_clips: list[str]
     """This process generates them at the first read. Others are generated when they are needed and missing."""
     guidance: Callable[[str, range], Iterator[np.ndarray]] | None = None
-    """Yields that of some frames of a clip, if the generator takes a reference."""
+    """Yields the guidance for some frames of a clip, if the generator takes a reference."""
     _lock: Lock = field(default_factory=Lock)
 
     def read(self, clip: str, frames: list[int], size: tuple[int, int]) -> UInt8[np.ndarray, "t h w 3"]:

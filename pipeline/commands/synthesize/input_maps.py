@@ -27,8 +27,7 @@ from pipeline.inference.segments import InferenceState, MappedFrame, MapStream, 
 from pipeline.io import arrays, folders, manifest
 from pipeline.io.annotations.label_files import SAMPLE_SIZE
 from pipeline.io.annotations.street_palettes import STREETS, looks_like_street
-from pipeline.io.file_order import sort_by_number
-from pipeline.io.images.files import IMAGES, filter_images, group_by_folder
+from pipeline.io.images.files import IMAGES
 from pipeline.io.recording import DEFAULT_RATE, Recording, frame_numbers
 from pipeline.io.video import Video
 from pipeline.io.video.encoding import is_own_result
@@ -36,6 +35,7 @@ from pipeline.io.video.writing import FORMATS
 from pipeline.params.file import load_or_released
 from pipeline.preprocessing.clips import clip_table, scene_cuts, transitions
 from pipeline.preprocessing.clips.changes import LONGEST
+from pipeline.preprocessing.clips.given_maps.reading import MapFiles
 from pipeline.preprocessing.clips.sources import image_files
 from pipeline.preprocessing.conditions.extra import ExtraMapCondition
 from pipeline.preprocessing.conditions.maps import Maps
@@ -248,13 +248,20 @@ def first_frames(model: MapModel, request: Request, maps: list[FrameMaps]) -> np
 def references(model: MapModel, request: Request, video: Iterable[np.ndarray] | None) -> References:
     """Returns the images of --reference. If the frames or maps are numbered files, the images have their numbers."""
     assert request.reference
-    numbers = None
-    if isinstance(video, Recording) and not isinstance(video, Video):
-        numbers = video.numbers
-    elif request.maps and request.maps.is_dir():
-        folders_of_maps = group_by_folder(filter_images(folders.list_files(request.maps)), ".")
-        numbers = frame_numbers(sort_by_number(next(iter(folders_of_maps.values()), []))) or None
+    numbers: Sequence[int] | None = None
+    if isinstance(video, MapFiles):
+        numbers = _frame_numbers(video.files, len(video))
+    elif isinstance(video, Recording):
+        numbers = range(len(video)) if isinstance(video, Video) else video.numbers
+    elif request.maps:
+        with arrays.temporary_folder() as scratch:
+            maps = open_map_files(model, request, scratch)
+            numbers = _frame_numbers(maps.files_of_each_map()[0], maps.num_frames)
     return by_frame(request.reference, numbers)
+
+
+def _frame_numbers(files: Sequence[Path], num_frames: int) -> Sequence[int]:
+    return frame_numbers([file.name for file in files]) if len(files) == num_frames else range(num_frames)
 
 
 def _lacks_first_frames(model: MapModel) -> bool:

@@ -104,10 +104,13 @@ class MapFolder:
         if not stills:
             self._open(self._files, self._extra_files)
 
+    def files_of_each_map(self) -> list[list[Path]]:
+        lists = [[*map(Path, paths)] for name, paths in self._listed.items() if name != "images"]
+        return lists + [[*maps.files] for maps in self._extra_files.values()]
+
     def still_files(self) -> list[Path]:
         """Returns the file that each still is named after."""
-        lists = [[*map(Path, paths)] for name, paths in self._listed.items() if name != "images"]
-        lists += [[*maps.files] for maps in self._extra_files.values()]
+        lists = self.files_of_each_map()
         if stacks := [files[0] for files in lists if len(files) != self.num_frames]:
             raise InputError(f"--stills: {stacks[0]} has several maps: save each in its own file")
         return lists[0]

@@ -5,7 +5,7 @@ place of their 3D points. models/reference_generator.py describes its channels.
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 import cv2
@@ -30,8 +30,11 @@ BLUR = 0.7
 MATCH_BLUR = 8
 """The error of a flow is the difference of the outlines that it aligns, averaged over this many pixels."""
 BETTER_MATCH, MATCH_MARGIN = 0.9, 0.5
-"""The direct flow to the reference replaces the composed one where its error is below this share of the other's, by
-this many levels. That also fills new areas with similar parts of the reference. A stricter rule smears them instead."""
+"""The direct flow to the reference replaces the composed one where error + MATCH_MARGIN < BETTER_MATCH * the other's
+error. That also fills new areas with similar parts of the reference. A stricter rule smears them instead."""
+CUT_CORRELATION, CUT_DROP, RECENT_FRAMES = 0.6, 0.68, 4
+"""A frame follows a cut if its outline correlates less than CUT_CORRELATION with the warped previous one, and less than
+CUT_DROP times the lowest of the recent frames. The lowest, because animations hold each drawing for several frames."""
 DISTORTIONS = 1.5, 3.0
 """The coverage falls from 1 to 0 between these factors of stretching or compression."""
 FAR_LEVEL = 0.02
@@ -56,6 +59,14 @@ class MapTracker:
     first: Outline | None = None
     previous: Outline | None = None
     flow: Float32[np.ndarray, "small_h small_w 2"] | None = None
+    correlations: list[float] = field(default_factory=list)
+    """Of each of the last outlines with the warped one before it."""
+
+    @property
+    def is_after_cut(self) -> bool:
+        """Whether the last frame begins another shot. The cut detection for videos misses most cuts in edges."""
+        *recent, last = self.correlations or [1.0]
+        return last < min(CUT_CORRELATION, CUT_DROP * min(recent, default=0))
 
     def advance(self, maps: Mapping[str, np.ndarray], kind: MapKind) -> MapMotion:
         """Takes the maps of the next frame. The flows are composed, so that the reference is resampled only once."""
@@ -64,12 +75,13 @@ class MapTracker:
             self.first, flow = now, np.zeros((*now.shape, 2), np.float32)
         else:
             step = _optical_flow(now, self.previous)
+            correlation = cv2.matchTemplate(now, warping.warped(self.previous, step), cv2.TM_CCOEFF_NORMED).item()
+            self.correlations = [*self.correlations[-RECENT_FRAMES:], correlation]
             composed = step + warping.warped(self.flow, step)
             # Composing drifts, and loses the background that an object has covered. Matching the first frame does not.
             direct = _optical_flow(now, self.first)
-            is_better = _error(now, self.first, direct) + MATCH_MARGIN < BETTER_MATCH * _error(
-                now, self.first, composed
-            )
+            direct_error, composed_error = _error(now, self.first, direct), _error(now, self.first, composed)
+            is_better = direct_error + MATCH_MARGIN < BETTER_MATCH * composed_error
             flow = np.where(is_better[..., None], direct, composed)
         self.previous, self.flow = now, flow
         mismatch = cv2.addWeighted(now, 0.5, warping.warped(self.first, flow), -0.5, NEUTRAL)

@@ -20,7 +20,8 @@ from pipeline.inference.references import GUIDANCE
 from pipeline.io import arrays, video
 from pipeline.io.split_table import read_index
 from pipeline.params.file import load
-from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.preprocessing.conditions.edges import EdgeCondition
+from pipeline.preprocessing.conditions.maps import MapKind, Maps
 from pipeline.training.refiner_windows import CoarseWindows
 from pipeline.training.windows import Windows
 from pipeline.vision import visualize
@@ -47,7 +48,30 @@ def test_the_files_of_a_folder_name_their_frames(tmp_path, names, numbers, expec
         with pytest.raises(InputError, match=expected):
             references.by_frame(tmp_path, numbers)
     else:
-        assert sorted(references.by_frame(tmp_path, numbers)) == expected
+        assert sorted(references.by_frame(tmp_path, numbers).images) == expected
+
+
+@pytest.mark.parametrize("keys", [[], [-1]])
+def test_a_dictionary_of_references_needs_frame_numbers(keys):
+    with pytest.raises(InputError, match="must be frame numbers from 0"):
+        references.by_frame(dict.fromkeys(keys, np.zeros((4, 4, 3), np.uint8)))
+
+
+def test_a_truncated_reference_is_reported_at_once(tmp_path):
+    visualize.save(file := tmp_path / "frame_0900.png", textured_pan(1, 0)[0])
+    file.write_bytes(file.read_bytes()[: file.stat().st_size // 2])
+    with pytest.raises(InputError, match="frame_0900.png"):
+        references.by_frame(tmp_path)
+
+
+@pytest.mark.parametrize("held", [1, 3])
+def test_a_reference_ends_at_a_cut_in_the_edges(held, capsys):
+    frames = np.concatenate([textured_pan(5, 0), textured_pan(3, 1)]).repeat(held, axis=0)
+    given = references.by_frame(frames[0], numbers=range(101, 200))
+    maps = ({"edge": canny(rgb)} for rgb in frames)
+    guided = references.ShotGuide().add_guidance(maps, MapKind(EdgeCondition()), given, 0)
+    assert [one[GUIDANCE][..., 3].any() for one in guided] == [True] * 5 * held + [False] * 3 * held
+    assert f"the shot from frame {101 + 5 * held} begins without a reference" in capsys.readouterr().err
 
 
 def test_a_base_frame_gets_detail_only_where_it_has_kept_the_reference():
