@@ -217,7 +217,7 @@ class Trial:
             if stage.per == "method":  # several may train side by side
                 estimate.total_seconds /= pool.num_workers(jobs * len(self._names_of_methods()), machine)
             return estimate, parts
-        if stage.has_clip_subjobs:  # the workers share the clips, unless there are few
+        if stage.has_clip_subjobs and stage.needs_tests:  # the workers share the test clips, unless there are few
             pixels = sum(self.frames.clip_workload("test").whole_run) * self.entry.clips.width * self.entry.clips.height
             jobs = [replace(job, stage=replace(stage, per="clip"), threads=1) for job in jobs]
             machine = machine if pixels >= FEW_PIXELS else machine.model_copy(update={"workers": 1, "devices": 1})
