@@ -31,8 +31,9 @@ class References:
 
     def warn_of_shot_without(self, t: int) -> None:
         number = self.numbers[t] if self.numbers else t
-        lacking = f"the shot from frame {number} begins without a" if self.images else "there is no"
-        notice(f"warning: {lacking} reference frame, so its colours are guessed: see synthesize --reference")
+        problem = f"the shot from frame {number} begins without a reference" if self.images else "there is no reference"
+        remedy = f"add frame_{number:04d}.png to a folder of references" if self.images else "add --reference IMAGE"
+        notice(f"warning: {problem}, so the result will be mostly grey: {remedy}")
 
 
 GivenReference = np.ndarray | str | Path | Mapping[int, np.ndarray | str | Path] | References
@@ -91,7 +92,7 @@ def _in_folder(folder: Path, numbers: Sequence[int] | None) -> dict[int, np.ndar
         if number is None:
             raise InputError(f"{folder / name}: a reference needs the number of its frame, as in frame_0050.png")
         if numbers is not None and number not in numbers:
-            raise InputError(f"{folder / name}: the frames have the numbers {numbers[0]} to {numbers[-1]}: rename it")
+            raise InputError(f"{folder / name}: the frames are {numbers[0]} to {numbers[-1]}: rename or remove it")
         t = number if numbers is None else numbers.index(number)
         if t in references:
             raise InputError(f"{references[t]} and {folder / name} are references for the same frame: remove one")

@@ -2,6 +2,7 @@
 
 import json
 import re
+import shlex
 from pathlib import Path
 
 import numpy as np
@@ -37,7 +38,7 @@ from tests.support.textured_pan import canny, textured_pan
         (["7.png"], [5, 6, 7], [2]),
         (["first.png"], None, "needs the number of its frame"),
         (["3.png", "frame_3.png"], None, "references for the same frame"),
-        (["0.png"], [5, 6, 7], "have the numbers 5 to 7"),
+        (["0.png"], [5, 6, 7], "the frames are 5 to 7"),
         ([], None, "has no images"),
     ],
 )
@@ -55,6 +56,12 @@ def test_the_files_of_a_folder_name_their_frames(tmp_path, names, numbers, expec
 def test_a_dictionary_of_references_needs_frame_numbers(keys):
     with pytest.raises(InputError, match="must be frame numbers from 0"):
         references.by_frame(dict.fromkeys(keys, np.zeros((4, 4, 3), np.uint8)))
+
+
+def test_a_second_reference_option_is_refused(capsys):
+    with pytest.raises(SystemExit):
+        main(shlex.split("synthesize --model m --video a.mp4 --out b.mp4 --reference a.png --reference b.png"))
+    assert "--reference is given twice" in capsys.readouterr().err
 
 
 def test_a_truncated_reference_is_reported_at_once(tmp_path):
