@@ -81,7 +81,7 @@ def test_one_more_test_clip_scores_one_clip_and_workers_give_the_same_scores(mon
     def evaluated():
         run("smoke", *in_order(["evaluate"]))
         scores = json.loads((paths.stage("smoke", "evaluate") / "metrics.json").read_text())
-        return scores, {file: file.stat().st_mtime_ns for file in paths.store().glob(f"??/*/{subjobs.FILE}")}
+        return scores, {file: file.stat().st_mtime_ns for file in paths.store().glob(f"??/*/{subjobs.JSON_FILE}")}
 
     _, first = evaluated()
     store_admin.prune()
