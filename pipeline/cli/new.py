@@ -51,6 +51,9 @@ PAIRS_HELP = "for pairs: the folder, video or pattern in PATH with the {0}s; def
 FOLDER_HELP = "the folder of the {} in PATH, if there is a choice"
 PAIRS_REMEDY = "pairs take --input and --target"
 TRAINS_HERE = Conflict(("--for", "--size"), "--for and --size are for other trainers, so choose one")
+NEEDS_RESOLUTION = Conflict(
+    ("--clip-frames", "--frames-per-second"), "add --resolution", ("--resolution", "--generator")
+)
 
 GENERAL_OPTIONS = (
     Option(
@@ -120,7 +123,7 @@ GENERAL_OPTIONS = (
         conflicts=(
             Conflict(("--group-by",), "stills are split one by one, so leave it out"),
             Conflict(("--for", "--size"), "stills are only for training here"),
-            Conflict(("--clip-frames", "--frames-per-second"), "add --resolution", ("--resolution", "--generator")),
+            NEEDS_RESOLUTION,
         ),
     ),
     Option(
@@ -166,10 +169,7 @@ GENERAL_OPTIONS = (
         "see docs/guide/reference-frame.md",
         SWITCH,
         remedy="it warps a frame along the motion of edges, depth or labels",
-        conflicts=(
-            TRAINS_HERE,
-            Conflict(("--clip-frames", "--frames-per-second"), "add --resolution", ("--resolution", "--generator")),
-        ),
+        conflicts=(TRAINS_HERE, NEEDS_RESOLUTION),
     ),
     Option(
         "--max-frames",

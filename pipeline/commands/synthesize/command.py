@@ -18,6 +18,7 @@ from pipeline.errors import InputError, is_out_of_memory
 from pipeline.inference.generator import is_custom
 from pipeline.inference.map_model import MapModel
 from pipeline.inference.model import Model
+from pipeline.inference.references import References
 from pipeline.inference.segments import WorkFolder
 from pipeline.io import arrays, outputs
 from pipeline.io.recording import Recording
@@ -74,7 +75,7 @@ def _require_supported(model: Model, request: Request) -> None:
     if (request.first_frames or request.image_generator) and model.generator.network.takes_reference:
         raise InputError(f"{request.model} begins a video with --reference, not --first-frames or --image-generator")
     if request.reference:
-        model.with_reference(request.reference)  # reports bad images before any work
+        model.with_reference(References())  # raises InputError if the model takes no reference
     model.options(request.seed, request.face, request.whole_frame)
     if not request.video or request.first_frames or request.image_generator:
         require_ability(model.task, "stored_maps", request.model)
