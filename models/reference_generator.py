@@ -31,13 +31,13 @@ MASK_MARGIN = 0.02
 COLOUR_SIDE = 9
 """New pixels start from the reference's mean colour in a square of this side, in pixels."""
 DETAIL_SIDE = 5
+"""Structures smaller than this many pixels count as detail."""
 KEPT_CONTRAST = 0.1
-"""A base frame gets the reference's detail below DETAIL_SIDE pixels, where its coarser colours differ from the
-reference's by less than about KEPT_CONTRAST, on a scale from -1 to 1."""
+"""Detail is transferred where the colours of base frame and reference differ by less than this, in [-1, 1]."""
 
 
 class ReferenceGenerator(FrameGenerator):
-    """Generates each frame from its maps and its guidance. The video is as steady as these are."""
+    """Generates each frame from its maps and its guidance. It does not see past frames."""
 
     each_alone = True
     takes_reference = True
@@ -66,7 +66,7 @@ class ReferenceGenerator(FrameGenerator):
         return GeneratedFrame.without_warping(self._generate(maps[:, -1], guidance)), state
 
     def _generate(self, maps: Float[Tensor, "b c h w"], guidance: Float[Tensor, "b 5 h w"]) -> Image:
-        """Returns (1 - mask) * shifted + mask * (blurred(shifted) + residual)."""
+        """Returns (1 - mask) * shifted + mask * (blurred(reference) + residual)."""
         height, width = maps.shape[-2:]
         centred = 2 * guidance - 1
         reference, mismatch = centred[:, :3], centred[:, 4:]

@@ -54,7 +54,7 @@ def weights_copy_name(value: str) -> Path:
 
 
 def _arguments(folder: Path, saved: dict[str, Any]) -> dict[str, Any]:
-    """Returns those of CustomGenerator. A model of release 0.14 has some, and their order, only in its record."""
+    """Returns the arguments of CustomGenerator. Release 0.14 saved some of them only in made_by.json."""
     train = provenance.read(folder).get("settings", {}).get("train", {})
     options = train.get("generator", {}).get("options")
     return {

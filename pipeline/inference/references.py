@@ -19,13 +19,13 @@ from pipeline.preprocessing.conditions.reference import MapTracker, guidance, wi
 from pipeline.runtime.progress import notice
 
 GUIDANCE = "reference/guidance"
-"""Its key among the maps of a frame. No map can have this name."""
+"""The key of the guidance among the maps of a frame. No map can have this name."""
 
 
 @dataclass(frozen=True)
 class References:
     images: Mapping[int, np.ndarray | Path] = field(default_factory=dict)
-    """By the index of their frame."""
+    """The images or their files, by frame index."""
     numbers: Sequence[int] | None = None
     """The numbers by which the user knows the frames; None = their indices."""
 

@@ -82,7 +82,7 @@ def rehearse(p: params.Train, kind: MapKind, size: tuple[int, int], device: str)
 
 
 def _settings(p: params.Train) -> params.Train:
-    """Returns those of a trial with small batches. Of the losses, only L1 stays, which needs no download or data."""
+    """Returns the settings of a trial with small batches. Its only loss is L1, which needs no download or data."""
     weights = params.Weights(**dict.fromkeys(params.Weights.model_fields, 0.0) | {"reconstruction": 1.0})
     changes: dict[str, Any] = {"weights": weights, "discriminators_see": "maps_and_frames", "face_discriminator": None}
     changes |= {"accumulate": min(p.accumulate, 2), "compile": False, "losses": {}}

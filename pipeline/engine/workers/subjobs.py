@@ -47,7 +47,7 @@ def with_subjobs(job: Job, dataset: str) -> Job:
 
 @dataclass(frozen=True)
 class ClipSubjobs:
-    """Its methods raise SubjobsMissing if the workers have to compute some subjobs first."""
+    """Runs a subjob for each clip. Raises SubjobsMissing if the workers have to compute some first."""
 
     job: Job
     planned: Path

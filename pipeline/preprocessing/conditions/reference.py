@@ -33,12 +33,12 @@ BETTER_MATCH, MATCH_MARGIN = 0.9, 0.5
 """The direct flow to the reference replaces the composed one where error + MATCH_MARGIN < BETTER_MATCH * the other's
 error. That also fills new areas with similar parts of the reference. A stricter rule smears them instead."""
 CUT_CORRELATION, CUT_DROP, RECENT_FRAMES = 0.6, 0.68, 4
-"""A frame follows a cut if its outline correlates less than CUT_CORRELATION with the warped previous one, and less than
-CUT_DROP times the lowest of the recent frames. The lowest, because animations hold each drawing for several frames."""
+"""A cut is detected if the correlation is below both CUT_CORRELATION and CUT_DROP times its recent minimum.
+The minimum is used because the held frames of an animation correlate perfectly."""
 DISTORTIONS = 1.5, 3.0
 """The coverage falls from 1 to 0 between these factors of stretching or compression."""
 FAR_LEVEL = 0.02
-"""It is added to depth from 0 to 1, so that noise in the distance gives no outlines."""
+"""An offset for normalized depth, so that noise in the distance gives no outlines."""
 FLOW_STEP = 1 / 32
 """The flow is rounded to this many pixels, so that files are smaller."""
 NEUTRAL = 128
@@ -60,7 +60,7 @@ class MapTracker:
     previous: Outline | None = None
     flow: Float32[np.ndarray, "small_h small_w 2"] | None = None
     correlations: list[float] = field(default_factory=list)
-    """Of each of the last outlines with the warped one before it."""
+    """The correlation of each recent outline with its warped predecessor."""
 
     @property
     def is_after_cut(self) -> bool:
