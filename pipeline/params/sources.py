@@ -66,7 +66,7 @@ class Packing(Section):
         return self
 
 
-READING = 3
+READING = 4
 """What `vid2vid new` writes as `source.reading`."""
 ALWAYS_RIGHT = ("accurate_colours", "ignore_flashes", "cut_at_gaps", "caption_tables", "use_numbers")
 """The settings that `reading: 1` turns on."""
@@ -102,7 +102,9 @@ class OwnFiles(Section):
     `ignore_flashes`, `cut_at_gaps`, `caption_tables` and `use_numbers` default to true.
     2 = also detects dissolves, wipes, dim cuts and rolling credits, and processes long videos in parallel chunks.
     3 = also keeps all frames of a video that is 1 to 5 % slower than `frames_per_second`, and gives that rate to a
-    stream that stores none."""
+    stream that stores none.
+    4 = also takes no passing object, change of exposure or sudden motion for a transition, and measures the `motion` of
+    dark footage."""
     footage: Patterns = []  # noqa: RUF012  # pydantic copies it
     """Patterns of the files in `path` that are footage, such as `'{name}_src.mp4'` or `'{name}/rgb/{frame}.png'`.
     One that begins with `!` leaves files out. Without any, all videos or images are footage."""

@@ -35,6 +35,8 @@ class ShotSearch:
     num_frames: int
     threshold: float | None
     """None = transitions are not looked for."""
+    confirm: bool = False
+    """See `transitions.find`."""
 
     def run(self, pieces: list[range], in_parts: InParts | None = None) -> tuple[Trim, list[range]]:
         """Returns the bars and fades, and the transitions. `pieces` are the parts of the sequence."""
@@ -75,7 +77,7 @@ class ShotSearch:
                 file.seek((frames.start - seen.start) * PREVIEW_WIDTH * PREVIEW_HEIGHT)
                 previews = (np.frombuffer(file.read(PREVIEW_WIDTH * PREVIEW_HEIGHT), np.uint8) for _ in frames)
                 greys = [transitions.shrink(one.reshape(PREVIEW_HEIGHT, PREVIEW_WIDTH)[crop]) for one in previews]
-                for mixed in with_heartbeats(transitions.find(greys, self.threshold)):
+                for mixed in with_heartbeats(transitions.find(greys, self.threshold, confirm=self.confirm)):
                     start, stop = frames.start + mixed.start, frames.start + mixed.stop
                     if start < window.stop and stop >= window.start:
                         found.append(range(start, stop))

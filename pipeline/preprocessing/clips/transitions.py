@@ -58,7 +58,7 @@ def shrink(grey: Grey) -> Grey:
     return cv2.resize(grey, (WIDTH, HEIGHT), interpolation=cv2.INTER_AREA)
 
 
-def find(greys: Sequence[Grey], threshold: float) -> list[range]:
+def find(greys: Sequence[Grey], threshold: float, *, confirm: bool = False) -> list[range]:
     """Returns the frames of each transition, which show both shots. A hard cut before frame t is `range(t, t)`.
 
     `greys` come from `shrink`. `threshold`: the least of the `strengths` of a transition.

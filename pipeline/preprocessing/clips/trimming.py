@@ -233,6 +233,8 @@ def parameters(source: params.VideoFiles | params.Frames) -> SequenceParameters:
         "single_pass",
     }
     of_reading: SequenceParameters = {"transitions": True} if source.reading >= 2 else {}
+    if source.reading >= 4:
+        of_reading |= {"confirm_transitions": True, "normalize_contrast": True}
     return copy_settings(source, names, omit_defaults=True) | of_reading
 
 

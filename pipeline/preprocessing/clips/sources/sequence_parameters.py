@@ -51,6 +51,10 @@ class SequenceParameters(TypedDict, total=False):
     """Flag: leave out empty frames, fades and title cards."""
     transitions: bool
     """Flag: shots.py finds cuts, bars and fades, and also dissolves, wipes and credits."""
+    confirm_transitions: bool
+    """Flag: a passing object, a change of exposure or sudden motion is no transition."""
+    normalize_contrast: bool
+    """Flag: the statistic `motion` does not depend on the contrast of the footage."""
 
     # Video files: videos and faceforensics. Edits have the first.
     accurate_colours: bool
