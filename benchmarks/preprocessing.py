@@ -13,9 +13,11 @@ import time
 from collections.abc import Iterator
 from contextlib import chdir
 from dataclasses import dataclass
+from functools import partial
 from itertools import chain
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from timeit import timeit
 
 import cv2
 
@@ -25,12 +27,17 @@ from flows import environment
 from pipeline import paths
 from pipeline.engine.checks.disk_space import folder_bytes
 from pipeline.io import manifest, video
+from pipeline.io.video import decoding
+from pipeline.params.metrics import format_score
 from pipeline.preprocessing.clips.sources.cityscapes import SNIPPET, TRAIN
+from pipeline.runtime.hashing import file_sha256
 
 HERE = Path(__file__).parent
 EDGES = "--task", "edges", "--gpus", "1"
 QUICK = "--quick", "--resolution", "480p"
 SNIPPETS = 6
+HOUR = 90_000
+LIMITS = "--max-frames", "3000"
 
 
 @dataclass
@@ -70,6 +77,7 @@ def main() -> None:
     for option, help_text in {
         "--speed": "720p videos for the time and bytes of `--task edges`; the first also for two workers",
         "--hour": "a video for `new` on an hour",
+        "--sampling": "720p shots, which are joined, for the time to `clips` where little of an hour is used",
         "--face": "a video of a face",
         "--street": "a video of a street",
         "--cityscapes": "a folder of PNG images, which are upscaled to snippets of Cityscapes",
@@ -86,6 +94,7 @@ def main() -> None:
     groups = [
         *(speed(file, asked.frames, with_two_workers=file == asked.speed[0]) for file in asked.speed),
         *map(new_on_an_hour, asked.hour),
+        *([sampling(asked.sampling)] if asked.sampling else []),
         *(against_checkout(file, other, "face") for file in asked.face),
         *(against_checkout(file, other, "street") for file in asked.street),
         *(cityscapes(folder, other) for folder in asked.cityscapes),
@@ -121,6 +130,36 @@ def new_on_an_hour(file: Path) -> Rows:
     rate = video.Video(file).frames_per_second
     hour, short = (Project(Path(f"of{s}")).new(looped(file, round(s * rate)), *EDGES) for s in (3600, 10))
     yield row("CPU seconds of `new` on an hour, against ten seconds", hour.cpu_seconds, short.cpu_seconds)
+
+
+def sampling(shots: list[Path]) -> Rows:
+    """Hashing and reading the timestamps grow with the footage. They are included, and also have rows of their own."""
+    joined = joined_at_720p(shots)
+    hour, minute = looped(joined, HOUR), looped(joined, HOUR // 60)
+    long, short = (Project(Path(file.stem)).new(file, *EDGES[:2], "--quick").run("clips") for file in (hour, minute))
+    yield row("`--quick`: CPU seconds to `clips` on an hour, against a minute", long.cpu_seconds, short.cpu_seconds)
+    for title, read in {"hashing": file_sha256, "reading the timestamps": decoding.read_times}.items():
+        seconds = [timeit(partial(read, file), timer=time.process_time, number=1) for file in (hour, minute)]
+        yield row(f"of these, {title}", *seconds)
+    Path("twelve").mkdir()
+    for number in range(12):  # copies would count once
+        looped(joined, HOUR // 12 + number).rename(f"twelve/{number}.mp4")
+    sampled = Project(Path("sampled")).new(Path("twelve").absolute(), *EDGES, *LIMITS).run("clips")
+    whole = Project(Path("whole")).new(looped(joined, 3300), *EDGES, *LIMITS).run("clips")
+    yield row("3,000 frames of an hour in 12 files, against a video of them", sampled.cpu_seconds, whole.cpu_seconds)
+    for split in ("train", "test"):
+        tables = (manifest.clips(project.output("clips"), split) for project in (sampled, whole))
+        yield row(f"their frames in the split {split}", *(sum(clip["num_frames"] for clip in own) for own in tables))
+
+
+def joined_at_720p(shots: list[Path]) -> Path:
+    """Joins the shots by cuts, at 25 frames per second, with a keyframe every 60 frames."""
+    inputs = [word for shot in shots for word in ("-i", str(shot))]
+    scaled = "".join(f"[{n}:v]scale=1280:720,setsar=1,fps=25[v{n}];" for n in range(len(shots)))
+    graph = scaled + "".join(f"[v{n}]" for n in range(len(shots))) + f"concat={len(shots)}"
+    encoder = "-an", "-g", "60", "-sc_threshold", "0", "-preset", "veryfast", "-pix_fmt", "yuv420p"
+    subprocess.run([*FFMPEG, *inputs, "-filter_complex", graph, *encoder, "joined.mp4"], check=True)
+    return Path("joined.mp4")
 
 
 def against_checkout(file: Path, checkout: Path, task: str) -> Rows:
@@ -180,7 +219,7 @@ def cpu_of_children() -> float:
 
 
 def row(title: str, ours: float, other: float) -> list[str]:
-    return [title, f"{ours:.3g}", f"{other:.3g}", f"{ours / other:.2f}"]
+    return [title, format_score(ours), format_score(other), f"{ours / other:.2f}"]
 
 
 if __name__ == "__main__":

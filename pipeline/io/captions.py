@@ -176,10 +176,12 @@ def _ends_before_a_scene(path: Path, scenes: Iterable[VideoSegment], clips: list
 def _scene_captions(
     scenes: Mapping[VideoSegment, str], clips: list[Row], path: Path, frames_per_second: float | None
 ) -> Caption:
-    """Returns the caption of a video from its scenes in a table. Opens the video only if the table counts frames."""
+    """Returns the caption of a video from its scenes in a table. Opens the video only if the clips cannot tell."""
     if [*scenes] == [video_tables.WHOLE_VIDEO]:
         return scenes[video_tables.WHOLE_VIDEO]
     num_frames = max(clip["first_frame"] + clip["num_frames"] for clip in clips)
+    if len(scenes) == 1 and next(iter(scenes)).start > 0 and path.is_file():  # the clips may end long before it does
+        num_frames = max(num_frames, video.estimate_properties(path, frames_per_second).num_frames)
     rate = float(Fraction(clips[0]["frames_per_second"]))
     # where each frame of the sequence is in the file, in each unit
     positions = {"seconds": np.arange(num_frames) / rate + TIME_TOLERANCE}

@@ -97,6 +97,10 @@ class Clips(Section):
     Each test clip is a whole shot."""
     stride: Count | None
     """Frames between the starts of two training clips; null = same as `frames`."""
+    spread: bool = False
+    """Draw clips from all parts of a sequence: a training clip for every `stride` frames, and `max_test_frames` in
+    clips of about 50 frames if it is all for testing. With `fit_to_shots`, only their surroundings are searched for
+    cuts, if they are a small part of a video. false = clips begin at the start."""
     full_size: FullSize | None = None
     """Size of the results of a model of label maps, usually that of the footage.
     The model then holds real frames of this size, whose pixels replace those that it generates.
@@ -111,7 +115,7 @@ class Clips(Section):
     keep_rest: bool = False
     """Keep the frames at the end of a shot that fill no clip, in one more clip that overlaps the one before it."""
     max_test_frames: Count | None = None
-    """Maximum number of test frames of each sequence, taken from the start; null = all."""
+    """Maximum number of test frames of each sequence; null = all. See `spread` for their places."""
     max_repeated: Fraction | None = None
     """A clip is left out if more than this share of its frames repeat the one before, or if it shows one image for
     most of its length. `left_out.csv` lists them. null = all are kept."""

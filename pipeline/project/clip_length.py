@@ -21,6 +21,8 @@ FEWEST_OF_SNIPPETS = 6
 A training step needs two past frames and four others."""
 TOLERATED_EXCESS = 1.25
 """The training frames may be this many times their limit, because clips are whole."""
+AMPLE = 4
+"""With this many times the frames of the budget, it does not matter how many a clip length leaves unused."""
 STILL_FRAMES = 8
 """The length of the clip that a still becomes."""
 SHORT = 5 * CLIP_FRAMES[0][-1]
@@ -84,7 +86,7 @@ def _best_length_and_test_frames(
             if test_frames <= num_frames // 2:
                 counts = [count_training_frames({name: footage[name]}, test_frames, clips) for name in usual]
                 if all(counts):
-                    options.append((sum(counts), clips, test_frames))
+                    options.append((_useful_frames(sum(counts), budget, clips), clips, test_frames))
         if options:
             _, clips, test_frames = max(options, key=lambda option: option[0])
             return with_stride_for_limit(clips, footage, test_frames, budget.train_frames), test_frames
@@ -113,18 +115,26 @@ def choose_training_clips(
     options = [
         shared.model_copy(update={"frames": frames, "stride": None}) for frames in ([length] if length else lengths)
     ]
-    clips = max(
-        options, key=lambda p: (sum(shot >= p.frames for shot in longest), count_training_frames(footage, 0, p))
-    )
+
+    def merit(p: params.Clips) -> tuple[int, int]:
+        num_sequences = sum(shot >= p.frames for shot in longest)
+        return num_sequences, _useful_frames(count_training_frames(footage, 0, p), budget, p)
+
+    clips = max(options, key=merit)
     if are_snippets:  # each is one clip, so a stride would skip nothing
         return clips
     return with_stride_for_limit(clips, footage, 0, budget.train_frames)
 
 
+def _useful_frames(count: int, budget: Budget, clips: params.Clips) -> int:
+    """Ignores frames far beyond the budget, so that the longest clips win a tie. Each clip costs a search for cuts."""
+    return min(count, AMPLE * budget.train_frames) if clips.spread else count
+
+
 def with_stride_for_limit(
     clips: params.Clips, footage: Mapping[str, Footage], test_frames: int, limit: int
 ) -> params.Clips:
-    """Sets a stride that skips frames, if there are more than the limit. Each shot still has its first clip."""
+    """Sets a stride that skips frames, if there are more than the limit. Each sequence still has a clip."""
     longest = max(sequence.num_frames for sequence in footage.values())
     allowed: float = limit
     while (count := count_training_frames(footage, test_frames, clips)) > allowed and (clips.stride or 0) < longest:

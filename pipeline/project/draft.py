@@ -85,7 +85,7 @@ class Draft:
         defaults = load(paths.PARAMS).default_section(params.Train).model_dump()
         return frames_read(params.Train.model_validate(merge(defaults, self.settings()["train"])))
 
-    def clips(self) -> tuple[params.Clips, int]:
+    def clips(self, *, spread: bool = False) -> tuple[params.Clips, int]:
         """Returns the settings of the clips, and `source.test_frames`."""
         defaults, length = load(paths.PARAMS).default_section(params.Clips), self.choices.clip_frames
         budget = replace(self.budget, train_frames=self.frame_limit())
@@ -93,6 +93,7 @@ class Draft:
             frames = length or choose_training_clips(self.training_footage, budget, defaults).frames
             clips = defaults.model_copy(update={"frames": frames, "stride": None, "keep_rest": True})
             return with_stride_for_limit(clips, self.training_footage, 0, budget.train_frames), 0
+        defaults = defaults.model_copy(update={"spread": spread and not has_stills(self.source)})
         if not self.tested:
             clips, test_frames = choose_clips_and_test_frames(self.footage, budget, defaults, length)
             limit = self._test_frame_limit(len(self.footage))

@@ -142,6 +142,8 @@ def _set_footage(
     if is_new and not copied.application:
         entry["clips"] = entry.get("clips") or {}
         entry["clips"].setdefault("statistics", True)
+        if (copied.clips.stride or copied.clips.max_test_frames) and not copied.clips.keep_rest:
+            entry["clips"].setdefault("spread", True)
     if is_new and isinstance(source, params.Frames | params.VideoFiles):
         patterns = copied_entry.footage_patterns(source, paths.as_setting(path))
         entry["source"].update(patterns)

@@ -45,7 +45,7 @@ def add(draft: Draft) -> None:
         tag, generator = custom.recipe(draft.name, draft.settings() | {"source": draft.source.as_settings()})
         draft.tags.add(tag)
         draft.change(train={"generator": generator})
-    clips, test_frames = draft.clips()
+    clips, test_frames = draft.clips(spread=not draft.is_application)
     is_estimated = is_sampled(draft.source) and not draft.choices.for_diffusion
     if is_estimated:
         clips = clips.model_copy(update={"skip_short" if draft.choices.keeps_all else "fit_to_shots": True})

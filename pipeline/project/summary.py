@@ -228,9 +228,9 @@ def _clip_lines(entry: params.Entry, clips: Planned, num_sequences: int) -> Line
     else:
         limit = ""
         if p.max_test_frames:
-            limit = (
-                f": only the first {max(p.max_test_frames, p.frames)} of each sequence, as clips.max_test_frames says"
-            )
+            most = max(p.max_test_frames, p.frames)
+            which = f"up to {most} from any part" if p.spread else f"only the first {most}"
+            limit = f": {which} of each sequence, as clips.max_test_frames says"
         yield "testing", f"{about}{sum(len(frames) for split, frames in clips if split == 'test')} frames{limit}"
 
 

@@ -16,6 +16,7 @@ times the frames of the first."""
 
 def samples(plans: list[PlannedSequence], entry: params.Entry) -> Iterator[list[SourceSequence]]:
     """Yields the sequences of each attempt. Later ones are longer, and take other sequences if there are any."""
+    plans = [replace(plan, clips=plan.leading_clips or plan.clips) for plan in plans]
     for_training = sorted((plan for plan in plans if plan.clips_in_split("train")), key=_end_of_first_clip)
     window, test_frames = needed_test_frames(entry)
     for_testing = sorted(

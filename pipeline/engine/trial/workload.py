@@ -42,10 +42,10 @@ class FrameCounts:
     def time_workload(self, jobs: list[Job]) -> Workload:
         """Returns the frames with which the time of these jobs grows."""
         stage = jobs[0].stage
-        if stage.per == "sequence":  # all frames are decoded, also those between the clips
+        if stage.per == "sequence":  # frames between the clips are decoded, too
             lengths = {plan.sequence.name: plan.num_frames for plan in self.plans}
             sample = [min(job.arguments["sequence"].max_frames, lengths[job.name]) for job in jobs]
-            return Workload(sample, list(lengths.values()))
+            return Workload(sample, [plan.searched_frames or plan.num_frames for plan in self.plans])
         if stage.per == "caption":  # the length of a clip does not matter
             plans = [plan for plan in self.plans if plan.sequence.name not in self.captioned]
             return Workload([1] * len(jobs), [1 for plan in plans for _ in plan.clips_in_split(*stage.splits)] or [0])

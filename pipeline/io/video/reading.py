@@ -6,7 +6,9 @@
 from collections.abc import Iterator, Sequence
 from copy import copy
 from dataclasses import replace
+from functools import lru_cache
 from itertools import chain, compress, dropwhile, islice, repeat
+from math import ceil
 from pathlib import Path
 from typing import Any
 
@@ -16,6 +18,7 @@ from av.video.frame import PictureType
 from jaxtyping import UInt8
 
 from pipeline.errors import BadFootage
+from pipeline.io.folders import file_version
 from pipeline.io.images.stored import StoredImage
 from pipeline.io.video import decoding, frame_rate
 from pipeline.io.video.display import DisplayProperties, opacity
@@ -32,6 +35,9 @@ SHORTEST_JUMP = 40
 
 LONGEST_GROUP = 1000
 """If keyframes are more frames apart than this, a jump takes nearly as long as decoding from the start."""
+
+SAME_KEYFRAME = 3
+"""A sample of keyframes may have each one this many times."""
 
 SAME_TIME = 1e-6
 """Times that differ by at most this many seconds are those of the same frame."""
@@ -80,12 +86,18 @@ def decoded_at(
         repeated = chain.from_iterable(repeat((frame, display), copies) for frame, copies, display in selected)
         yield from compress(repeated, np.isin(np.arange(numbers[-1] + 1), numbers))
         return
-    in_file = numbers_in_file(path, frames_per_second)[list(numbers)]
-    whole = Video(path)
+    whole, all_in_file = _open_indexed(path, frames_per_second, (path.resolve(), file_version(path)))
+    whole, in_file = copy(whole), all_in_file[list(numbers)]  # the cache must not keep paused decoders
     for group in np.split(in_file, np.flatnonzero(np.diff(in_file) > SHORTEST_JUMP) + 1):
         decoded = whole.decode(range(group[0], group[-1] + 1))
         for frame, count in zip(decoded, np.bincount(group - group[0]), strict=True):
             yield from repeat((frame, whole.display), count)
+
+
+@lru_cache(maxsize=1)
+def _open_indexed(path: Path, frames_per_second: float | None, version: object) -> tuple["Video", np.ndarray]:
+    """Returns the video and its `numbers_in_file`. They are cached, because their cost grows with its length."""
+    return Video(path), numbers_in_file(path, frames_per_second)
 
 
 def numbers_in_file(path: Path, frames_per_second: float | None) -> np.ndarray:
@@ -115,7 +127,7 @@ class Video:
         self.size = self.width, self.height
         self.bits: int = first.format.components[0].bits
         self._can_seek = not first.interlaced_frame
-        self._has_near_keyframes = 0 < times.longest_group <= LONGEST_GROUP
+        self._longest_group = times.longest_group
         self.frames_per_second = selected.rate
         """The usual rate, if it varies."""
         self.seconds = times.seconds[len(times.seconds) - len(selected.copies) :]
@@ -155,11 +167,25 @@ class Video:
 
     def allows_exact_jumps(self) -> bool:
         """Returns whether `read` can jump to any frame, and needs to decode only a few others for it."""
-        if not (self._can_seek and self._has_near_keyframes and all(np.diff(self.seconds) > SAME_TIME)):
+        has_near_keyframes = 0 < self._longest_group <= LONGEST_GROUP
+        if not (self._can_seek and has_near_keyframes and all(np.diff(self.seconds) > SAME_TIME)):
             return False
         with decoding.open_video(self.path) as (container, stream):
             jumps = (self._jump(container, stream, (len(self) - 1) * quarter // 4) for quarter in range(1, 5))
             return all(decoded and not next(decoded).interlaced_frame for decoded in jumps)
+
+    def sample(self, count: int) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
+        """Yields about `count` evenly spaced frames: keyframes, if there are enough. It needs exact jumps."""
+        step = ceil(len(self) / count)
+        if self._longest_group > SAME_KEYFRAME * step:
+            yield from map(self._rgb, islice(self.decoded(), step // 2, None, step))
+            return
+        with decoding.open_video(self.path) as (container, stream):
+            for seconds in self.seconds[step // 2 :: step]:
+                container.seek(round(seconds / stream.time_base), stream=stream)
+                for frame in islice(decoding.decode(container, stream), 1):
+                    if (frame.height, frame.width) == (self.display.height, self.display.width):
+                        yield self._rgb(frame)
 
     def _jump(self, container: Any, stream: Any, t: int) -> Iterator[Any] | None:
         wanted, earlier = self.seconds[t], self.seconds[max(t - REORDERED, 0)]

@@ -11,6 +11,7 @@ from pipeline.io.images import read_size
 from pipeline.preprocessing.clips import trimming
 from pipeline.preprocessing.clips.fit import crop_box
 from pipeline.preprocessing.clips.planning import clips_of_sequence
+from pipeline.preprocessing.clips.sampled_search import frames_to_search
 from pipeline.preprocessing.clips.sources import VIDEOS, Footage, SourceSequence, open_sequence
 from pipeline.runtime.progress import track
 
@@ -26,6 +27,10 @@ class PlannedSequence:
     num_frames: int
     clips: list[tuple[str, range]]
     """The split and the frames of each."""
+    leading_clips: list[tuple[str, range]] | None = None
+    """The same without `clips.spread`, for a trial, which reads only the start."""
+    searched_frames: int | None = None
+    """How many frames are searched for cuts. None = all."""
 
     def clips_in_split(self, *splits: str) -> list[range]:
         """Returns the frames of each clip of these splits."""
@@ -62,7 +67,11 @@ def _plan_sequence(sequence: SourceSequence, root: Path, entry: params.Entry) ->
         crop_box(width, height, entry.clips.crop, sequence.name)
     footage = Footage(iter(()), num_frames, "", shots=tuple(sequence.parameters.get("shots", ())))
     footage = trimming.keep_frame_range(footage, sequence.parameters.get("frame_range"))
-    return PlannedSequence(sequence, num_frames, clips_of_sequence(sequence, footage, entry.clips))
+    clips = clips_of_sequence(sequence, footage, entry.clips)
+    if not entry.clips.spread:
+        return PlannedSequence(sequence, num_frames, clips)
+    leading = clips_of_sequence(sequence, footage, entry.clips.model_copy(update={"spread": False}))
+    return PlannedSequence(sequence, num_frames, clips, leading, frames_to_search(clips, num_frames, entry.clips))
 
 
 def most_clips(sequence: SourceSequence, root: Path, p: params.Clips, *, look: bool = True) -> dict[str, int]:
@@ -83,7 +92,7 @@ def most_clips(sequence: SourceSequence, root: Path, p: params.Clips, *, look: b
 def max_clips_per_split(train: int, test: int, p: params.Clips, *, may_have_cuts: bool) -> dict[str, int]:
     """Returns the most clips that each split can have. `train` and `test` are their numbers of frames."""
     ends = train // (p.frames + 1) if p.keep_rest else 0  # each shot that is longer than a clip can have one more
-    shots = max(1, min(test, p.max_test_frames or test) // p.frames) if may_have_cuts else 1
+    shots = max(1, min(test, p.max_test_frames or test) // p.frames) if may_have_cuts or p.spread else 1
     return {"train": train // p.frames + ends, "test": shots if test else 0}
 
 

@@ -42,7 +42,7 @@ Tap = Callable[[int, Iterator[SourceFrame], Path], Iterator[SourceFrame]]
 
 def run_sequence(sequence: SourceSequence, root: Path, p: params.Clips, context: StageContext) -> None:
     """Writes the clips of a sequence."""
-    footage = camera_moves.animate_if_still(open_sequence(sequence, root, context.in_parts), sequence, p)
+    footage = camera_moves.animate_if_still(open_sequence(sequence, root, context.in_parts, p), sequence, p)
     if problem := _why_other_orientation(footage, p):
         split = "test" if sequence.parameters["test_frames"] == "all" else "train"
         _write_tables(
@@ -168,6 +168,7 @@ def _write_planned(
     left_out: list[Row] = []
     starts = [*(frames.start for _, frames in planned), footage.num_frames]
     portable = sequence.parameters.get("portable_video", False) or p.video_format > 1
+    normalize = sequence.parameters.get("normalize_contrast", False)
     with SpooledTemporaryFile(overlaps.IN_MEMORY, dir=str(out)) as temporary:
         reader = overlaps.ClipReader(source_frames, temporary)
         for number, (split, frames) in enumerate(track(planned, title, len(planned))):
@@ -185,7 +186,7 @@ def _write_planned(
             if tap:
                 clip = tap(number, clip, folder)
             fitted = (fit_to_clip(frame, p, sequence.name, boxes[t] if boxes else None) for t, frame in enumerate(clip))
-            meter = ClipMeter(len(frames), footage.frames_per_second)
+            meter = ClipMeter(len(frames), footage.frames_per_second, normalize_contrast=normalize)
             attributes = {**made_by, **row, "source_kind": sequence.kind}
             if sequence.is_still:
                 attributes["simulated_motion"] = True
@@ -232,6 +233,8 @@ def _clip_row(sequence: SourceSequence, footage: Footage, split: str, frames: ra
 
 def _unused_rows(sequence: SourceSequence, footage: Footage, planned: Planned, p: params.Clips) -> list[Row]:
     """Returns a row for each transition, and for each shot that is too short."""
+    if footage.planned:
+        return []
     test_frames, numbers = sequence.parameters.get("test_frames", 0), footage.numbers
     if p.fit_to_shots and test_frames != "all":
         test_frames = sum(map(len, shots_by_split(footage, test_frames, p)["test"]))

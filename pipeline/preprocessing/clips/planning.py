@@ -1,6 +1,9 @@
 """Decides which frames of a sequence become training clips, and which become test clips."""
 
-from itertools import pairwise
+from collections.abc import Set
+from itertools import groupby, pairwise
+from math import ceil
+from random import Random
 
 from pipeline import params
 from pipeline.errors import BadFootage
@@ -12,22 +15,33 @@ Planned = list[tuple[str, range]]
 
 FEWEST = 10
 """The frames of the shortest clip that the recipes of `vid2vid new` can train on."""
+TEST_CLIP = 49
+"""The least length of spread test clips, if a video has several: a reference frame and three windows of FVD.
+Video diffusion models generate 4n + 1 frames, too."""
 
 
 def clips_of_sequence(sequence: SourceSequence, footage: Footage, p: params.Clips) -> Planned:
     """Returns the split and frames of each clip. A single labelled image is a clip of one frame."""
     if not sequence.is_video:
         return [(sequence.parameters["image_split"], range(1))]
+    if footage.planned:
+        return footage.planned
+    if sequence.max_frames:  # a trial reads only the start
+        p = p.model_copy(update={"spread": False})
     if sequence.max_frames and p.fit_to_shots and not footage.shots:  # a trial has chosen the length of each split
         p = p.model_copy(update={"fit_to_shots": False, "skip_short": True})
-    return plan_clips(footage, sequence.parameters["test_frames"], p, sequence.name)
+    labelled = sequence.truth.get("label", {}).keys()
+    return plan_clips(footage, sequence.parameters["test_frames"], p, sequence.name, labelled=labelled)
 
 
-def plan_clips(footage: Footage, test_frames: TestFrames, p: params.Clips, name: str) -> Planned:
+def plan_clips(
+    footage: Footage, test_frames: TestFrames, p: params.Clips, name: str, *, labelled: Set[int] = frozenset()
+) -> Planned:
     """Returns the split and frames of each clip. A shot is the part between two cuts, and clips never cross a cut.
 
-    Training clips have `clip_length` frames. Each test clip is a whole shot.
+    Training clips have `clip_length` frames. Each test clip is a whole shot, up to `clips.max_test_frames`.
     If the video has several shots, those shorter than a training clip are not used.
+    `labelled`: the frames that have labels, which `clips.spread` prefers.
     """
     may_be_empty = p.skip_short or p.fit_to_shots
     if test_frames != "all" and test_frames > footage.num_frames and not may_be_empty:
@@ -35,7 +49,12 @@ def plan_clips(footage: Footage, test_frames: TestFrames, p: params.Clips, name:
         advice = f": set it to {most} or less" if most else ""
         raise BadFootage(f"{name}: has {footage.num_frames} frames, but source.test_frames is {test_frames}{advice}")
     shots, length = shots_by_split(footage, test_frames, p), clip_length(footage, test_frames, p)
-    train = _training_clips(shots["train"], length, p)
+    random = Random(name)  # nothing else, so that an added video moves no clip
+    if p.spread and p.stride:
+        tiles = _tile(shots["train"], length, random)
+        train = _draw(tiles, ceil(len(tiles) * p.frames / p.stride), footage, labelled, random)
+    else:
+        train = _training_clips(shots["train"], length, p)
     test = [shot for shot in shots["test"] if len(shot) >= length or not footage.shots]
     for split, clips in {"train": train, "test": test}.items():
         if shots[split] and not clips and not may_be_empty:
@@ -46,8 +65,12 @@ def plan_clips(footage: Footage, test_frames: TestFrames, p: params.Clips, name:
             problem = f"the longest shot for the split {split} has {longest} frames, but clips.frames is {p.frames}"
             advice = f": set it to {longest} or less" if longest > 1 else ""
             raise BadFootage(f"{name}: {problem}{advice}")
-    if p.max_test_frames:
-        test = _limit_total_frames(test, max(p.max_test_frames, p.frames), length)
+    limit = max(p.max_test_frames or footage.num_frames, p.frames)
+    if p.spread and test_frames == "all" and sum(map(len, test)) > limit:
+        size = min(limit // max(1, limit // max(TEST_CLIP, p.frames)), max(map(len, test)))
+        tiles = [tile for shot in test for tile in _tile([shot], min(size, len(shot)), random)]
+        test = _draw(tiles, limit // size, footage, labelled, random)
+    test = limit_total_frames(test, p, length)
     return [*(("train", frames) for frames in train), *(("test", frames) for frames in test)]
 
 
@@ -94,8 +117,38 @@ def _training_clips(shots: list[range], length: int, p: params.Clips) -> list[ra
     return clips
 
 
-def _limit_total_frames(shots: list[range], count: int, shortest: int) -> list[range]:
-    """Returns the shots, cut off after `count` frames in all. Stops when fewer than `shortest` frames remain."""
+def _tile(shots: list[range], length: int, random: Random) -> list[range]:
+    """Fills the shots with clips. The spare frames of a shot are divided at random between its start and its end."""
+    tiles: list[range] = []
+    for shot in shots:
+        first = shot.start + int(random.random() * (len(shot) % length + 1))
+        tiles += (range(t, t + length) for t in range(first, shot.stop - length + 1, length))
+    return tiles
+
+
+def _draw(clips: list[range], count: int, footage: Footage, labelled: Set[int], random: Random) -> list[range]:
+    """Returns a stratified sample of the clips. Those with labels are preferred, and then those with nothing frozen."""
+    numbers = footage.numbers or range(footage.num_frames)
+
+    def rank(clip: range) -> tuple[bool, bool]:
+        frames = numbers[clip.start : clip.stop] if labelled or footage.frozen else ()
+        return labelled.isdisjoint(frames), not footage.frozen.isdisjoint(frames)
+
+    drawn: list[range] = []
+    for _, of_rank in groupby(sorted(clips, key=rank), rank):
+        candidates = list(of_rank)
+        strata = min(count - len(drawn), len(candidates))
+        for n in range(strata):
+            stratum = candidates[n * len(candidates) // strata : (n + 1) * len(candidates) // strata]
+            drawn.append(stratum[int(random.random() * len(stratum))])  # `choice` may change between Python versions
+    return sorted(drawn, key=lambda clip: clip.start)
+
+
+def limit_total_frames(shots: list[range], p: params.Clips, shortest: int) -> list[range]:
+    """Returns the shots, cut off after `clips.max_test_frames`. Stops when fewer than `shortest` frames remain."""
+    if not p.max_test_frames:
+        return shots
+    count = max(p.max_test_frames, p.frames)
     kept = []
     for shot in shots:
         if count >= shortest:

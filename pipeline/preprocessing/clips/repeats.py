@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 import cv2
 import numpy as np
-from jaxtyping import UInt8
+from jaxtyping import Bool, UInt8
 
 from pipeline.io import video
 from pipeline.preprocessing.clips.sources import SourceFrame
@@ -18,6 +18,9 @@ FOR_TRAINERS = 0.6
 """A value of `clips.max_repeated` that allows each picture to be shown twice."""
 FOR_ANIMATION = 0.8
 """This one allows four times, as in drawn animation."""
+
+FROZEN_FRAMES = 6
+"""An image that is shown for this many frames exceeds FOR_ANIMATION. `clips.spread` avoids such parts."""
 
 Grey = UInt8[np.ndarray, "h w"]
 
@@ -69,6 +72,9 @@ class Repeats:
 
     def has_repeats(self) -> bool:
         return max(self._lengths) > 1
+
+    def frozen(self) -> Bool[np.ndarray, " t"]:
+        return np.repeat(np.array(self._lengths) >= FROZEN_FRAMES, self._lengths)
 
     def problem(self, max_share: float) -> str:
         """Says why the clip is frozen. Empty if it is not. `max_share`: see `clips.max_repeated`."""

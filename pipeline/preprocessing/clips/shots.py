@@ -13,9 +13,11 @@ from pipeline.context import InParts
 from pipeline.errors import with_unit
 from pipeline.io.images.pixels import Picture
 from pipeline.preprocessing.clips import parts, transitions, trimming
+from pipeline.preprocessing.clips.repeats import Repeats
 from pipeline.preprocessing.clips.scene_cuts import LONG
 from pipeline.preprocessing.clips.sources import Footage, SourceSequence
 from pipeline.preprocessing.clips.trimming import FrameMeasures, Trim
+from pipeline.runtime.frame_lists import consecutive_ranges
 from pipeline.runtime.progress import notice, track, with_heartbeats
 from pipeline.vision.boxes import Box
 from pipeline.vision.warping import Grey
@@ -37,6 +39,28 @@ class ShotSearch:
     """None = transitions are not looked for."""
     confirm: bool = False
     """See `transitions.find`."""
+    skips_fades: bool = True
+    clip_size: tuple[int, int] | None = None
+    """Frozen parts are looked for at this size, because downscaling removes noise. None = that of the frames."""
+    sample: Trim | None = None
+    """See `FrameMeasures.trim`."""
+
+    @classmethod
+    def of(cls, sequence: SourceSequence, read: ReadPictures, num_frames: int) -> "ShotSearch":
+        values = sequence.parameters
+        confirm = values.get("confirm_transitions", False)
+        return cls(read, num_frames, values["scene_threshold"], confirm, values.get("skip_fades", False))
+
+    def gaps_around(self, frames: range, *, skips_frozen: bool) -> list[range]:
+        """Returns what no clip may cross in these frames and their context. A cut before frame t is `range(t, t)`."""
+        seen = self._with_context(frames)
+        excerpt = replace(self, read=lambda _: self.read(seen), num_frames=len(seen))
+        trim, gaps = excerpt.run([range(len(seen))])
+        if self.skips_fades:
+            gaps += consecutive_ranges(np.flatnonzero(~trim.kept).tolist())
+        if skips_frozen:
+            gaps += consecutive_ranges(sorted(trim.frozen))
+        return [range(seen.start + gap.start, seen.start + gap.stop) for gap in gaps]
 
     def run(self, pieces: list[range], in_parts: InParts | None = None) -> tuple[Trim, list[range]]:
         """Returns the bars and fades, and the transitions. `pieces` are the parts of the sequence."""
@@ -54,21 +78,24 @@ class ShotSearch:
                 found.extend(of_part)
                 yield measures
 
-        return FrameMeasures.join(measures_of_parts()).trim(), _join_overlapping(found)
+        return FrameMeasures.join(measures_of_parts()).trim(self.sample), _join_overlapping(found)
 
     def _search(self, part: range, title: str = "") -> tuple[FrameMeasures, list[range]]:
         seen = self._with_context(part)
+        repeats = Repeats()
         with TemporaryFile() as file:
 
             def own_frames() -> Iterator[tuple[Grey, Grey]]:
                 for t, rgb in zip(seen, track(self.read(seen), title, len(seen)), strict=True):
                     grey = cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY)
-                    preview = _preview(grey)
+                    preview = _downscale(grey, PREVIEW_WIDTH, PREVIEW_HEIGHT)
                     file.write(preview.tobytes())
                     if t in part:
+                        repeats.add(_downscale(grey, *self.clip_size) if self.clip_size else grey)
                         yield grey, preview
 
             measures = FrameMeasures.of(own_frames(), finds_credits=True)
+            measures = replace(measures, frozen=repeats.frozen())
             if not self.threshold:
                 return measures, []
             crop, found = _in_preview(measures.picture(), measures.whole), []
@@ -98,11 +125,11 @@ def _load(folder: Path) -> tuple[FrameMeasures, list[range]]:
     return FrameMeasures(**arrays), found
 
 
-def _preview(grey: Grey) -> Grey:
-    """Halving is several times as fast as averaging by another factor."""
-    while grey.shape[1] >= 2 * PREVIEW_WIDTH and grey.shape[0] >= 2 * PREVIEW_HEIGHT:
+def _downscale(grey: Grey, width: int, height: int) -> Grey:
+    """Halves the image first, which is several times as fast as averaging by another factor."""
+    while grey.shape[1] >= 2 * width and grey.shape[0] >= 2 * height:
         grey = cv2.resize(grey, (grey.shape[1] // 2, grey.shape[0] // 2), interpolation=cv2.INTER_AREA)
-    return cv2.resize(grey, (PREVIEW_WIDTH, PREVIEW_HEIGHT), interpolation=cv2.INTER_AREA)
+    return cv2.resize(grey, (width, height), interpolation=cv2.INTER_AREA)
 
 
 def _in_preview(picture: Box, whole: Box) -> tuple[slice, slice]:

@@ -1,7 +1,7 @@
 """Finds what a video editor adds to footage, and a model must not learn: black bars, fades and empty frames."""
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from itertools import compress, pairwise
 
 import cv2
@@ -60,6 +60,9 @@ class Trim:
     """False for empty frames, title cards and the frames of a fade."""
     other_bars: list[int]
     """The frames that still have bars inside of `picture`."""
+    finds_cards: bool = True
+    """False if ordinary frames look like title cards."""
+    frozen: frozenset[int] = frozenset()
 
     @property
     def bars(self) -> Bars:
@@ -84,6 +87,7 @@ class FrameMeasures:
     excerpt_bars: Integer[np.ndarray, "excerpt 4"]
     black: UInt8[np.ndarray, "_ side side"]
     """Thumbnails of where the frames are pure black, with 255 for all pixels. Empty unless credits are looked for."""
+    frozen: Bool[np.ndarray, " _"] = field(default_factory=lambda: np.zeros(0, bool))
 
     @classmethod
     def of(cls, frames: Iterable[tuple[Grey, Grey]], *, finds_credits: bool = False) -> "FrameMeasures":
@@ -112,7 +116,7 @@ class FrameMeasures:
         total, others = np.zeros(()), []
         for part in parts:
             total = total + part.total
-            others.append((part.thumbnails, part.excerpt_bars, part.black))
+            others.append((part.thumbnails, part.excerpt_bars, part.black, part.frozen))
         return cls(total, *map(np.concatenate, zip(*others, strict=True)))
 
     @property
@@ -127,13 +131,20 @@ class FrameMeasures:
         are_black = (np.abs(self.excerpt_bars - grey_bars) <= SAME_BAR).any(axis=0)
         return box_between_bars(np.where(are_black, grey_bars, all_bars(mean, BLACK)), self.whole)
 
-    def trim(self) -> Trim:
-        whole, picture = self.whole, self.picture()
+    def trim(self, sample: Trim | None = None) -> Trim:
+        """Returns the bars and fades. An excerpt takes what holds for the whole video from a `sample` of it."""
+        whole = self.whole
+        picture = sample.picture if sample else self.picture()
         rows = without_bars(picture.top, picture.height, whole.height, THUMBNAIL)
         columns = without_bars(picture.left, picture.width, whole.width, THUMBNAIL)
         black_share = self.black[:, rows, columns].mean(axis=(1, 2)) / 255
-        kept = _frames_to_keep(self.thumbnails[:, rows, columns], black_share)
-        return Trim(whole, picture, kept, _frames_with_other_bars(self.excerpt_bars, picture, whole))
+        kept = _frames_to_keep(self.thumbnails[:, rows, columns])
+        plain = _plain_share(self.thumbnails[:, rows, columns], black_share)
+        finds_cards = sample.finds_cards if sample else bool(kept.any() and np.median(plain[kept]) < CARD / 2)
+        if finds_cards:
+            kept &= plain < CARD
+        other_bars = _frames_with_other_bars(self.excerpt_bars, picture, whole)
+        return Trim(whole, picture, kept, other_bars, finds_cards, frozenset(np.flatnonzero(self.frozen).tolist()))
 
 
 def find(
@@ -172,21 +183,18 @@ def without_bars(start: int, length: int, side: int, small_side: int) -> slice:
     return slice(-(-start * small_side // side), (start + length) * small_side // side)
 
 
-def _frames_to_keep(thumbnails: UInt8[np.ndarray, "t h w"], black: Float[np.ndarray, " _"]) -> Bool[np.ndarray, " t"]:
-    """Returns which frames to keep: those that are not empty, no title card, and in no fade.
-
-    `black`: the share of pure black pixels in each frame, or nothing.
-    """
+def _frames_to_keep(thumbnails: UInt8[np.ndarray, "t h w"]) -> Bool[np.ndarray, " t"]:
+    """Returns which frames are neither empty nor in a fade."""
     contrast, spread = np.array([(small.std(), np.ptp(small)) for small in thumbnails]).T
     fades_in = _find_fade_ins(contrast, spread)
     fades_out = _find_fade_ins(contrast[::-1], spread[::-1])[::-1]  # played backwards, a fade-out is a fade-in
-    kept = (spread > EMPTY) & ~fades_in & ~fades_out
+    return np.asarray((spread > EMPTY) & ~fades_in & ~fades_out)
+
+
+def _plain_share(thumbnails: UInt8[np.ndarray, "t h w"], black: Float[np.ndarray, " _"]) -> Float[np.ndarray, " t"]:
+    """Returns the share of each frame that is pure black or white. `black`: a more exact share of black, or nothing."""
     plain = np.array([max((small <= PURE_BLACK).mean(), (small >= PURE_WHITE).mean()) for small in thumbnails])
-    if len(black):
-        plain = np.maximum(plain, black)
-    if kept.any() and np.median(plain[kept]) < CARD / 2:  # otherwise, ordinary frames look like title cards
-        kept &= plain < CARD
-    return np.asarray(kept)
+    return np.maximum(plain, black) if len(black) else plain
 
 
 def _find_fade_ins(contrast: Float[np.ndarray, " t"], spread: Float[np.ndarray, " t"]) -> Bool[np.ndarray, " t"]:
@@ -241,6 +249,8 @@ def parameters(source: params.VideoFiles | params.Frames) -> SequenceParameters:
 def apply_trim(footage: Footage, sequence: SourceSequence, trim: Trim | None = None) -> Footage:
     """Crops the frames and leaves some out, as the parameters of the sequence say."""
     cut_bars, skip_fades = sequence.parameters.get("cut_bars"), sequence.parameters.get("skip_fades")
+    if trim:
+        footage = replace(footage, frozen=trim.frozen)
     if not (cut_bars or skip_fades):
         return footage
     trim = trim or find(track(footage.pictures(), "finding bars and fades", footage.num_frames))

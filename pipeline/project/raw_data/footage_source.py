@@ -49,6 +49,9 @@ FEW_COLOURS_SHARE = 0.85
 
 OTHER_LABELS = re.compile(r"\.(json|xml)$|(^|/)labels/.*\.txt$", re.IGNORECASE)
 
+READING_OF_EXPORTS = 3
+"""`source.reading` for other trainers. It is fixed, so that the same command keeps giving the same clips."""
+
 FINDING_TITLE = "finding bars and fades"
 FEW_SEQUENCES = 3
 """With more, one progress bar counts the sequences, in place of one for the frames of each."""
@@ -62,6 +65,8 @@ def find(
     Also returns what is wrong with each damaged sequence. Raises InputError if all are damaged.
     """
     source = _choose_source(name, path, files, task, all_params, choices or Choices())
+    if choices and choices.keeps_all:
+        source = source.model_copy(update={"reading": READING_OF_EXPORTS})
     overlooked_depth.check(source, files, task, choices or Choices())
     if isinstance(source, params.Frames) and (source.stills or not source.scene_threshold):
         return source, {}  # stills and published datasets are used as they are

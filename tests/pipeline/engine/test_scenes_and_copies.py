@@ -82,6 +82,11 @@ def test_a_video_may_be_its_only_scene(tmp_path, times, expected):
     assert captions_of(tmp_path, f"video,start_time,end_time,text\na.mp4,{times},x") == expected
 
 
+def test_an_early_clip_does_not_get_the_caption_of_a_later_scene(tmp_path):
+    video.write_mp4(tmp_path / "a.mp4", np.zeros((100, 16, 16, 3), np.uint8), "10/1", crf=18)
+    assert captions_of(tmp_path, "video,start_time,end_time,text\na.mp4,5,9,x", starts=[10]) == [""]
+
+
 @pytest.mark.parametrize(
     ("table", "problem"),
     [

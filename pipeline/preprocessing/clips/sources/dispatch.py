@@ -37,12 +37,14 @@ def _ending_at(sequence: SourceSequence, last_frame: int | None) -> SourceSequen
     return replace(sequence, parameters=sequence.parameters | {"frame_range": [first, min(last, last_frame)]})
 
 
-def open_sequence(sequence: SourceSequence, root: Path, in_parts: InParts | None = None) -> Footage:
-    """Opens a sequence. `root` is the source's path."""
+def open_sequence(
+    sequence: SourceSequence, root: Path, in_parts: InParts | None = None, p: params.Clips | None = None
+) -> Footage:
+    """Opens a sequence. `root` is the source's path. With `p`, the footage may have only the frames of its clips."""
     if sequence.problem:
         is_incomplete = sequence.kind == "cityscapes"  # in other sources, a wrong setting may be the cause
         raise BadFootage(sequence.problem) if is_incomplete else InputError(sequence.problem)
-    of_videos = {"in_parts": in_parts} if sequence.kind in ("videos", "faceforensics") else {}
+    of_videos = {"in_parts": in_parts, "p": p} if sequence.kind in ("videos", "faceforensics") else {}
     return _source_function(sequence.kind, "open_sequence")(sequence, root, **of_videos)
 
 

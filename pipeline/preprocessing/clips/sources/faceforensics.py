@@ -53,8 +53,10 @@ def find_sequences(source: params.FaceForensics, files: list[str]) -> list[Sourc
     return sequences
 
 
-def open_sequence(sequence: SourceSequence, root: Path, in_parts: InParts | None = None) -> Footage:
-    footage, values = videos.open_sequence(sequence, root, in_parts), sequence.parameters
+def open_sequence(
+    sequence: SourceSequence, root: Path, in_parts: InParts | None = None, p: params.Clips | None = None
+) -> Footage:
+    footage, values = videos.open_sequence(sequence, root, in_parts, p), sequence.parameters
     faces = _detect_faces(footage, values["face_every"])
     height, width = next(footage.pictures()).shape[:2]
 

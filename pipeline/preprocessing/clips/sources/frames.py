@@ -178,9 +178,7 @@ def open_sequence(sequence: SourceSequence, root: Path) -> Footage:
     if frame_range := sequence.parameters.get("frame_range"):  # from `source.last_frames`, so it starts at 0
         footage = first_frames(footage, frame_range[1] + 1)
     if shots.is_asked_for(sequence):
-        search = shots.ShotSearch(
-            lambda _: footage.pictures(), footage.num_frames, sequence.parameters["scene_threshold"]
-        )
+        search = shots.ShotSearch.of(sequence, lambda _: footage.pictures(), footage.num_frames)
         trim, found = search.run([range(footage.num_frames)])
         return shots.apply_transitions(trimming.apply_trim(footage, sequence, trim), sequence, found)
     return scene_cuts.with_cuts(trimming.apply_trim(footage, sequence), sequence)

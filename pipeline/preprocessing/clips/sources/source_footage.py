@@ -82,6 +82,10 @@ class Footage:
     argument says how many of the first frames may have `planes` of that size. It can be sent to other processes."""
     can_jump: bool = False
     """Whether `read_part` jumps to its frames, so that workers can share the video."""
+    frozen: frozenset[int] = frozenset()
+    """The frames of the file in which the image stands still, if it was searched."""
+    planned: list[tuple[str, range]] | None = None
+    """The split and the frames of each clip, if only their surroundings were searched. There are no other frames."""
 
 
 def first_frames(footage: Footage, count: int | None) -> Footage:

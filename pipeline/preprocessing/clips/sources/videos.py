@@ -23,7 +23,9 @@ from pipeline.preprocessing.clips import (
     control_videos,
     frame_rates,
     parts,
+    planning,
     raw_files,
+    sampled_search,
     scene_cuts,
     shots,
     splits,
@@ -44,6 +46,9 @@ from pipeline.preprocessing.clips.trimming import Trim
 from pipeline.runtime.allocator import trimming_heap
 from pipeline.runtime.progress import notice, notice_all, track
 from pipeline.vision.boxes import Box
+
+SAMPLED_FRAMES = 12
+"""If a video is not searched whole, its black bars are measured in this many frames."""
 
 
 def find_sequences(source: params.Videos, files: list[str]) -> list[SourceSequence]:
@@ -77,7 +82,9 @@ def find_sequences(source: params.Videos, files: list[str]) -> list[SourceSequen
     ]
 
 
-def open_sequence(sequence: SourceSequence, root: Path, in_parts: InParts | None = None) -> Footage:
+def open_sequence(
+    sequence: SourceSequence, root: Path, in_parts: InParts | None = None, p: params.Clips | None = None
+) -> Footage:
     path, frames_per_second = root / sequence.files[0], sequence.parameters["frames_per_second"]
     properties = video.properties(path, frames_per_second)
     accurate = sequence.parameters.get("accurate_colours", False)
@@ -92,7 +99,7 @@ def open_sequence(sequence: SourceSequence, root: Path, in_parts: InParts | None
     )
     whole = first_frames(whole, sequence.max_frames)
     if sequence.parameters.get("transitions"):
-        return _open_with_transitions(whole, sequence, properties, path, in_parts)
+        return _open_with_transitions(whole, sequence, properties, path, in_parts, p)
     if sequence.parameters.get("single_pass"):
         return _open_in_single_pass(whole, sequence, properties, pictures)
     return scene_cuts.with_cuts(_keep_usable_frames(whole, sequence, properties), sequence)
@@ -150,26 +157,52 @@ def _open_with_transitions(
     properties: video.VideoProperties,
     path: Path,
     in_parts: InParts | None,
+    p: params.Clips | None,
 ) -> Footage:
     """Finds bars, fades and transitions in one pass. A long video that allows jumps is divided into parts."""
     values, all_frames = sequence.parameters, range(whole.num_frames)
     pieces = parts.divide(all_frames)
-    jumps = len(pieces) > 1 and video.Video(path).allows_exact_jumps()
+    uses_little = p is not None and _uses_little(whole, sequence, p)
+    jumps = (len(pieces) > 1 or uses_little) and video.Video(path).allows_exact_jumps()
     reader = VideoReader(path, values["frames_per_second"], values.get("accurate_colours", False), jumps)
     if jumps:
         next(whole.pictures())  # prints the notices about the frame rate
-    trim, found = None, list[range]()
-    if shots.is_asked_for(sequence):
-        search = shots.ShotSearch(replace(reader, accurate=False).pictures, len(all_frames), values["scene_threshold"])
-        trim, found = search.run(pieces if jumps else [all_frames], in_parts)
-        if values.get("single_pass"):  # otherwise, `vid2vid new` has said it
-            trim.say_which_bars_stay(sequence.name)
-    footage = shots.apply_transitions(_keep_usable_frames(whole, sequence, properties, trim), sequence, found)
+    search = shots.ShotSearch.of(sequence, replace(reader, accurate=False).pictures, len(all_frames))
+    may_shrink = values.get("single_pass") and sequence.kind == "videos"
+    if p and p.spread and may_shrink and p.width < properties.width and not p.crop:
+        search = replace(search, clip_size=(p.width, p.height))
+    if len(pieces) == 1:  # subjobs would cost more than they save
+        in_parts = None
+    footage = None
+    if p and uses_little and jumps and (sample := _sample_bars(path)):
+        usable = _keep_usable_frames(whole, sequence, properties, replace(sample, kept=np.ones(len(all_frames), bool)))
+        footage = sampled_search.find_clips(usable, sequence, replace(search, sample=sample), p=p, in_parts=in_parts)
+    if footage is None:
+        trim, found = None, list[range]()
+        if shots.is_asked_for(sequence):
+            trim, found = search.run(pieces if jumps else [all_frames], in_parts)
+            if values.get("single_pass"):  # otherwise, `vid2vid new` has said it
+                trim.say_which_bars_stay(sequence.name)
+        footage = shots.apply_transitions(_keep_usable_frames(whole, sequence, properties, trim), sequence, found)
     full = Box(0, 0, properties.width, properties.height)
     box = footage.picture or full
     # Scaling would blur the bars into the picture.
     read = partial(reader.frames, box, bool(values.get("single_pass")) and box == full)
-    return replace(footage, read_part=read, can_jump=jumps)
+    return replace(footage, read_part=read, can_jump=jumps and len(pieces) > 1)
+
+
+def _uses_little(whole: Footage, sequence: SourceSequence, p: params.Clips) -> bool:
+    """Returns whether it pays to search only the surroundings of the clips."""
+    if sequence.max_frames or not (p.spread and p.fit_to_shots):
+        return False
+    planned = planning.clips_of_sequence(sequence, whole, p)
+    return sampled_search.frames_to_search(planned, whole.num_frames, p) < whole.num_frames
+
+
+def _sample_bars(path: Path) -> Trim | None:
+    """Measures the bars in a sample of the frames. Empty frames hide them, so it returns None if all are empty."""
+    frames = [rgb for rgb in video.Video(path, accurate=False).sample(SAMPLED_FRAMES) if np.ptp(rgb) > trimming.EMPTY]
+    return trimming.find(frames, finds_credits=True) if frames else None
 
 
 def _open_in_single_pass(
