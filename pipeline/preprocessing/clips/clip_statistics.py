@@ -5,9 +5,9 @@ from fractions import Fraction
 
 import cv2
 import numpy as np
-from jaxtyping import UInt8
+from jaxtyping import Float32, UInt8
 
-from pipeline.io.images.pixels import resized
+from pipeline.io.images.pixels import resized, round_to_uint8
 from pipeline.preprocessing.clips.sources import SourceFrame
 
 Grey = UInt8[np.ndarray, "h w"]
@@ -25,18 +25,27 @@ EXPLAINED = 0.6
 """A patch has moved if tracking reduces its difference to less than this share. Noise and changing digits do not."""
 LARGE_CHANGE = 8
 """In grey levels. If most patches change by more than this and cannot be tracked, the motion is too fast."""
+CONTRAST = 50
+"""The standard deviation of grey levels in daylight. The tracker and LARGE_CHANGE assume about this much."""
+MAX_GAIN = 8
+"""Contrast is raised by at most this factor, so that the noise of a black frame is not taken for motion."""
+BLUR_SIGMA = 0.7
+"""In pixels. With less blur, amplified noise hides slow motion. With more, the noise itself is tracked."""
 
 
 class ClipMeter:
     """Measures a clip while its frames pass through."""
 
-    def __init__(self, num_frames: int, frames_per_second: str) -> None:
+    def __init__(self, num_frames: int, frames_per_second: str, *, normalize_contrast: bool = False) -> None:
+        """`normalize_contrast`: denoise and amplify frames, so that dark ones can be tracked. Only `motion` changes."""
+        self._normalize_contrast = normalize_contrast
         rate = float(Fraction(frames_per_second))
         self._gap = min(num_frames - 1, max(1, round(GAP_SECONDS * rate)))
         self._seconds = max(1, self._gap) / rate
         count = min(MOST_PAIRS, max(2, num_frames // FRAMES_PER_PAIR))
         self._starts = {(2 * n + 1) * (num_frames - self._gap) // (2 * count) for n in range(count)}
         self._thumbnails: dict[int, Grey] = {}
+        self._unrounded: dict[int, Float32[np.ndarray, "h w"]] = {}
         self._sharpness: list[float] = []
 
     def measuring(self, frames: Iterable[SourceFrame]) -> Iterator[SourceFrame]:
@@ -46,19 +55,30 @@ class ClipMeter:
                 scale = SIDE / max(grey.shape)
                 height, width = (max(WINDOW, round(side * scale)) for side in grey.shape)
                 self._thumbnails[t] = resized(grey, (width, height))
+                if self._normalize_contrast:  # slow motion changes a dark thumbnail by less than one grey level
+                    self._unrounded[t] = resized(grey.astype(np.float32), (width, height))
                 if t in self._starts:
                     self._sharpness.append(cv2.meanStdDev(cv2.Laplacian(grey, cv2.CV_16S))[1].item())
             yield frame
 
     def statistics(self) -> dict[str, float]:
         """Returns the values, after all frames have passed."""
-        pairs = [(self._thumbnails[t], self._thumbnails[t + self._gap]) for t in sorted(self._starts)]
+        pairs = [self._pair(t) for t in sorted(self._starts)]
         values = {
             "motion": np.mean([_displacement(*pair) for pair in pairs]) * 100 / SIDE / self._seconds,
             "sharpness": np.mean(self._sharpness),
             "brightness": np.mean([*self._thumbnails.values()]) / 255,
         }
         return {name: round(float(value), 3) for name, value in values.items()}
+
+    def _pair(self, start: int) -> list[Grey]:
+        """Returns the two thumbnails to track. If they are normalized, both get the same gain and offset."""
+        times = start, start + self._gap
+        if not self._normalize_contrast:
+            return [self._thumbnails[t] for t in times]
+        pair = np.stack([cv2.GaussianBlur(self._unrounded[t], (0, 0), BLUR_SIGMA) for t in times])
+        gain = CONTRAST / np.clip(pair.std(), CONTRAST / MAX_GAIN, CONTRAST)
+        return [round_to_uint8(grey) for grey in (pair - pair.mean()) * gain + 128]
 
 
 def _grey(frame: SourceFrame) -> Grey:

@@ -15,8 +15,8 @@ def panning(pixels_per_frame, width=480, num_frames=20):
     return [cv2.resize(view, (width, width * 9 // 16), interpolation=cv2.INTER_AREA) for view in views]
 
 
-def measure(frames, rate="25/1"):
-    meter = ClipMeter(len(frames), rate)
+def measure(frames, rate="25/1", **options):
+    meter = ClipMeter(len(frames), rate, **options)
     if not isinstance(frames[0], SourceFrame):
         frames = [SourceFrame(np.dstack([grey.clip(0, 255).astype(np.uint8)] * 3)) for grey in frames]
     assert len([*meter.measuring(frames)]) == len(frames)
@@ -44,6 +44,15 @@ def test_noise_and_a_clock_are_no_motion():
 
 def test_motion_that_is_too_fast_to_track_is_not_taken_for_a_stop():
     assert measure(panning(200))["motion"] > 20
+
+
+@pytest.mark.parametrize(("speed", "least", "most"), [(0, 0, 0.05), (1, 2, 3), (200, 40, 100)])
+def test_normalized_contrast_finds_the_motion_of_dark_noisy_footage(speed, least, most):
+    random = np.random.default_rng(1)
+    frames = [12 + grey / 25 + random.normal(0, 2, grey.shape) for grey in panning(speed, num_frames=8)]
+    plain, normalized = measure(frames), measure(frames, normalize_contrast=True)
+    assert least <= normalized.pop("motion") <= most
+    assert normalized.items() < plain.items()
 
 
 def test_sharpness_and_brightness_are_the_same_for_the_planes_of_a_decoder():
