@@ -15,7 +15,7 @@ from pipeline.engine.cache import stage_outputs, store_admin
 from pipeline.engine.checks import disk_space
 from pipeline.engine.workers import subjobs
 from pipeline.errors import InputError
-from pipeline.io import arrays, stored_flow
+from pipeline.io import arrays
 from pipeline.io.store import Store
 from pipeline.params.file import load
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
@@ -50,7 +50,7 @@ def test_compact_flow_has_what_is_read_and_plain_zarr_opens_it():
     ] == (8, 16, 2)
     assert np.array_equal(compact["optical_flow_1"][:], whole["optical_flow_1"][:])
     assert np.array_equal(compact["confidence_1"][:], 255 * (whole["confidence_1"][:] >= 128))
-    enlarged, expected = (stored_flow.read(one, 2, [2, 3]).astype(float) for one in (arrays.reading(file), whole))
+    enlarged, expected = (arrays.read_flow(one, 2, [2, 3]).astype(float) for one in (arrays.reading(file), whole))
     assert np.abs(enlarged - expected).mean() < 0.15 * np.abs(expected).mean()
 
 

@@ -216,6 +216,16 @@ def _read_chunk(archive: ZipFile, name: str, t: int, frame: np.ndarray) -> None:
         numcodecs.blosc.decompress(chunk, frame)
 
 
+def read_flow(file: ArrayFile, stride: int, frames: Sequence[int]) -> np.ndarray:
+    """Returns optical flow (float16, `t h w 2`) at the size of the frames, however it is stored."""
+    from pipeline.io.stored_flow import COARSE  # slow to import
+
+    if f"{COARSE}{stride}" not in file:
+        return file[f"optical_flow_{stride}"].take(frames)
+    height, width = file["optical_flow_1"].shape[1:3]
+    return _upscaled(file[f"{COARSE}{stride}"], width, height).take(frames)
+
+
 def _upscaled(stored: "ArrayView", width: int, height: int) -> "ArrayView":
     from pipeline.io.stored_flow import resize  # slow to import
 

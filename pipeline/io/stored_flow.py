@@ -1,34 +1,20 @@
-"""Reads and converts the arrays of optical_flow.zip. All flow is float16, in pixels of the frames.
+"""Converts the arrays of optical_flow.zip. All flow is float16, in pixels of the frames.
 
 optical_flow_K, confidence_K    at the size of the frames
 coarse_flow_K                   in their place for `optical_flow.coarse_strides`, at a quarter of the width and height
 
 With `optical_flow.store_scaled`, all arrays of a training clip have the resolution at which the flow was computed.
-`arrays.reading` upscales them.
+`arrays.reading` upscales them, and `arrays.read_flow` also the coarse flow.
 """
 
-from collections.abc import Sequence
 from math import ceil
-from typing import TYPE_CHECKING
 
 import cv2
 import numpy as np
 from jaxtyping import Float, Float16, Float32
 
-if TYPE_CHECKING:
-    from pipeline.io import arrays
-
 COARSE = "coarse_flow_"
 SHRINKING = 4
-
-
-def read(file: "arrays.ArrayFile", stride: int, frames: Sequence[int]) -> Float16[np.ndarray, "t h w 2"]:
-    """Returns flow at the size of the frames, however it is stored."""
-    if f"{COARSE}{stride}" not in file:
-        return file[f"optical_flow_{stride}"].take(frames)
-    height, width = file["optical_flow_1"].shape[1:3]
-    coarse_flows = file[f"{COARSE}{stride}"].take(frames)
-    return np.stack([resize(flow, (width, height)) for flow in coarse_flows])
 
 
 def resize(values: np.ndarray, size: tuple[int, int]) -> np.ndarray:

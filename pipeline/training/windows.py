@@ -20,7 +20,7 @@ from models.discriminator import temporal_groups
 from pipeline import params, paths
 from pipeline.errors import InputError
 from pipeline.inference.references import GUIDANCE
-from pipeline.io import arrays, stored_flow
+from pipeline.io import arrays
 from pipeline.io.images.pixels import Region
 from pipeline.preprocessing import eyes
 from pipeline.preprocessing.conditions import objects, reference
@@ -281,7 +281,7 @@ class Windows(Dataset[Window]):
             if groups := frame_groups(step, stride):
                 # the flow leads back from these frames
                 frames = excerpt.frames(end + n for group in groups for n in group[1:])
-                flow = excerpt.transform.optical_flow(stored_flow.read(stored, stride * excerpt.spacing, frames))
+                flow = excerpt.transform.optical_flow(arrays.read_flow(stored, stride * excerpt.spacing, frames))
                 flow = paste_objects(flow, "flow", excerpt.added)
                 window[f"group_flow/{stride}"] = torch.from_numpy(flow.reshape(len(groups), 2, *flow.shape[1:]))
         return window
