@@ -180,8 +180,10 @@ def _run(
     with stage_locks.taking_turn(deployment, f"an earlier run of {deployment}"):
         if trial:
             return _rehearse([target.stage for target in targets], dataset, display)
-        if recompute and flow_run.run_count <= 1:  # a retry resumes the stages
-            recomputing.save_request(recompute, targets, allow_training=allow_training)
+        if recompute:
+            scheduled = flow_run.scheduled_start_time  # the same in all attempts, so that a retry resumes the stages
+            if flow_run.run_count <= 1 or not recomputing.is_saved(recompute, dataset, scheduled):
+                recomputing.save_request(recompute, targets, allow_training=allow_training, time=scheduled)
         return (_run_synced if sync else _run_stages)(targets, display, allow_training=allow_training)
 
 

@@ -1,10 +1,12 @@
 """`vid2vid run --recompute`. test_run.py interrupts it, and test_handing_over.py pulls its results."""
 
 import re
+from datetime import UTC, datetime
+from unittest.mock import Mock
 
 import pytest
 
-from flows import recomputing
+from flows import deployments, recomputing
 from flows.run import run
 from pipeline import paths
 from pipeline.engine.targets import Target
@@ -52,6 +54,18 @@ def test_each_request_gets_a_new_number_unless_slurm_repeats_it(monkeypatch):
     monkeypatch.setenv("SLURM_RESTART_COUNT", "1")
     assert first < second == request()
     assert not load(paths.PARAMS).entry("tuned").recompute
+
+
+def test_a_retry_saves_the_request_unless_an_earlier_attempt_has(monkeypatch):
+    def retry(day):
+        flow_run = Mock(flow_name="preprocess", run_count=2, scheduled_start_time=datetime(2025, 1, day, tzinfo=UTC))
+        monkeypatch.setattr(deployments, "flow_run", flow_run)
+        deployments._run([Target("edges", "base")], None, Mock(), trial=False, recompute="edges")
+        return load(paths.PARAMS).entry("base").recompute["edges"]
+
+    monkeypatch.setattr(deployments, "_run_stages", Mock())
+    monkeypatch.setattr(deployments, "subprocesses", Mock())
+    assert retry(day=1) == retry(day=1) < retry(day=2)
 
 
 @pytest.mark.parametrize(
