@@ -20,7 +20,7 @@ from prefect.states import Cancelled, Completed, Failed
 
 from flows import driver, environment, recomputing, stage_flow, stage_locks
 from flows.artifacts import Artifacts
-from flows.logged_run import DRY_RUN, SUPERSEDED, logged
+from flows.logged_run import DRY_RUN, SUPERSEDED, TRIAL, logged
 from flows.run_display import RunDisplay
 from flows.scheduler import Scheduler, StageEnding
 from pipeline import paths
@@ -130,7 +130,7 @@ def run_up_to(
                 state = Failed(message=str(error))
             except TerminationSignal:
                 state = Cancelled(message=CANCELLED)
-            ending.result = "Succeeded" if state.name in ("Completed", DRY_RUN) else str(state.name)
+            ending.result = "Succeeded" if state.name in ("Completed", DRY_RUN, TRIAL) else str(state.name)
     finally:
         if display.flow_run:
             display.finish()
@@ -251,7 +251,7 @@ def _rehearse(stages: list[str], dataset: str, display: RunDisplay) -> State[Any
     display.show(Artifacts.show_link, ("trial-page", dataset), f"Trial: {dataset}", paths.trial_page(dataset))
     if findings.failures:
         return Failed(message="\n".join(findings.failures))
-    return Completed(message="\n".join([*findings.warnings, findings.summary()]))
+    return Completed(name=TRIAL, message="\n".join([*findings.warnings, findings.summary()]))
 
 
 def _show_artifacts(endings: dict[Target, StageEnding], last: Target, display: RunDisplay) -> None:

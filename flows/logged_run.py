@@ -27,7 +27,8 @@ from pipeline.runtime import fingerprint, log, machine_variables, progress, sour
 SUPERSEDED = "Superseded"
 """State of a synced run whose results have not reached its branch. It triggers no deployment."""
 DRY_RUN = "DryRun"
-"""State of a deployment's dry run. It triggers no deployment either."""
+TRIAL = "Trial"
+"""States of a deployment's dry run and trial. They trigger no deployment either."""
 MAX_NAME = 100
 SIGNAL_OF_STATUS: dict[object, signal.Signals] = {128 + number: number for number in (signal.SIGTERM, signal.SIGHUP)}
 """During a run, these signals raise SystemExit with this status."""

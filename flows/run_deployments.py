@@ -26,7 +26,7 @@ from prefect.utilities.annotations import freeze
 
 from flows import environment
 from flows.deployments import evaluate, preprocess, train
-from flows.logged_run import DRY_RUN, SUPERSEDED
+from flows.logged_run import DRY_RUN, SUPERSEDED, TRIAL
 from flows.run_display import HEARTBEAT
 from pipeline import paths
 from pipeline.errors import InputError, one_line
@@ -35,7 +35,7 @@ from pipeline.params.file import load
 FLOWS: tuple[Flow[..., Any], ...] = (preprocess, train, evaluate)
 POLL_SECONDS = 3.0
 """How often to ask the server for new runs, and to read params.yaml."""
-FINAL_STATES = ("Completed", SUPERSEDED, DRY_RUN, "Failed", "Cancelled", "Crashed")
+FINAL_STATES = ("Completed", SUPERSEDED, DRY_RUN, TRIAL, "Failed", "Cancelled", "Crashed")
 
 CRASH_DETECTION = AutomationCore(
     name="Mark killed runs of vid2vid as crashed",
@@ -76,7 +76,7 @@ async def serve(names: DeploymentNaming, command: str) -> None:
     async with get_client() as client:
         if not (stored := await client.read_automations_by_name(CRASH_DETECTION.name)):
             await client.create_automation(CRASH_DETECTION)
-        elif DRY_RUN not in str(stored[0].trigger):  # it is from an older release
+        elif TRIAL not in str(stored[0].trigger):  # it is from an older release
             await client.update_automation(stored[0].id, CRASH_DETECTION)
     runner = Runner(pause_on_shutdown=False, query_seconds=POLL_SECONDS, limit=None)  # waiting runs would count
     # SIGTERM has the effect of Ctrl-C, so that the flow runs are cancelled: see below.

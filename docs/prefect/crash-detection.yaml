@@ -11,6 +11,7 @@ trigger:
     - prefect.flow-run.Completed
     - prefect.flow-run.Superseded
     - prefect.flow-run.DryRun
+    - prefect.flow-run.Trial
     - prefect.flow-run.Failed
     - prefect.flow-run.Cancelled
     - prefect.flow-run.Crashed

@@ -4,6 +4,7 @@ import logging
 from collections.abc import Iterator
 from functools import partial
 from typing import Any
+from unittest.mock import MagicMock
 
 import psutil
 import pytest
@@ -11,7 +12,8 @@ from prefect.client.orchestration import get_client
 from prefect.client.schemas.sorting import FlowRunSort
 from prefect.states import Cancelling, Crashed
 
-from flows.deployments import preprocess
+from flows.deployments import _rehearse, preprocess
+from flows.run_deployments import FINAL_STATES
 from tests.conftest import change_params
 from tests.flows.conftest import Server
 from tests.flows.deployment_run import Run, start, wait_for_slow_clip, write_slow_clip
@@ -211,6 +213,14 @@ def test_sigterm_of_vid2vid_run_is_shown_as_cancelled(served: Project) -> None:
         newest_first = client.read_flow_runs(sort=FlowRunSort.EXPECTED_START_TIME_DESC)
     state = next(run.state for run in newest_first if run.name == CLIPS)
     assert (state.name, state.message) == ("Cancelled", "Interrupted by SIGTERM; finished work is kept")
+
+
+@pytest.mark.server
+def test_a_trial_ends_in_a_state_that_triggers_no_training(monkeypatch: pytest.MonkeyPatch) -> None:
+    findings = MagicMock(failures=[], summary=lambda: "No faults")
+    monkeypatch.setattr("pipeline.engine.trial.command.run", lambda *_: findings)
+    state = _rehearse(["dataset"], DATASET, MagicMock())
+    assert state.is_completed() and state.name == "Trial" and state.name in FINAL_STATES
 
 
 def state_of(run: Any) -> str:
