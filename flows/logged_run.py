@@ -66,7 +66,7 @@ def logged(name: str, command: str = "", leader: psutil.Process | None = None) -
             problem = str(error) if isinstance(error, InputError) else storage_problem(error)
             log.note(problem or traceback.format_exc(), logging.ERROR)
             if problem and run_log.has_begun:  # it is printed later, and the name of the log must come after it
-                raise InputError(f"{problem}\n{run_log.last_line()}") from None
+                raise InputError(f"{problem}\n{run_log.summary()}") from None
             raise
         finally:
             run_log.collect()
@@ -78,7 +78,7 @@ def logged(name: str, command: str = "", leader: psutil.Process | None = None) -
             log.note(f"{ending.prefix}{ending.result} after {progress.as_time(time.monotonic() - start)}.", level)
             if has_worked and not problem:
                 log.LOGGER.removeHandler(run_log)  # the file need not name itself
-                log.write(logging.INFO, run_log.last_line(), "stderr")
+                log.write(logging.INFO, run_log.summary(), "stderr")
 
 
 def describe_interruption(stop: KeyboardInterrupt | SystemExit) -> str:

@@ -19,6 +19,8 @@ COLLECT_SECONDS = 1.0
 """How often the records of the workers are read."""
 SILENT_SECONDS = progress.LOG_SECONDS + 5
 """If no bar has advanced for this long, a line says that the run is still alive."""
+LISTED_WARNINGS = 5
+"""The end of a run repeats at most this many different warnings."""
 
 
 class RunLog(logging.Handler):
@@ -35,7 +37,8 @@ class RunLog(logging.Handler):
         self._bytes_read: dict[Path, int] = {}
         self._collecting = Lock()
         self._last_line = time.monotonic()
-        self._warnings, self._write_error = 0, ""
+        self._warnings: list[str] = []
+        self._write_error = ""
 
     def begin(self) -> None:
         """Creates the file. The records so far are written with the next one."""
@@ -47,17 +50,18 @@ class RunLog(logging.Handler):
             except OSError:
                 lines = []
                 self._append(self._start, "INFO", self._header())
-            self._warnings += sum(map(_begins_warning, lines))
+            self._warnings += [line.partition(" WARNING ")[2] for line in lines if _begins_warning(line)]
             self.has_begun = True
 
     def emit(self, record: logging.LogRecord) -> None:
         if getattr(record, "is_repeated", False):
             return
         self._waiting.append(record)
-        self._warnings += record.levelno == logging.WARNING
         while self.has_begun and self._waiting:
             first = self._waiting.pop(0)
             first_line, *others = first.getMessage().strip().splitlines() or [""]
+            if first.levelno == logging.WARNING:
+                self._warnings.append(first_line)
             self._append(first.created, first.levelname, [first_line, *(f"  {line}" for line in others)])
 
     def _append(self, created: float, level: str, lines: list[str]) -> None:
@@ -70,12 +74,16 @@ class RunLog(logging.Handler):
         except OSError as error:
             self._write_error = error.strerror or one_line(error)
 
-    def last_line(self) -> str:
-        """Returns the last line for the terminal."""
-        count = with_unit(self._warnings, "warning") if self._warnings else "No warnings"
+    def summary(self) -> str:
+        """Returns the last lines for the terminal: the first line of each warning, and then the name of the log."""
+        listed = [f"  {one_line(line.removeprefix('warning: '))}" for line in dict.fromkeys(self._warnings) if line]
+        if len(listed) > LISTED_WARNINGS:
+            listed[LISTED_WARNINGS:] = [f"  and {len(listed) - LISTED_WARNINGS} more"]
+        heading = ["Warnings:"] if listed else []
+        count = with_unit(len(self._warnings), "warning") if self._warnings else "No warnings"
         shown = self.path.relative_to(Path.cwd()) if self.path.is_relative_to(Path.cwd()) else self.path
         problem = f", but it could not be written: {self._write_error}" if self._write_error else ""
-        return f"{count}. The log is {shown}{problem}"
+        return "\n".join([*heading, *listed, f"{count}. The log is {shown}{problem}"])
 
     def collect(self) -> None:
         """Logs the records that workers have written since the last call."""

@@ -117,7 +117,9 @@ def test_a_run_leaves_one_log_with_the_warnings_of_its_workers(project: Project,
 
     project.variables |= {"SLURM_JOB_ID": "4711", "DASK_SCHEDULER_ADDRESS": "tcp://127.0.0.1:1"}
     project.raw(one="odd 1", two="odd 2", three="bad")
-    last_line = [line for line in run_to_the_end().splitlines() if "The log is" in line][-1]
+    ending = run_to_the_end().rpartition("Warnings:\n")[2].splitlines()
+    assert {"  the labels are odd", "  FutureWarning: an old function"} < set(ending)
+    last_line = [line for line in ending if "The log is" in line][-1]
     (text,), (file,) = project.logs(), project.root.glob("runs/*.log")
     assert all(re.match(r"\d{4}-\d\d-\d\dT[\d:]{8}[+-]\d{4} (INFO|WARNING|ERROR) ", line) for line in text.splitlines())
     lines = [line.partition(" ")[2] for line in text.splitlines()]
