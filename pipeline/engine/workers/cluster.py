@@ -131,6 +131,7 @@ class _ThreadWorker(local):
         self.key = ""
         self.closing: Timer | None = None
         self.worker: Worker
+        self.retries: pool.Retries
 
     def compute(self, job: Job, run: ClusterRun) -> Outcome:
         dask_worker = distributed.get_worker()
@@ -142,15 +143,16 @@ class _ThreadWorker(local):
             if self.run:
                 self.worker.close()
             _require_project(job, run)
-            os.environ[log.SPOOL] = run.variables.get(log.SPOOL, "")  # for the warning of `with_retry`
+            os.environ[log.SPOOL] = run.variables.get(log.SPOOL, "")  # for the warning of `Retries`
             index = self._claim_index(job) if job.uses_gpu else 0
             if problem := _shared_gpu_notice(index, run.machine.devices):
                 dask_worker.log_event(run.notices, problem)
             self.worker = Worker(pool.visible_gpu(index, run.machine), run.project, run.variables)
+            self.retries = pool.Retries()
             self.run = run
         try:
             attempt = partial(self.worker.compute, run.machine.stall_seconds, self._is_cancelled)
-            return pool.with_retry(attempt, job, partial(dask_worker.log_event, run.marker.name))
+            return self.retries.run(attempt, job, partial(dask_worker.log_event, run.marker.name))
         finally:
             self.closing = Timer(IDLE_SECONDS, self.worker.close)
             self.closing.start()

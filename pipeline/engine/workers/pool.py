@@ -26,6 +26,8 @@ HEAD_START_SECONDS = 2.0
 """Workers that have not imported torch join a stage after this delay, because the import outlasts a short stage."""
 SHARE_SECONDS = 0.1
 """How often a stage asks for a share of `machine.workers`."""
+MAX_FAILED_RETRIES = 3
+"""If this many jobs in a row fail twice, the error is not transient, so further failures in a row get no retry."""
 
 
 class _Pool:
@@ -114,7 +116,8 @@ def compute_all(
     if not jobs:
         return
     if computes_here(jobs, machine):
-        yield from (with_retry(compute, job, on_start) for job in jobs)
+        retries = Retries()
+        yield from (retries.run(compute, job, on_start) for job in jobs)
         return
     team, number = _Team(jobs, machine, on_start, is_cancelled), num_workers(jobs, machine)
     with ThreadPoolExecutor(number) as threads:
@@ -137,6 +140,7 @@ class _Team:
         self._machine, self._on_start, self._is_cancelled = machine, on_start, is_cancelled
         self._ended: SimpleQueue[Outcome | BaseException] = SimpleQueue()
         self._stopped, self._all_begun = Event(), Event()
+        self._retries = Retries()
         prefers_torch = "torch" in self._first_job.libraries and not self._first_job.uses_gpu
         self._num_with_torch = sum("torch" in worker.libraries for worker in list(_pool.idle)) if prefers_torch else 0
 
@@ -169,7 +173,7 @@ class _Team:
             if not self._waiting:
                 self._all_begun.set()
         attempt = partial(worker.compute, self._machine.stall_seconds, self._is_stopped)
-        self._ended.put(with_retry(attempt, job, self._on_start))
+        self._ended.put(self._retries.run(attempt, job, self._on_start))
         return True
 
     def _is_stopped(self) -> bool:
@@ -227,15 +231,23 @@ def num_workers(jobs: list[Job], machine: params.Machine) -> int:
     return min(limits)
 
 
-def with_retry(attempt: Callable[[Job], Outcome], job: Job, on_start: OnStart) -> Outcome:
-    """Tries a sequence or a clip once more, unless the error is in the input. A training resumes in the next run."""
-    on_start(job.name)
-    outcome = attempt(job)
-    if outcome.trace and job.stage.clip_by_clip and not job.is_trial:
-        log.warn(f"trying again after this error: {prefix_name(job.name, outcome.problem)}")
+class Retries:
+    """Retries the jobs of one stage, unless they keep failing."""
+
+    def __init__(self) -> None:
+        self._failures_in_a_row = 0
+
+    def run(self, attempt: Callable[[Job], Outcome], job: Job, on_start: OnStart) -> Outcome:
+        """Tries a sequence or a clip once more, unless the error is in the input. Training resumes in the next run."""
         on_start(job.name)
         outcome = attempt(job)
-    return outcome
+        may_retry = job.stage.clip_by_clip and not job.is_trial and self._failures_in_a_row < MAX_FAILED_RETRIES
+        if outcome.trace and may_retry:
+            log.warn(f"trying again after this error: {prefix_name(job.name, outcome.problem)}")
+            on_start(job.name)
+            outcome = attempt(job)
+        self._failures_in_a_row = self._failures_in_a_row + 1 if outcome.trace else 0
+        return outcome
 
 
 def visible_gpu(worker: int, machine: params.Machine) -> str | None:

@@ -1,6 +1,7 @@
 """Real worker processes, with a back-end that misbehaves."""
 
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 import torch
@@ -76,6 +77,18 @@ def test_a_single_clip_is_tried_again_in_a_new_process(run_edges, capsys, action
 def test_a_second_failure_names_the_clip(run_edges):
     (failed,) = run_edges("os._exit(1)").failed
     assert "_000000: its worker process was killed" in str(failed) and len(workers()) == 2
+
+
+def test_retries_pause_while_every_clip_fails():
+    def count_attempts(trace):
+        attempt = Mock(return_value=pool.Outcome("clip", "failed" if trace else "computed", trace=trace))
+        retries.run(attempt, job, on_start=Mock())
+        return attempt.call_count
+
+    job = Mock(pool.Job, stage=STAGES["edges"], is_trial=False)
+    job.name = "clip"
+    retries = pool.Retries()
+    assert [count_attempts(trace) for trace in ["error"] * 5 + ["", "error"]] == [2, 2, 2, 1, 1, 1, 2]
 
 
 def test_a_clip_that_makes_progress_may_take_longer_than_the_limit(run_edges):
