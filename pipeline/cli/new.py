@@ -180,6 +180,14 @@ GENERAL_OPTIONS = (
         parse="choices:parse_max_frames",
     ),
     Option(
+        "--test-frames",
+        FOOTAGE_TASKS,
+        "score about this many frames, or all that are held out; default: 60 with --quick, 150 on a CPU, "
+        "and on GPUs enough for FVD, within 10 GB",
+        {"metavar": "N|all"},
+        parse="choices:parse_test_frames",
+    ),
+    Option(
         "--group-by",
         FOOTAGE_TASKS,
         "hold out whole groups of videos for testing, as in '*/{group}' for the second folder or '{group}_*'; "

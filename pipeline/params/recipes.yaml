@@ -2,13 +2,14 @@
 # Values that depend on the footage, such as its resolution, are chosen in pipeline/project/.
 
 # How much footage a dataset uses. `Budget` in pipeline/project/recipes.py explains the fields.
-# On GPUs, `train_frames` is only for stills and applications.
+# On GPUs, `train_frames` and `test_frames` are only for stills and applications.
 budgets:
   quick: {pixels: 25_000, resolution: 480p, train_frames: 600, test_frames: 60, test_stills: 15,
           train_pixels: 100_000_000, test_pixels: 25_000_000}
   cpu: {pixels: 65_000, resolution: 720p, train_frames: 3000, test_frames: 150, test_stills: 37,
         train_pixels: 1_000_000_000}
-  gpu: {pixels: 260_000, resolution: 1080p, train_frames: 20_000, test_frames: 300, follows_training: true}
+  gpu: {pixels: 260_000, resolution: 1080p, train_frames: 20_000, test_frames: 300,
+        follows_training: true, for_fvd: true}
 
 single_frames: &single {window_frames: 1, sequence_frames: 1, batch_size: 1}
 

@@ -52,6 +52,8 @@ class Choices:
     """A value of `clips.storage`."""
     max_frames: int | None = None
     """The limit of the training frames. None = that of the recipe."""
+    test_frames: int | None = None
+    """The number of test frames. None = that of the recipe."""
     groups: GroupChoice = GroupChoice()  # noqa: RUF009  # it is frozen
     generator: GeneratorChoice | None = None
     reference: bool = False
@@ -63,6 +65,10 @@ class Choices:
             raise InputError(f"--clip-frames {self.clip_frames}: a clip has at least {SHORTEST_CLIP} frames")
         if self.resolution and self.clip_frames and self.clip_frames < FEWEST:
             raise InputError(f"--clip-frames {self.clip_frames}: to train here, a clip has at least {FEWEST} frames")
+        if self.test_frames and self.keeps_all:
+            raise InputError(
+                "--test-frames: a dataset for other trainers keeps all its frames: hold some out with --group-by"
+            )
         if self.gpus is not None and not 1 <= self.gpus <= MAX_GPUS:
             raise InputError(f"--gpus {self.gpus}: it must be 1 to {MAX_GPUS}")
         if self.frames_per_second is not None and not 0.01 <= self.frames_per_second <= 1000:
@@ -112,12 +118,16 @@ def parse_maps(texts: Sequence[str], path: Path | None) -> dict[str, list[str]]:
     return maps
 
 
-def parse_max_frames(text: str) -> int | None:
+def parse_max_frames(text: str, option: str = "--max-frames") -> int | None:
     if text.strip().lower() in ("", "all"):
         return ALL_FRAMES if text.strip() else None
     if not re.fullmatch(r"\d+|\d{1,3}([,_]\d{3})+", text.strip()) or (count := int(re.sub("[,_]", "", text))) < FEWEST:
-        raise InputError(f"--max-frames {text}: write a number of at least {FEWEST}, or all")
+        raise InputError(f"{option} {text}: write a number of at least {FEWEST}, or all")
     return min(count, ALL_FRAMES)
+
+
+def parse_test_frames(text: str) -> int | None:
+    return parse_max_frames(text, "--test-frames")
 
 
 def parse_groups(text: str, path: Path | None) -> GroupChoice:

@@ -74,13 +74,14 @@ def _best_length_and_test_frames(
     """
     num_frames = min(footage[name].num_frames for name in usual)
     is_short = num_frames < SHORT
+    most = int(num_frames * budget.test_share)
     # Short footage chooses among all lengths at once. Other footage tries the longer ones first.
     rounds: Sequence[Iterable[int]] = [chain(*CLIP_FRAMES)] if is_short else CLIP_FRAMES
     for lengths in [[length]] if length else rounds:
         options: list[tuple[int, params.Clips, int]] = []  # the first is the number of training frames
         for frames in lengths:
             clips = shared.model_copy(update={"frames": frames, "stride": None})
-            test_frames = max(FEWEST if is_short else frames, min(num_frames // 5, budget.test_frames // len(usual)))
+            test_frames = max(FEWEST if is_short else frames, min(most, budget.test_frames // len(usual)))
             missing = max(0, *(_frames_to_last_whole_clip(footage[name], frames) - test_frames for name in usual))
             test_frames += missing if is_short else ceil(missing / frames) * frames
             if test_frames <= num_frames // 2:

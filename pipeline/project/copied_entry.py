@@ -179,7 +179,8 @@ def _groups(source: params.Frames | params.VideoFiles, paths: list[str]) -> Grou
     if not (all(groups.follows(path, pattern) for path in paths) and len(groups.by_group(paths, pattern)) > 1):
         pattern = ""
     if source.test_groups:
-        return GroupChoice(pattern).within(BUDGETS["gpu"].test_frames)
+        usual = GroupChoice(pattern).within(BUDGETS["gpu"].test_frames)
+        return GroupChoice(pattern, max_tested=max(usual.max_tested or 0, len(source.test_groups)))
     has_share = isinstance(source, params.FaceForensics) and source.test_share and source.folders == ["."]
     return GroupChoice(pattern, least_groups=None) if has_share else None
 

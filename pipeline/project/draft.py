@@ -7,6 +7,7 @@ from pipeline import params, paths
 from pipeline.params.file import load, merge
 from pipeline.params.sources import has_stills
 from pipeline.params.training import RefinerTraining
+from pipeline.preprocessing.clips import groups
 from pipeline.preprocessing.clips.planning import FEWEST
 from pipeline.preprocessing.clips.sources import Footage, SourceSequence
 from pipeline.project import machine, recipes
@@ -17,9 +18,11 @@ from pipeline.project.clip_length import (
     choose_training_clips,
     with_stride_for_limit,
 )
+from pipeline.project.estimates import bytes_of_test_frame
 from pipeline.project.frame_limit import frames_read
 from pipeline.project.recipes import Budget, Sections, Tag
 from pipeline.project.resolution import Resolution
+from pipeline.project.scored_footage import MAX_BYTES, MAX_SHARE, ScoredAmount
 
 
 @dataclass
@@ -94,16 +97,52 @@ class Draft:
             clips = defaults.model_copy(update={"frames": frames, "stride": None, "keep_rest": True})
             return with_stride_for_limit(clips, self.training_footage, 0, budget.train_frames), 0
         defaults = defaults.model_copy(update={"spread": spread and not has_stills(self.source)})
+        amount = self._scored_amount(is_plain=spread)
         if not self.tested:
+            if amount:
+                share = budget.test_share if amount.frames in (None, ALL_FRAMES) else 0.5
+                budget = replace(budget, test_frames=amount.at_ends(len(self.footage)), test_share=share)
             clips, test_frames = choose_clips_and_test_frames(self.footage, budget, defaults, length)
-            limit = self._test_frame_limit(len(self.footage))
+            limit = None if amount else self._test_frame_limit(len(self.footage))
             is_long = limit and test_frames > limit
             return clips.model_copy(update={"max_test_frames": limit if is_long else None}), test_frames
         if has_stills(self.source):
             clips = defaults.model_copy(update={"frames": length or STILL_FRAMES, "stride": None})
         else:
             clips = choose_training_clips(self.training_footage, budget, defaults, length)
-        return clips.model_copy(update={"max_test_frames": self._limit_of_tested()}), 0
+        limit = self._held_out(amount)[1] if amount else self._limit_of_tested()
+        if limit and clips.spread and not amount:
+            limit = max(limit, clips.frames)
+        return clips.model_copy(update={"max_test_frames": limit}), 0
+
+    def unscored(self) -> list[str]:
+        """Returns the held-out sequences that the test set has no room for."""
+        amount = self._scored_amount(is_plain=not self.is_application)
+        return self._held_out(amount)[0] if amount and self.tested else []
+
+    def _scored_amount(self, *, is_plain: bool) -> ScoredAmount | None:
+        """Returns None if the fixed limits of the budget apply. On GPUs, a published test split has none."""
+        if self.choices.keeps_all or has_stills(self.source):
+            return None
+        if self.choices.test_frames:
+            return ScoredAmount(self.choices.test_frames)
+        if not (self.budget.for_fvd and is_plain) or (self.tested and not self.source.test_groups):
+            return None
+        settings = self.settings()
+        flow = load(paths.PARAMS).default_section(params.OpticalFlow).model_copy(update=settings.get("optical_flow"))
+        frame_bytes = bytes_of_test_frame(self.resolution.pixels, len(settings.get("extra_maps", ())), flow)
+        num_frames = sum(footage.num_frames for footage in self.footage.values())
+        return ScoredAmount(None, min(MAX_BYTES / frame_bytes, MAX_SHARE * num_frames))
+
+    def _held_out(self, amount: ScoredAmount) -> tuple[list[str], int | None]:
+        """Returns the held-out sequences that are not scored, and `clips.max_test_frames`."""
+        if amount.frames == ALL_FRAMES:
+            return [], None
+        name_of = {self.sequences[name].listed_as: name for name in self.tested}
+        members = groups.by_group(name_of, self.source.group_by or groups.default_pattern(name_of))
+        names = [name_of[path] for path in groups.take_turns(members)]
+        count, each = amount.of_held_out([self.footage[name].num_frames for name in names], len(members))
+        return names[count:], each
 
     def _limit_of_tested(self) -> int | None:
         """Returns `clips.max_test_frames` for sequences that are all for testing."""

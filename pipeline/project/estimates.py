@@ -21,6 +21,9 @@ VIDEO_BYTES = 0.25
 """The same for frames as video, with their edges."""
 STATES_BYTES = 200e6
 """Of the saved states and checkpoints of a generator with 16 channels."""
+SCORING_SECONDS = 0.1
+PAIR_SECONDS = 0.5
+"""What the stage `evaluate` takes on one such core: for a million pixels, and for each of `evaluate.pairs`."""
 CAPTION_SECONDS = 16
 """What the default model takes for a clip, on one such core."""
 
@@ -82,16 +85,32 @@ def expected_time(entry: params.Entry, num_frames: int, machine: params.Machine)
 
 def expected_bytes(entry: params.Entry, num_frames: int, test_frames: int) -> float:
     """Estimates the disk space of all stages. `num_frames` includes the `test_frames`, which are also generated."""
-    pictures = 1 + len(entry.extra_maps)
-    flow = FLOW_BYTES * (1 if entry.optical_flow.scale < 1 else 2 * len(entry.optical_flow.strides))
-    lossless = pictures * RGB_BYTES + flow
-    training = lossless
+    pixels, flow = entry.clips.width * entry.clips.height, _flow_bytes(entry.optical_flow)
+    training = RGB_BYTES + flow
     if entry.clips.storage == "video":
         flow_share = entry.optical_flow.scale**2 if entry.optical_flow.store_scaled else 1
-        training = VIDEO_BYTES + (pictures - 1) * RGB_BYTES + flow * min(1, flow_share)
-    per_pixel = (num_frames - test_frames) * training + test_frames * (lossless + pictures * RGB_BYTES)
+        training = VIDEO_BYTES + flow * min(1, flow_share)
+    training += len(entry.extra_maps) * RGB_BYTES
     states = STATES_BYTES * (entry.train.generator.width / 16) ** 2
-    return (entry.clips.width * entry.clips.height * per_pixel + states) * Store(paths.store()).num_copies()
+    testing = test_frames * bytes_of_test_frame(pixels, len(entry.extra_maps), entry.optical_flow)
+    return ((num_frames - test_frames) * pixels * training + states) * Store(paths.store()).num_copies() + testing
+
+
+def bytes_of_test_frame(pixels: int, num_extra_maps: int, flow: params.OpticalFlow) -> float:
+    """Estimates the disk space of a test frame with its maps and its generated frame."""
+    return pixels * (2 * (1 + num_extra_maps) * RGB_BYTES + _flow_bytes(flow)) * Store(paths.store()).num_copies()
+
+
+def _flow_bytes(p: params.OpticalFlow) -> float:
+    return FLOW_BYTES * (1 if p.scale < 1 else 2 * len(p.strides))
+
+
+def expected_scoring_time(entry: params.Entry, lengths: list[int]) -> str:
+    """Estimates the time of the default metrics on one core, for test clips of these lengths."""
+    million_pixels = entry.clips.width * entry.clips.height / 1e6
+    pairs = sum(min(length, entry.evaluate.pairs) for length in lengths)
+    seconds = sum(lengths) * million_pixels * SCORING_SECONDS + pairs * PAIR_SECONDS
+    return format_duration(seconds * CORE_SPEED / core_speed())
 
 
 def expected_caption_time(num_clips: int, machine: params.Machine) -> str:

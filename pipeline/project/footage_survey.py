@@ -1,6 +1,7 @@
 """Looks at the footage of a new dataset, and chooses its source, its maps and its resolution."""
 
 from dataclasses import dataclass, replace
+from math import ceil
 from pathlib import Path
 
 from pipeline import params, paths
@@ -22,6 +23,7 @@ from pipeline.project.draft import Draft
 from pipeline.project.raw_data import footage_sample, footage_sizes, footage_source, maps_beside, sequence_table
 from pipeline.project.recipes import BUDGETS, Budget, FootageTask, Sections, Tag
 from pipeline.project.resolution import Resolution
+from pipeline.project.scored_footage import PLANNED_WINDOWS
 
 
 @dataclass(frozen=True)
@@ -169,8 +171,11 @@ def _budget_and_choices(task: FootageTask, choices: Choices, *, quick: bool, is_
         budget = BUDGETS["gpu" if choices.gpus or machine.count_gpus() > 0 else "cpu"]
     budget = replace(budget, train_frames=choices.max_frames or budget.train_frames)
     groups = choices.groups
-    if not choices.keeps_all:
-        groups = groups.within(budget.test_frames)
+    if choices.test_frames:
+        budget = replace(budget, test_stills=ceil(choices.test_frames / STILL_FRAMES))
+        groups = groups.within(choices.test_frames)
+    elif not choices.keeps_all:
+        groups = replace(groups, max_tested=PLANNED_WINDOWS) if budget.for_fvd else groups.within(budget.test_frames)
     elif not groups.pattern:
         groups = replace(groups, least_groups=None)
     return budget, replace(

@@ -110,7 +110,7 @@ def _source_to_copy(name: str, path: Path | None, like: str, palette: str, all_p
         raise InputError(f"{like} is built in and has no files: leave out {path}")
     if not path and has_path and like not in all_params.datasets():
         raise InputError(
-            f"{name} needs the folder of its files (with Prefect: --param path=FOLDER); see docs/guide/tasks.md"
+            f"{name} needs the folder of its files (with Prefect: --param path=FOLDER); see docs/guide/paper.md"
         )
     return source
 

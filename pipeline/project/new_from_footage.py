@@ -86,10 +86,12 @@ def _plan_all(draft: Draft, clips: params.Clips, test_frames: int) -> tuple[dict
 
 
 def _within_frame_limit(draft: Draft, planned: dict[str, Planned]) -> dict[str, Planned]:
-    """Leaves out sequences in the table of the draft, if even the stride leaves too many frames."""
+    """Leaves out sequences in the table of the draft, if either split would have too many frames."""
     training = {name: own for name, own in planned.items() if name not in draft.tested}
     frames = {name: sum(len(clip) for split, clip in own if split == "train") for name, own in training.items()}
-    if surplus := set(surplus_sequences(frames, draft.sequences, draft.source.group_by, draft.frame_limit())):
+    surplus = set(surplus_sequences(frames, draft.sequences, draft.source.group_by, draft.frame_limit()))
+    surplus.update(draft.unscored())
+    if surplus:
         table = sequence_table.leave_out(draft.name, draft.source.sequences, draft.sequences.values(), surplus)
         draft.source = draft.source.model_copy(update={"sequences": table})
     return {name: own for name, own in planned.items() if name not in surplus}

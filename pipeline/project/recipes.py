@@ -9,6 +9,7 @@ from typing import Any, Literal
 from pipeline import params
 from pipeline.params import yaml_file
 from pipeline.params.file import CATALOG, merge
+from pipeline.project.scored_footage import MAX_SHARE
 
 Sections = dict[str, dict[str, Any]]
 """The settings of a dataset that differ from the defaults, by section."""
@@ -56,12 +57,16 @@ class Budget:
     """The maximum number of frames for testing."""
     resolution: str = "low"
     """The default of --resolution for edges, and for streets that get a refiner."""
+    test_share: float = MAX_SHARE
+    """The largest share of a video that is for testing, if it is also trained on."""
     test_stills: int | None = None
     train_pixels: int | None = None
     test_pixels: int | None = None
     """Limits for a whole split. None = no limit."""
     follows_training: bool = False
     """Whether a plain model of videos gets as many frames as its training reads, in place of `train_frames`."""
+    for_fvd: bool = False
+    """Whether a plain model of videos gets a test set that suffices for FVD, in place of `test_frames`."""
     name: BudgetName = "cpu"
 
     def limit_stills(self, stills: params.Stills) -> params.Stills:

@@ -9,10 +9,14 @@ from pipeline.params.extra_maps import INPUT
 from pipeline.preprocessing.clips import groups
 from pipeline.preprocessing.clips.planning import Planned
 from pipeline.preprocessing.clips.sources import Footage
+from pipeline.project.choices import ALL_FRAMES
 from pipeline.project.clip_length import TOLERATED_EXCESS
+from pipeline.project.estimates import bytes_of_test_frame, expected_scoring_time
 from pipeline.project.frame_limit import frames_read
 from pipeline.project.raw_data import sequence_table
 from pipeline.project.raw_data.held_out_groups import MANY_GROUPS
+from pipeline.project.scored_footage import FRAMES_FOR_FVD, MAX_BYTES, MAX_SHARE, NEEDED_WINDOWS, WINDOW, count_windows
+from pipeline.runtime.progress import as_bytes
 
 Lines = Iterator[tuple[str, str]]
 """Each has a heading and a text."""
@@ -33,6 +37,26 @@ def group_lines(entry: params.Entry, paths: Sequence[str], *, is_guessed: bool) 
     elif source.test_frames:
         yield "", f"with fewer than {MANY_GROUPS}, none is held out, so the test frames show known scenes"
         yield "", f"--group-by '{source.group_by}' holds one out, and '*/{source.group_by}' names smaller groups"
+
+
+def scoring_lines(entry: params.Entry, clips: Planned, asked: int | None, *, for_fvd: bool) -> Lines:
+    """Says what the test set costs, and whether it suffices for FVD. `asked`: the value of --test-frames."""
+    lengths = [len(frames) for split, frames in clips if split == "test"]
+    if not lengths or entry.application or entry.clips.keep_rest:
+        return
+    frame_bytes = bytes_of_test_frame(entry.clips.width * entry.clips.height, len(entry.extra_maps), entry.optical_flow)
+    space, time = as_bytes(sum(lengths) * frame_bytes), expected_scoring_time(entry, lengths)
+    yield "", f"about {space} with the generated videos, and {time} of one CPU core to score them"
+    if asked and asked != ALL_FRAMES and not 1 / TOLERATED_EXCESS <= sum(lengths) / asked <= TOLERATED_EXCESS:
+        yield "", f"--test-frames is {asked:,}, but whole clips of the held-out footage give {sum(lengths):,}"
+    windows = sum(count_windows(length, int(entry.train.generator.reference)) for length in lengths)
+    if windows >= NEEDED_WINDOWS:
+        yield "", f"{windows:,} windows of {WINDOW} frames, enough for FVD: add fvd to evaluate.metrics"
+        return
+    yield "", f"too small for FVD: {with_unit(windows, 'window')} of {WINDOW} frames, but it needs {NEEDED_WINDOWS}"
+    if not asked:
+        limits = f"the default stays within {MAX_BYTES / 1e9:g} GB and {MAX_SHARE:.0%} of the footage; "
+        yield "", f"{limits if for_fvd else ''}--test-frames {FRAMES_FOR_FVD} asks for enough"
 
 
 def unseen_lines(entry: params.Entry, *, holds_out_videos: bool) -> Lines:

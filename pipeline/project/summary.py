@@ -52,6 +52,7 @@ def show(
         *_edge_lines(entry),
         *_extra_map_lines(entry),
         *_clip_lines(entry, clips, len(planned)),
+        *selection_summary.scoring_lines(entry, clips, draft.choices.test_frames, for_fvd=draft.budget.for_fvd),
         *selection_summary.unseen_lines(entry, holds_out_videos=bool(draft.tested) and not draft.choices.keeps_all),
         *selection_summary.share_lines(entry, footage, planned),
         *selection_summary.filter_lines(entry),
@@ -228,7 +229,7 @@ def _clip_lines(entry: params.Entry, clips: Planned, num_sequences: int) -> Line
     else:
         limit = ""
         if p.max_test_frames:
-            most = max(p.max_test_frames, p.frames)
+            most = p.max_test_frames if p.spread else max(p.max_test_frames, p.frames)
             which = f"up to {most} from any part" if p.spread else f"only the first {most}"
             limit = f": {which} of each sequence, as clips.max_test_frames says"
         yield "testing", f"{about}{sum(len(frames) for split, frames in clips if split == 'test')} frames{limit}"

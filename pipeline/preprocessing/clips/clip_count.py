@@ -10,7 +10,7 @@ from pipeline.io import video
 from pipeline.io.images import read_size
 from pipeline.preprocessing.clips import trimming
 from pipeline.preprocessing.clips.fit import crop_box
-from pipeline.preprocessing.clips.planning import clips_of_sequence
+from pipeline.preprocessing.clips.planning import TEST_CLIP, clips_of_sequence
 from pipeline.preprocessing.clips.sampled_search import frames_to_search
 from pipeline.preprocessing.clips.sources import VIDEOS, Footage, SourceSequence, open_sequence
 from pipeline.runtime.progress import track
@@ -92,7 +92,8 @@ def most_clips(sequence: SourceSequence, root: Path, p: params.Clips, *, look: b
 def max_clips_per_split(train: int, test: int, p: params.Clips, *, may_have_cuts: bool) -> dict[str, int]:
     """Returns the most clips that each split can have. `train` and `test` are their numbers of frames."""
     ends = train // (p.frames + 1) if p.keep_rest else 0  # each shot that is longer than a clip can have one more
-    shots = max(1, min(test, p.max_test_frames or test) // p.frames) if may_have_cuts or p.spread else 1
+    shortest = min(p.frames, TEST_CLIP) if p.spread else p.frames
+    shots = max(1, min(test, p.max_test_frames or test) // shortest) if may_have_cuts or p.spread else 1
     return {"train": train // p.frames + ends, "test": shots if test else 0}
 
 

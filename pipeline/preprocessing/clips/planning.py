@@ -65,12 +65,12 @@ def plan_clips(
             problem = f"the longest shot for the split {split} has {longest} frames, but clips.frames is {p.frames}"
             advice = f": set it to {longest} or less" if longest > 1 else ""
             raise BadFootage(f"{name}: {problem}{advice}")
-    limit = max(p.max_test_frames or footage.num_frames, p.frames)
-    if p.spread and test_frames == "all" and sum(map(len, test)) > limit:
-        size = min(limit // max(1, limit // max(TEST_CLIP, p.frames)), max(map(len, test)))
+    if not (p.spread and test_frames == "all"):
+        test = limit_total_frames(test, p, length)
+    elif (limit := p.max_test_frames) and sum(map(len, test)) > limit:
+        size = min(limit // max(1, limit // TEST_CLIP), max(map(len, test)))
         tiles = [tile for shot in test for tile in _tile([shot], min(size, len(shot)), random)]
         test = _draw(tiles, limit // size, footage, labelled, random)
-    test = limit_total_frames(test, p, length)
     return [*(("train", frames) for frames in train), *(("test", frames) for frames in test)]
 
 

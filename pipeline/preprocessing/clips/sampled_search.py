@@ -50,7 +50,7 @@ def find_clips(
     split = "test" if test_frames == "all" else "train"
     test, before_test = list[range](), footage
     if test_frames != "all" and test_frames:
-        second_half = _Region(search, numbers[len(numbers) // 2 :], p)
+        second_half = _VideoPart(search, numbers[len(numbers) // 2 :], p)
         test = _run_parts("placing test clips", [partial(second_half.last_shots, test_frames)], in_parts)
         if not test:
             return None
@@ -59,7 +59,7 @@ def find_clips(
     wanted = [clip for _, clip in plan_clips(before_test, "all" if split == "test" else 0, p, sequence.name)]
     borders = [0, *((one.stop + other.start) // 2 for one, other in pairwise(wanted)), before_test.num_frames]
     requests = [
-        (_Region(search, numbers[start:stop], p), numbers[clip.start], len(clip))
+        (_VideoPart(search, numbers[start:stop], p), numbers[clip.start], len(clip))
         for clip, (start, stop) in zip(wanted, pairwise(borders), strict=False)
     ]
     calls = [partial(_place_all, requests[n : n + CLIPS_PER_PART]) for n in range(0, len(requests), CLIPS_PER_PART)]
@@ -73,7 +73,7 @@ def find_clips(
     return replace(sampled, planned=planned, pictures=partial(sampled.pictures_at, range(len(used))))
 
 
-class _Region:
+class _VideoPart:
     """A part of a video, and its shots as far as they are known. Frames have their numbers in the whole video."""
 
     def __init__(self, search: ShotSearch, numbers: Sequence[int], p: params.Clips) -> None:
@@ -126,9 +126,9 @@ class _Region:
             self._shots = [shot for shot in chain(before, after) if shot]
 
 
-def _place_all(requests: list[tuple[_Region, int, int]]) -> list[range]:
-    """Takes the region, the first frame and the length of each clip."""
-    return [clip for region, start, length in requests if (clip := region.place(start, length))]
+def _place_all(requests: list[tuple[_VideoPart, int, int]]) -> list[range]:
+    """Takes the part, the first frame and the length of each clip."""
+    return [clip for part, start, length in requests if (clip := part.place(start, length))]
 
 
 def _run_parts(title: str, calls: Sequence[Callable[[], list[range]]], in_parts: InParts | None) -> list[range]:

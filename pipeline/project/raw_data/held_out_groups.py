@@ -3,15 +3,17 @@
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from itertools import islice
-from statistics import median
 
 from pipeline.errors import InputError, format_names
 from pipeline.preprocessing.clips import groups
 from pipeline.project.clip_length import CLIP_FRAMES
+from pipeline.project.scored_footage import MAX_SHARE
 from pipeline.runtime.progress import notice
 
 MANY_GROUPS = 10
 """From this many on, about a tenth of the groups is held out. With fewer, a group is too large a loss for training."""
+MAX_GROUPS = 100
+"""At most this many are held out."""
 
 
 @dataclass(frozen=True)
@@ -51,7 +53,7 @@ def choose(sizes: Mapping[str, int], choice: GroupChoice, is_usable: Callable[[s
     if choice.least_groups is None or len(members) < choice.least_groups:
         return GroupSplit(pattern, members, [], [])
     most = choice.max_tested or len(sizes)
-    test_groups = _pick_groups(members, sizes, min(most, max(1, len(members) // MANY_GROUPS)), is_usable)
+    test_groups = _pick_groups(members, sizes, min(most, MAX_GROUPS, max(1, len(members) // MANY_GROUPS)), is_usable)
     candidates = groups.take_turns({group: members[group] for group in test_groups})
     if len(candidates) > most:
         candidates = [*islice(filter(is_usable, candidates), most)] or candidates[:most]
@@ -72,10 +74,16 @@ def _check_pattern(pattern: str, members: Mapping[str, list[str]]) -> None:
 def _pick_groups(
     members: Mapping[str, list[str]], sizes: Mapping[str, int], count: int, is_usable: Callable[[str], bool]
 ) -> list[str]:
-    """Picks evenly among the smaller half of the groups, so that training loses little."""
-    totals = {group: sum(sizes[path] for path in own) for group, own in sorted(members.items())}
-    usual = median(totals.values())
-    smaller = [group for group in totals if totals[group] <= usual]
-    spread = [smaller[(2 * n + 1) * len(smaller) // (2 * count)] for n in range(count)]
-    usable = (group for group in dict.fromkeys([*spread, *smaller, *totals]) if any(map(is_usable, members[group])))
-    return sorted([*islice(usable, count)] or spread)
+    """Picks groups by the hashes of their names. It skips those that would take too much of the footage from training.
+
+    If all would, it picks the smallest.
+    """
+    totals = {group: sum(sizes[path] for path in own) for group, own in members.items()}
+    room = MAX_SHARE * sum(totals.values())
+    picked: list[str] = []
+    for group in groups.take_turns({group: [group] for group in members}):
+        if len(picked) < count and totals[group] <= room and any(map(is_usable, members[group])):
+            picked.append(group)
+            room -= totals[group]
+    by_size = sorted(totals, key=lambda group: (totals[group], group))
+    return sorted(picked) or [next((group for group in by_size if any(map(is_usable, members[group]))), by_size[0])]

@@ -23,6 +23,7 @@ QUICK_SEQUENCES = {"train": 20, "test": 3}
 """They give about as many frames as the quick recipe asks for."""
 QUICK = "because of --quick"
 OVER_LIMIT = "beyond the limit of --max-frames"
+UNSCORED = "held out, but beyond the limit of --test-frames"
 """Reasons to leave out a usable sequence."""
 SHORT = 20
 """In frames. Of many sequences, shorter ones are not chosen."""
@@ -66,7 +67,7 @@ def choose(
     elif groups and groups.pattern:
         notice(f"--group-by is not used, because {path} has a published split, which stays.")
     if few:
-        _keep_few(rows)
+        _keep_few(rows, groups.max_tested if groups else None)
     follow_settings = ("train", "test") if settings.get("test_groups") else ("train",)
     if all(row.split in follow_settings and not row.published for row in rows):
         return settings | {"sequences": None}
@@ -74,13 +75,13 @@ def choose(
 
 
 def leave_out(name: str, table: str | None, sequences: Iterable[SourceSequence], unused: Collection[str]) -> str:
-    """Gives the `unused` ones of the sequences the split none, for --max-frames. Returns `source.sequences`."""
+    """Gives the `unused` ones of the sequences the split none, because of a limit. Returns `source.sequences`."""
     rows = {row["sequence"]: row for row in (tables.read(Path(table), COLUMNS) if table else ())}
     for sequence in sequences:
         split = "test" if sequence.parameters["test_frames"] == "all" else "train"
         row = rows.setdefault(sequence.listed_as, {"sequence": sequence.listed_as, "split": split})
         if sequence.name in unused:
-            row |= {"split": "none", "reason": OVER_LIMIT}
+            row |= {"split": "none", "reason": UNSCORED if split == "test" else OVER_LIMIT}
     return _write(name, [*rows.values()])
 
 
@@ -106,7 +107,7 @@ def _hold_out_groups(rows: Sequence[SequenceRow], path: Path, choice: GroupChoic
     sizes = {name: row.num_frames or (root / name).stat().st_size for name, row in row_of.items()}
     split = held_out_groups.choose(sizes, choice, is_usable)
     for name in (name for group in split.test_groups for name in split.members[group]):
-        row_of[name].leave_out("in a test group, but beyond the budget of test frames")
+        row_of[name].leave_out(UNSCORED)
     for name in split.tested:
         row_of[name].split, row_of[name].reason = "test", ""
     return split.settings()
@@ -141,11 +142,11 @@ def _split_as_published(rows: Sequence[SequenceRow], path: Path, *, is_chosen: b
             row.leave_out("not in any published split")
 
 
-def _keep_few(rows: Sequence[SequenceRow]) -> None:
+def _keep_few(rows: Sequence[SequenceRow], max_tested: int | None) -> None:
     """Leaves out all but a few sequences of each split, for --quick."""
     usable = [row for row in rows if row.split != "none"]
     if any(row.split == "test" for row in usable):
-        for split, count in QUICK_SEQUENCES.items():
+        for split, count in (QUICK_SEQUENCES | ({"test": max_tested} if max_tested else {})).items():
             own = [row for row in usable if row.split == split]
             kept = {row.sequence for row in (_pick_evenly(own, count) if len(own) > count else own)}
             for row in (row for row in own if row.sequence not in kept):

@@ -213,6 +213,6 @@ def test_reading_stands_for_settings_that_keep_their_names():
     videos("a")
     new(f"--task edges {OPTIONS}")
     settings = load(paths.PARAMS).entry("x").source.as_settings()
-    assert settings["reading"] == params.READING and settings.keys().isdisjoint(params.ALWAYS_RIGHT)
+    assert settings["reading"] == 3 and settings.keys().isdisjoint(params.ALWAYS_RIGHT)
     assert params.Videos(**settings).cut_at_gaps and not params.Videos(**settings, cut_at_gaps=False).cut_at_gaps
     assert not params.Videos(**settings | {"reading": 0}).cut_at_gaps
