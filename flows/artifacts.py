@@ -16,7 +16,9 @@ from flows import environment
 from flows.training_view import TrainingView
 from pipeline import paths
 from pipeline.engine.stages import STAGES
-from pipeline.params.metrics import METRICS, format_score, method_labels
+from pipeline.evaluation.report.score_table import score_rows
+from pipeline.params.file import load
+from pipeline.params.metrics import method_labels
 
 TRAINING_SECONDS = 10.0
 """How often the page of a training is renewed."""
@@ -43,13 +45,11 @@ class Artifacts:
     def show_scores(self, dataset: str) -> None:
         """Shows the report's table of scores, with a column for each method."""
         scores = json.loads((paths.stage(dataset, "evaluate") / "metrics.json").read_text())
-        methods = {label: scores[method] for method, label in method_labels(scores).items()}
-        rows: list[dict[str, object]] = []
-        for metric in METRICS:
-            values = {label: of_method.get(metric.key) for label, of_method in methods.items()}
-            if any(value is not None for value in values.values()):
-                cells = {label: format_score(value) for label, value in values.items()}
-                rows.append({"score": metric.label_and_arrow, **cells})
+        labels = method_labels(scores, is_custom=bool(load(paths.PARAMS).entry(dataset).train.generator.file))
+        rows: list[dict[str, object]] = [
+            {"score": row.name, **dict(zip(labels.values(), row.cells, strict=True))}
+            for row in score_rows([scores[method] for method in labels])
+        ]
         self.show_table("scores", dataset, rows=rows, description="Scores. An arrow points to the better values.")
 
     def show_label_scores(self, dataset: str) -> None:

@@ -1,13 +1,13 @@
 """Opens the results of an evaluated data set: in the workspace, or at a git revision or DVC experiment."""
 
 import json
-import logging
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
 from typing import Any
 
+import pandas as pd
 from dvc.api import DVCFileSystem
 
 from flows.get_dataset import as_input_errors
@@ -16,11 +16,18 @@ from pipeline.engine.cache import records
 from pipeline.engine.checkpoints import model_status
 from pipeline.engine.checkpoints.model_records import portable_settings
 from pipeline.errors import InputError
-from pipeline.evaluation.report import comparison
+from pipeline.evaluation.real_clips import ReadFrame, RealClip
+from pipeline.evaluation.report.comparison import ComparedMethod
 from pipeline.inference import provenance
-from pipeline.io import arrays, dvc_lock, outputs
+from pipeline.io import arrays, dvc_lock
+from pipeline.io.split_table import read_index
+from pipeline.io.video.files import VIDEOS
 from pipeline.params.file import load, parse
+from pipeline.params.metrics import WARPED_REFERENCE
 from pipeline.params.tasks import require_ability
+from pipeline.preprocessing.clips import raw_files
+from pipeline.preprocessing.clips.groups import group_of
+from pipeline.preprocessing.clips.sources import faceforensics, find_sequences
 
 UNCOMPARED = ("quality_page", "report", "tables")
 
@@ -67,7 +74,7 @@ class Experiment:
     def _has_recorded_results(self) -> bool:
         return model_status.lock_has_own_results(self.dataset, self._fetch)
 
-    def _recorded_entry(self) -> params.Entry:
+    def recorded_entry(self) -> params.Entry:
         """Returns the entry with the settings that have made its videos and scores."""
         if not self._has_recorded_results:
             return self._entry
@@ -96,39 +103,54 @@ class Experiment:
     def settings(self) -> dict[str, Any]:
         """The recorded settings override params.yaml, which may have changed since the training."""
         record = provenance.read(self.file("train", f"networks/{provenance.FILE}").parent)
-        sections = portable_settings(self._recorded_entry(), self.dataset) | record.get("settings", {})
+        sections = portable_settings(self.recorded_entry(), self.dataset) | record.get("settings", {})
         compared = {name: values for name, values in sections.items() if name not in UNCOMPARED}
         hashes = record.get("own_files", {}) | record.get("edited_code", {})
         return provenance.flat_settings(compared) | {f"hash of {name}": sha256[:8] for name, sha256 in hashes.items()}
 
+    @cached_property
+    def test_clips(self) -> pd.DataFrame:
+        return read_index(self.file("dataset", "test.parquet").parent, "test").set_index("clip")
 
-@outputs.clean_up_on_signals()
-def compare(names: list[str], out: Path | None) -> None:
-    """`vid2vid compare`: writes the page, and prints the table. Each of `names` is NAME, REVISION or REVISION:NAME."""
-    logging.getLogger("dvc").setLevel(logging.CRITICAL)
-    datasets = load(paths.PARAMS).datasets()
-    if len(names) < 2 or len(set(names)) < len(names):
-        raise InputError("name two or more different datasets, revisions or experiments to compare")
-    named = [name.rpartition(":")[2] for name in names if ":" in name or name in datasets] or datasets
-    with arrays.temporary_folder() as copies:
-        experiments = []
-        for number, label in enumerate(names):
-            revision, dataset = _split(label, datasets, set(named))
-            experiments.append(Experiment(label, dataset, revision, copies / str(number)))
-        is_default = out is None
-        out = out or paths.REPORTS / f"{experiments[0].dataset}.compare"
-        with outputs.writing_folder(out, comparison.written_files) as new:
-            lines = comparison.write(experiments, new)
-            if is_default:  # in another folder, it would hide the user's files from git
-                (new / ".gitignore").write_text("*\n")
-    print(*lines, f"\nOpen this page in a browser: {(out / 'index.html').absolute().as_uri()}", sep="\n")
+    @property
+    def given_frames(self) -> int:
+        """The real frames that the model has got at the start of each clip."""
+        return int(self.scores["test"]["given_frames"] // self.scores["test"]["clips"])
+
+    def real_clip(self, name: str) -> RealClip:
+        """Returns a test clip, including its given frames."""
+        start, length = (int(self.test_clips[column][name]) for column in ("start", "num_frames"))
+        return RealClip(name, range(start, start + length), 0, self.file("clips", f"{name}/frames.zip").parent, None)
+
+    def groups(self) -> dict[str, str]:
+        """Returns the group of each test clip: that of `source.group_by`, or else its person or its sequence."""
+        source, by_sequence = self._entry.source, {}
+        if getattr(source, "group_by", None) or isinstance(source, params.FaceForensics):
+            files = sorted(raw_files.read(self._fetch(paths.files_table(self.dataset))))
+            by_sequence = _sequence_groups(source, files)
+        return {str(clip): by_sequence.get(name, name) for clip, name in self.test_clips["sequence"].items()}
+
+    def as_method(self) -> ComparedMethod:
+        def open_video(clip: str) -> ReadFrame:
+            return arrays.reading(self.file("synthesize", f"{clip}/frames.zip"))["rgb"].__getitem__
+
+        method = ComparedMethod(
+            self.label, open_video, self.scores, settings=self.settings, losses=self.file("train", "losses.csv")
+        )
+        if WARPED_REFERENCE not in self.scores:
+            return method
+        note = "(ref.) marks a model that gets the first real frame of each clip, which is then not scored."
+        return replace(method, label=f"{self.label} (ref.)", note=note)
 
 
-def _split(label: str, datasets: list[str], named: set[str]) -> tuple[str, str]:
-    """Returns the revision and the data set. A revision alone takes the only data set that is `named`."""
-    revision, colon, dataset = label.rpartition(":")
-    if colon or label in datasets:
-        return revision, dataset
-    if len(named) != 1:
-        raise InputError(f"{label} is no dataset: for a revision or an experiment, add the dataset, as in {label}:NAME")
-    return label, next(iter(named))
+def _sequence_groups(source: params.Source, files: list[str]) -> dict[str, str]:
+    """Returns the group of each sequence. It uses only the names of the files, because the footage may be absent."""
+    assert isinstance(source, params.Frames | params.VideoFiles)
+    unread: dict[str, Any] = {"sequences": None, "splits": None}
+    if isinstance(source, params.VideoFiles):
+        unread |= {"frames_per_second": None, "single_pass": True}
+        files = [file for file in files if file.lower().endswith(VIDEOS)]
+    sequences = find_sequences(source.model_copy(update=unread), files)
+    if pattern := source.group_by:
+        return {sequence.name: group_of(sequence.listed_as, pattern) for sequence in sequences}
+    return {sequence.name: faceforensics.person(sequence.listed_as) for sequence in sequences}

@@ -15,11 +15,20 @@ def add_commands(commands: Commands) -> None:
 
 
 def _add_compare(commands: Commands) -> None:
-    compare = add_command(commands, "compare", "flows.experiments:compare", "show experiments side by side on one page")
+    compare = add_command(
+        commands, "compare", "flows.compare:run", "compare experiments and other methods in one table"
+    )
     compare.add_argument(
-        "names", nargs="+", metavar="NAME", help="a dataset, a DVC experiment or git revision, or both: REVISION:NAME"
+        "names",
+        nargs="+",
+        metavar="NAME",
+        help="a dataset, a DVC experiment or git revision, both (REVISION:NAME), "
+        "or LABEL=FOLDER with the videos of another method",
     )
     compare.add_argument("--out", type=Path, metavar="FOLDER", help="default: reports/NAME.compare")
+    compare.add_argument(
+        "--given-frames", type=int, metavar="N", help="skip the first N frames for all; default: those that a model got"
+    )
 
 
 def _add_score(commands: Commands) -> None:

@@ -22,11 +22,14 @@ def run(
     trainer: str | None = None,
     control: str | None = None,
     skeleton: str | None = None,
+    split: str | None = None,
 ) -> None:
     """Exports a data set to the new `folder`, and prints how to use it.
 
     With `trainer`, the data set may also be one that `vid2vid get-dataset` has fetched.
     """
+    if split == "test" and trainer:
+        raise InputError("--for writes a layout for training, which needs training clips: use --split test --videos")
     if control and not trainer:
         raise InputError("--control only works with --for")
     if skeleton == "dwpose" and not (videos or trainer == "diffusion"):
@@ -45,7 +48,10 @@ def run(
     clips = [
         replace(clip, skeleton=skeleton or clip.usual_skeleton, for_diffusion=trainer == "diffusion")
         for clip in clips_to_export(finished, whole=not trainer)
+        if split in (None, clip.row["split"])
     ]
+    if not clips:
+        raise InputError(f"--split {split}: {dataset} has no such clips: see source.test_frames")
     if skeleton == "dwpose" and "keypoints" not in clips[0].views():
         raise InputError(
             f"--skeleton dwpose: {dataset} has no keypoints: set pose.backend to mediapipe, and run it again"
@@ -73,4 +79,8 @@ def run(
             print(f"warning: the section captions has changed, but the export has the old ones: run `{command}` first.")
         if stale := [clip.name for clip in clips if clip.name in excluded]:
             print(f"warning: dataset.exclude has {format_names(stale)}, but they were exported: run `{command}` first.")
+        test = next((clip.name for clip in clips if clip.row["split"] == "test"), None)
+        if test and not all_params.entry(dataset).application:
+            print(f"To compare another method, save its video of each test clip like RESULTS/{test}.mp4, then run:")
+            print(f"  vid2vid compare {dataset} other=RESULTS")
         print(quality_page_hint(dataset))

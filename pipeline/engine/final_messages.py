@@ -9,6 +9,7 @@ from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target
 from pipeline.engine.unused_stages import is_unused
 from pipeline.errors import with_unit
+from pipeline.evaluation.report.score_table import as_lines, score_rows
 from pipeline.older_releases.projects import warn_of_older_blur
 from pipeline.params import metrics
 from pipeline.params.file import Params
@@ -34,8 +35,8 @@ def show_result(targets: list[Target], all_params: Params) -> None:
     if not (page := target.folder / "index.html").is_file():
         return
     if stage == "report":
-        _show_main_scores(dataset)
         entry = all_params.entry(dataset)
+        _show_main_scores(dataset, is_custom=bool(entry.train.generator.file))
         if entry.segmentation.backend and not (entry.train.generator.reference or entry.train.generator.file):
             log.say(f"To draw on the labels: vid2vid play {dataset}")
         warn_of_older_blur(dataset, STAGES[stage].version)
@@ -48,13 +49,14 @@ def show_result(targets: list[Target], all_params: Params) -> None:
     log.say(f"Open this page in a browser: {page.absolute().as_uri()}")
 
 
-def _show_main_scores(dataset: str) -> None:
+def _show_main_scores(dataset: str, *, is_custom: bool) -> None:
     """Prints the main scores of the model beside those of a baseline."""
     file = paths.stage(dataset, "evaluate") / "metrics.json"
     if not file.is_file():  # as after a `dvc pull` of the report alone
         return
     scores = json.loads(file.read_text())
-    methods = [method for method in metrics.METHOD_LABELS if method in scores][:2]
+    methods = [*metrics.method_labels(scores, is_custom=is_custom).items()][:2]
     main = [metric for metric in metrics.METRICS if metric.is_main]
     title = f"Scores on {with_unit(scores['test']['frames'], 'test frame')} (arrows point to the better values):"
-    log.say(f"\n{title}\n{metrics.format_table(scores, methods, main)}\n")
+    lines = as_lines([label for _, label in methods], score_rows([scores[key] for key, _ in methods], main))
+    log.say("\n".join(["", title, *lines, ""]))

@@ -18,7 +18,7 @@ from pipeline.io.torch_files import load_weights
 from pipeline.params.metrics import BY_KEY
 from pipeline.weights import load_once, path_of
 
-FVD_FRAMES = 16
+FVD_FRAMES: int = BY_KEY["fvd"].recorded["window"]
 FVD_SIDE = 224
 FRAMES_FOR_FID = 2000
 """With fewer single frames, the video FID mostly says which ones were chosen."""
@@ -53,9 +53,11 @@ def scaled_for_fvd(window: UInt8[np.ndarray, "t h w 3"]) -> Float[Tensor, "3 t s
 
 def check_fvd(clips: list[RealClip], p: params.Evaluate) -> None:
     if (count := sum(len(clip.times) // FVD_FRAMES for clip in clips)) < 2:
-        raise InputError(
-            f"fvd needs at least 2 windows of {FVD_FRAMES} frames, but the videos have {count}: use longer or more ones"
-        )
+        longest = max(len(clip.times) for clip in clips)
+        problem = f"the videos have {count}: use longer or more ones"
+        if not count:
+            problem = f"the longest video has {longest} scored frames: use longer videos, or leave out fvd"
+        raise InputError(f"fvd needs at least 2 windows of {FVD_FRAMES} frames, but {problem}")
 
 
 def video_fid(c: Comparison) -> Samples:

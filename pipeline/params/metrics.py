@@ -3,9 +3,10 @@
 Functions are named as `module:function` in pipeline/evaluation/, so that pages and settings need not import torch.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from decimal import Decimal
+from math import isnan
 from typing import Any, Literal
 
 PACKAGE = "pipeline.evaluation"
@@ -257,6 +258,7 @@ UNEDITED = "unedited"
 """The footage before an edit."""
 WARPED_REFERENCE = "warped_reference"
 """The baseline of a model that takes a reference frame. Only such a model has it."""
+CUSTOM_LABEL = "custom generator"
 METHOD_LABELS = {
     "vid2vid": "vid2vid",
     WARPED_REFERENCE: "warped reference",
@@ -272,26 +274,14 @@ METHOD_LABELS = {
 """Name of a method in metrics.json -> its name on the web pages. Of the baselines, the most telling comes first."""
 
 
-def method_labels(scores: Mapping[str, Any]) -> dict[str, str]:
-    """Returns the labels of the methods in metrics.json. That of a model which has seen a real frame says so."""
-    labels = {method: label for method, label in METHOD_LABELS.items() if method in scores}
-    return labels | {"vid2vid": "vid2vid with reference"} if WARPED_REFERENCE in scores else labels
+def method_labels(scores: Mapping[str, Any], *, is_custom: bool = False) -> dict[str, str]:
+    """Returns the labels of the methods in metrics.json, where any trained model has the key vid2vid."""
+    model = (CUSTOM_LABEL if is_custom else "vid2vid") + (" with reference" if WARPED_REFERENCE in scores else "")
+    return {method: label for method, label in (METHOD_LABELS | {"vid2vid": model}).items() if method in scores}
 
 
-def format_score(value: float | None) -> str:
-    """Returns three significant digits or a whole number, without an exponent."""
-    if value is None:
+def format_score(value: float | None, digits: int = 3) -> str:
+    """Returns this many significant digits or a whole number, without an exponent."""
+    if value is None or isnan(value):
         return "–"
-    return f"{value:.0f}" if value >= 100 else format(Decimal(f"{value:.3g}"), "f")
-
-
-def format_table(scores: Mapping[str, Any], methods: Sequence[str], metrics: Sequence[Metric] = METRICS) -> str:
-    """Formats metrics.json for the terminal, with a column for each method and a row for each score of the first."""
-    rows = [["", *(method_labels(scores)[method] for method in methods)]]
-    for metric in metrics:
-        values = [scores[method].get(metric.key) for method in methods]
-        if values[0] is not None:
-            rows.append([metric.label_and_arrow, *map(format_score, values)])
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    cells = ([row[0].ljust(widths[0]), *map(str.rjust, row[1:], widths[1:])] for row in rows)
-    return "\n".join("   ".join(row) for row in cells)
+    return f"{value:.0f}" if value >= 100 else format(Decimal(f"{value:.{digits}g}"), "f")

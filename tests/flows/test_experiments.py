@@ -11,7 +11,7 @@ from tensorboard.backend.event_processing.event_accumulator import EventAccumula
 from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.engine import runner
-from pipeline.evaluation.report.comparison import TableRow, as_lines
+from pipeline.evaluation.report.score_table import TableRow, as_lines
 from pipeline.params.file import load
 from pipeline.project import create
 from tests.conftest import IN_PROCESS, change_params
@@ -106,7 +106,7 @@ def test_a_loss_is_tried_compared_exported_and_trained_again(capsys, monkeypatch
     assert table.index[2] == "hash of gradients.py"
     scores = json.loads(Path("data/base/evaluate/metrics.json").read_text())["vid2vid"]
     assert float(table["base"]["PSNR ↑"]) == pytest.approx(scores["psnr"], abs=0.01)
-    assert table.loc["clips won, of 2"].astype(int).sum() == 2
+    assert [*pd.read_csv("reports/base.compare/clip_scores.csv")["method"]] == ["base", "base", "plain", "plain"]
     settings = paths.PARAMS.read_text()
     change_params(paths.PARAMS, {"datasets": {"base": {"synthesize": {"crf": 33}}}})
     assert "crf" not in printed(capsys, "compare base plain")  # the videos still have the old setting

@@ -5,7 +5,9 @@ It never takes the better pairing by itself: a search over many would flatter a 
 
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
-from itertools import islice
+from itertools import compress, islice
+from math import ceil
+from statistics import median_high
 from typing import Any, NamedTuple
 
 import cv2
@@ -13,8 +15,9 @@ import numpy as np
 from jaxtyping import Float, Float32
 
 from pipeline.commands.score.frame_pairing import FITS, RULES, Fit, Numbers, Pair, Pairing, frames_at
-from pipeline.errors import InputError
+from pipeline.errors import InputError, format_names, with_unit
 from pipeline.io.images.pixels import Picture
+from pipeline.runtime.progress import notice
 
 SIDE = 64
 """Frames are compared in grey, at SIDE x SIDE pixels."""
@@ -42,7 +45,12 @@ COPY_ERROR = 40
 """A copy has a smaller mean squared error than this, in levels of 8 bits: its PSNR is above 32 dB."""
 COPY_JUMP = 4
 """Each frame after the copies has more than this many times their error."""
+SEARCHED_FOR_COPIES = 9
+"""In so many videos, the first frames are compared with the real ones."""
+SHORT = 0.9
+"""A fake video ends early if it covers less than this share of what others do. Models round their lengths."""
 
+Paired = list[tuple[Pair, Pairing]]
 Errors = Float32[np.ndarray, "sample real_frame"]
 
 
@@ -102,6 +110,29 @@ def checked_pairing(pair: Pair, chosen: PairingOptions) -> Pairing:
             "crop both to the same view, say with --fit crop or --fit squeeze how it was made, or add --unpaired"
         )
     return pairing
+
+
+def warn_of_copies(paired: Paired, subject: str) -> None:
+    """Warns if the compared frames begin with real ones. `subject` names the fake videos."""
+    sample = paired[:: ceil(len(paired) / SEARCHED_FOR_COPIES)]
+    if copies := median_high(count_copies(pair, pairing) for pair, pairing in sample):
+        copies += min(pairing.given for _, pairing in paired)
+        notice(
+            f"warning: {subject} begin with {with_unit(copies, 'frame')} of the real ones, as image-to-video "
+            f"models do, which flatters the scores: add --given-frames {copies} to leave that out, or --given-frames 0"
+        )
+
+
+def warn_of_short_videos(paired: Paired) -> None:
+    """Names the fake videos that end earlier than the others, both in frames and relative to their real videos."""
+    ends = np.array([pair.numbers(pairing)[0][-1] + 1 for pair, pairing in paired])
+    shares = ends / [pair.real.num_frames for pair, _ in paired]
+    are_short = (ends < ends.max()) & (shares < SHORT * shares.max())
+    short = [
+        f"{one.name} ({one.fake.num_frames} of {one.real.num_frames} frames)" for one, _ in compress(paired, are_short)
+    ]
+    if short:
+        notice(f"warning: these fake videos end early, so only their start is scored: {format_names(short, most=10)}")
 
 
 def count_copies(pair: Pair, pairing: Pairing) -> int:

@@ -8,9 +8,7 @@ from collections.abc import Callable
 from dataclasses import asdict
 from fractions import Fraction
 from functools import partial
-from math import ceil
 from pathlib import Path
-from statistics import median_high
 from tempfile import TemporaryDirectory
 from typing import Any
 
@@ -19,19 +17,27 @@ import numpy as np
 from pipeline import params
 from pipeline.commands.score import scored_files
 from pipeline.commands.score.frame_pairing import Fit, Pair, Pairing, frames_at
-from pipeline.commands.score.pairing_check import PairingOptions, checked_pairing, count_copies, describe_pairing
+from pipeline.commands.score.pairing_check import (
+    Paired,
+    PairingOptions,
+    checked_pairing,
+    describe_pairing,
+    warn_of_copies,
+    warn_of_short_videos,
+)
 from pipeline.commands.score.scored_files import ScoredVideo
 from pipeline.commands.synthesize.command import prepare_torch
 from pipeline.context import StageContext
-from pipeline.errors import InputError, did_you_mean, format_names, with_unit
+from pipeline.errors import InputError, did_you_mean, format_names
 from pipeline.evaluation.real_clips import RealClip
 from pipeline.evaluation.report import page
 from pipeline.evaluation.report.players import PlayerVideo, write_videos
+from pipeline.evaluation.report.score_table import as_lines, score_rows
 from pipeline.evaluation.scoring import require_weights, score, score_sets
 from pipeline.evaluation.streamed_clips import StreamedClip, frame_reader
 from pipeline.io import arrays, outputs
 from pipeline.params.file import load_or_released
-from pipeline.params.metrics import BY_KEY, FAKE, METHOD_LABELS, METRICS, OPTIONAL, REAL, format_table
+from pipeline.params.metrics import BY_KEY, FAKE, METHOD_LABELS, METRICS, OPTIONAL, REAL
 from pipeline.preprocessing import optical_flow
 from pipeline.preprocessing.clips.sources import short_name
 from pipeline.runtime.progress import notice, track
@@ -46,12 +52,9 @@ FOR_ONLY = [
 """The scores that --only may name. Only places have the Fréchet distance of single clips."""
 MANY_VIDEOS = 20
 """With more, opening them shows its progress."""
-SEARCHED_FOR_COPIES = 9
-"""In so many videos, the first frames are compared with the real ones."""
 
 Files = dict[str, list[Path]]
 """The files of each video, by its name."""
-Paired = list[tuple[Pair, Pairing]]
 
 
 @outputs.clean_up_on_signals()
@@ -113,7 +116,8 @@ def run(
                     )
     if not sys.stdout.isatty():  # for programs
         print(json.dumps({key: values for key, values in scores.items() if key != "clips"}, indent=1))
-    print(format_table(scores, [FAKE, REAL]), file=sys.stdout if sys.stdout.isatty() else sys.stderr)
+    lines = as_lines([METHOD_LABELS[FAKE], METHOD_LABELS[REAL]], score_rows([scores[FAKE], scores[REAL]]))
+    print(*lines, sep="\n", file=sys.stdout if sys.stdout.isatty() else sys.stderr)
 
 
 def _named_scores(p: params.Evaluate, metrics: str, only: str, *, fid: bool) -> tuple[list[str], params.Evaluate]:
@@ -136,7 +140,7 @@ def _find_partners(real: Path, fake: Path, reals: Files, fakes: Files) -> dict[s
     """Returns the name of the fake video of each real one that has a partner."""
     if len(reals) == len(fakes) == 1:
         return dict(zip(reals, fakes, strict=True))
-    if real.is_dir() != fake.is_dir():
+    if not all(path.is_dir() or scored_files.is_pattern(path) for path in (real, fake)):
         raise InputError(f"{real} and {fake} must be two videos or two folders")
     partners = scored_files.match_names(reals, fakes)
     if renamed := [f"{name} with {other}" for name, other in partners.items() if name != other]:
@@ -181,16 +185,9 @@ def _pair_videos(files: dict[str, tuple[list[Path], list[Path]]], chosen: Pairin
         by = record["by"] if record["by"].isalpha() else f"steps of {record['by']}"
         notice(f"paired by {by}: {record['example']}{others}: {record['frames']}")
     if chosen.given is None:
-        _warn_of_copies(paired[:: ceil(len(paired) / SEARCHED_FOR_COPIES)])
+        warn_of_copies(paired, "the fake videos")
+    warn_of_short_videos(paired)
     return paired
-
-
-def _warn_of_copies(paired: Paired) -> None:
-    if copies := median_high(count_copies(pair, pairing) for pair, pairing in paired):
-        notice(
-            f"warning: the fake videos begin with {with_unit(copies, 'frame')} of the real ones, as image-to-video "
-            f"models do, which flatters the scores: add --given-frames {copies} to leave that out, or --given-frames 0"
-        )
 
 
 def _summarize_pairings(paired: Paired) -> list[dict[str, Any]]:
@@ -262,7 +259,7 @@ def _write_page(
         "name": fake.name,
         "real": real.name,
         "clips": [players(clip) for clip in sorted(clips, key=lambda clip: -len(clip.times))[: p.clips]],
-        "metrics": METRICS,
+        "rows": score_rows([scores[FAKE], scores[REAL]]),
         "methods": {method: METHOD_LABELS[method] for method in (FAKE, REAL)},
         "scores": scores,
         "key": shlex.join(["vid2vid", "score", str(real), str(fake), *options]),

@@ -4,15 +4,16 @@ import re
 import unicodedata
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
+from fnmatch import fnmatchcase
 from fractions import Fraction
 from itertools import product, takewhile
 from pathlib import Path
 
 import numpy as np
 
+from pipeline.commands.score.image_series import split_series
 from pipeline.errors import InputError, format_names
-from pipeline.io import folders, images, video
-from pipeline.io.file_order import sort_by_number
+from pipeline.io import arrays, folders, images, video
 from pipeline.io.images.files import IMAGES, group_by_folder
 from pipeline.io.images.pixels import Picture
 from pipeline.io.video.files import VIDEOS
@@ -21,6 +22,7 @@ from pipeline.runtime.progress import notice
 
 ANIMATIONS = (".gif", ".webp", ".png", ".apng")
 """Pillow reads these if they have several frames."""
+EXACT = "frames.zip"
 MOST_COPIES = 1000
 ROUNDED_RATE = 0.018
 """Durations are whole milliseconds: 62 stands for 16 frames per second. That changes a rate by less than this share."""
@@ -30,7 +32,7 @@ LEADING_ZEROS = re.compile(r"(?<!\d)0+(?=\d)")
 
 @dataclass(frozen=True)
 class ScoredVideo:
-    """A video file, an animation, or a folder of frames."""
+    """A video file, an animation, a folder of frames, or the frames.zip of a stage."""
 
     files: tuple[Path, ...]
     num_frames: int
@@ -44,6 +46,10 @@ class ScoredVideo:
     @classmethod
     def open(cls, files: list[Path]) -> "ScoredVideo":
         """Takes one file, or the images of a folder in their order."""
+        if files[0].name == EXACT:
+            stored = arrays.reading(files[0])
+            count, height, width, _ = stored["rgb"].shape
+            return cls(tuple(files), count, (width, height), Fraction(stored.attributes.get("frames_per_second", 25)))
         ending = files[0].suffix.lower()
         if ending in ANIMATIONS and len(files) == 1 and _is_animated(files[0]):
             pages, rate = _evenly_timed_pages(files[0])
@@ -64,6 +70,8 @@ class ScoredVideo:
         return [file.stem for file in self.files] if not (self.frames_per_second or self.pages) else []
 
     def frames(self) -> Iterator[Picture]:
+        if self.files[0].name == EXACT:
+            return map(arrays.reading(self.files[0])["rgb"].__getitem__, range(self.num_frames))
         if self.frames_per_second and not self.pages:
             return video.frames(self.files[0])
         files = self.files * len(self.pages) if self.pages else self.files
@@ -75,33 +83,60 @@ def find_scored_videos(path: Path) -> dict[str, list[Path]]:
 
     A folder has one kind of them: video files, or else animations or images, whichever are more.
     The others are mostly previews, and a notice names them.
+    `path` may end with a pattern, which chooses files by their names in the folder and its subfolders.
     """
-    if not path.is_dir():
+    if is_pattern(path):
+        pattern, path = path.name, path.parent
+        files = [file for file in folders.list_files(path) if fnmatchcase(Path(file).name, pattern)]
+        if not files:
+            raise InputError(f"{path}: no file matches {pattern}: correct the pattern")
+    elif path.is_dir():
+        files = folders.list_files(path)
+    else:
         return {path.stem: [path]}
-    files = folders.list_files(path)
     endings = [ending for ending in ANIMATIONS if ending == ".gif" or _are_animated(path, files, ending)]
     animations = {file.rpartition(".")[0]: [path / file] for file in files if file.lower().endswith(tuple(endings))}
     others = [file for file in files if not file.lower().endswith(tuple(endings))]
     of_images, num_images = _folders_of_images(path, others)
-    videos = {name: [file] for name, file in video.find_videos(path, VIDEOS, others).items()}
-    without_videos = animations if len(animations) > num_images else of_images
-    scored = videos or without_videos
-    if not scored:
+    scored = _video_files(path, others) or (animations if len(animations) > num_images else {})
+    if not (scored or of_images):
         raise InputError(f"{path}: has no videos, GIF or WebP animations, or images")
-    if left_out := sorted((animations.keys() | of_images.keys()) - scored.keys()):
+    if left_out := sorted((animations.keys() | of_images.keys()) - (scored or of_images).keys()):
         notice(f"{path}: these are not scored, because the folder has videos of another kind: {format_names(left_out)}")
+    if not scored:
+        for name, group in of_images.items():
+            scored |= split_series(path, name, group)
     return scored
 
 
-def _folders_of_images(path: Path, files: list[str]) -> tuple[dict[str, list[Path]], int]:
+def is_pattern(path: Path) -> bool:
+    return "*" in path.name and path.parent.is_dir() and not path.exists()
+
+
+def _video_files(path: Path, files: list[str]) -> dict[str, list[Path]]:
+    """Returns the videos. Where a stage has also stored the frames without loss, these replace its MP4."""
+    videos = video.find_videos(path, VIDEOS, files)
+    for file in (Path(file) for file in files if Path(file).name == EXACT):
+        name = file.parent.as_posix() if file.parent.name else "video"
+        if name not in videos or _has_frames_of(path / file, videos[name]):
+            videos.pop(file.with_suffix("").as_posix(), None)  # frames.mp4 is a part of the archive
+            videos[name] = path / file
+    return {name: [file] for name, file in videos.items()}
+
+
+def _has_frames_of(archive: Path, lossy: Path) -> bool:
+    """Returns False for the results of applications, which are larger than the frames of their generator."""
+    return "rgb" in arrays.reading(archive) and ScoredVideo.open([archive]).size[0] + 1 >= video.properties(lossy).width
+
+
+def _folders_of_images(path: Path, files: list[str]) -> tuple[dict[str, list[str]], int]:
     """Returns each subfolder of images, or else the images in `path` itself, and the number of either."""
     groups = group_by_folder(files, ".")
     at_top = groups.pop(".", [])
-    if (
-        at_top and sum(len(group) > len(at_top) for group in groups.values()) < 2
-    ):  # otherwise they are plots, or the like
-        return {path.resolve().name: [path / file for file in sort_by_number(at_top)]}, len(at_top)
-    return {name: [path / file for file in sort_by_number(group)] for name, group in groups.items()}, len(groups)
+    are_plots = sum(len(group) > len(at_top) for group in groups.values()) >= 2
+    if at_top and not are_plots:
+        return {path.resolve().name: at_top}, len(at_top)
+    return groups, len(groups)
 
 
 def _evenly_timed_pages(file: Path) -> tuple[tuple[int, ...], Fraction | None]:

@@ -18,6 +18,7 @@ from pipeline.errors import InputError
 from pipeline.inference import provenance, synthesize
 from pipeline.io import outputs
 from pipeline.io.split_table import read_index
+from pipeline.params.metrics import CUSTOM_LABEL
 from pipeline.params.tasks import Task
 from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime import torchrun
@@ -97,7 +98,7 @@ def _change_for_prediction(
 
 
 METHODS = {
-    "custom": Method("custom generator", lambda train: train),
+    "custom": Method(CUSTOM_LABEL, lambda train: train),
     "vid2vid": Method("vid2vid", lambda train: train, "FID 4.66 / 0.15"),
     "pix2pix_hd": Method("pix2pixHD, frame by frame", params.per_frame, "FID 5.57 / 0.18"),
     "covst": Method("COVST", _covst, "FID 5.55 / 0.18", Covst),

@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import Sequence
+from dataclasses import replace
 from functools import partial
 from itertools import chain
 from pathlib import Path
@@ -17,9 +18,10 @@ from pipeline.evaluation.map_scores import true_labels
 from pipeline.evaluation.real_clips import RealClip, real_clips
 from pipeline.evaluation.report import page
 from pipeline.evaluation.report.players import PlayerVideo, real_video_caption, write_videos
+from pipeline.evaluation.report.score_table import TableRow, score_rows
 from pipeline.evaluation.scoring import drop_unsuitable_metrics, score
 from pipeline.io import manifest
-from pipeline.params.metrics import METRICS, REAL
+from pipeline.params.metrics import METRICS, REAL, format_score
 from pipeline.preprocessing.conditions.maps import Maps
 
 
@@ -76,7 +78,8 @@ def run(
             _write_videos(clip, first_seed, maps.for_clip(clip.name), context.out / "media", shown.crf)
             for clip in longest_first
         ],
-        "tables": dict(list(table.groupby("sequences", sort=False))),
+        "tables": {length: _rows(own) for length, own in table.groupby("sequences", sort=False)},
+        "compared": [METHODS[name] for name in dict.fromkeys(table["method"])],
         "lengths": {length: [len(clip.times) for clip in group] for length, group in lengths.items()},
         "predictions": predictions.to_dict("records"),
         "predicted_frames": [n for n in prediction_scores.FRAMES if f"psnr_{n}" in predictions],
@@ -87,6 +90,17 @@ def run(
         "coarse_side": _coarse_side(methods / f"vid2vid-{settings.seeds[0]}"),
     }
     page.write(context.out, "tables.html.j2", values)
+
+
+def _rows(table: pd.DataFrame) -> list[TableRow]:
+    """Returns the rows for the page. With several seeds, they have standard deviations."""
+    rows = []
+    for row in score_rows(table.to_dict("records")):
+        assert row.metric
+        deviations = table[f"{row.metric.key}_std"]
+        below = [f"± {format_score(value, digits=1)}" for value in deviations]
+        rows.append(replace(row, uncertainties=below if deviations.notna().any() else ()))
+    return rows
 
 
 def _coarse_side(trained: Path) -> int | None:

@@ -17,12 +17,13 @@ from pipeline import params, paths
 from pipeline.context import StageContext
 from pipeline.evaluation.report import page
 from pipeline.evaluation.report.players import PlayerVideo, real_video_caption, write_videos
+from pipeline.evaluation.report.score_table import score_rows
 from pipeline.inference import provenance
 from pipeline.io import arrays
 from pipeline.io.palettes import Class, Palette
 from pipeline.io.split_table import read_index
 from pipeline.params.extra_maps import INPUT
-from pipeline.params.metrics import METRICS, REAL, WARPED_REFERENCE, method_labels
+from pipeline.params.metrics import CUSTOM_LABEL, REAL, WARPED_REFERENCE, method_labels
 from pipeline.preprocessing.conditions.edges import EdgeCondition
 from pipeline.preprocessing.conditions.maps import MapKind, Maps
 from pipeline.preprocessing.segmenter.scores import label_scores
@@ -58,13 +59,16 @@ def run(
     longest_first = test_clips.sort_values("num_frames", ascending=False, kind="stable").to_dict("records")
     clip = longest_first[0]["clip"]
     kind = maps.for_clip(clip).kind
+    is_custom = bool(training.generator.file)
+    made_by = f"the {CUSTOM_LABEL}" if is_custom else "vid2vid"
+    real_caption = real_video_caption(arrays.reading(clips / clip / "frames.zip"))
     values = {
         "name": dataset_name,
         "key": context.made_by["key"],
         "maps_are": " and ".join(kind.names()),
         "given_frames": arrays.reading(synthesize / clip / "frames.zip").attributes["given_frames"],
         "clips": [
-            _write_videos(row, clips, maps, synthesize, context.out / "media", p.crf, shown_as)
+            _write_videos(row, clips, maps, synthesize, context.out / "media", p.crf, shown_as, made_by)
             for row in longest_first[: p.clips]
         ],
         "live": _live_input(kind),
@@ -78,7 +82,7 @@ def run(
         "classes": _classes_by_frequency(dataset, kind.palette) if kind.palette else [],
         "label_miou": _label_miou(clips, maps, clip),
         "simulated_motion": arrays.reading(clips / clip / "frames.zip").attributes.get("simulated_motion", False),
-        **score_values(evaluate, real_video_caption(arrays.reading(clips / clip / "frames.zip"))),
+        **score_values(evaluate, real_caption, is_custom=is_custom),
         **training_values(train, training, context.out / "media"),
     }
     page.write(context.out, template, values)
@@ -98,11 +102,11 @@ def _label_miou(clips: Path, maps: Maps, clip: str) -> float | None:
     return None if backend == "given" else label_scores(clips, maps.folders["segmentation"]).get("miou")
 
 
-def score_values(evaluate: Path, real: str) -> dict[str, Any]:
+def score_values(evaluate: Path, real: str, *, is_custom: bool = False) -> dict[str, Any]:
     """Returns the values for the table of scores. `real` is the name of the real video there."""
     scores = json.loads((evaluate / "metrics.json").read_text())
-    methods = {key: real if key == REAL else label for key, label in method_labels(scores).items()}
-    return {"metrics": METRICS, "methods": methods, "scores": scores}
+    methods = {key: real if key == REAL else label for key, label in method_labels(scores, is_custom=is_custom).items()}
+    return {"rows": score_rows([scores[key] for key in methods]), "methods": methods, "scores": scores}
 
 
 def training_values(train: Path, p: params.Train, media: Path) -> dict[str, Any]:
@@ -119,7 +123,14 @@ def training_values(train: Path, p: params.Train, media: Path) -> dict[str, Any]
 
 
 def _write_videos(
-    row: Mapping[Hashable, Any], clips: Path, maps: Maps, synthesize: Path, media: Path, crf: int, shown_as: ShownAs
+    row: Mapping[Hashable, Any],
+    clips: Path,
+    maps: Maps,
+    synthesize: Path,
+    media: Path,
+    crf: int,
+    shown_as: ShownAs,
+    made_by: str,
 ) -> dict[str, Any]:
     """Writes the videos and the stills of a clip. Returns what the page needs to show them.
 
@@ -131,7 +142,7 @@ def _write_videos(
     made = saved["rgb"]
     clip_maps = maps.for_clip(name)
     stored: tuple[PlayerVideo, ...] = (
-        PlayerVideo("made", "made by vid2vid", lambda t: made[t]),
+        PlayerVideo("made", f"made by {made_by}", lambda t: made[t]),
         PlayerVideo(
             "maps", f"from these {' and '.join(clip_maps.kind.names())}", lambda t: clip_maps.picture(first + t)
         ),

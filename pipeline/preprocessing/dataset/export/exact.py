@@ -32,7 +32,11 @@ def write(export: Export, entry: params.Entry, *, videos: bool) -> list[str]:
         palettes.save(palette, out / PALETTE)
     if not videos:
         YAML().dump(_settings_to_read_back(entry, first), out / paired.SETTINGS)
-    read_back = "" if videos else f" To read it back: vid2vid new {folder} --like paired --name NAME"
+    read_back = (
+        ""
+        if videos or first.row["split"] == "test"
+        else f" To read it back: vid2vid new {folder} --like paired --name NAME"
+    )
     return [
         f"{export.summary()}: {', '.join(files[0])}. {folder / TABLE} lists them.",
         "Optical flow is not exported." + read_back,

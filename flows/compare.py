@@ -1,0 +1,134 @@
+"""`vid2vid compare`: opens experiments and the videos of other methods, and writes their comparison."""
+
+import logging
+from contextlib import suppress
+from math import ceil
+from pathlib import Path
+
+import numpy as np
+from dvc.api import DVCFileSystem
+from dvc.exceptions import DvcException
+
+from flows.experiments import Experiment
+from pipeline import paths
+from pipeline.commands.score import other_methods
+from pipeline.commands.score.scored_files import is_pattern
+from pipeline.commands.synthesize.command import prepare_torch
+from pipeline.errors import InputError
+from pipeline.evaluation.real_clips import RealClip
+from pipeline.evaluation.report import comparison
+from pipeline.evaluation.report.comparison import ComparedMethod
+from pipeline.io import arrays, outputs
+from pipeline.params.file import load
+from pipeline.runtime.progress import notice, track
+
+CHECKED_CLIPS = 50
+"""At most this many test clips are read, to see whether all experiments have the same."""
+
+
+@outputs.clean_up_on_signals()
+def run(names: list[str], out: Path | None, given_frames: int | None = None) -> None:
+    """Writes the page, and prints the table. Each of `names` is NAME, REVISION, REVISION:NAME or LABEL=FOLDER."""
+    logging.getLogger("dvc").setLevel(logging.CRITICAL)
+    datasets = load(paths.PARAMS).datasets()
+    parsed = dict(_label_and_folder(name, datasets) for name in names)
+    if len(names) < 2 or len(parsed) < len(names):
+        raise InputError("name two or more different datasets, revisions, experiments or methods to compare")
+    if (given_frames or 0) < 0:
+        raise InputError(f"--given-frames {given_frames}: give a number of frames, such as 1")
+    folders = {label: folder for label, folder in parsed.items() if folder}
+    with arrays.temporary_folder() as copies:
+        experiments = _open_experiments([label for label in parsed if label not in folders], datasets, copies)
+        methods = {experiment.label: experiment.as_method() for experiment in experiments}
+        clips, are_same = _common_clips(experiments)
+        groups = experiments[0].groups() if are_same else {}
+        is_default = out is None
+        out = out or paths.REPORTS / f"{experiments[0].dataset}.compare"
+        with outputs.writing_folder(out, comparison.written_files) as new:
+            if folders or given_frames:
+                if not are_same:
+                    raise InputError(f"{' and '.join(methods)} have different test clips: name only one of them")
+                methods |= _score_on_same_frames(experiments, folders, given_frames)
+            elif are_same and len(counts := {experiment.given_frames for experiment in experiments}) > 1:
+                notice(f"warning: the models skip different frames: add --given-frames {max(counts)} to score the same")
+            lines = comparison.write([methods[label] for label in parsed], new, clips=clips, groups=groups)
+            if is_default:  # in another folder, it would hide the user's files from git
+                (new / ".gitignore").write_text("*\n")
+    print(*lines, f"\n{out} has {', '.join(comparison.FILES)}.", sep="\n")
+    print(f"Open this page in a browser: {(out / 'index.html').absolute().as_uri()}")
+
+
+def _label_and_folder(name: str, datasets: list[str]) -> tuple[str, Path | None]:
+    """Parses LABEL=FOLDER. Anything else has no folder, including an experiment with a name such as lr=0.1."""
+    label, equals, text = name.partition("=")
+    if name in datasets or not (equals or Path(name).is_dir()) or _is_revision(name.rpartition(":")[0] or name):
+        return name, None
+    if not (label and text):
+        scores_only = " of scores" if Path(name, "metrics.json").is_file() else ""
+        problem = "lacks its label or its folder" if equals else f"is a folder{scores_only}"
+        raise InputError(f"{name} {problem}: name the generated videos of a method as LABEL=FOLDER")
+    folder = Path(text).expanduser()
+    if not (folder.exists() or is_pattern(folder)):
+        raise InputError(f"{name}: there is no folder {folder}: name the one with the videos of {label}")
+    return label, folder
+
+
+def _is_revision(name: str) -> bool:
+    with suppress(DvcException, ValueError):
+        return bool(DVCFileSystem(".", rev=name).exists(paths.PARAMS.as_posix()))
+    return False
+
+
+def _open_experiments(labels: list[str], datasets: list[str], copies: Path) -> list[Experiment]:
+    """Opens each NAME, REVISION or REVISION:NAME. A revision alone takes the only dataset that is named."""
+    if not labels:
+        raise InputError("also name the dataset that has the test clips, as in: vid2vid compare NAME other=FOLDER")
+    named = {label.rpartition(":")[2] for label in labels if ":" in label or label in datasets} or set(datasets)
+    experiments = []
+    for number, label in enumerate(labels):
+        revision, colon, dataset = label.rpartition(":")
+        if not (colon or label in datasets):
+            if len(named) != 1:
+                advice = f"for a revision or an experiment, add the dataset, as in {label}:NAME"
+                raise InputError(f"{label} is no dataset: {advice}")
+            revision, dataset = label, next(iter(named))
+        experiment = Experiment(label, dataset, revision, copies / str(number))
+        if not revision and experiment.recorded_entry().evaluate != load(paths.PARAMS).entry(dataset).evaluate:
+            notice(f"warning: the section evaluate of {dataset} has changed: `vid2vid run {dataset}` applies it")
+        experiments.append(experiment)
+    return experiments
+
+
+def _common_clips(experiments: list[Experiment]) -> tuple[list[RealClip], bool]:
+    """Returns some of the test clips that all have, and whether their test clips are equal."""
+    tests = [experiment.test_clips for experiment in experiments]
+    names = [name for name in tests[0].index if all(name in test.index for test in tests)]
+    sample = names[:: ceil(len(names) / CHECKED_CLIPS) or 1]
+    clips = []
+    for name in track(sample, "reading the clips", len(sample)):
+        versions = [experiment.real_clip(name) for experiment in experiments]
+        if all(np.array_equal(clip.rgb(0), versions[0].rgb(0)) for clip in versions):
+            clips.append(min(versions, key=lambda clip: len(clip.times)))
+    return clips, len(clips) == len(sample) and all(test.equals(tests[0]) for test in tests)
+
+
+def _score_on_same_frames(
+    experiments: list[Experiment], folders: dict[str, Path], given_frames: int | None
+) -> dict[str, ComparedMethod]:
+    """Scores the folders, and the experiments whose scores include frames that another method was given."""
+    own = next((experiment for experiment in experiments if not experiment.revision), None)
+    if own is None:
+        raise InputError(f"scoring needs the test clips of a dataset in the workspace: add {experiments[0].dataset}")
+    entry = own.recorded_entry()
+    if entry.application:
+        raise InputError(f"{own.dataset} is a {entry.application}: compare its result with `vid2vid score`")
+    given = max(given_frames or 0, *(experiment.given_frames for experiment in experiments))
+    clips = other_methods.scored_clips(own.dataset, given)
+    methods = {one.label: one.as_method() for one in experiments if one.given_frames < given}
+    for label, folder in folders.items():
+        methods[label] = other_methods.open_folder(label, folder, clips, checks_copies=given_frames is None)
+    if not methods:
+        return {}
+    device = prepare_torch(load(paths.PARAMS).machine, None)
+    scored = other_methods.with_scores([*methods.values()], clips, dataset=own.dataset, entry=entry, device=device)
+    return dict(zip(methods, scored, strict=True))

@@ -1,0 +1,133 @@
+"""The table of scores of the report, `tables`, `score` and `compare`: its rows, and their text and LaTeX.
+
+The macro `score_table` in players.html.j2 shows the same rows on a page.
+"""
+
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from math import floor, isfinite, log10
+from typing import Any
+
+from pipeline.params.metrics import METRICS, Metric, format_score
+
+WIDTH = 100
+"""Of a table in the terminal, in characters."""
+SHORTEST_CELL = 28
+"""Cells of this many characters, such as intervals, are never shortened."""
+LATEX_COLUMNS = 3
+"""With their intervals, this many metrics fit the width of a page."""
+LATEX_TEXT = {character: f"\\{character}" for character in "&%$#_{}"} | {
+    "\\": r"\textbackslash{}",
+    "~": r"\textasciitilde{}",
+    "^": r"\textasciicircum{}",
+    "<": r"\textless{}",
+    ">": r"\textgreater{}",
+    "|": r"\textbar{}",
+    '"': r"\texttt{\char34}",
+    "`": r"\textasciigrave{}",
+    "↓": r"$\downarrow$",
+    "↑": r"$\uparrow$",
+    "†": r"$^\dagger$",
+}
+
+
+@dataclass(frozen=True)
+class TableRow:
+    """A metric or a setting, with a cell for each method."""
+
+    name: str
+    cells: list[str]
+    best: Sequence[int] = ()
+    """The columns to mark."""
+    uncertainties: Sequence[str] = ()
+    """The text below each cell: an interval, or a standard deviation."""
+    metric: Metric | None = None
+    decimals: int = 0
+    """Of all cells, if they are ranked."""
+
+
+def score_rows(
+    columns: Sequence[Mapping[Any, Any]], metrics: Sequence[Metric] = METRICS, *, ranked: bool = False
+) -> list[TableRow]:
+    """Returns a row for each metric that has a value. `columns`: the scores of each method, by their keys.
+
+    `ranked`: mark the best values, and show four digits, with the same decimals in all cells.
+    """
+    rows = []
+    for metric in metrics:
+        values = [column.get(metric.key) for column in columns]
+        known = [value for value in values if value is not None and isfinite(value)]
+        if known and ranked:
+            best = {"lower": min(known), "higher": max(known), "near 1": min(known, key=lambda value: abs(value - 1))}
+            winners = [number for number, value in enumerate(values) if value == best[metric.better]]
+            decimals = max(0, 3 - floor(log10(max(map(abs, known)) or 1)))
+            cells = [f"{value:.{decimals}f}" if value in known else "–" for value in values]
+            rows.append(TableRow(metric.label_and_arrow, cells, winners, metric=metric, decimals=decimals))
+        elif known:
+            rows.append(TableRow(metric.label_and_arrow, [*map(format_score, values)], metric=metric))
+    return rows
+
+
+def as_lines(labels: Sequence[str], rows: Sequence[TableRow]) -> list[str]:
+    """Returns the table within WIDTH characters. Long cells are shortened, and many columns go into several blocks."""
+    unmarked = " " if any(row.best for row in rows) else ""
+    table = [["", *(label + unmarked for label in labels)]]
+    for row in rows:
+        table.append([row.name, *(cell + ("*" if n in row.best else unmarked) for n, cell in enumerate(row.cells))])
+        if any(row.uncertainties):
+            table.append(["", *(text + unmarked for text in row.uncertainties)])
+    first, *columns = zip(*table, strict=True)
+    names = _shorten(first, WIDTH // 3)
+    names = [name.ljust(max(map(len, names))) for name in names]
+    lines: list[str] = []
+    block = names
+    for column in columns:
+        cells = _shorten(column, SHORTEST_CELL)
+        width = max(map(len, cells)) + 3
+        if len(block[0]) + width > WIDTH:
+            lines += [*block, ""]
+            block = names
+        block = [line + cell.rjust(width) for line, cell in zip(block, cells, strict=True)]
+    return [line.rstrip() for line in (*lines, *block)]
+
+
+def _shorten(texts: Sequence[str], most: int) -> list[str]:
+    return [text if len(text) <= most else f"…{text[1 - most :]}" for text in texts]
+
+
+def as_latex(labels: Sequence[str], rows: Sequence[TableRow], caption: str) -> str:
+    """Returns a `table` environment with a line for each method, as papers have it. It needs the package booktabs."""
+    blocks = []
+    for start in range(0, len(rows), LATEX_COLUMNS):
+        metrics = rows[start : start + LATEX_COLUMNS]
+        lines = [_latex_line(["Method", *(_escape_latex(row.name) for row in metrics)]), r"\midrule"]
+        for n, label in enumerate(labels):
+            cells = [rf"\textbf{{{row.cells[n]}}}" if n in row.best else row.cells[n] for row in metrics]
+            lines.append(_latex_line([f"{{{_escape_latex(label)}}}", *cells]))  # \\ would consume a leading [ or *
+            below = [_escape_latex(row.uncertainties[n]) if row.uncertainties else "" for row in metrics]
+            if any(below):
+                lines.append(_latex_line(["", *(rf"{{\scriptsize {text.replace('-', '$-$')}}}" for text in below)]))
+        blocks.append("\n".join(lines))
+    parts = [
+        r"% Needs \usepackage{booktabs}",
+        r"\begin{table}",
+        r"\centering",
+        rf"\caption{{{_escape_latex(caption)}}}",
+        rf"\begin{{tabular}}{{l{'c' * LATEX_COLUMNS}}}",
+        r"\toprule",
+        "\n\\midrule\n".join(blocks),
+        r"\bottomrule",
+        r"\end{tabular}",
+        r"\end{table}",
+    ]
+    return "\n".join(parts) + "\n"
+
+
+def _latex_line(cells: Sequence[str]) -> str:
+    return " & ".join(cells) + r" \\"
+
+
+def _escape_latex(text: str) -> str:
+    escaped = "".join(LATEX_TEXT.get(character, character) for character in " ".join(text.split()))
+    return re.sub("-(?=-)", "-{}", escaped)  # two hyphens would become a dash

@@ -1,0 +1,49 @@
+"""The tables of `vid2vid compare`, from made-up scores."""
+
+import shutil
+import subprocess
+
+import pandas as pd
+import pytest
+
+from pipeline.evaluation.report import comparison
+from pipeline.evaluation.report.comparison import ComparedMethod
+
+NAME = r"[1] 50% a_b & \input{x} #$~^<b>--"
+
+
+def method(label, psnrs, fvd):
+    rows = [{"clip": f"={n}", "method": "vid2vid", "frames": 10, "psnr": psnr} for n, psnr in enumerate(psnrs)]
+    test = {"clips": 12, "frames": 120, "given_frames": 0, "fvd_samples": 12, "fvd_warning": "few"}
+    scores = {"vid2vid": {"psnr": sum(psnrs) / 12, "fvd": fvd}, "test": test, "clips": rows}
+    return ComparedMethod(label, lambda clip: None, scores)
+
+
+def write(out, num_groups=12):
+    methods = [method("mine", [20] * 12, 90), method(NAME, [19] * 12, 80), method("@tie", [19, 21] * 6, 100)]
+    groups = {f"={n}": str(n % num_groups) for n in range(12)}
+    return " ".join(" ".join(comparison.write(methods, out, clips=[], groups=groups)).split())
+
+
+def test_means_get_intervals_and_names_stay_text(tmp_path):
+    printed = write(out := tmp_path / "out")
+    assert "PSNR ↑ 20.00* 19.00 20.00* [-1.00, -1.00] [-0.67, +0.67]† FVD ↓ 90.0 80.0* 100.0 * marks" in printed
+    assert "FVD has only 12 samples" in printed
+    clips = pd.read_csv(out / "clip_scores.csv")
+    assert [*clips["method"].unique()] == ["mine", NAME, "'@tie"] and clips["clip"][0] == "'=0" and len(clips) == 36
+    assert r"{[1] 50\% a\_b \& \textbackslash{}input\{x\} \#\$" in (out / "comparison.tex").read_text()
+    assert "<b>" not in (out / "index.html").read_text()
+
+
+def test_nine_groups_get_no_intervals(tmp_path):
+    printed = write(tmp_path / "out", num_groups=9)
+    assert "12 clips of 9 groups. Intervals need at least 10" in printed and "-1.00" not in printed
+
+
+@pytest.mark.skipif(not (shutil.which("pdflatex") and shutil.which("pdftotext")), reason="needs LaTeX and Poppler")
+def test_the_latex_compiles(tmp_path):
+    write(out := tmp_path / "out")
+    paper = r"\documentclass{article}\usepackage{booktabs}\begin{document}\input{comparison}\end{document}"
+    subprocess.run(["pdflatex", "-halt-on-error", "-jobname", "paper", paper], cwd=out, check=True)
+    text = subprocess.check_output(["pdftotext", "paper.pdf", "-"], cwd=out, text=True)
+    assert all(part in text for part in ("[1] 50%", r"& \input{x} #$", "<b>--", "+0.67]"))
