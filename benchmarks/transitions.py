@@ -1,4 +1,4 @@
-"""How many transitions the search of `source.reading: 2` finds, beside the earlier search and PySceneDetect.
+"""How many transitions the search of `source.reading: 4` finds, beside the earlier searches and PySceneDetect.
 
 Each VIDEO is one real shot. Pairs of them are joined with FFmpeg's filter xfade, in colour and in dim grey.
 Every second VIDEO is held out: the thresholds were chosen on the others, which `--development` takes.
@@ -37,6 +37,10 @@ JUMP = 25
 """A jump cut leaves out this many frames."""
 FAINT = 0.1
 """A frame with less than this share of the other shot counts as clean."""
+TAKE_FRAMES = 100
+"""The frames of each shot in footage that has only hard cuts."""
+GAINS = 2.0, 0.4
+"""The exposure changes by one of these factors, during the middle fifth of a shot."""
 
 KINDS = {
     "hard cuts": [("fade", 0)],
@@ -69,8 +73,8 @@ class Joined:
         return any(one.start <= self.mixed.start and one.stop >= self.mixed.stop for one in found)
 
 
-def new_search(frames: list[Picture]) -> list[range]:
-    search = ShotSearch(lambda _: iter(frames), len(frames), scene_cuts.USUAL_THRESHOLD)
+def new_search(frames: list[Picture], *, confirm: bool) -> list[range]:
+    search = ShotSearch(lambda _: iter(frames), len(frames), scene_cuts.USUAL_THRESHOLD, confirm=confirm)
     return search.run([range(len(frames))])[1]
 
 
@@ -85,8 +89,10 @@ def scene_detect(detector_class: Callable[..., Any], frames: list[Picture]) -> l
     return [range(cut.frame_num, cut.frame_num) for cut in cuts]
 
 
+CURRENT = "`reading: 4`"
 SEARCHES: dict[str, Search] = {
-    "`reading: 2`": new_search,
+    CURRENT: partial(new_search, confirm=True),
+    "`reading: 2`": partial(new_search, confirm=False),
     "`reading: 1`": earlier_search,
     **{name: partial(scene_detect, getattr(detectors, f"{name}Detector")) for name in ("Adaptive", "Content", "Hash")},
 }
@@ -94,6 +100,19 @@ SEARCHES: dict[str, Search] = {
 
 def read_shot(file: Path) -> list[Picture]:
     return [cv2.resize(rgb, SIZE, interpolation=cv2.INTER_AREA) for rgb in video.frames(file)]
+
+
+def read_close_up(file: Path) -> list[Picture]:
+    """Returns the middle third of the width and height. Objects fill it, and move three times as fast."""
+    width, height = SIZE
+    frames = islice(video.frames(file), TAKE_FRAMES)
+    large = (cv2.resize(rgb, (3 * width, 3 * height), interpolation=cv2.INTER_AREA) for rgb in frames)
+    return [rgb[height : 2 * height, width : 2 * width].copy() for rgb in large]
+
+
+def with_exposure_ramp(frames: list[Picture], gain: float) -> list[Picture]:
+    gains = np.interp(np.linspace(0, 1, len(frames)), [0.4, 0.6], [1, gain])
+    return [cv2.convertScaleAbs(rgb, alpha=alpha) for rgb, alpha in zip(frames, gains, strict=True)]
 
 
 def dimmed(frames: list[Picture]) -> list[Picture]:
@@ -159,6 +178,15 @@ def join_shots(shots: list[list[Picture]]) -> Iterator[Joined]:
                 yield Joined(kind, encoded(look), mixed_frames(transition, length))
 
 
+def lost_frames_row(shots: list[list[Picture]]) -> list[str]:
+    """Joins the shots by hard cuts, with and without exposure ramps, and counts the frames that are left out."""
+    takes = [excerpt(shot, 0, TAKE_FRAMES) for shot in shots]
+    ramps = [with_exposure_ramp(take, gain) for take, gain in zip(takes, cycle(GAINS))]
+    frames = encoded(list(chain(*takes, *ramps)))
+    lost = [str(sum(map(len, search(frames)))) for search in SEARCHES.values()]
+    return ["frames lost with only hard cuts", f"{len(frames)} frames", *lost]
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.transitions", description=__doc__)
     parser.add_argument("videos", type=Path, nargs="+", metavar="VIDEO", help="at least eight real shots")
@@ -166,22 +194,25 @@ def main() -> None:
     asked = parser.parse_args()
     if len(asked.videos) < 8:
         parser.error("name at least eight videos")
-    shots = [read_shot(file) for file in asked.videos[0 if asked.development else 1 :: 2]]
+    files = asked.videos[0 if asked.development else 1 :: 2]
+    shots = [read_shot(file) for file in files]
+    clean = Counter[tuple[str, str]]()
     counts, lost = Counter[tuple[str, str]](), []
     for joined in track(join_shots(shots), "transitions", 4 * len(shots) * len(KINDS)):
         counts[joined.kind, "all"] += 1
         for name, search in SEARCHES.items():
             found = search(joined.frames)
             counts[joined.kind, name] += joined.is_found(found)
-            if search is new_search and joined.is_clean(found):
-                counts[joined.kind, "clean"] += 1
+            clean[joined.kind, name] += joined.is_clean(found)
+            if name == CURRENT and joined.is_clean(found):
                 lost += [sum(map(len, found)) - len(joined.mixed)] if len(joined.mixed) > 1 else []
-    columns = ["all", "clean", *SEARCHES]
-    rows = [[kind, *(str(counts[kind, name]) for name in columns)] for kind in KINDS]
+    cells = {key: f"{count} ({clean[key]})" for key, count in counts.items()}
+    rows = [[kind, str(counts[kind, "all"]), *(cells[kind, name] for name in SEARCHES)] for kind in KINDS]
     real = [encoded(look) for shot in track(shots, "false finds", len(shots)) for look in (shot, dimmed(shot))]
     false = [str(len(list(chain.from_iterable(map(search, real))))) for search in SEARCHES.values()]
-    rows.append(["false finds in real shots", f"{sum(map(len, real))} frames", "", *false])
-    print_table(["", "all", "left out whole", *SEARCHES], rows)
+    rows.append(["false finds in real shots", f"{sum(map(len, real))} frames", *false])
+    rows.append(lost_frames_row([*shots, *map(read_close_up, files)]))
+    print_table(["detected (left out whole)", "all", *SEARCHES], rows)
     print(f"Beside a transition of several frames, {np.median(lost):g} clean ones are left out, as the median.")
 
 

@@ -18,7 +18,7 @@ from numpy.lib.stride_tricks import sliding_window_view
 
 from pipeline.preprocessing.clips.changes import EMPTY, LONGEST, UNRELATED, mismatch
 from pipeline.runtime.frame_lists import consecutive_ranges
-from pipeline.vision.warping import Flow, Grey, pixel_grid
+from pipeline.vision.warping import Flow, Grey, pixel_grid, warped
 
 WIDTH, HEIGHT = 96, 54
 """Frames are compared as grey pictures of this size."""
@@ -46,6 +46,16 @@ SAFETY = 0.7
 """The faint ends of a transition are hard to see. So this share of the span is added on each side."""
 IS_BACK = 0.4
 """After a flash, the `mismatch` with the picture before it is below this."""
+WELL_TRACKED = 0.75
+"""If this share of the detail survives on both sides, motion is an unlikely cause, even if the scenes look alike."""
+SIDE_FRAMES = 16
+"""The scene is described by this many frames on each side, so that an object has time to pass."""
+BANDS = 6
+"""A `_profile` has this many horizontal bands. Most motion is sideways, and stays within a band."""
+OTHER_SCENE = 0.25
+"""The `_scene_distance` is mostly above 0.3 between different videos, and mostly below this within a shot."""
+MAX_FLOW_RESIDUAL = 0.45
+"""Optical flow leaves 0.2 to 0.4 of the change unexplained in fast motion, and more in most dissolves."""
 OUTSIDE = -1e4
 """The coordinate of a point that has left the picture."""
 COMPARED_FRAMES = 8
@@ -62,9 +72,11 @@ def find(greys: Sequence[Grey], threshold: float, *, confirm: bool = False) -> l
     """Returns the frames of each transition, which show both shots. A hard cut before frame t is `range(t, t)`.
 
     `greys` come from `shrink`. `threshold`: the least of the `strengths` of a transition.
+    `confirm`: reject gradual transitions that are only motion within one scene, such as a passing object.
     """
     survived = survival(greys)
     found = _inserts(greys, survived[0], threshold)
+    doubtful = []
     for span, of_span, strength in zip(SPANS, survived, strengths(survived), strict=True):
         for ends in consecutive_ranges(np.flatnonzero(strength >= threshold).tolist()):
             # Each span that ends at one of these frames contains the transition, so it lies where they overlap.
@@ -75,6 +87,11 @@ def find(greys: Sequence[Grey], threshold: float, *, confirm: bool = False) -> l
             mixed = range(after, after) if span == 1 else _mixed_frames(greys, before, after, span, around)
             if mixed is not None and not _is_flash(greys, mixed):
                 found.append(mixed)
+                if len(mixed) > LONGEST and not (around >= WELL_TRACKED).all():
+                    doubtful.append(mixed)
+    if confirm:
+        cuts = [mixed.start for mixed in found if not mixed]
+        found = [mixed for mixed in found if mixed not in doubtful or _is_confirmed(greys, mixed, cuts)]
     return sorted(found, key=lambda mixed: mixed.start)
 
 
@@ -104,11 +121,16 @@ def survival(greys: Iterable[Grey]) -> Float[np.ndarray, "span t"]:
     return np.reshape([*_survival_by_frame(greys, SPANS)], (-1, len(SPANS))).T
 
 
-def _survival_by_frame(greys: Iterable[Grey], spans: Sequence[int]) -> Iterator[list[float]]:
+def _flow_estimator() -> cv2.DISOpticalFlow:
     flow = cv2.DISOpticalFlow.create(cv2.DISOPTICAL_FLOW_PRESET_FAST)
     flow.setFinestScale(0)
     flow.setVariationalRefinementIterations(0)
     flow.setGradientDescentIterations(8)
+    return flow
+
+
+def _survival_by_frame(greys: Iterable[Grey], spans: Sequence[int]) -> Iterator[list[float]]:
+    flow = _flow_estimator()
     details = deque[np.ndarray](maxlen=spans[-1])
     earlier_sources = deque[dict[int, Flow]](maxlen=spans[-1])
     before = None
@@ -224,6 +246,41 @@ def _steepest_rise(values: Float[np.ndarray, " t"], first: int, last: int) -> tu
     steepness = (values[stops] - values[starts]) / np.sqrt(stops - starts)
     best = np.argmax(np.where((starts < last) & (stops > first), steepness, -np.inf))
     return int(starts[best]), int(stops[best])
+
+
+def _is_confirmed(greys: Sequence[Grey], mixed: range, cuts: list[int]) -> bool:
+    """Returns False if the scene is the same on both sides of `mixed`, and motion explains the frames between."""
+    start = max(0, mixed.start - SIDE_FRAMES, *(cut for cut in cuts if cut < mixed.start))
+    stop = min(len(greys), mixed.stop + SIDE_FRAMES, *(cut for cut in cuts if cut > mixed.stop))
+    distance = _scene_distance(greys[start : mixed.start], greys[mixed.stop : stop])
+    return distance >= OTHER_SCENE or not _is_motion(greys[mixed.start - 1 : mixed.stop + 1])
+
+
+def _scene_distance(before: Sequence[Grey], after: Sequence[Grey]) -> float:
+    """Returns the mean absolute difference between the two most similar profiles, one from each side."""
+    first, second = (np.array([_profile(grey) for grey in side]) for side in (before, after))
+    return float(np.abs(first[:, None] - second).mean(axis=2).min())
+
+
+def _profile(grey: Grey) -> Float32[np.ndarray, " feature"]:
+    """Returns each band's brightness and log gradient in four directions. Equalization removes the exposure."""
+    values = cv2.equalizeHist(grey).astype(np.float32)
+    dy, dx = np.gradient(values)
+    gradients = np.abs([dx, dy, dx + dy, dx - dy]).reshape(4, BANDS, -1).mean(axis=2)
+    quartiles = values.reshape(BANDS, -1).mean(axis=1) / 64
+    return np.concatenate([np.log1p(gradients), np.tile(quartiles, 4)], axis=None)  # both halves weigh the same
+
+
+def _is_motion(greys: Sequence[Grey]) -> bool:
+    """Returns whether optical flow explains most of the change from frame to frame, at equal exposure."""
+    estimator = _flow_estimator()
+    residual = change = 0.0
+    for before, grey in pairwise(greys):
+        exposed = cv2.convertScaleAbs(before, alpha=(grey.mean() + 1) / (before.mean() + 1))
+        flow = estimator.calc(grey, exposed, None)  # type: ignore[call-overload]
+        residual += cv2.norm(grey, warped(exposed, flow), cv2.NORM_L1)
+        change += cv2.norm(grey, exposed, cv2.NORM_L1)
+    return residual < MAX_FLOW_RESIDUAL * change
 
 
 def _are_clear(first: Grey, second: Grey) -> bool:
