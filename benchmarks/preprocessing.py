@@ -37,7 +37,7 @@ EDGES = "--task", "edges", "--gpus", "1"
 QUICK = "--quick", "--resolution", "480p"
 SNIPPETS = 6
 HOUR = 90_000
-LIMITS = "--max-frames", "3000"
+LIMITS = "--max-frames", "3000", "--test-frames", "300"
 
 
 @dataclass

@@ -20,11 +20,15 @@ import cv2
 import numpy as np
 from scenedetect import FrameTimecode, detectors  # type: ignore[import-untyped]
 
-from benchmarks.measure import print_table
+from benchmarks.measure import PARAMS, print_table
+from pipeline import params
 from pipeline.io import video
 from pipeline.io.images.pixels import Picture
+from pipeline.params.file import load
 from pipeline.preprocessing.clips import scene_cuts
+from pipeline.preprocessing.clips.planning import clips_of_sequence
 from pipeline.preprocessing.clips.shots import ShotSearch
+from pipeline.preprocessing.clips.sources import SequenceParameters, SourceSequence, open_sequence
 from pipeline.runtime.progress import track
 
 SIZE = 256, 144
@@ -39,6 +43,8 @@ FAINT = 0.1
 """A frame with less than this share of the other shot counts as clean."""
 TAKE_FRAMES = 100
 """The frames of each shot in footage that has only hard cuts."""
+FILM_PAIRS, FILM_NAMES = 24, 30
+"""The film of `--sampled` has this many pairs of shots. Each name gives it other clips."""
 GAINS = 2.0, 0.4
 """The exposure changes by one of these factors, during the middle fifth of a shot."""
 
@@ -187,15 +193,46 @@ def lost_frames_row(shots: list[list[Picture]]) -> list[str]:
     return ["frames lost with only hard cuts", f"{len(frames)} frames", *lost]
 
 
+def sampled_rows(shots: list[list[Picture]]) -> Iterator[list[str]]:
+    """Draws clips from a film of cuts and dissolves, under several names, and counts those that show two shots."""
+    frames, mixed = list[Picture](), list[range]()
+    for number in range(FILM_PAIRS):
+        length = (6, 12, 24)[number % 3]
+        first, second = (shots[(3 * number + step) % len(shots)] for step in (0, 1))
+        count, faded = SHOT_FRAMES + length + 1, mixed_frames("fade", length)
+        mixed += [range(len(frames), len(frames)), range(len(frames) + faded.start, len(frames) + faded.stop)]
+        frames += xfade(excerpt(first, 5 * number, count), excerpt(second, number, 2 * count), "fade", length)
+    changes = {"frames": 40, "stride": 400, "spread": True, "fit_to_shots": True}
+    p = load(PARAMS).default_section(params.Clips).model_copy(update=changes)
+    values: SequenceParameters = {"test_frames": 0, "frames_per_second": None, "scene_threshold": 3.0}
+    values |= {"transitions": True, "confirm_transitions": True}
+    sequences = [SourceSequence(f"film{number}", "videos", ("film.mp4",), values) for number in range(FILM_NAMES)]
+    with TemporaryDirectory() as folder:
+        video.write_mp4(Path(folder, "film.mp4"), frames, f"{RATE}/1", crf=23)
+        whole = open_sequence(sequences[0], Path(folder))
+        for search in ("full", "sampled"):
+            starts = list[int]()
+            for sequence in track(sequences, search, len(sequences)):
+                footage = whole if search == "full" else open_sequence(sequence, Path(folder), p=p)
+                assert bool(footage.planned) == (search == "sampled")
+                starts += (footage.numbers[clip.start] for _, clip in clips_of_sequence(sequence, footage, p))
+            crossing = sum(any(t < one.stop and one.start < t + p.frames for one in mixed) for t in starts)
+            yield [search, str(len(starts)), str(crossing)]
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.transitions", description=__doc__)
     parser.add_argument("videos", type=Path, nargs="+", metavar="VIDEO", help="at least eight real shots")
     parser.add_argument("--development", action="store_true", help="take the first, third, ... VIDEO")
+    parser.add_argument("--sampled", action="store_true", help="compare the search around clips with the full one")
     asked = parser.parse_args()
     if len(asked.videos) < 8:
         parser.error("name at least eight videos")
     files = asked.videos[0 if asked.development else 1 :: 2]
     shots = [read_shot(file) for file in files]
+    if asked.sampled:
+        print_table(["search", "clips", "with a transition"], sampled_rows(shots))
+        return
     clean = Counter[tuple[str, str]]()
     counts, lost = Counter[tuple[str, str]](), []
     for joined in track(join_shots(shots), "transitions", 4 * len(shots) * len(KINDS)):

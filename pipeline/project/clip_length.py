@@ -87,7 +87,7 @@ def _best_length_and_test_frames(
             if test_frames <= num_frames // 2:
                 counts = [count_training_frames({name: footage[name]}, test_frames, clips) for name in usual]
                 if all(counts):
-                    options.append((_useful_frames(sum(counts), budget, clips), clips, test_frames))
+                    options.append((_useful_frames(sum(counts), len(usual), budget, clips), clips, test_frames))
         if options:
             _, clips, test_frames = max(options, key=lambda option: option[0])
             return with_stride_for_limit(clips, footage, test_frames, budget.train_frames), test_frames
@@ -119,7 +119,7 @@ def choose_training_clips(
 
     def merit(p: params.Clips) -> tuple[int, int]:
         num_sequences = sum(shot >= p.frames for shot in longest)
-        return num_sequences, _useful_frames(count_training_frames(footage, 0, p), budget, p)
+        return num_sequences, _useful_frames(count_training_frames(footage, 0, p), len(footage), budget, p)
 
     clips = max(options, key=merit)
     if are_snippets:  # each is one clip, so a stride would skip nothing
@@ -127,9 +127,10 @@ def choose_training_clips(
     return with_stride_for_limit(clips, footage, 0, budget.train_frames)
 
 
-def _useful_frames(count: int, budget: Budget, clips: params.Clips) -> int:
+def _useful_frames(count: int, num_sequences: int, budget: Budget, clips: params.Clips) -> int:
     """Ignores frames far beyond the budget, so that the longest clips win a tie. Each clip costs a search for cuts."""
-    return min(count, AMPLE * budget.train_frames) if clips.spread else count
+    needed = max(budget.train_frames, num_sequences * CLIP_FRAMES[0][0])
+    return min(count, AMPLE * needed) if clips.spread else count
 
 
 def with_stride_for_limit(

@@ -388,17 +388,17 @@ def test_the_usual_shape_decides(capsys):
 def test_quick_neither_reads_nor_hashes_the_sequences_that_it_leaves_out(monkeypatch, capsys):
     monkeypatch.setattr("pipeline.project.raw_data.sequence_table.QUICK_SEQUENCES", {"train": 2, "test": 1})
     for number in range(9):
-        write(f"raw/{number}/{{}}.jpg", frame, range(20 if number in (2, 7) else 70))
+        write(f"raw/{number}/{{}}.jpg", frame, range(20 if number in (2, 6) else 70))
     Image.new("RGB", (9, 9)).save("raw/0/5.jpg")  # reading it would fail
     new("--task edges --quick")
     assert "6 left out, because of --quick: 0, 1, 3 and 3 more" in capsys.readouterr().out
-    assert {file[0] for file, sha256 in raw_files.read(paths.files_table("x")).items() if sha256} == {*"247/"}
+    assert {file[0] for file, sha256 in raw_files.read(paths.files_table("x")).items() if sha256} == {*"268/"}
     change_params(paths.PARAMS, {"machine": IN_PROCESS})
     main(["stage", "clips", "--dataset", "x"])
     assert [(row["split"], row["num_frames"]) for row in manifest.read_table(paths.clip_list("x"))] == [
         ("train", 20),
-        ("test", 60),
         ("train", 20),
+        ("test", 60),
     ]
 
 
