@@ -39,7 +39,7 @@ ROWS = {
     "depth": "--task depth",
 }
 SCORES = {"PSNR": "psnr", "distance": "resnet_distance", "motion distance": "flow_distance", "sharpness": "sharpness"}
-SETTINGS = {"clips": {"max_test_frames": TEST_FRAMES}}
+SETTINGS = {"clips": {"max_test_frames": TEST_FRAMES, "spread": False}}
 WITHOUT_LABELLER = {"segmentation_model": {"architecture": None, "backbone_weights": None}}
 
 

@@ -21,9 +21,11 @@ VIDEO_BYTES = 0.25
 """The same for frames as video, with their edges."""
 STATES_BYTES = 200e6
 """Of the saved states and checkpoints of a generator with 16 channels."""
-SCORING_SECONDS = 0.1
-PAIR_SECONDS = 0.5
-"""What the stage `evaluate` takes on one such core: for a million pixels, and for each of `evaluate.pairs`."""
+SCORING_SECONDS = 0.12
+PAIR_SECONDS = 17
+"""What the stage `evaluate` takes on one such core for a million pixels: of all frames, and of `evaluate.pairs`."""
+PAIR_SIDE = 512
+"""The pairs are downscaled to this longer side."""
 CAPTION_SECONDS = 16
 """What the default model takes for a clip, on one such core."""
 
@@ -79,7 +81,7 @@ def expected_time(entry: params.Entry, num_frames: int, machine: params.Machine)
     if machine.device == "cuda" or entry.train.precision != "float32":
         return "not measured on GPUs yet"
     minutes = expected_minutes(entry, num_frames, machine.threads, core_speed())
-    time = f"{minutes:.0f} minutes" if minutes < 100 else f"{minutes / 60:.0f} hours"
+    time = with_unit(round(minutes), "minute") if minutes < 100 else f"{minutes / 60:.0f} hours"
     return f"about {time} on {'2 CPU cores' if machine.threads > 1 else 'one CPU core'}"
 
 
@@ -109,7 +111,8 @@ def expected_scoring_time(entry: params.Entry, lengths: list[int]) -> str:
     """Estimates the time of the default metrics on one core, for test clips of these lengths."""
     million_pixels = entry.clips.width * entry.clips.height / 1e6
     pairs = sum(min(length, entry.evaluate.pairs) for length in lengths)
-    seconds = sum(lengths) * million_pixels * SCORING_SECONDS + pairs * PAIR_SECONDS
+    area_of_pairs = min(1, PAIR_SIDE / max(entry.clips.width, entry.clips.height)) ** 2
+    seconds = million_pixels * (sum(lengths) * SCORING_SECONDS + pairs * area_of_pairs * PAIR_SECONDS)
     return format_duration(seconds * CORE_SPEED / core_speed())
 
 

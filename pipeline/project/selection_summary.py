@@ -56,7 +56,7 @@ def scoring_lines(entry: params.Entry, clips: Planned, asked: int | None, *, for
     yield "", f"too small for FVD: {with_unit(windows, 'window')} of {WINDOW} frames, but it needs {NEEDED_WINDOWS}"
     if not asked:
         limits = f"the default stays within {MAX_BYTES / 1e9:g} GB and {MAX_SHARE:.0%} of the footage; "
-        yield "", f"{limits if for_fvd else ''}--test-frames {FRAMES_FOR_FVD} asks for enough"
+        yield "", f"{limits if for_fvd else ''}--test-frames {FRAMES_FOR_FVD} asks for more"
 
 
 def unseen_lines(entry: params.Entry, *, holds_out_videos: bool) -> Lines:

@@ -67,6 +67,8 @@ def show(
         lines.append(("", "it trains on whole frames: to save time and memory, set train.augmentation.crop"))
     lines += _refiner_lines(entry)
     if not entry.clips.keep_rest:
+        if draft.budget.name == "cpu":  # as on the login node of a cluster
+            lines.append(("recipe", "for a CPU, because this machine has no usable GPU; --gpus N writes one for GPUs"))
         lines += _cost_lines(name, entry, clips, all_params.machine)
     elif not draft.choices.max_frames:
         lines += _coverage_lines(footage, planned)

@@ -51,8 +51,8 @@ def plan_clips(
     shots, length = shots_by_split(footage, test_frames, p), clip_length(footage, test_frames, p)
     random = Random(name)  # nothing else, so that an added video moves no clip
     if p.spread and p.stride:
-        tiles = _tile(shots["train"], length, random)
-        train = _draw(tiles, ceil(len(tiles) * p.frames / p.stride), footage, labelled, random)
+        count = ceil(sum(map(len, shots["train"])) // length * p.frames / p.stride)  # as if there were no cuts
+        train = _draw(_tile(shots["train"], length, random), count, footage, labelled, random)
     else:
         train = _training_clips(shots["train"], length, p)
     test = [shot for shot in shots["test"] if len(shot) >= length or not footage.shots]

@@ -23,7 +23,7 @@ QUICK_SEQUENCES = {"train": 20, "test": 3}
 """They give about as many frames as the quick recipe asks for."""
 QUICK = "because of --quick"
 OVER_LIMIT = "beyond the limit of --max-frames"
-UNSCORED = "held out, but beyond the limit of --test-frames"
+UNSCORED = "beyond the limit of --test-frames"
 """Reasons to leave out a usable sequence."""
 SHORT = 20
 """In frames. Of many sequences, shorter ones are not chosen."""
