@@ -34,6 +34,7 @@ nav:
       - docs/guide/tasks.md
   - Models:
       - docs/guide/training.md
+      - docs/guide/evaluate.md
       - docs/guide/inference.md
       - docs/guide/reference-frame.md
       - docs/guide/custom-code.md

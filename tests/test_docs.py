@@ -4,6 +4,7 @@ working.
 
 import re
 import shlex
+import shutil
 from functools import cache
 from pathlib import Path
 
@@ -145,8 +146,13 @@ def assert_result_fits_video() -> None:
 def test_the_python_example_in_the_readme(project):
     save_model_of_edges_and_video("mine")
     (code,) = examples("README.md", "python")
-    exec(code, {})
+    shutil.copytree(
+        REPOSITORY / "tests/releases/0.10.0/data/edges", "data/mine", ignore=shutil.ignore_patterns("train")
+    )
+    names = {}
+    exec(code, names)
     assert_result_fits_video()
+    assert names["rgb"].shape[:3] == names["edges"].shape and len(names["rgb"]) == 8
 
 
 def test_python_examples(project):
