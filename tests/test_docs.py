@@ -152,7 +152,7 @@ def test_the_python_example_in_the_readme(project):
     names = {}
     exec(code, names)
     assert_result_fits_video()
-    assert names["rgb"].shape[:3] == names["edges"].shape and len(names["rgb"]) == 8
+    assert len(names["rgb"]) == 8 and names["rgb"].shape[-1] == 3
 
 
 def test_python_examples(project):

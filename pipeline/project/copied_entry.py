@@ -23,6 +23,7 @@ from pipeline.project.raw_data import file_patterns, folder_layout, sequence_tab
 from pipeline.project.raw_data.held_out_groups import GroupChoice
 from pipeline.project.raw_data.sequence_table import SequenceRow
 from pipeline.project.recipes import BUDGETS
+from pipeline.project.scored_footage import PLANNED_WINDOWS
 from pipeline.runtime import log
 from pipeline.runtime.progress import notice
 
@@ -179,8 +180,10 @@ def _groups(source: params.Frames | params.VideoFiles, paths: list[str]) -> Grou
     if not (all(groups.follows(path, pattern) for path in paths) and len(groups.by_group(paths, pattern)) > 1):
         pattern = ""
     if source.test_groups:
+        table = source.sequences
+        num_tested = sequence_table.count_tested(table) if table and Path(table).is_file() else PLANNED_WINDOWS
         usual = GroupChoice(pattern).within(BUDGETS["gpu"].test_frames)
-        return GroupChoice(pattern, max_tested=max(usual.max_tested or 0, len(source.test_groups)))
+        return GroupChoice(pattern, max_tested=max(usual.max_tested or 0, num_tested))
     has_share = isinstance(source, params.FaceForensics) and source.test_share and source.folders == ["."]
     return GroupChoice(pattern, least_groups=None) if has_share else None
 

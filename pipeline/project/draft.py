@@ -5,7 +5,7 @@ from typing import Any
 
 from pipeline import params, paths
 from pipeline.params.file import load, merge
-from pipeline.params.sources import has_stills
+from pipeline.params.sources import has_stills, is_sampled
 from pipeline.params.training import RefinerTraining
 from pipeline.preprocessing.clips import groups
 from pipeline.preprocessing.clips.planning import FEWEST
@@ -99,13 +99,7 @@ class Draft:
         defaults = defaults.model_copy(update={"spread": spread and not has_stills(self.source)})
         amount = self._scored_amount(is_plain=spread)
         if not self.tested:
-            if amount:
-                share = budget.test_share if amount.frames in (None, ALL_FRAMES) else 0.5
-                budget = replace(budget, test_frames=amount.at_ends(len(self.footage)), test_share=share)
-            clips, test_frames = choose_clips_and_test_frames(self.footage, budget, defaults, length)
-            limit = None if amount else self._test_frame_limit(len(self.footage))
-            is_long = limit and test_frames > limit
-            return clips.model_copy(update={"max_test_frames": limit if is_long else None}), test_frames
+            return self._clips_and_test_ends(defaults, budget, amount)
         if has_stills(self.source):
             clips = defaults.model_copy(update={"frames": length or STILL_FRAMES, "stride": None})
         else:
@@ -114,6 +108,21 @@ class Draft:
         if limit and clips.spread and not amount:
             limit = max(limit, clips.frames)
         return clips.model_copy(update={"max_test_frames": limit}), 0
+
+    def _clips_and_test_ends(
+        self, defaults: params.Clips, budget: Budget, amount: ScoredAmount | None
+    ) -> tuple[params.Clips, int]:
+        """Does the same as `clips`, if the end of each sequence is for testing."""
+        if amount:
+            share = budget.test_share if amount.frames in (None, ALL_FRAMES) else 0.5
+            budget = replace(budget, test_frames=amount.at_ends(len(self.footage)), test_share=share)
+        clips, test_frames = choose_clips_and_test_frames(self.footage, budget, defaults, self.choices.clip_frames)
+        if amount and is_sampled(self.source):
+            lengths = [footage.num_frames for footage in self.footage.values()]
+            test_frames = max(test_frames, amount.at_unequal_ends(lengths, budget.test_share))
+        limit = None if amount else self._test_frame_limit(len(self.footage))
+        is_long = limit and test_frames > limit
+        return clips.model_copy(update={"max_test_frames": limit if is_long else None}), test_frames
 
     def unscored(self) -> list[str]:
         """Returns the held-out sequences that the test set has no room for."""

@@ -35,6 +35,12 @@ class ScoredAmount:
         for_fvd = num_videos * (ceil(PLANNED_WINDOWS / num_videos) * WINDOW + 1)
         return int(min(self.frames or for_fvd, self.max_frames))
 
+    def at_unequal_ends(self, lengths: Sequence[int], share: float) -> int:
+        """Returns `source.test_frames` for `clips.fit_to_shots`, with which a short video gives at most half."""
+        total = min(self.at_ends(len(lengths)), share * sum(lengths))
+        choices = range(1, max(lengths) // 2 + 1)
+        return bisect_left(choices, True, key=lambda each: sum(min(each, length // 2) for length in lengths) > total)
+
     def of_held_out(self, lengths: Sequence[int], num_groups: int) -> tuple[int, int]:
         """Returns how many of the held-out videos are scored, and the most frames of each.
 

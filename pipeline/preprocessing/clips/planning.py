@@ -69,8 +69,10 @@ def plan_clips(
         test = limit_total_frames(test, p, length)
     elif (limit := p.max_test_frames) and sum(map(len, test)) > limit:
         size = min(limit // max(1, limit // TEST_CLIP), max(map(len, test)))
-        tiles = [tile for shot in test for tile in _tile([shot], min(size, len(shot)), random)]
-        test = _draw(tiles, limit // size, footage, labelled, random)
+        short = [shot for shot in test if len(shot) < size]
+        test = _draw(_tile(test, size, random), limit // size, footage, labelled, random)
+        missing = (limit - size * len(test)) // max(map(len, short), default=size)
+        test = sorted([*test, *_draw(short, missing, footage, labelled, random)], key=lambda clip: clip.start)
     return [*(("train", frames) for frames in train), *(("test", frames) for frames in test)]
 
 

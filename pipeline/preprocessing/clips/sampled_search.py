@@ -17,6 +17,7 @@ import numpy as np
 from pipeline import params
 from pipeline.context import InParts
 from pipeline.preprocessing.clips import trimming
+from pipeline.preprocessing.clips.parts import PART_FRAMES
 from pipeline.preprocessing.clips.planning import Planned, limit_total_frames, plan_clips
 from pipeline.preprocessing.clips.shots import ShotSearch
 from pipeline.preprocessing.clips.sources import Footage, SourceSequence
@@ -97,10 +98,13 @@ class _VideoPart:
 
     def last_shots(self, count: int) -> list[range]:
         """Returns about the last `count` frames of the shots that fill a clip."""
-        searched_from = self._shots[-1].stop
+        start, end = self._shots[0].start, self._shots[-1].stop
+        searched_from = end
         while (last := self._last_frames(count)) and last[0].start < searched_from:
-            self._search_around(range(last[0].start, searched_from))
-            searched_from = last[0].start
+            step = min(end - searched_from, PART_FRAMES)  # in long credits, short steps would mostly decode context
+            first = max(start, min(last[0].start, searched_from - step))
+            self._search_around(range(first, searched_from))
+            searched_from = first
         return last
 
     def _last_frames(self, count: int) -> list[range]:

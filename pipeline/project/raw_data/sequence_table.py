@@ -178,6 +178,10 @@ def has_published_test(table: str | None) -> bool:
     return any(row["split"] == "test" and row["published"] in HELD_OUT for row in rows)
 
 
+def count_tested(table: str) -> int:
+    return sum(row["split"] == "test" for row in tables.read(Path(table), ("sequence", "split")))
+
+
 def reasons(table: str | None) -> list[str]:
     """Returns the reason of each sequence that is left out."""
     return [row["reason"] for row in tables.read(Path(table), COLUMNS) if row["split"] == "none"] if table else []

@@ -84,6 +84,13 @@ def test_a_pattern_holds_out_one_of_few_groups_within_the_budget_and_skips_broke
     assert sorted((count, test_frames) for (_, test_frames), count in by_person.items()) == [(3, "all"), (5, 0)]
 
 
+def test_test_frames_sets_the_size_of_the_test_split(capsys):
+    write(*(f"{name}/{name}{number}.mp4" for name in ("ann", "bob") for number in range(2)), num_frames=120)
+    printed = new(capsys, "--group-by '{group}' --test-frames 196")
+    assert [row["num_frames"] for row in cut() if row["split"] == "test"] == [49] * 4
+    assert "too small for FVD: 12 windows" in printed
+
+
 def test_a_published_split_stays(capsys):
     write(*(f"train/{group}/a.mp4" for group in range(10)), "test/0/b.mp4")
     new(capsys)

@@ -34,6 +34,10 @@ def test_a_number_of_frames_is_met(frames):
     assert sum(planned(ScoredAmount(frames), [5000] * 6, 3)[1]) == pytest.approx(frames, rel=0.03)
 
 
+def test_a_short_video_does_not_limit_the_ends_of_long_ones():
+    assert ScoredAmount(4900).at_unequal_ends([9000, 8000, 300], share=0.5) == (4900 - 150) // 2
+
+
 def test_groups_are_held_out_regardless_of_their_size_but_within_a_fifth():
     sizes = {f"{n}/a.mp4": n for n in range(2000)}
     chosen = held_out_groups.choose(sizes, GroupChoice(), bool).test_groups

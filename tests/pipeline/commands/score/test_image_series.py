@@ -21,7 +21,12 @@ def save(pattern, frames):
 
 @pytest.mark.parametrize(
     ("result", "other"),
-    [("{}_synthesized_image", "{}_input_label"), ("{}_fake_B", "{}_real_A"), ("fake_B_{}", "real_A_{}")],
+    [
+        ("{}_synthesized_image", "{}_input_label"),
+        ("{}_fake_B", "{}_real_A"),
+        ("fake_B_{}", "real_A_{}"),
+        ("{}", "{}_mask"),
+    ],
 )
 def test_inputs_beside_results_are_refused_with_a_pattern_that_works(tmp_path, monkeypatch, capsys, result, other):
     monkeypatch.chdir(tmp_path)
@@ -40,6 +45,20 @@ def test_inputs_beside_results_are_refused_with_a_pattern_that_works(tmp_path, m
 def test_recordings_in_one_folder_are_separate_videos(names):
     videos = {name: [Path(f"{name}_{t:04d}.png") for t in range(17)] for name in names}
     assert split_series(Path(), "all", [str(file) for files in videos.values() for file in files]) == videos
+
+
+@pytest.mark.parametrize(
+    "names",
+    [
+        [f"{t / 10:g}" for t in range(30)],
+        [f"00-00-{t // 15:02d}-{t % 15:02d}" for t in range(30)],
+        [f"chunk{t // 10}_frame{t:04d}" for t in range(30)],
+        [f"{t:04d}_{'IPP'[t % 3]}" for t in range(30)],
+    ],
+)
+def test_one_video_with_odd_names_stays_whole(names):
+    files = [f"v/{name}.png" for name in names]
+    assert split_series(Path(), "v", [*files, "v/preview.png"]) == {"v": [*map(Path, files)]}
 
 
 def test_a_short_result_is_named(tmp_path, monkeypatch, capsys):

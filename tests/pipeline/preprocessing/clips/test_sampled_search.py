@@ -44,6 +44,11 @@ def test_a_held_out_video_has_a_clip_in_each_part_and_a_shared_one_at_its_end():
     assert [clip.start // 1000 for _, clip in train] == [0, 1, 2, 3] and test == ("test", range(4000, 4060))
 
 
+def test_short_shots_fill_up_the_test_frames():
+    plan = plan_clips(footage(2100, shots=tuple(range(100, 2100, 25))), "all", spread(max_test_frames=500), "a")
+    assert [len(clip) for _, clip in plan] == [50] * 2 + [25] * 16
+
+
 def test_clips_prefer_labels_and_avoid_frozen_parts():
     assert plan_clips(footage(1000), 0, spread(stride=1000), "a", labelled={3}) == [("train", range(20))]
     frozen = footage(1000, frozen=frozenset(range(975)))
@@ -89,6 +94,8 @@ def test_a_clip_moves_only_as_far_as_it_must_and_leaves_a_long_gap_quickly():
     assert place(KnownGaps([clip[5:5]]), 100_000, 0, p) == [range(clip.start + 5, clip.stop + 5)]
     long_gap = KnownGaps([range(clip.start - 10_000, clip.start + 10_000)])
     assert place(long_gap, 100_000, 0, p) and long_gap.searched < 2000
+    end_titles = KnownGaps([range(97_000, 100_000)])
+    assert place(end_titles, 100_000, 60, p)[-1] == range(96_940, 97_000) and end_titles.searched < 5000
     assert place(KnownGaps([range(t, t) for t in range(0, 3000, 15)]), 3000, 0, p) is None
 
 
