@@ -33,7 +33,7 @@ def run(names: list[str], out: Path | None, given_frames: int | None = None) -> 
     datasets = load(paths.PARAMS).datasets()
     parsed = dict(_label_and_folder(name, datasets) for name in names)
     if len(names) < 2 or len(parsed) < len(names):
-        raise InputError("name two or more different datasets, revisions, experiments or methods to compare")
+        raise InputError("name two or more different datasets, revisions, experiments or methods to compare, each once")
     if (given_frames or 0) < 0:
         raise InputError(f"--given-frames {given_frames}: give a number of frames, such as 1")
     folders = {label: folder for label, folder in parsed.items() if folder}
@@ -61,6 +61,8 @@ def run(names: list[str], out: Path | None, given_frames: int | None = None) -> 
 def _label_and_folder(name: str, datasets: list[str]) -> tuple[str, Path | None]:
     """Parses LABEL=FOLDER. Anything else has no folder, including an experiment with a name such as lr=0.1."""
     label, equals, text = name.partition("=")
+    if "=" in text and not Path(text).expanduser().exists():  # a label such as cfg=7.5
+        label, equals, text = name.rpartition("=")
     if name in datasets or not (equals or Path(name).is_dir()) or _is_revision(name.rpartition(":")[0] or name):
         return name, None
     if not (label and text):

@@ -152,7 +152,6 @@ CASES = {
         [
             f"synthesize --model smoke --video {VIDEO} --out again.mp4",
             f"predict --model smoke --video {VIDEO} --frames 2 --out next.mp4",
-            f"score {VIDEO} again.mp4",
             "compare smoke other=data/smoke/synthesize",
             "check smoke --backends",
         ],

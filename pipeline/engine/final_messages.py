@@ -56,7 +56,7 @@ def _show_main_scores(dataset: str, *, is_custom: bool) -> None:
         return
     scores = json.loads(file.read_text())
     methods = [*metrics.method_labels(scores, is_custom=is_custom).items()][:2]
-    main = [metric for metric in metrics.METRICS if metric.is_main]
+    main = [metric for metric in metrics.METRICS if metric.is_main or metric.when == "if asked"]
     title = f"Scores on {with_unit(scores['test']['frames'], 'test frame')} (arrows point to the better values):"
     lines = as_lines([label for _, label in methods], score_rows([scores[key] for key, _ in methods], main))
     log.say("\n".join(["", title, *lines, ""]))

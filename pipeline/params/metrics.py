@@ -42,7 +42,7 @@ class Metric:
     enough: int = 0
     """Fewer samples get a warning."""
     is_main: bool = False
-    """Whether a run prints it at its end."""
+    """Whether a run prints it at its end, as it does those that were asked for."""
     recorded: dict[str, Any] = field(default_factory=dict)
     """What its values depend on. `test` in metrics.json has these, the size of the frames and the number of samples."""
 
@@ -64,7 +64,6 @@ METRICS = (  # the most important first
         "How unreal the frames look to DINOv2. A plausible window in another place is no error, but a blank wall is.",
         "realism:dino_frechet",
         weights="dinov2-small",
-        is_main=True,
         recorded={"network": "DINOv2-small, last layer", "frames": 10, "patches": 432},
     ),
     Metric(
@@ -198,7 +197,7 @@ METRICS = (  # the most important first
         "FVD",
         "lower",
         "How different all videos look to I3D, in {fvd_samples} windows of 16 frames. "
-        "It needs hundreds. The real video has that of one half against the other.",
+        "It needs hundreds. If the real video has a value, that compares its two halves.",
         "video_scores:fvd",
         pool="video_scores:frechet",
         of_sets=True,

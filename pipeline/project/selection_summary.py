@@ -46,9 +46,11 @@ def scoring_lines(entry: params.Entry, clips: Planned, asked: int | None, *, for
         return
     frame_bytes = bytes_of_test_frame(entry.clips.width * entry.clips.height, len(entry.extra_maps), entry.optical_flow)
     space, time = as_bytes(sum(lengths) * frame_bytes), expected_scoring_time(entry, lengths)
-    yield "", f"about {space} with the generated videos, and {time} of one CPU core to score them"
+    yield "", f"about {space} with the generated videos, and {time} of one CPU core for the default metrics"
     if asked and asked != ALL_FRAMES and not 1 / TOLERATED_EXCESS <= sum(lengths) / asked <= TOLERATED_EXCESS:
         yield "", f"--test-frames is {asked:,}, but whole clips of the held-out footage give {sum(lengths):,}"
+        if sum(lengths) < asked and getattr(entry.source, "test_groups", None):
+            yield "", "to hold out more, add groups to source.test_groups"
     windows = sum(count_windows(length, int(entry.train.generator.reference)) for length in lengths)
     if windows >= NEEDED_WINDOWS:
         yield "", f"{windows:,} windows of {WINDOW} frames, enough for FVD: add fvd to evaluate.metrics"

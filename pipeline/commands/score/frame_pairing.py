@@ -146,7 +146,7 @@ class Pair:
         """Yields the partners of `real_frames`, scaled to their size."""
         size = self.real_size(pairing.fit)
         for rgb in frames_at(self.fake, self.numbers(pairing)[1]):
-            yield rgb if size == self.fake.size else np.asarray(Image.fromarray(rgb).resize(size))
+            yield rgb if size == self.fake.size else np.array(Image.fromarray(rgb).resize(size))
 
     @cached_property
     def _real_numbers_by_name(self) -> dict[int, int]:

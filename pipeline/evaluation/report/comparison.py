@@ -112,6 +112,7 @@ def _notes(methods: Sequence[ComparedMethod], rows: list[TableRow], test: dict[s
         notes += [
             f"{row.metric.label} is not a mean, and has no interval." for row in rows if row.metric and row.metric.pool
         ]
+    notes += [f"For {row.name}, 1 is best." for row in rows if row.metric and row.metric.better == "near 1"]
     for metric in (row.metric for row in rows if row.metric and f"{row.metric.key}_warning" in test):
         notes.append(f"{metric.label} has only {test[f'{metric.key}_samples']} samples, but needs {metric.enough}.")
     return [*notes, *of_methods]
@@ -127,7 +128,7 @@ def written_files(out: Path) -> list[str] | None:
     """Returns the files of the comparison in a folder, or None if it has none."""
     page_file = out / "index.html"
     text = page_file.read_text(encoding="utf-8", errors="replace") if page_file.is_file() else ""
-    if not re.search(r"<h1>\d+ experiments side by side</h1>", text):
+    if not re.search(r"<h1>\d+ (experiments|methods) side by side</h1>", text):
         return None
     return [page_file.name, *FILES, *map(unquote, re.findall(r'(?:src|poster)="(media/[^"]+)"', text))]
 

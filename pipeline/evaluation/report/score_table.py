@@ -4,6 +4,7 @@ The macro `score_table` in players.html.j2 shows the same rows on a page.
 """
 
 import re
+import unicodedata
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from math import floor, isfinite, log10
@@ -30,6 +31,9 @@ LATEX_TEXT = {character: f"\\{character}" for character in "&%$#_{}"} | {
     "↑": r"$\uparrow$",
     "†": r"$^\dagger$",
 }
+GREEK = "αβγδεζηθκλμνξπρστφχψω"
+"""They name hyperparameters, but pdfLaTeX has them only in math mode. Unicode spells one of them lamda."""
+LATEX_TEXT |= {letter: rf"$\{unicodedata.name(letter).split()[-1].lower()}$" for letter in GREEK} | {"λ": r"$\lambda$"}
 
 
 @dataclass(frozen=True)
@@ -97,7 +101,7 @@ def _shorten(texts: Sequence[str], most: int) -> list[str]:
 
 
 def as_latex(labels: Sequence[str], rows: Sequence[TableRow], caption: str) -> str:
-    """Returns a `table` environment with a line for each method, as papers have it. It needs the package booktabs."""
+    """Returns a float with a line for each method, as papers have it. It needs the package booktabs."""
     blocks = []
     for start in range(0, len(rows), LATEX_COLUMNS):
         metrics = rows[start : start + LATEX_COLUMNS]
@@ -111,15 +115,16 @@ def as_latex(labels: Sequence[str], rows: Sequence[TableRow], caption: str) -> s
         blocks.append("\n".join(lines))
     parts = [
         r"% Needs \usepackage{booktabs}",
-        r"\begin{table}",
-        r"\centering",
-        rf"\caption{{{_escape_latex(caption)}}}",
+        r"\begin{table*}",
+        r"\centering\small",
+        rf"\caption{{{_escape_latex(caption)} The best values are bold.}}",
+        r"\label{tab:comparison}\medskip",
         rf"\begin{{tabular}}{{l{'c' * LATEX_COLUMNS}}}",
         r"\toprule",
         "\n\\midrule\n".join(blocks),
         r"\bottomrule",
         r"\end{tabular}",
-        r"\end{table}",
+        r"\end{table*}",
     ]
     return "\n".join(parts) + "\n"
 

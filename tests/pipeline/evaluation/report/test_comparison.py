@@ -9,7 +9,7 @@ import pytest
 from pipeline.evaluation.report import comparison
 from pipeline.evaluation.report.comparison import ComparedMethod
 
-NAME = r"[1] 50% a_b & \input{x} #$~^<b>--"
+NAME = r"[1] 50% a_b & \input{x} #$~^<b>-- λβ"
 
 
 def method(label, psnrs, fvd):
