@@ -7,6 +7,7 @@ from random import Random
 
 from pipeline import params
 from pipeline.errors import BadFootage
+from pipeline.preprocessing.clips.repeats import FROZEN_FRAMES
 from pipeline.preprocessing.clips.sources import Footage, SourceSequence
 from pipeline.preprocessing.clips.sources.sequence_parameters import TestFrames
 
@@ -134,7 +135,7 @@ def _draw(clips: list[range], count: int, footage: Footage, labelled: Set[int], 
 
     def rank(clip: range) -> tuple[bool, bool]:
         frames = numbers[clip.start : clip.stop] if labelled or footage.frozen else ()
-        return labelled.isdisjoint(frames), not footage.frozen.isdisjoint(frames)
+        return labelled.isdisjoint(frames), len(footage.frozen.intersection(frames)) >= FROZEN_FRAMES
 
     drawn: list[range] = []
     for _, of_rank in groupby(sorted(clips, key=rank), rank):

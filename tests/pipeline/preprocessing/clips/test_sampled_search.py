@@ -51,7 +51,7 @@ def test_short_shots_fill_up_the_test_frames():
 
 def test_clips_prefer_labels_and_avoid_frozen_parts():
     assert plan_clips(footage(1000), 0, spread(stride=1000), "a", labelled={3}) == [("train", range(20))]
-    frozen = footage(1000, frozen=frozenset(range(975)))
+    frozen = footage(1000, frozen=frozenset(range(981)))
     assert plan_clips(frozen, 0, spread(stride=1000), "a") == [("train", range(980, 1000))]
 
 
