@@ -17,7 +17,6 @@ from flows.training_view import TrainingView
 from pipeline import paths
 from pipeline.engine.stages import STAGES
 from pipeline.evaluation.report.score_table import score_rows
-from pipeline.params.file import load
 from pipeline.params.metrics import method_labels
 
 TRAINING_SECONDS = 10.0
@@ -42,10 +41,10 @@ class Artifacts:
         """Shows a table. Each of `rows` has the same keys, the columns."""
         self._create("table", name, json.dumps(rows), description)
 
-    def show_scores(self, dataset: str) -> None:
+    def show_scores(self, dataset: str, *, is_custom: bool) -> None:
         """Shows the report's table of scores, with a column for each method."""
         scores = json.loads((paths.stage(dataset, "evaluate") / "metrics.json").read_text())
-        labels = method_labels(scores, is_custom=bool(load(paths.PARAMS).entry(dataset).train.generator.file))
+        labels = method_labels(scores, is_custom=is_custom)
         rows: list[dict[str, object]] = [
             {"score": row.name, **dict(zip(labels.values(), row.cells, strict=True))}
             for row in score_rows([scores[method] for method in labels])

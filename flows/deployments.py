@@ -229,7 +229,8 @@ def _run_stages(targets: list[Target], display: RunDisplay, *, allow_training: b
         signal.signal(signal.SIGTERM, lambda *_: display.cancelled.set())
         with suppress(KeyboardInterrupt):
             scheduler.run()
-    _show_artifacts(endings := scheduler.endings(), targets[0], display)
+    is_custom = bool(prepared.all_params.entry(targets[0].dataset).train.generator.file)
+    _show_artifacts(endings := scheduler.endings(), targets[0], display, is_custom=is_custom)
     if scheduler.has_succeeded and not display.cancelled.is_set():
         final_messages.show_result(targets, prepared.all_params)
         log.say(summary := scheduler.summary())
@@ -254,7 +255,9 @@ def _rehearse(stages: list[str], dataset: str, display: RunDisplay) -> State[Any
     return Completed(name=TRIAL, message="\n".join([*findings.warnings, findings.summary()]))
 
 
-def _show_artifacts(endings: dict[Target, StageEnding], last: Target, display: RunDisplay) -> None:
+def _show_artifacts(
+    endings: dict[Target, StageEnding], last: Target, display: RunDisplay, *, is_custom: bool = False
+) -> None:
     """Shows the table of stages, and the pages and scores that they have made."""
     rows: list[Row] = [{"stage": str(target), **ending._asdict()} for target, ending in endings.items()]
     display.show(Artifacts.show_table, *last, "stages", rows=rows, description=f"Stages up to {last}")
@@ -264,4 +267,4 @@ def _show_artifacts(endings: dict[Target, StageEnding], last: Target, display: R
         if target.stage == "segmentation_scores":
             display.show(Artifacts.show_label_scores, target.dataset)
         if target.stage == "evaluate":
-            display.show(Artifacts.show_scores, target.dataset)
+            display.show(Artifacts.show_scores, target.dataset, is_custom=is_custom)

@@ -100,7 +100,9 @@ def test_deployments_are_served_there_and_its_end_costs_only_the_display(project
     server.kill()
     (project.root / "go").touch()
     assert stage.wait(60) == 0 and "2 computed" in printed()
-    assert printed().count("runs without it") == 1 and "Traceback" not in printed()
+    during_run, _, summary = printed().partition("Warnings:")
+    assert during_run.count("runs without it") == summary.count("runs without it") == 1
+    assert "Traceback" not in printed()
 
 
 @pytest.mark.server

@@ -126,7 +126,10 @@ class Worker:
             process.terminate()
             process.join(seconds)
             process.kill()
+        manager: Any = self._executor._executor_manager_thread
         self._executor.shutdown(wait=False)
+        if manager:  # if it closes its pipe while Python 3.11 exits, that prints a traceback
+            manager.join(timeout=1)
         self._executor, self.libraries = None, set()
 
 
