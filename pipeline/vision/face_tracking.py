@@ -73,7 +73,6 @@ def track_in_clip(faces: Faces, clip: range, max_missing: int) -> Track:
     track = main_track(searched)
     if len(track) < max(1, len(searched) - max_missing):
         raise InputError(
-            f"frames {clip.start} to {clip.stop - 1}: "
             f"a face was found in {len(track)} of {len(searched)} searched frames, "
             f"but source.face_lost is {max_missing}"
         )

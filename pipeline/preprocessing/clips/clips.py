@@ -232,9 +232,11 @@ def _clip_row(sequence: SourceSequence, footage: Footage, split: str, frames: ra
 
 
 def _unused_rows(sequence: SourceSequence, footage: Footage, planned: Planned, p: params.Clips) -> list[Row]:
-    """Returns a row for each transition, and for each shot that is too short."""
+    """Returns a row for each transition and each shot that is too short, or else for each clip that found no place."""
     if footage.planned:
-        return []
+        reason = "cuts, fades or frozen parts leave no room for it nearby: a lower clips.frames may fit"
+        whole = replace(footage, numbers=())
+        return [_clip_row(sequence, whole, split, clip) | {"reason": reason} for split, clip in footage.unplaced]
     test_frames, numbers = sequence.parameters.get("test_frames", 0), footage.numbers
     if p.fit_to_shots and test_frames != "all":
         test_frames = sum(map(len, shots_by_split(footage, test_frames, p)["test"]))

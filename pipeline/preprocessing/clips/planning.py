@@ -66,14 +66,10 @@ def plan_clips(
             problem = f"the longest shot for the split {split} has {longest} frames, but clips.frames is {p.frames}"
             advice = f": set it to {longest} or less" if longest > 1 else ""
             raise BadFootage(f"{name}: {problem}{advice}")
-    if not (p.spread and test_frames == "all"):
+    if p.spread and test_frames == "all":
+        test = _spread_test_clips(test, p.max_test_frames, footage, labelled, random)
+    else:
         test = limit_total_frames(test, p, length)
-    elif (limit := p.max_test_frames) and sum(map(len, test)) > limit:
-        size = min(limit // max(1, limit // TEST_CLIP), max(map(len, test)))
-        short = [shot for shot in test if len(shot) < size]
-        test = _draw(_tile(test, size, random), limit // size, footage, labelled, random)
-        missing = (limit - size * len(test)) // max(map(len, short), default=size)
-        test = sorted([*test, *_draw(short, missing, footage, labelled, random)], key=lambda clip: clip.start)
     return [*(("train", frames) for frames in train), *(("test", frames) for frames in test)]
 
 
@@ -118,6 +114,21 @@ def _training_clips(shots: list[range], length: int, p: params.Clips) -> list[ra
         ends = [shot[-length:] for shot in shots if len(shot) > length]
         clips = sorted({*clips, *ends}, key=lambda clip: clip.start)
     return clips
+
+
+def _spread_test_clips(
+    shots: list[range], limit: int | None, footage: Footage, labelled: Set[int], random: Random
+) -> list[range]:
+    """Draws up to `limit` frames, in equal clips of about TEST_CLIP frames. Shorter shots make up for missing ones."""
+    if not limit or sum(map(len, shots)) <= limit:
+        return shots
+    num_clips = max(1, limit // TEST_CLIP)
+    length = min(limit // num_clips, max(map(len, shots)))
+    clips = _draw(_tile(shots, length, random), limit // length, footage, labelled, random)
+    short = [shot for shot in shots if len(shot) < length]
+    num_missing = (limit - length * len(clips)) // max(map(len, short), default=length)
+    clips += _draw(short, num_missing, footage, labelled, random)
+    return sorted(clips, key=lambda clip: clip.start)
 
 
 def _tile(shots: list[range], length: int, random: Random) -> list[range]:

@@ -58,19 +58,32 @@ def find_clips(
         before_test = replace(footage, num_frames=bisect_left(numbers, test[0].start))
         test = limit_total_frames(test, p, p.frames)
     wanted = [clip for _, clip in plan_clips(before_test, "all" if split == "test" else 0, p, sequence.name)]
-    borders = [0, *((one.stop + other.start) // 2 for one, other in pairwise(wanted)), before_test.num_frames]
-    requests = [
-        (_VideoPart(search, numbers[start:stop], p), numbers[clip.start], len(clip))
-        for clip, (start, stop) in zip(wanted, pairwise(borders), strict=False)
-    ]
+    requests = [*_requests(wanted, numbers[: before_test.num_frames], search, p)]
     calls = [partial(_place_all, requests[n : n + CLIPS_PER_PART]) for n in range(0, len(requests), CLIPS_PER_PART)]
-    placed = _run_parts("placing clips", calls, in_parts)
+    results = _run_parts("placing clips", calls, in_parts)
+    placed = [clip for clip in results if clip]
     if not placed or len(placed) < MIN_PLACED * len(wanted):
         return None
-    used = [*chain(*placed, *test)]
+    unplaced = [(split, clip) for (_, clip), result in zip(requests, results, strict=True) if not result]
     clips = [*((split, clip) for clip in placed), *(("test", clip) for clip in test)]
-    planned = [(of, range(bisect_left(used, clip.start), bisect(used, clip[-1]))) for of, clip in clips]
-    sampled = trimming.keep_frames(footage, np.isin(numbers, used))
+    return replace(_keep_only(footage, clips), unplaced=unplaced)
+
+
+def _requests(
+    wanted: list[range], numbers: Sequence[int], search: ShotSearch, p: params.Clips
+) -> Iterator[tuple["_VideoPart", range]]:
+    """Yields each clip with the part in which it may move. `numbers` converts frames to those of the file."""
+    borders = [0, *((one.stop + other.start) // 2 for one, other in pairwise(wanted)), len(numbers)]
+    for clip, (start, stop) in zip(wanted, pairwise(borders), strict=False):
+        first = numbers[clip.start]
+        yield _VideoPart(search, numbers[start:stop], p), range(first, first + len(clip))
+
+
+def _keep_only(footage: Footage, clips: Planned) -> Footage:
+    """Drops all frames but those of the clips. `clips` counts the frames of the file, and `planned` those that stay."""
+    used = [t for _, clip in clips for t in clip]
+    planned = [(split, range(bisect_left(used, clip.start), bisect(used, clip[-1]))) for split, clip in clips]
+    sampled = trimming.keep_frames(footage, np.isin(footage.numbers or range(footage.num_frames), used))
     return replace(sampled, planned=planned, pictures=partial(sampled.pictures_at, range(len(used))))
 
 
@@ -124,15 +137,15 @@ class _VideoPart:
                     yield start
 
     def _search_around(self, frames: range) -> None:
-        for gap in self._search.gaps_around(frames, skips_frozen=self._p.max_repeated is not None):
+        for gap in self._search.gaps_around(frames, max_repeated=self._p.max_repeated):
             before = (range(shot.start, min(shot.stop, gap.start)) for shot in self._shots)
             after = (range(max(shot.start, gap.stop), shot.stop) for shot in self._shots)
             self._shots = [shot for shot in chain(before, after) if shot]
 
 
-def _place_all(requests: list[tuple[_VideoPart, int, int]]) -> list[range]:
-    """Takes the part, the first frame and the length of each clip."""
-    return [clip for part, start, length in requests if (clip := part.place(start, length))]
+def _place_all(requests: list[tuple[_VideoPart, range]]) -> list[range]:
+    """Returns the frames of each clip. They are empty if it has found no place."""
+    return [part.place(clip.start, len(clip)) or range(0) for part, clip in requests]
 
 
 def _run_parts(title: str, calls: Sequence[Callable[[], list[range]]], in_parts: InParts | None) -> list[range]:

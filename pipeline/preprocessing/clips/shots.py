@@ -44,22 +44,36 @@ class ShotSearch:
     """Frozen parts are looked for at this size, because downscaling removes noise. None = that of the frames."""
     sample: Trim | None = None
     """See `FrameMeasures.trim`."""
+    name: str = ""
 
     @classmethod
     def of(cls, sequence: SourceSequence, read: ReadPictures, num_frames: int) -> "ShotSearch":
         values = sequence.parameters
         confirm = values.get("confirm_transitions", False)
-        return cls(read, num_frames, values["scene_threshold"], confirm, values.get("skip_fades", False))
+        skips_fades = values.get("skip_fades", False)
+        return cls(read, num_frames, values["scene_threshold"], confirm, skips_fades, name=sequence.name)
 
-    def gaps_around(self, frames: range, *, skips_frozen: bool) -> list[range]:
+    def gaps_around(self, frames: range, *, max_repeated: float | None) -> list[range]:
         """Returns what no clip may cross in these frames and their context. A cut before frame t is `range(t, t)`."""
         seen = self._with_context(frames)
-        excerpt = replace(self, read=lambda _: self.read(seen), num_frames=len(seen))
-        trim, gaps = excerpt.run([range(len(seen))])
+        in_clip = Repeats()  # slow motion can exceed DRIFT with its context, and still be frozen within the clip
+
+        def read(_: range) -> Iterator[Picture]:
+            for t, rgb in zip(seen, self.read(seen), strict=True):
+                if t in frames:
+                    in_clip.add(self._at_clip_size(cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY)))
+                yield rgb
+
+        trim, gaps = replace(self, read=read, num_frames=len(seen)).run([range(len(seen))])
+        if any(seen.start + t in frames for t in trim.other_bars):
+            notice(f"{self.name}: black bars stay in some clips, because others have none: {trimming.BARS_REMEDY}")
         if self.skips_fades:
             gaps += consecutive_ranges(np.flatnonzero(~trim.kept).tolist())
-        if skips_frozen:
-            gaps += consecutive_ranges(sorted(trim.frozen))
+        if max_repeated is not None:
+            frozen = set(trim.frozen)
+            if in_clip.problem(max_repeated):
+                frozen.update((frames.start - seen.start + np.flatnonzero(in_clip.frozen())).tolist())
+            gaps += consecutive_ranges(sorted(frozen))
         return [range(seen.start + gap.start, seen.start + gap.stop) for gap in gaps]
 
     def run(self, pieces: list[range], in_parts: InParts | None = None) -> tuple[Trim, list[range]]:
@@ -91,7 +105,7 @@ class ShotSearch:
                     preview = _downscale(grey, PREVIEW_WIDTH, PREVIEW_HEIGHT)
                     file.write(preview.tobytes())
                     if t in part:
-                        repeats.add(_downscale(grey, *self.clip_size) if self.clip_size else grey)
+                        repeats.add(self._at_clip_size(grey))
                         yield grey, preview
 
             measures = FrameMeasures.of(own_frames(), finds_credits=True)
@@ -109,6 +123,9 @@ class ShotSearch:
                     if start < window.stop and stop >= window.start:
                         found.append(range(start, stop))
         return measures, found
+
+    def _at_clip_size(self, grey: Grey) -> Grey:
+        return _downscale(grey, *self.clip_size) if self.clip_size else grey
 
     def _with_context(self, part: range) -> range:
         return range(max(0, part.start - transitions.CONTEXT), min(self.num_frames, part.stop + transitions.CONTEXT))

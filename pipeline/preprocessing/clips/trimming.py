@@ -28,6 +28,7 @@ SAME_BAR = 2
 """Two bars are the same if their thickness differs by at most this many pixels."""
 SMALLER_PICTURE = 0.9
 """An excerpt has bars of its own if they leave less than this share of the picture's area."""
+BARS_REMEDY = "save these shots as a file of their own"
 
 THUMBNAIL = 32
 SAMPLES = 128
@@ -73,7 +74,7 @@ class Trim:
         if self.other_bars:
             notice(
                 f"{name}: black bars stay in frames {format_frames(self.other_bars, most=10)}, "
-                "because others have none: save these shots as a file of their own"
+                f"because others have none: {BARS_REMEDY}"
             )
 
 

@@ -26,9 +26,7 @@ def test_largest_face_is_tracked(seen, lefts):
 
 def test_clip_without_a_face_raises():
     seen = {0: [face(0, 0, 20)], 5: [face(0, 0, 20)], 10: [face(100, 0, 20)], 15: [face(100, 0, 20)], 20: []}
-    with pytest.raises(
-        InputError, match="frames 0 to 19: a face was found in 2 of 4 searched frames, but source.face_lost is 1"
-    ):
+    with pytest.raises(InputError, match="a face was found in 2 of 4 searched frames, but source.face_lost is 1"):
         track_in_clip(seen, range(20), 1)
     with pytest.raises(InputError, match="found in 0 of 1 searched frames"):
         track_in_clip(seen, range(16, 24), 9)

@@ -86,6 +86,8 @@ class Footage:
     """The frames of the file in which the image stands still, if it was searched."""
     planned: list[tuple[str, range]] | None = None
     """The split and the frames of each clip, if only their surroundings were searched. There are no other frames."""
+    unplaced: Sequence[tuple[str, range]] = ()
+    """The split and the frames in the file of each clip for which that search has found no place."""
 
 
 def first_frames(footage: Footage, count: int | None) -> Footage:

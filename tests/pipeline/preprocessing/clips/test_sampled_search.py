@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 from pipeline import params, paths
 from pipeline.context import StageContext
 from pipeline.io import arrays, manifest, video
-from pipeline.preprocessing.clips import clips, sampled_search, shots
+from pipeline.preprocessing.clips import clips, sampled_search, shots, trimming
 from pipeline.preprocessing.clips.planning import plan_clips
 from pipeline.preprocessing.clips.sources import Footage, find_sequences
 from tests.support.raw_videos import CLIPS
@@ -59,7 +59,7 @@ class KnownGaps(shots.ShotSearch):
     def __init__(self, gaps):
         self.gaps, self.searched = gaps, 0
 
-    def gaps_around(self, frames, *, skips_frozen):
+    def gaps_around(self, frames, *, max_repeated):
         start, stop = frames.start - 64, frames.stop + 64
         self.searched += stop - start
         seen = [gap for gap in self.gaps if gap.start < stop and gap.stop > start]
@@ -97,6 +97,29 @@ def test_a_clip_moves_only_as_far_as_it_must_and_leaves_a_long_gap_quickly():
     end_titles = KnownGaps([range(97_000, 100_000)])
     assert place(end_titles, 100_000, 60, p)[-1] == range(96_940, 97_000) and end_titles.searched < 5000
     assert place(KnownGaps([range(t, t) for t in range(0, 3000, 15)]), 3000, 0, p) is None
+
+
+def test_a_clip_without_a_place_is_listed():
+    search, p = KnownGaps([range(t, t) for t in range(0, 1500, 15)]), spread(stride=1000)
+    sequence = clips.SourceSequence("a", "videos", (), {"test_frames": 0})
+    found = sampled_search.find_clips(footage(4000), sequence, search, p=p, in_parts=None)
+    (row,) = clips._unused_rows(sequence, found, found.planned, p)
+    assert len(found.planned) == 3 and row["first_frame"] < 1000 and "no room" in row["reason"]
+
+
+def test_a_clip_is_frozen_if_only_its_context_drifts():
+    frames = np.repeat(pan(0, 200)[:1] // 2, 84, axis=0)
+    for t in range(64):  # before the clip, a few pixels change a little in each frame
+        frames[t:, :2, :2] += 2
+    search = shots.ShotSearch(lambda numbers: iter(frames[numbers]), 84, None, skips_fades=False)
+    assert search.gaps_around(range(64, 84), max_repeated=0.8) == [range(64, 84)]
+
+
+def test_bars_of_only_some_clips_get_a_notice(capsys):
+    frames = np.pad(pan(0, 200)[:100, 8:-8], ((0, 0), (8, 8), (0, 0), (0, 0)))
+    search = shots.ShotSearch(lambda numbers: iter(frames[numbers]), 100, None, sample=trimming.find(pan(0, 200)))
+    search.gaps_around(range(40, 60), max_repeated=None)
+    assert "black bars stay in some clips" in capsys.readouterr().err
 
 
 def pan(seed, num_frames):

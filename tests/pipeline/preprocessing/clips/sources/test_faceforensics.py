@@ -92,7 +92,7 @@ def test_clips_are_cropped_to_the_face(tmp_path, monkeypatch, follow):
     (left_out,) = manifest.read_table(paths.clips_left_out(tmp_path))
     assert (left_out["clip"], left_out["reason"]) == (
         "000_000015",
-        "frames 15 to 29: a face was found in 2 of 3 searched frames, but source.face_lost is 0",
+        "a face was found in 2 of 3 searched frames, but source.face_lost is 0",
     )
     shown = arrays.reading(tmp_path / "000_000000" / "frames.zip")["rgb"]
     middles = [np.flatnonzero(frame[25, :, 0] > 128).mean() for frame in shown[2:10]]
