@@ -4,9 +4,9 @@ import numpy as np
 import pandas as pd
 from scipy import stats
 
+from pipeline.params.metrics import MIN_GROUPS
+
 CONFIDENCE = 0.95
-MIN_GROUPS = 10
-"""Fewer groups say too little about their own spread."""
 RESAMPLES = 10_000
 
 

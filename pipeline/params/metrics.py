@@ -10,6 +10,8 @@ from math import isnan
 from typing import Any, Literal
 
 PACKAGE = "pipeline.evaluation"
+MIN_GROUPS = 10
+"""Confidence intervals need this many test groups. Fewer say too little about their own spread."""
 
 
 @dataclass(frozen=True)

@@ -254,8 +254,8 @@ class VideoFiles(OwnFiles):
     """Number of frames for testing at the end of all other videos."""
     sequences: str | None = None
     """CSV file in the project, which `vid2vid new` writes, with the columns sequence and split.
-    `train` follows the settings that begin with `test`, `test` is all for testing, and `none` is left out.
-    A sequence without a row follows its published split."""
+    `train` follows the settings that begin with `test`, `train_only` ignores `test_frames`, `test` is all for testing,
+    and `none` is left out. A sequence without a row follows its published split."""
     accurate_colours: bool = False
     """Round accurately when frames are converted to RGB. false = videos are read 1 to 2 levels too dark."""
     ignore_flashes: bool = False

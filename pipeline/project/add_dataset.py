@@ -131,10 +131,13 @@ def from_footage(name: str, path: Path, task: Any, choices: Choices, *, quick: b
 
 
 def _print_other_resolution(name: str, task: str) -> None:
-    if load(paths.PARAMS).entry(name).train.refiner:
+    entry = load(paths.PARAMS).entry(name)
+    if entry.train.refiner:
         log.say("For a small and faster model without a refiner, add --resolution low.")
-    elif task != "face":
+    elif entry.application:
         log.say("For a model that generates large frames itself, and holds no photographs, add --resolution 480p.")
+    elif task != "face" and min(entry.clips.width, entry.clips.height) < 480:
+        log.say("For larger frames, add --resolution 480p.")
 
 
 def _print_training_length(name: str) -> None:

@@ -1,5 +1,6 @@
 """A new dataset, between the first look at its footage and the planning of its clips."""
 
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -8,7 +9,7 @@ from pipeline.params.file import load, merge
 from pipeline.params.sources import has_stills, is_sampled
 from pipeline.params.training import RefinerTraining
 from pipeline.preprocessing.clips import groups
-from pipeline.preprocessing.clips.planning import FEWEST
+from pipeline.preprocessing.clips.planning import FEWEST, Planned
 from pipeline.preprocessing.clips.sources import Footage, SourceSequence
 from pipeline.project import machine, recipes
 from pipeline.project.choices import ALL_FRAMES, Choices
@@ -88,16 +89,16 @@ class Draft:
         defaults = load(paths.PARAMS).default_section(params.Train).model_dump()
         return frames_read(params.Train.model_validate(merge(defaults, self.settings()["train"])))
 
-    def clips(self, *, spread: bool = False) -> tuple[params.Clips, int]:
-        """Returns the settings of the clips, and `source.test_frames`."""
+    def clips(self, *, is_plain: bool = False) -> tuple[params.Clips, int]:
+        """Returns the settings of the clips, and `source.test_frames`. `is_plain`: they are not for an application."""
         defaults, length = load(paths.PARAMS).default_section(params.Clips), self.choices.clip_frames
         budget = replace(self.budget, train_frames=self.frame_limit())
         if self.choices.keeps_all:
             frames = length or choose_training_clips(self.training_footage, budget, defaults).frames
             clips = defaults.model_copy(update={"frames": frames, "stride": None, "keep_rest": True})
             return with_stride_for_limit(clips, self.training_footage, 0, budget.train_frames), 0
-        defaults = defaults.model_copy(update={"spread": spread and not has_stills(self.source)})
-        amount = self._scored_amount(is_plain=spread)
+        defaults = defaults.model_copy(update={"spread": is_plain and not has_stills(self.source)})
+        amount = self._scored_amount(is_plain=is_plain)
         if not self.tested:
             return self._clips_and_test_ends(defaults, budget, amount)
         if has_stills(self.source):
@@ -129,6 +130,15 @@ class Draft:
         amount = self._scored_amount(is_plain=not self.is_application)
         return self._held_out(amount)[0] if amount and self.tested else []
 
+    def unscored_ends(self, planned: Mapping[str, Planned]) -> set[str]:
+        """Returns the sequences whose ends the test set has no room for."""
+        amount = self._scored_amount(is_plain=not self.is_application)
+        if not amount or self.tested:
+            return set()
+        names, _ = self._in_turns(planned)
+        lengths = [sum(len(clip) for split, clip in planned[name] if split == "test") for name in names]
+        return set(names[amount.count_ends(lengths) :])
+
     def _scored_amount(self, *, is_plain: bool) -> ScoredAmount | None:
         """Returns None if the fixed limits of the budget apply. On GPUs, a published test split has none."""
         if self.choices.keeps_all or has_stills(self.source):
@@ -147,11 +157,15 @@ class Draft:
         """Returns the held-out sequences that are not scored, and `clips.max_test_frames`."""
         if amount.frames == ALL_FRAMES:
             return [], None
-        name_of = {self.sequences[name].listed_as: name for name in self.tested}
-        members = groups.by_group(name_of, self.source.group_by or groups.default_pattern(name_of))
-        names = [name_of[path] for path in groups.take_turns(members)]
-        count, each = amount.of_held_out([self.footage[name].num_frames for name in names], len(members))
+        names, num_groups = self._in_turns(self.tested)
+        count, each = amount.of_held_out([self.footage[name].num_frames for name in names], num_groups)
         return names[count:], each
+
+    def _in_turns(self, names: Iterable[str]) -> tuple[list[str], int]:
+        """Orders sequences so that their groups take turns. Also returns the number of groups."""
+        name_of = {self.sequences[name].listed_as: name for name in names}
+        members = groups.by_group(name_of, self.source.group_by or groups.default_pattern(name_of))
+        return [name_of[path] for path in groups.take_turns(members)], len(members)
 
     def _limit_of_tested(self) -> int | None:
         """Returns `clips.max_test_frames` for sequences that are all for testing."""

@@ -176,8 +176,8 @@ def _budget_and_choices(task: FootageTask, choices: Choices, *, quick: bool, is_
         groups = groups.within(choices.test_frames)
     elif not choices.keeps_all:
         groups = replace(groups, max_tested=PLANNED_WINDOWS) if budget.for_fvd else groups.within(budget.test_frames)
-    elif not groups.pattern:
-        groups = replace(groups, least_groups=None)
+    else:
+        groups = replace(groups, prefers_small=True, least_groups=groups.least_groups if groups.pattern else None)
     return budget, replace(
         choices,
         groups=groups,

@@ -45,7 +45,7 @@ def add(draft: Draft) -> None:
         tag, generator = custom.recipe(draft.name, draft.settings() | {"source": draft.source.as_settings()})
         draft.tags.add(tag)
         draft.change(train={"generator": generator})
-    clips, test_frames = draft.clips(spread=not draft.is_application)
+    clips, test_frames = draft.clips(is_plain=not draft.is_application)
     is_estimated = is_sampled(draft.source) and not draft.choices.for_diffusion
     if is_estimated:
         clips = clips.model_copy(update={"skip_short" if draft.choices.keeps_all else "fit_to_shots": True})
@@ -55,7 +55,7 @@ def add(draft: Draft) -> None:
         raise _too_short_error(draft, [*left_out.values()])
     footage = {name: draft.footage[name] for name in planned}
     if not (draft.is_application or has_stills(draft.source)):
-        planned = _within_frame_limit(draft, planned)
+        planned = _within_frame_limits(draft, planned, clips)
     if Path(draft.source.path).is_dir():
         share = len(left_out) / (len(left_out) + len(planned)) + (UNSEEN_DAMAGE if is_estimated else 0)
         clips = clips.model_copy(update={"max_left_out": min(1.0, round(share + new_dataset.MAX_LEFT_OUT, 2))})
@@ -85,16 +85,20 @@ def _plan_all(draft: Draft, clips: params.Clips, test_frames: int) -> tuple[dict
     return planned, left_out
 
 
-def _within_frame_limit(draft: Draft, planned: dict[str, Planned]) -> dict[str, Planned]:
-    """Leaves out sequences in the table of the draft, if either split would have too many frames."""
+def _within_frame_limits(draft: Draft, planned: dict[str, Planned], clips: params.Clips) -> dict[str, Planned]:
+    """Leaves out sequences, or their test frames, in the table of the draft, if either split would have too many."""
     training = {name: own for name, own in planned.items() if name not in draft.tested}
     frames = {name: sum(len(clip) for split, clip in own if split == "train") for name, own in training.items()}
     surplus = set(surplus_sequences(frames, draft.sequences, draft.source.group_by, draft.frame_limit()))
     surplus.update(draft.unscored())
-    if surplus:
-        table = sequence_table.leave_out(draft.name, draft.source.sequences, draft.sequences.values(), surplus)
+    planned = {name: own for name, own in planned.items() if name not in surplus}
+    train_only = draft.unscored_ends(planned)
+    if surplus or train_only:
+        table = sequence_table.apply_limits(
+            draft.name, draft.source.sequences, draft.sequences.values(), unused=surplus, train_only=train_only
+        )
         draft.source = draft.source.model_copy(update={"sequences": table})
-    return {name: own for name, own in planned.items() if name not in surplus}
+    return planned | {name: plan_clips(draft.footage[name], 0, clips, name) for name in train_only}
 
 
 def _complete_plain_model(draft: Draft, planned: dict[str, Planned], *, is_estimated: bool) -> None:

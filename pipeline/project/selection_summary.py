@@ -6,11 +6,13 @@ from pathlib import Path
 from pipeline import params
 from pipeline.errors import format_names, with_unit
 from pipeline.params.extra_maps import INPUT
+from pipeline.params.metrics import MIN_GROUPS
 from pipeline.preprocessing.clips import groups
 from pipeline.preprocessing.clips.planning import Planned
 from pipeline.preprocessing.clips.sources import Footage
 from pipeline.project.choices import ALL_FRAMES
 from pipeline.project.clip_length import TOLERATED_EXCESS
+from pipeline.project.draft import Draft
 from pipeline.project.estimates import bytes_of_test_frame, expected_scoring_time
 from pipeline.project.frame_limit import frames_read
 from pipeline.project.raw_data import sequence_table
@@ -39,24 +41,34 @@ def group_lines(entry: params.Entry, paths: Sequence[str], *, is_guessed: bool) 
         yield "", f"--group-by '{source.group_by}' holds one out, and '*/{source.group_by}' names smaller groups"
 
 
-def scoring_lines(entry: params.Entry, clips: Planned, asked: int | None, *, for_fvd: bool) -> Lines:
-    """Says what the test set costs, and whether it suffices for FVD. `asked`: the value of --test-frames."""
+def scoring_lines(entry: params.Entry, clips: Planned, draft: Draft) -> Lines:
+    """Says what the test set costs, and whether it suffices for FVD and for confidence intervals."""
     lengths = [len(frames) for split, frames in clips if split == "test"]
     if not lengths or entry.application or entry.clips.keep_rest:
         return
     frame_bytes = bytes_of_test_frame(entry.clips.width * entry.clips.height, len(entry.extra_maps), entry.optical_flow)
     space, time = as_bytes(sum(lengths) * frame_bytes), expected_scoring_time(entry, lengths)
     yield "", f"about {space} with the generated videos, and {time} of one CPU core for the default metrics"
+    asked = draft.choices.test_frames
     if asked and asked != ALL_FRAMES and not 1 / TOLERATED_EXCESS <= sum(lengths) / asked <= TOLERATED_EXCESS:
         yield "", f"--test-frames is {asked:,}, but whole clips of the held-out footage give {sum(lengths):,}"
-        if sum(lengths) < asked and getattr(entry.source, "test_groups", None):
-            yield "", "to hold out more, add groups to source.test_groups"
     windows = sum(count_windows(length, int(entry.train.generator.reference)) for length in lengths)
     if windows >= NEEDED_WINDOWS:
         yield "", f"{windows:,} windows of {WINDOW} frames, enough for FVD: add fvd to evaluate.metrics"
-        return
-    yield "", f"too small for FVD: {with_unit(windows, 'window')} of {WINDOW} frames, but it needs {NEEDED_WINDOWS}"
-    if not asked:
+    else:
+        yield "", f"too small for FVD: {with_unit(windows, 'window')} of {WINDOW} frames, but it needs {NEEDED_WINDOWS}"
+        yield from _more_test_frames_lines(draft, sum(lengths))
+    num_groups = len(draft.source.test_groups)
+    if (asked or draft.budget.for_fvd) and 0 < num_groups < MIN_GROUPS:
+        yield "", f"confidence intervals need {MIN_GROUPS} test groups, not {num_groups}: add to source.test_groups"
+
+
+def _more_test_frames_lines(draft: Draft, num_scored: int) -> Lines:
+    asked, for_fvd = draft.choices.test_frames, draft.budget.for_fvd
+    num_held_out = sum(draft.footage[name].num_frames for name in draft.tested)
+    if (asked or for_fvd) and draft.source.test_groups and num_held_out <= TOLERATED_EXCESS * num_scored:
+        yield "", "the test groups have no more frames: add groups to source.test_groups"
+    elif not asked:
         limits = f"the default stays within {MAX_BYTES / 1e9:g} GB and {MAX_SHARE:.0%} of the footage; "
         yield "", f"{limits if for_fvd else ''}--test-frames {FRAMES_FOR_FVD} asks for more"
 

@@ -51,8 +51,8 @@ def show(
         *_label_lines(name, entry),
         *_edge_lines(entry),
         *_extra_map_lines(entry),
-        *_clip_lines(entry, clips, len(planned)),
-        *selection_summary.scoring_lines(entry, clips, draft.choices.test_frames, for_fvd=draft.budget.for_fvd),
+        *_clip_lines(entry, planned),
+        *selection_summary.scoring_lines(entry, clips, draft),
         *selection_summary.unseen_lines(entry, holds_out_videos=bool(draft.tested) and not draft.choices.keeps_all),
         *selection_summary.share_lines(entry, footage, planned),
         *selection_summary.filter_lines(entry),
@@ -212,8 +212,9 @@ def _describe_packing(packing: params.Packing) -> str:
     return f"classes in {packing.classes}{objects}"
 
 
-def _clip_lines(entry: params.Entry, clips: Planned, num_sequences: int) -> Lines:
+def _clip_lines(entry: params.Entry, planned: Mapping[str, Planned]) -> Lines:
     assert isinstance(entry.source, params.Frames | params.VideoFiles)
+    clips = [clip for own in planned.values() for clip in own]
     p, count = entry.clips, sum(split == "train" for split, _ in clips)
     about = "about " if p.fit_to_shots else ""
     yield "training", f"{about}{with_unit(count, 'clip')} of {p.frames} frames, at {p.width}x{p.height}"
@@ -222,7 +223,10 @@ def _clip_lines(entry: params.Entry, clips: Planned, num_sequences: int) -> Line
     if p.keep_rest and p.max_repeated is not None:
         yield "", "fewer if some are frozen: see clips.max_repeated"
     if entry.source.test_frames:
-        of_each = " of each sequence" if num_sequences > 1 else ""
+        num_tested = sum(any(split == "test" for split, _ in own) for own in planned.values())
+        of_each = " of each sequence" if len(planned) > 1 else ""
+        if num_tested < len(planned):
+            of_each = f" of {num_tested} of the {len(planned)} sequences"
         yield "testing", f"{about}the last {entry.source.test_frames} frames{of_each}"
         if p.max_test_frames and (scored := max(p.max_test_frames, p.frames)) < entry.source.test_frames:
             yield "", f"only the first {scored} of them are scored: to score all, remove clips.max_test_frames"

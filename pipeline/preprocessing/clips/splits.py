@@ -14,7 +14,9 @@ from pipeline.runtime.progress import notice
 
 Source = params.Videos | params.Frames | params.FaceForensics
 
-SPLITS: dict[str, TestFrames | None] = {"train": 0, "test": "all", "none": None}
+TRAIN_ONLY = "train_only"
+"""In `source.sequences`, this split ignores `source.test_frames`, which `train` follows."""
+SPLITS: dict[str, TestFrames | None] = {"train": 0, "test": "all", "none": None, TRAIN_ONLY: 0}
 """Value in the table -> test frames. Sequences with None are not used."""
 
 
@@ -81,6 +83,7 @@ def _from_sequence_table(
                 split_of.setdefault(name, "test" if published in tested else "none")
     # A sequence that `source.test_videos` or `source.test_sequences` names is used even if its split is none.
     used = {name: frames for name, frames in default.items() if split_of.get(name) != "none" or frames == "all"}
+    used |= {name: 0 for name, frames in used.items() if split_of.get(name) == TRAIN_ONLY and frames != "all"}
     return {name: "all" if split_of.get(name) == "test" else frames for name, frames in used.items()}
 
 

@@ -3,6 +3,7 @@
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from itertools import islice
+from statistics import median
 
 from pipeline.errors import InputError, format_names
 from pipeline.preprocessing.clips import groups
@@ -24,6 +25,8 @@ class GroupChoice:
     """The most sequences that the budget has test frames for. None = no limit."""
     least_groups: int | None = MANY_GROUPS
     """With fewer groups, none is held out. None = the dataset needs no test split."""
+    prefers_small: bool = False
+    """For other trainers, which use all footage, and whose splits do not change between releases."""
 
     def within(self, test_frames: int) -> "GroupChoice":
         """Returns the choice with as many test sequences as have a whole clip in this many frames, but at least 3."""
@@ -53,7 +56,10 @@ def choose(sizes: Mapping[str, int], choice: GroupChoice, is_usable: Callable[[s
     if choice.least_groups is None or len(members) < choice.least_groups:
         return GroupSplit(pattern, members, [], [])
     most = choice.max_tested or len(sizes)
-    test_groups = _pick_groups(members, sizes, min(most, MAX_GROUPS, max(1, len(members) // MANY_GROUPS)), is_usable)
+    count = min(most, max(1, len(members) // MANY_GROUPS))
+    totals = {group: sum(sizes[path] for path in own) for group, own in sorted(members.items())}
+    pick = _pick_small_groups if choice.prefers_small else _pick_groups
+    test_groups = pick(totals, count, lambda group: any(map(is_usable, members[group])))
     candidates = groups.take_turns({group: members[group] for group in test_groups})
     if len(candidates) > most:
         candidates = [*islice(filter(is_usable, candidates), most)] or candidates[:most]
@@ -71,19 +77,25 @@ def _check_pattern(pattern: str, members: Mapping[str, list[str]]) -> None:
         raise InputError(f"--group-by {pattern} gives only the group {next(iter(members))}, but a split needs two")
 
 
-def _pick_groups(
-    members: Mapping[str, list[str]], sizes: Mapping[str, int], count: int, is_usable: Callable[[str], bool]
-) -> list[str]:
+def _pick_groups(totals: Mapping[str, int], count: int, is_usable: Callable[[str], bool]) -> list[str]:
     """Picks groups by the hashes of their names. It skips those that would take too much of the footage from training.
 
-    If all would, it picks the smallest.
+    If all would, it picks the smallest. `totals`: the size of each group.
     """
-    totals = {group: sum(sizes[path] for path in own) for group, own in members.items()}
     room = MAX_SHARE * sum(totals.values())
     picked: list[str] = []
-    for group in groups.take_turns({group: [group] for group in members}):
-        if len(picked) < count and totals[group] <= room and any(map(is_usable, members[group])):
+    for group in groups.take_turns({group: [group] for group in totals}):
+        if len(picked) < min(count, MAX_GROUPS) and totals[group] <= room and is_usable(group):
             picked.append(group)
             room -= totals[group]
-    by_size = sorted(totals, key=lambda group: (totals[group], group))
-    return sorted(picked) or [next((group for group in by_size if any(map(is_usable, members[group]))), by_size[0])]
+    by_size = sorted(totals, key=totals.__getitem__)
+    return sorted(picked) or [next(filter(is_usable, by_size), by_size[0])]
+
+
+def _pick_small_groups(totals: Mapping[str, int], count: int, is_usable: Callable[[str], bool]) -> list[str]:
+    """Picks evenly among the smaller half of the groups, so that training loses little."""
+    usual = median(totals.values())
+    smaller = [group for group in totals if totals[group] <= usual]
+    spread = [smaller[(2 * n + 1) * len(smaller) // (2 * count)] for n in range(count)]
+    usable = filter(is_usable, dict.fromkeys([*spread, *smaller, *totals]))
+    return sorted([*islice(usable, count)] or spread)

@@ -14,6 +14,7 @@ from pipeline.io.file_order import sort_by_number
 from pipeline.preprocessing.clips import frame_rates, published_splits, raw_files
 from pipeline.preprocessing.clips.published_splits import HELD_OUT
 from pipeline.preprocessing.clips.sources import SourceSequence
+from pipeline.preprocessing.clips.splits import TRAIN_ONLY
 from pipeline.project.raw_data import footage_sample, held_out_groups
 from pipeline.project.raw_data.held_out_groups import GroupChoice
 from pipeline.runtime.progress import notice
@@ -74,14 +75,23 @@ def choose(
     return settings | {"sequences": _write(name, [asdict(row) for row in rows])}
 
 
-def leave_out(name: str, table: str | None, sequences: Iterable[SourceSequence], unused: Collection[str]) -> str:
-    """Gives the `unused` ones of the sequences the split none, because of a limit. Returns `source.sequences`."""
+def apply_limits(
+    name: str,
+    table: str | None,
+    sequences: Iterable[SourceSequence],
+    *,
+    unused: Collection[str],
+    train_only: Collection[str],
+) -> str:
+    """Gives the `unused` sequences the split none, and takes the test frames of others. Returns `source.sequences`."""
     rows = {row["sequence"]: row for row in (tables.read(Path(table), COLUMNS) if table else ())}
     for sequence in sequences:
         split = "test" if sequence.parameters["test_frames"] == "all" else "train"
         row = rows.setdefault(sequence.listed_as, {"sequence": sequence.listed_as, "split": split})
         if sequence.name in unused:
             row |= {"split": "none", "reason": UNSCORED if split == "test" else OVER_LIMIT}
+        elif sequence.name in train_only:
+            row["split"] = TRAIN_ONLY
     return _write(name, [*rows.values()])
 
 
@@ -194,6 +204,7 @@ def describe(table: str) -> Iterator[str]:
         published = f", published as {row['published']}" if row["published"] else ""
         uses = {
             "train": f"for training{published}",
+            TRAIN_ONLY: "only for training, because the others give enough test frames",
             "test": f"for testing{published}",
             "none": f"left out, {row['reason']}",
         }

@@ -88,7 +88,23 @@ def test_test_frames_sets_the_size_of_the_test_split(capsys):
     write(*(f"{name}/{name}{number}.mp4" for name in ("ann", "bob") for number in range(2)), num_frames=120)
     printed = new(capsys, "--group-by '{group}' --test-frames 196")
     assert [row["num_frames"] for row in cut() if row["split"] == "test"] == [49] * 4
-    assert "too small for FVD: 12 windows" in printed
+    assert "too small for FVD: 12 windows" in printed and "intervals need 10 test groups, not 1" in printed
+    assert "the test groups have no more frames" in printed
+
+
+def test_many_videos_of_few_groups_give_only_the_ends_that_are_asked_for(capsys):
+    write(*(f"{group}/{number}.mp4" for group in "ab" for number in range(6)), num_frames=100)
+    assert "the last 20 frames of 4 of the 12 sequences" in new(capsys, "--test-frames 80")
+    tested = [(row["sequence"][0], row["num_frames"]) for row in cut() if row["split"] == "test"]
+    assert tested == [("a", 20), ("a", 20), ("b", 20), ("b", 20)] and len(splits()) == 12
+
+
+def test_a_dataset_for_other_trainers_holds_out_a_small_group(capsys):
+    write("a.mp4", "b.mp4", "d.mp4", num_frames=60)
+    write("c.mp4", num_frames=100)
+    write(*(f"{name}.mp4" for name in "efghij"), num_frames=200)
+    new(capsys, "--clip-frames 20 --group-by '{group}'")
+    assert entry().source.test_groups == ["c"]
 
 
 def test_a_published_split_stays(capsys):

@@ -38,6 +38,12 @@ def test_a_short_video_does_not_limit_the_ends_of_long_ones():
     assert ScoredAmount(4900).at_unequal_ends([9000, 8000, 300], share=0.5) == (4900 - 150) // 2
 
 
+def test_only_as_many_ends_are_scored_as_the_test_set_needs_and_allows():
+    assert ScoredAmount(None).count_ends([40] * 600) == 141
+    assert ScoredAmount(None).count_ends([49] * 100) == 100
+    assert ScoredAmount(None, 2100).count_ends([49] * 100) == 42
+
+
 def test_groups_are_held_out_regardless_of_their_size_but_within_a_fifth():
     sizes = {f"{n}/a.mp4": n for n in range(2000)}
     chosen = held_out_groups.choose(sizes, GroupChoice(), bool).test_groups
