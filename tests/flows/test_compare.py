@@ -12,6 +12,7 @@ from flows.experiments import _sequence_groups
 from pipeline import params, paths
 from pipeline.__main__ import main
 from pipeline.commands.score import other_methods
+from pipeline.errors import InputError
 from pipeline.evaluation.real_clips import RealClip
 from pipeline.io import arrays
 from pipeline.params.file import load
@@ -67,6 +68,16 @@ def test_a_short_or_missing_video_is_named():
     with pytest.raises(SystemExit, match=f"other: results has no video of {name}:"):
         main(["compare", "base", "other=results"])
     assert not Path("reports/base.compare").exists()
+
+
+def test_further_videos_of_a_clip_are_named(capsys):
+    for name in ("results/walk", "results/walk_out", "both/edges/walk", "both/fake/walk"):
+        for t in range(2):
+            visualize.save(Path(f"{name}/{t}.png"), np.zeros((16, 16, 3), np.uint8))
+    other_methods._find_results("other", Path("results"), ["walk"])
+    assert "walk is scored, but not walk_out" in capsys.readouterr().err
+    with pytest.raises(InputError, match="to choose among edges/walk.* fake/walk, name a subfolder"):
+        other_methods._find_results("other", Path("both"), ["walk"])
 
 
 @pytest.mark.parametrize("exported", [range(12), range(3, 10)])

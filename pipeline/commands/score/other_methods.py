@@ -16,6 +16,7 @@ from pipeline.evaluation.real_clips import ReadFrame, RealClip, real_clips
 from pipeline.evaluation.report.comparison import ComparedMethod
 from pipeline.evaluation.scoring import require_weights, score
 from pipeline.evaluation.streamed_clips import frame_reader
+from pipeline.io.video.files import VIDEOS
 from pipeline.params.clips import has_similar_shape
 from pipeline.params.metrics import REAL
 from pipeline.runtime.progress import notice, track
@@ -32,18 +33,9 @@ def scored_clips(dataset: str, given: int) -> list[RealClip]:
 
 def open_folder(label: str, folder: Path, clips: list[RealClip], *, checks_copies: bool) -> ComparedMethod:
     """Opens a method that has no scores yet. Raises InputError if a video is missing, short or of another shape."""
-    files = find_scored_videos(folder)
-    matches = match_names([clip.name for clip in clips], files)
-    # A name may have more text, but not less: WALK_000040 is another clip than WALK_000120.
-    composed = partial(unicodedata.normalize, "NFC")
-    names = {clip: name for clip, name in matches.items() if composed(clip) in composed(name)}
-    if missing := [clip.name for clip in clips if clip.name not in names]:
-        raise InputError(
-            f"{label}: {folder} has no video of {format_names(missing)}: "
-            f"name each result like its exported test clip, as in {missing[0]}.mp4 or {missing[0]}/"
-        )
+    files = _find_results(label, folder, [clip.name for clip in clips])
     paired = {
-        clip.name: _pair(label, clip, ScoredVideo.open(files[names[clip.name]]))
+        clip.name: _pair(label, clip, ScoredVideo.open(files[clip.name]))
         for clip in track(clips, f"opening the videos of {label}", len(clips))
     }
     pairs = [pair for pair, _ in paired.values()]
@@ -52,6 +44,8 @@ def open_folder(label: str, folder: Path, clips: list[RealClip], *, checks_copie
             f"warning: {label}: the videos of {format_names(longer, most=3)} are longer than their clips, "
             "so only their first frames are scored: check that they have the frame rate of the clips"
         )
+    if any(own[0].suffix.lower() in VIDEOS for own in files.values()):
+        notice(f"{label}: lossy video affects the scores, and trained models are scored without it: prefer PNG images")
     if checks_copies:
         warn_of_copies([*paired.values()], f"the videos of {label}")
 
@@ -62,6 +56,29 @@ def open_folder(label: str, folder: Path, clips: list[RealClip], *, checks_copie
     sizes = sorted({"{}x{}".format(*pair.fake.size) for pair in pairs if pair.fake.size != pair.real.size})
     note = "The videos of {} are scaled from {} to {}x{}.".format(label, format_names(sizes), *clips[0].size)
     return ComparedMethod(label, open_video, note=note if sizes else "")
+
+
+def _find_results(label: str, folder: Path, clips: list[str]) -> dict[str, list[Path]]:
+    """Returns the files of the video of each clip. It names further videos of a clip, which may be the true results."""
+    files = find_scored_videos(folder)
+    # A name may have more text, but not less: WALK_000040 is another clip than WALK_000120.
+    names = {clip: name for clip, name in match_names(clips, files).items() if _contains(name, clip)}
+    missing = [clip for clip in clips if clip not in names]
+    clip, used = (missing or clips)[0], set(names.values())
+    others = [name for name in files if name not in used and _contains(name, clip)]
+    choose = "name a subfolder or a quoted pattern, such as 'FOLDER/*_out.mp4'"
+    if missing:
+        advice = f"name each result like its exported test clip, as in {clip}.mp4 or {clip}/"
+        if others:
+            advice = f"to choose among {format_names(others)}, {choose}"
+        raise InputError(f"{label}: {folder} has no video of {format_names(missing)}: {advice}")
+    if others:
+        notice(f"warning: {label}: {names[clip]} is scored, but not {format_names(others)}: to change that, {choose}")
+    return {clip: files[name] for clip, name in names.items()}
+
+
+def _contains(name: str, clip: str) -> bool:
+    return unicodedata.normalize("NFC", clip) in unicodedata.normalize("NFC", name)
 
 
 def _pair(label: str, clip: RealClip, fake: ScoredVideo) -> tuple[Pair, Pairing]:

@@ -20,6 +20,7 @@ from pipeline.evaluation.report import page
 from pipeline.evaluation.report.players import PlayerVideo, real_video_caption, write_videos
 from pipeline.evaluation.report.score_table import WIDTH, TableRow, as_latex, as_lines, score_rows
 from pipeline.io.tables import escape_formula
+from pipeline.params.metrics import BY_KEY, MIN_GROUPS
 from pipeline.training.curves import MAX_POINTS
 from pipeline.training.diagnostics import TEST_LOSS, TEST_WINDOWS
 
@@ -102,8 +103,8 @@ def _notes(methods: Sequence[ComparedMethod], rows: list[TableRow], test: dict[s
     size = f"{test['frames']:,} frames in {with_unit(test['clips'], 'clip')} of {with_unit(num_groups, 'group')}"
     given = f", after {with_unit(test['given_frames'] // test['clips'], 'given frame')} of each clip"
     notes = [f"Scores of {size}{given if test['given_frames'] else ''}."]
-    if num_groups < bootstrap.MIN_GROUPS:
-        notes.append(f"Intervals need at least {bootstrap.MIN_GROUPS} test groups, so any difference may be chance.")
+    if num_groups < MIN_GROUPS:
+        notes.append(f"Intervals need at least {MIN_GROUPS} test groups, so any difference may be chance.")
     else:
         notes.append(
             f"Brackets give the {bootstrap.CONFIDENCE:.0%} interval of the difference from {methods[0].label}, "
@@ -112,6 +113,8 @@ def _notes(methods: Sequence[ComparedMethod], rows: list[TableRow], test: dict[s
         notes += [
             f"{row.metric.label} is not a mean, and has no interval." for row in rows if row.metric and row.metric.pool
         ]
+    if any(row.metric is BY_KEY["resnet_distance"] for row in rows):
+        notes.append("The metric named distance compares ResNet-50 features.")
     notes += [f"For {row.name}, 1 is best." for row in rows if row.metric and row.metric.better == "near 1"]
     for metric in (row.metric for row in rows if row.metric and f"{row.metric.key}_warning" in test):
         notes.append(f"{metric.label} has only {test[f'{metric.key}_samples']} samples, but needs {metric.enough}.")

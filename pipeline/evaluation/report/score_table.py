@@ -16,6 +16,8 @@ WIDTH = 100
 """Of a table in the terminal, in characters."""
 SHORTEST_CELL = 28
 """Cells of this many characters, such as intervals, are never shortened."""
+MAX_DECIMALS = 7
+"""A value near 0 adds no further ones."""
 LATEX_COLUMNS = 3
 """With their intervals, this many metrics fit the width of a page."""
 LATEX_TEXT = {character: f"\\{character}" for character in "&%$#_{}"} | {
@@ -56,7 +58,7 @@ def score_rows(
 ) -> list[TableRow]:
     """Returns a row for each metric that has a value. `columns`: the scores of each method, by their keys.
 
-    `ranked`: mark the best values, and show four digits, with the same decimals in all cells.
+    `ranked`: mark the best values, and give all cells the decimals for four digits of the largest, and two of each.
     """
     rows = []
     for metric in metrics:
@@ -65,7 +67,8 @@ def score_rows(
         if known and ranked:
             best = {"lower": min(known), "higher": max(known), "near 1": min(known, key=lambda value: abs(value - 1))}
             winners = [number for number, value in enumerate(values) if value == best[metric.better]]
-            decimals = max(0, 3 - floor(log10(max(map(abs, known)) or 1)))
+            exponents = [floor(log10(abs(value))) for value in known if value] or [0]
+            decimals = max(0, 3 - max(exponents), min(1 - min(exponents), MAX_DECIMALS))
             cells = [f"{value:.{decimals}f}" if value in known else "–" for value in values]
             rows.append(TableRow(metric.label_and_arrow, cells, winners, metric=metric, decimals=decimals))
         elif known:

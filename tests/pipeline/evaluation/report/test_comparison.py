@@ -8,6 +8,7 @@ import pytest
 
 from pipeline.evaluation.report import comparison
 from pipeline.evaluation.report.comparison import ComparedMethod
+from pipeline.evaluation.report.score_table import score_rows
 
 NAME = r"[1] 50% a_b & \input{x} #$~^<b>-- λβ"
 
@@ -33,6 +34,11 @@ def test_means_get_intervals_and_names_stay_text(tmp_path):
     assert [*clips["method"].unique()] == ["mine", NAME, "'@tie"] and clips["clip"][0] == "'=0" and len(clips) == 36
     assert r"{[1] 50\% a\_b \& \textbackslash{}input\{x\} \#\$" in (out / "comparison.tex").read_text()
     assert "<b>" not in (out / "index.html").read_text()
+
+
+def test_a_large_score_does_not_hide_the_difference_of_small_ones():
+    (row,) = score_rows([{"warping_error": value} for value in (0.02, 0.000021, 0.000024)], ranked=True)
+    assert row.cells == ["0.020000", "0.000021", "0.000024"]
 
 
 def test_nine_groups_get_no_intervals(tmp_path):
