@@ -20,7 +20,7 @@ MAX_BYTES = 10e9
 MAX_SHARE = 0.2
 """The limits of a test set for FVD: its disk space with the generated videos, and its share of the footage."""
 SPARE_ENDS = 1.25
-"""If there are at most this many times the videos that the test set needs, each still gives its end."""
+"""All videos are tested if they exceed the needed number by at most this factor."""
 
 
 def count_windows(num_frames: int, given: int = 1) -> int:
@@ -56,7 +56,7 @@ class ScoredAmount:
         return bisect_left(choices, True, key=lambda each: sum(min(each, length // 2) for length in lengths) > total)
 
     def count_ends(self, lengths: Sequence[int]) -> int:
-        """Returns how many of the videos give their end, which has this length. Each end is at least a whole clip."""
+        """Returns how many videos are tested, if test frames come from their ends. `lengths`: those of the ends."""
         frames, windows = [*accumulate(lengths)], [*accumulate(map(count_windows, lengths))]
         needed = 1 + (bisect_left(frames, self.frames) if self.frames else bisect_left(windows, PLANNED_WINDOWS))
         if len(lengths) <= SPARE_ENDS * needed:

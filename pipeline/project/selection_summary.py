@@ -57,17 +57,25 @@ def scoring_lines(entry: params.Entry, clips: Planned, draft: Draft) -> Lines:
         yield "", f"{windows:,} windows of {WINDOW} frames, enough for FVD: add fvd to evaluate.metrics"
     else:
         yield "", f"too small for FVD: {with_unit(windows, 'window')} of {WINDOW} frames, but it needs {NEEDED_WINDOWS}"
+    if windows < NEEDED_WINDOWS or asked not in (None, ALL_FRAMES):
         yield from _more_test_frames_lines(draft, sum(lengths))
     num_groups = len(draft.source.test_groups)
     if (asked or draft.budget.for_fvd) and 0 < num_groups < MIN_GROUPS:
-        yield "", f"confidence intervals need {MIN_GROUPS} test groups, not {num_groups}: add to source.test_groups"
+        yield "", f"confidence intervals need {MIN_GROUPS} test groups, but source.test_groups has {num_groups}"
 
 
 def _more_test_frames_lines(draft: Draft, num_scored: int) -> Lines:
+    """Names the setting that limits the test set, unless that has the size that --test-frames asks for."""
     asked, for_fvd = draft.choices.test_frames, draft.budget.for_fvd
+    if asked and asked <= TOLERATED_EXCESS * num_scored:
+        return
+    reasons = sequence_table.reasons(draft.source.sequences)
     num_held_out = sum(draft.footage[name].num_frames for name in draft.tested)
-    if (asked or for_fvd) and draft.source.test_groups and num_held_out <= TOLERATED_EXCESS * num_scored:
-        yield "", "the test groups have no more frames: add groups to source.test_groups"
+    scores_all = sequence_table.UNSCORED not in reasons and num_held_out <= TOLERATED_EXCESS * num_scored
+    if draft.source.test_groups and (asked or (for_fvd and scores_all)):
+        yield "", "to hold out more frames, add groups to source.test_groups"
+    elif sequence_table.OVER_LIMIT in reasons and not draft.tested:
+        yield "", "videos beyond --max-frames give no test frames either: raise it, or hold out groups with --group-by"
     elif not asked:
         limits = f"the default stays within {MAX_BYTES / 1e9:g} GB and {MAX_SHARE:.0%} of the footage; "
         yield "", f"{limits if for_fvd else ''}--test-frames {FRAMES_FOR_FVD} asks for more"

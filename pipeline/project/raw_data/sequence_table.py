@@ -83,7 +83,7 @@ def apply_limits(
     unused: Collection[str],
     train_only: Collection[str],
 ) -> str:
-    """Gives the `unused` sequences the split none, and takes the test frames of others. Returns `source.sequences`."""
+    """Writes the split none for `unused` sequences, and train_only for `train_only`. Returns `source.sequences`."""
     rows = {row["sequence"]: row for row in (tables.read(Path(table), COLUMNS) if table else ())}
     for sequence in sequences:
         split = "test" if sequence.parameters["test_frames"] == "all" else "train"
@@ -204,7 +204,7 @@ def describe(table: str) -> Iterator[str]:
         published = f", published as {row['published']}" if row["published"] else ""
         uses = {
             "train": f"for training{published}",
-            TRAIN_ONLY: "only for training, because the others give enough test frames",
+            TRAIN_ONLY: "only for training, without test frames, to limit the test set",
             "test": f"for testing{published}",
             "none": f"left out, {row['reason']}",
         }

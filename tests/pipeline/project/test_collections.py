@@ -88,8 +88,15 @@ def test_test_frames_sets_the_size_of_the_test_split(capsys):
     write(*(f"{name}/{name}{number}.mp4" for name in ("ann", "bob") for number in range(2)), num_frames=120)
     printed = new(capsys, "--group-by '{group}' --test-frames 196")
     assert [row["num_frames"] for row in cut() if row["split"] == "test"] == [49] * 4
-    assert "too small for FVD: 12 windows" in printed and "intervals need 10 test groups, not 1" in printed
-    assert "the test groups have no more frames" in printed
+    assert "too small for FVD: 12 windows" in printed and "source.test_groups has 1" in printed
+    assert "add groups" not in printed
+
+
+@pytest.mark.parametrize("options", ["--gpus 1", "--test-frames 400"])
+def test_the_summary_says_if_only_more_groups_enlarge_the_test_set(capsys, options):
+    write(*(f"{number}.mp4" for number in range(10)), num_frames=49)
+    printed = new(capsys, options)
+    assert "add groups to source.test_groups" in printed and "asks for more" not in printed
 
 
 def test_many_videos_of_few_groups_give_only_the_ends_that_are_asked_for(capsys):
