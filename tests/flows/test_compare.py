@@ -71,12 +71,12 @@ def test_a_short_or_missing_video_is_named():
 
 
 def test_further_videos_of_a_clip_are_named(capsys):
-    for name in ("results/walk", "results/walk_out", "both/edges/walk", "both/fake/walk"):
+    for name in ("results/run", "results/walk", "results/walk_out", "results/catwalk", "both/a/walk", "both/b/walk"):
         for t in range(2):
             visualize.save(Path(f"{name}/{t}.png"), np.zeros((16, 16, 3), np.uint8))
-    other_methods._find_results("other", Path("results"), ["walk"])
-    assert "walk is scored, but not walk_out" in capsys.readouterr().err
-    with pytest.raises(InputError, match="to choose among edges/walk.* fake/walk, name a subfolder"):
+    other_methods._find_results("other", Path("results"), ["run", "walk"])
+    assert "not scored: walk_out; if" in capsys.readouterr().err
+    with pytest.raises(InputError, match="to choose among a/walk.* b/walk, name a subfolder"):
         other_methods._find_results("other", Path("both"), ["walk"])
 
 

@@ -1,5 +1,6 @@
 """Scores the videos of other methods on the test clips of a dataset, exactly as the stage `evaluate` does."""
 
+import re
 import unicodedata
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
@@ -45,7 +46,7 @@ def open_folder(label: str, folder: Path, clips: list[RealClip], *, checks_copie
             "so only their first frames are scored: check that they have the frame rate of the clips"
         )
     if any(own[0].suffix.lower() in VIDEOS for own in files.values()):
-        notice(f"{label}: lossy video affects the scores, and trained models are scored without it: prefer PNG images")
+        notice(f"{label}: if these videos are lossy, that affects their scores: prefer PNG images")
     if checks_copies:
         warn_of_copies([*paired.values()], f"the videos of {label}")
 
@@ -59,26 +60,27 @@ def open_folder(label: str, folder: Path, clips: list[RealClip], *, checks_copie
 
 
 def _find_results(label: str, folder: Path, clips: list[str]) -> dict[str, list[Path]]:
-    """Returns the files of the video of each clip. It names further videos of a clip, which may be the true results."""
+    """Returns the files of each clip's video. Warns if a clip has several videos, because one may be an input."""
     files = find_scored_videos(folder)
     # A name may have more text, but not less: WALK_000040 is another clip than WALK_000120.
-    names = {clip: name for clip, name in match_names(clips, files).items() if _contains(name, clip)}
+    names = {clip: name for clip, name in match_names(clips, files).items() if _composed(clip) in _composed(name)}
     missing = [clip for clip in clips if clip not in names]
-    clip, used = (missing or clips)[0], set(names.values())
-    others = [name for name in files if name not in used and _contains(name, clip)]
+    alternatives = "|".join(re.escape(_composed(clip)) for clip in missing or clips)
+    clip_name = re.compile(rf"(?<![^\W_])({alternatives})(?!\d)")  # 11_000000 is not a video of 1_000000
+    unused = sorted(name for name in files.keys() - names.values() if clip_name.search(_composed(name)))
     choose = "name a subfolder or a quoted pattern, such as 'FOLDER/*_out.mp4'"
     if missing:
-        advice = f"name each result like its exported test clip, as in {clip}.mp4 or {clip}/"
-        if others:
-            advice = f"to choose among {format_names(others)}, {choose}"
+        advice = f"name each result like its exported test clip, as in {missing[0]}.mp4 or {missing[0]}/"
+        if unused:
+            advice = f"to choose among {format_names(unused)}, {choose}"
         raise InputError(f"{label}: {folder} has no video of {format_names(missing)}: {advice}")
-    if others:
-        notice(f"warning: {label}: {names[clip]} is scored, but not {format_names(others)}: to change that, {choose}")
+    if unused:
+        notice(f"warning: {label}: not scored: {format_names(unused)}; if these are the results, {choose}")
     return {clip: files[name] for clip, name in names.items()}
 
 
-def _contains(name: str, clip: str) -> bool:
-    return unicodedata.normalize("NFC", clip) in unicodedata.normalize("NFC", name)
+def _composed(name: str) -> str:
+    return unicodedata.normalize("NFC", name)
 
 
 def _pair(label: str, clip: RealClip, fake: ScoredVideo) -> tuple[Pair, Pairing]:

@@ -17,7 +17,7 @@ WIDTH = 100
 SHORTEST_CELL = 28
 """Cells of this many characters, such as intervals, are never shortened."""
 MAX_DECIMALS = 7
-"""A value near 0 adds no further ones."""
+"""Limits the decimals that one very small value adds to its row."""
 LATEX_COLUMNS = 3
 """With their intervals, this many metrics fit the width of a page."""
 LATEX_TEXT = {character: f"\\{character}" for character in "&%$#_{}"} | {
@@ -58,7 +58,8 @@ def score_rows(
 ) -> list[TableRow]:
     """Returns a row for each metric that has a value. `columns`: the scores of each method, by their keys.
 
-    `ranked`: mark the best values, and give all cells the decimals for four digits of the largest, and two of each.
+    `ranked`: mark the best values, and use the same decimals in a row. Its largest value then has at least four
+    significant digits, and its smallest at least two.
     """
     rows = []
     for metric in metrics:
