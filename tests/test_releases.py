@@ -43,6 +43,7 @@ from tests.support.stored_projects import (
     LABELLED,
     PAIRS,
     PLACE,
+    REFERENCE,
     REFINED,
     STORED,
     STREETS,
@@ -252,6 +253,16 @@ def test_a_stopped_custom_generator_resumes_to_the_stored_weights(project, monke
     worker.call(job, out)
     new, old = (paths.networks(folder) / "generator.safetensors" for folder in (out, paths.stage(CUSTOM.name, "train")))
     assert_close(read_weights(new), read_weights(old), "weights")
+
+
+@pytest.mark.slow
+def test_an_exported_reference_model_gives_the_stored_frames():
+    real, stored = (
+        read_arrays(REFERENCE.folder / paths.stage(REFERENCE.name, stage) / "streets_001190/frames.zip")["rgb"]
+        for stage in ("clips", "synthesize")
+    )
+    model = vid2vid.load(REFERENCE.folder / "exported").with_reference(real[0])
+    assert_close(np.array(list(model.translate(real))), stored, "rgb")
 
 
 def read_arrays(path: Path) -> dict[str, Any]:

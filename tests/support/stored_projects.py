@@ -63,6 +63,7 @@ BASE, TUNED = Stored("0.8.0", "base"), Stored("0.8.0", "tuned", last_stage="data
 PAIRS, FINE = Stored("0.9.0", "pairs"), Stored("0.9.0", "fine", last_stage="dataset")
 REFINED, UPSCALER = Stored("0.10.0", "edges"), Stored("0.10.0", "upscaler")
 CUSTOM = Stored("0.14.0", "custom", last_stage="synthesize")
+REFERENCE = Stored("0.15.0", "reference", last_stage="synthesize")
 STORED = [
     STREETS,
     EDIT,
@@ -89,6 +90,7 @@ STORED = [
     Stored("0.12.0", "colours", last_stage="synthesize"),
     Stored("0.12.0", "face", last_stage="train"),
     CUSTOM,
+    REFERENCE,
 ]
 
 
