@@ -1,5 +1,6 @@
 # Runs `vid2vid server` in a container: docker compose -f docker/compose.yaml up (with a GPU: up gpu)
 # Settings, data and results stay in this checkout, or in another project: PROJECT=/path/to/project docker compose ...
+# Prefect uses SQLite, unless you add compose.postgres.yaml.
 services:
   vid2vid:
     build:
@@ -21,6 +22,10 @@ services:
       - GIT_AUTHOR_EMAIL
       - GIT_COMMITTER_NAME
       - GIT_COMMITTER_EMAIL
+      - PREFECT_SERVER_API_AUTH_STRING  # the password; the server also reads the project's .env
+      - PREFECT_API_AUTH_STRING  # for `exec vid2vid prefect ...`
+      - PREFECT_SERVER_DATABASE_CONNECTION_URL
+      - V2V_REPORTS_URL
       - V2V_MACHINE_DEVICE
       - V2V_MACHINE_THREADS
       - V2V_MACHINE_DEVICES
@@ -29,6 +34,18 @@ services:
       - V2V_MACHINE_WORKERS_PER_GPU
       - V2V_MACHINE_STALL_SECONDS
     init: true
+    restart: unless-stopped
+    healthcheck:  # this address needs no password, and the image has no curl
+      test:
+        - CMD
+        - python
+        - -c
+        - |
+          from http.client import HTTPConnection
+          server = HTTPConnection("127.0.0.1", 4200)
+          server.request("GET", "/api/health")
+          assert server.getresponse().status == 200
+      start_period: 5m
     stop_grace_period: 60s  # time to stop running stages
     shm_size: 8gb  # GPUs that train together exchange data through shared memory
   gpu:

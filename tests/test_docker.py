@@ -1,4 +1,4 @@
-"""Runs lines of the Dockerfile without Docker and without downloads."""
+"""Runs lines of the Dockerfile and checks the Compose files, without Docker and without downloads."""
 
 import os
 import re
@@ -6,8 +6,10 @@ import shlex
 import subprocess
 import sys
 import tomllib
+from http.server import BaseHTTPRequestHandler, HTTPServer
 from importlib.metadata import Distribution, distributions
 from pathlib import Path
+from threading import Thread
 from zipfile import ZipFile
 
 import pytest
@@ -86,6 +88,34 @@ def test_compose_passes_on_credentials_and_all_machine_settings():
     machine = [f"V2V_MACHINE_{name.upper()}" for name in Machine.model_fields]
     assert set(passed) >= {"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", *machine}
     assert set(passed) >= {"GIT_AUTHOR_NAME", "GIT_AUTHOR_EMAIL", "GIT_COMMITTER_NAME", "GIT_COMMITTER_EMAIL"}
+
+
+def test_compose_passes_on_the_settings_of_the_server_only_if_they_are_set():
+    """`NAME=${NAME}` would pass an empty password, which the server refuses."""
+    passed = YAML(typ="safe").load(REPOSITORY / "docker/compose.yaml")["services"]["vid2vid"]["environment"]
+    assert set(passed) >= {"PREFECT_SERVER_API_AUTH_STRING", "PREFECT_SERVER_DATABASE_CONNECTION_URL"}
+    assert "V2V_REPORTS_URL" in passed
+
+
+@pytest.mark.parametrize(("status", "exit_code"), [(200, 0), (503, 1)])
+def test_the_health_check_asks_prefect(status, exit_code):
+    class Prefect(BaseHTTPRequestHandler):
+        def do_GET(self):
+            self.send_response(status if self.path == "/api/health" else 401)
+            self.end_headers()
+
+    service = YAML(typ="safe").load(REPOSITORY / "docker/compose.yaml")["services"]["vid2vid"]
+    with HTTPServer(("127.0.0.1", 0), Prefect) as server:
+        Thread(target=server.handle_request, daemon=True).start()
+        code = service["healthcheck"]["test"][-1].replace("4200", str(server.server_port))
+        assert subprocess.run([sys.executable, "-c", code], capture_output=True).returncode == exit_code
+
+
+def test_postgres_has_no_default_password_and_no_published_port():
+    services = YAML(typ="safe").load(REPOSITORY / "docker/compose.postgres.yaml")["services"]
+    password = services["postgres"]["environment"]["POSTGRES_PASSWORD"]
+    assert password.startswith("${POSTGRES_PASSWORD:?") and "ports" not in services["postgres"]
+    assert [services[name]["environment"]["PGPASSWORD"] for name in ("vid2vid", "gpu")] == [password, password]
 
 
 def test_the_image_has_the_programs_of_a_synced_run():
