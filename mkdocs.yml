@@ -43,6 +43,7 @@ nav:
   - Operations:
       - docs/guide/gpu-and-servers.md
       - docs/guide/projects.md
+      - docs/guide/server.md
       - docs/guide/failures.md
   - Applications:
       - docs/guide/edits.md

@@ -28,7 +28,7 @@ from tests.support.untrained import save_untrained
 
 NOT_IN_THE_CODE = re.compile(
     r"(backends|losses|generators)/\w+\.py|.*/(farneback|brightness)\.py|pipeline\.py"  # files of the reader
-    r"|KillWait|sep_testlist.txt|spatial_correlation_sampler"  # names in other programs
+    r"|KillWait|pg_trgm|sep_testlist.txt|spatial_correlation_sampler"  # names in other programs
     r"|\w+_k|first_changed|(fvd|pck)_(network|size|window)"  # keys that the code puts together
 )
 

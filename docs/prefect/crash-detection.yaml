@@ -5,7 +5,7 @@ description: "A killed process cannot report its end: after 90 seconds without a
 trigger:
   type: event
   posture: Proactive
-  after: [prefect.flow-run.heartbeat]
+  after: [prefect.flow-run.Submitting, prefect.flow-run.heartbeat]
   expect:
     - prefect.flow-run.heartbeat
     - prefect.flow-run.Completed
