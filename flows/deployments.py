@@ -18,7 +18,7 @@ from prefect.exceptions import CancelledRun, FailedRun, TerminationSignal
 from prefect.runtime import flow_run
 from prefect.states import Cancelled, Completed, Failed
 
-from flows import driver, environment, recomputing, stage_flow, stage_locks
+from flows import driver, environment, recomputing, run_queue, stage_flow, stage_locks
 from flows.artifacts import Artifacts
 from flows.logged_run import DRY_RUN, SUPERSEDED, TRIAL, logged
 from flows.run_display import RunDisplay
@@ -27,8 +27,9 @@ from pipeline import paths
 from pipeline.engine import final_messages
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target, all_up_to, with_upstream
-from pipeline.errors import InputError, with_unit
+from pipeline.errors import InputError, Interrupted, with_unit
 from pipeline.io.manifest import Row
+from pipeline.params.file import load
 from pipeline.runtime import log, subprocesses
 
 P = ParamSpec("P")
@@ -125,11 +126,11 @@ def run_up_to(
             try:
                 targets = [Target(stage, dataset) for stage in stages]
                 state = _run(targets, Path(path) if path else None, display, trial=trial, **options)
+            except (TerminationSignal, Interrupted):
+                state = Cancelled(message=CANCELLED)
             except InputError as error:
                 log.error(error)
                 state = Failed(message=str(error))
-            except TerminationSignal:
-                state = Cancelled(message=CANCELLED)
             ending.result = "Succeeded" if state.name in ("Completed", DRY_RUN, TRIAL) else str(state.name)
     finally:
         if display.flow_run:
@@ -167,17 +168,19 @@ def _run(
     allow_training: bool = True,
 ) -> State[Any]:
     dataset = targets[0].dataset
-    driver.check_options(dataset, path, recompute, dry=dry, trial=trial, sync=sync)
-    if dry:
+    if dry:  # it changes nothing, so it does not wait
+        driver.check_options(dataset, path, recompute, dry=True, trial=trial, sync=sync)
         count = driver.show_dry_run(
             targets, recomputing.with_request(recompute, targets), allow_training=allow_training
         )
         return Completed(name=DRY_RUN, message=f"{with_unit(count, 'stage')} would run")
-    if not sync:  # the pull may bring the dataset
-        driver.add_missing(dataset, path)
-    subprocesses.terminate_when(display.cancelled.is_set)
-    deployment = f"{flow_run.flow_name}/{dataset}"
-    with stage_locks.taking_turn(deployment, f"an earlier run of {deployment}"):
+    on_sigterm = signal.signal(signal.SIGTERM, lambda *_: display.cancelled.set())
+    with run_queue.taking_turn(dataset, f"{flow_run.flow_name}/{dataset}", display):
+        signal.signal(signal.SIGTERM, on_sigterm)
+        subprocesses.terminate_when(display.cancelled.is_set)
+        driver.check_options(dataset, path, recompute, dry=False, trial=trial, sync=sync)
+        if not sync:  # the pull may bring the dataset
+            driver.add_missing(dataset, path)
         if trial:
             return _rehearse([target.stage for target in targets], dataset, display)
         if recompute:
@@ -244,7 +247,9 @@ def _rehearse(stages: list[str], dataset: str, display: RunDisplay) -> State[Any
     """Runs a trial, and shows its table and its page."""
     from pipeline.engine.trial import command
 
-    findings = command.run(dataset, stages, log.say)
+    with ExitStack() as gpus:
+        run_queue.when_free(lambda: gpus.enter_context(run_queue.holding_gpus(load(paths.PARAMS).machine)), display)
+        findings = command.run(dataset, stages, log.say)
     log.say("\n".join(findings.lines()))
     columns = findings.columns()
     rows: list[Row] = [dict(zip_longest(columns, row[: len(columns)], fillvalue="")) for row in findings.rows()]

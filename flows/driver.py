@@ -90,7 +90,7 @@ class PreparedRun:
 
     @contextmanager
     def running(self) -> Iterator[None]:
-        """Starts the workers and DVC for the block, in which `run_stage` can be called.
+        """Starts the workers and DVC for the block, which calls `record_scans` and then `run_stage`.
 
         Raises InputError first if a stage that has work to do would stop.
         """
@@ -98,12 +98,15 @@ class PreparedRun:
             with _preflight_in_worker(self.steps, self.all_params):
                 recorder = self._recorder
             try:
-                if project_has_stage(SCAN):
-                    for dataset in sorted({step.target.dataset for step in self.steps}):
-                        recorder.record(Target(SCAN, dataset))
                 yield
             finally:
                 recorder.write()
+
+    def record_scans(self) -> None:
+        """Records the lists of raw files, which the first stages read."""
+        if project_has_stage(SCAN):
+            for dataset in sorted({step.target.dataset for step in self.steps}):
+                self._recorder.record(Target(SCAN, dataset))
 
     def run_stage(
         self, step: StageForecast, server: str = "", parent: "RunDisplay | None" = None, cancelled: Event | None = None

@@ -4,7 +4,7 @@ import logging
 import sys
 from pathlib import Path
 
-from flows import driver, environment, recomputing, stage_locks
+from flows import driver, environment, recomputing, run_queue, stage_locks
 from flows.logged_run import SUPERSEDED, RunEnding, logged
 from flows.scheduler import Scheduler
 from pipeline import paths
@@ -47,13 +47,13 @@ def run(
     if trial:
         from pipeline.engine.trial import command  # a run with nothing to do must not wait for its imports
 
-        with using_device(device):
+        with using_device(device), run_queue.registered(dataset, "vid2vid run --trial"):
             return command.run(dataset, stages).show()
     with logged(dataset) as ending:
         if not sync:
             driver.add_missing(dataset, path)  # what it writes must not depend on --device
         to_continue = SAME_COMMAND
-        with using_device(device):
+        with using_device(device), run_queue.registered(dataset, "vid2vid run"):
             if recompute:
                 recomputing.save_request(recompute, targets, allow_training=allow_training)
                 options = (f" --stage {stage}" if stage else "") + (f" --device {device}" if device else "")

@@ -60,6 +60,7 @@ class RunDisplay(logging.Handler):
         self.cancelled = Event()
         self.trainings: dict[str, TrainingView] = {}
         """The trainings that this run shows, by their names."""
+        self._waiting_for: dict[Target | None, str] = {}
         self._artifacts: Artifacts | None = None
         self._updates: deque[Callable[[], None]] = deque()
         self._records: deque[logging.LogRecord] = deque(maxlen=MAX_WAITING_RECORDS)
@@ -73,6 +74,7 @@ class RunDisplay(logging.Handler):
 
     def add_child(self, target: Target, child: "RunDisplay") -> list["RunDisplay"]:
         """Adds a node to the run graph. Returns its nearest upstream nodes, where its arrows start."""
+        self.show_waiting(target, "")
         started = set(self.children)
         ancestors = started & self.upstream.get(target, started)
         indirect = {earlier for ancestor in ancestors for earlier in self.upstream.get(ancestor, ())}
@@ -86,6 +88,14 @@ class RunDisplay(logging.Handler):
     def show(self, method: Callable[..., None], *arguments: Any, **named: Any) -> None:
         """Queues a call of a method of `Artifacts`."""
         self._updates.append(lambda: method(self._own_artifacts(), *arguments, **named))
+
+    def show_waiting(self, stage: Target | None, holder: str) -> None:
+        """Shows what a stage, or the whole run, waits for. An empty `holder` ends the wait."""
+        if holder != self._waiting_for.get(stage, ""):
+            self._waiting_for[stage] = holder
+            if holder:
+                log.say(f"{stage or self._title} is waiting for {holder}")
+            self._updates.append(self._rename)
 
     def end_training(self, name: str) -> None:
         """Shows a training for the last time."""
@@ -175,6 +185,12 @@ class RunDisplay(logging.Handler):
 
     def _set_state(self, state: State[Any]) -> None:
         self._client.set_flow_run_state(self.flow_run, state, force=True)
+
+    def _rename(self) -> None:
+        """Puts the wait in the run's name. A state of its own could overwrite a cancellation."""
+        holder = next(filter(None, self._waiting_for.copy().values()), "")
+        name = f"{self._title} (waiting for {holder})" if holder else self._title
+        self._client.update_flow_run(self.flow_run, name=name)
 
     def _poll(self) -> None:
         state = self._client.read_flow_run(self.flow_run).state

@@ -10,12 +10,14 @@ from contextlib import nullcontext
 from threading import Event, Lock
 from typing import TYPE_CHECKING, Literal, NamedTuple
 
+from flows import run_queue
 from flows.driver import PreparedRun
 from flows.stage_locks import FilesInUse
 from pipeline.engine import final_messages
 from pipeline.engine.cache import stage_outputs
 from pipeline.engine.dry_run import StageForecast, table
 from pipeline.engine.plan import uses_gpus
+from pipeline.engine.runner import StageSummary
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target, with_upstream
 from pipeline.engine.unused_stages import is_unused
@@ -26,8 +28,6 @@ if TYPE_CHECKING:
     from flows.run_display import RunDisplay
 
 MAX_ERROR_LINES = 20
-BUSY_RETRIES, BUSY_SECONDS = 60, 5.0
-"""Number of retries, and the delay between them, if a deployment finds the files of a stage locked."""
 
 
 class StageEnding(NamedTuple):
@@ -81,6 +81,7 @@ class Scheduler:
         for line in filter(None, map(table.rerun_message, steps)):
             log.say(line)
         with self._prepared.running():
+            run_queue.when_free(self._prepared.record_scans, self._deployment)
             if self._deployment or self._params.machine.device == "cuda":
                 self._run_in_threads(steps)
             else:  # parallel stages would share the same cores, and mix their output
@@ -119,21 +120,19 @@ class Scheduler:
         finally:
             self._has_ended[step.target].set()
 
-    def _run_when_free(self, step: StageForecast, retries: int = 0) -> StageEnding:
+    def _run_when_free(self, step: StageForecast) -> StageEnding:
         """Runs a stage once its GPUs and files are free. Its subflow starts only then."""
         stage, dataset = step.target
-        try:
-            with self._gpus if step.missing and uses_gpus(STAGES[stage], dataset, self._params) else nullcontext():
-                if self._cancelled.is_set():
-                    raise Interrupted
-                summary = self._prepared.run_stage(step, self._server, self._deployment, self._cancelled)
-        except FilesInUse as error:
-            if retries == BUSY_RETRIES or not self._deployment:
-                raise
-            if retries == 0:
-                log.say(f"{step.target} is waiting for its files: {error}")
-            self._cancelled.wait(BUSY_SECONDS)
-            return self._run_when_free(step, retries + 1)
+        needs_gpus = bool(step.missing) and uses_gpus(STAGES[stage], dataset, self._params)
+
+        def attempt() -> StageSummary | None:
+            if self._cancelled.is_set():
+                raise Interrupted
+            with run_queue.holding_gpus(self._params.machine) if needs_gpus and self._deployment else nullcontext():
+                return self._prepared.run_stage(step, self._server, self._deployment, self._cancelled)
+
+        with self._gpus if needs_gpus else nullcontext():
+            summary = run_queue.when_free(attempt, self._deployment, step.target)
         if summary and summary.failed:
             return StageEnding("failed", summary.counts(), "\n".join(summary.errors().splitlines()[-MAX_ERROR_LINES:]))
         return StageEnding("ran" if summary else "unchanged", summary.counts() if summary else "", table.why(step))

@@ -9,14 +9,14 @@ import os
 import signal
 import sys
 from collections.abc import Callable
-from contextlib import nullcontext
+from contextlib import AbstractContextManager, nullcontext
 from itertools import pairwise
 from threading import Event
 from typing import TYPE_CHECKING
 
 import psutil  # type: ignore[import-untyped]
 
-from flows import environment, stage_locks
+from flows import environment, run_queue, stage_locks
 from pipeline import paths
 from pipeline.engine.stages import SCAN, STAGES, require_stage
 from pipeline.engine.targets import Target, with_upstream
@@ -40,7 +40,10 @@ def run_command(stage: str, dataset: str) -> int:
     abandoned = watch_dvc()
     try:
         if stage == SCAN:
-            with stage_locks.file_lock(paths.files_table(dataset), WAIT_SECONDS) if parents else nullcontext():
+            with (
+                _registered(dataset),
+                stage_locks.file_lock(paths.files_table(dataset), WAIT_SECONDS) if parents else nullcontext(),
+            ):
                 return _scan(dataset)
         require_stage(stage)
         if torchrun.this_process().rank > 0:  # started by torchrun; only process 0 writes results
@@ -82,6 +85,7 @@ def _run_stage(target: Target, abandoned: Callable[[], bool], *, is_under_dvc: b
         with (
             outputs.clean_up_on_signals(),
             torchrun.failing_together(paths.store() / "tmp"),
+            _registered(target.dataset),
             stage_locks.using_workspace() if stage_locks.DVC_TMP.parent.is_dir() else nullcontext(),
             stage_locks.file_lock(target.folder, WAIT_SECONDS) if is_under_dvc else nullcontext(),
         ):
@@ -226,6 +230,12 @@ def _processes_of_dvc() -> list[psutil.Process]:
     parents = psutil.Process().parents() if "DVC_STAGE" in os.environ else []
     in_shell = bool(parents) and parents[0].cmdline()[-2:-1] == ["-c"]  # DVC may run `sh -c COMMAND`
     return list(parents[: 1 + in_shell])
+
+
+def _registered(dataset: str) -> AbstractContextManager[object]:
+    """Makes deployments wait for this command. Under DVC, they also wait for its later stages."""
+    parents = _processes_of_dvc()
+    return run_queue.registered(dataset, "vid2vid stage", dvc=parents[-1] if parents else None)
 
 
 def watch_dvc() -> Callable[[], bool]:

@@ -29,7 +29,15 @@ HANDOVER_SECONDS = 10.0
 """`dvc repro` lists its files before its stage has started and taken the file lock. This is the time for that."""
 
 
-class FilesInUse(InUse):
+class Busy(InUse):
+    """Something that a run needs is in use. A deployment waits for the `holder`, and other runs show the message."""
+
+    def __init__(self, holder: str, message: str = "") -> None:
+        super().__init__(message or holder)
+        self.holder = holder
+
+
+class FilesInUse(Busy):
     """Another run or DVC command has locked files of a stage."""
 
 
@@ -112,7 +120,8 @@ def claiming(
             try:
                 held.enter_context(file_lock(target.folder))
             except InUse:
-                raise FilesInUse(f"another run computes {target}: wait for that to end, or cancel it") from None
+                message = f"another run computes {target}: wait for that to end, or cancel it"
+                raise FilesInUse(f"another run of {target}", message) from None
             _write_claims([*(claim for claim in _read_claims() if claim not in ended), *own])
         try:
             yield
@@ -134,22 +143,23 @@ def _ended_conflicts(own: list[Claim]) -> list[Claim]:
 
 
 def _busy_error(claim: Claim) -> FilesInUse:
+    path = os.path.relpath(claim.path)
     return FilesInUse(
-        f"{os.path.relpath(claim.path)} is busy, it is being used by process {claim.pid} ({claim.cmd}): "
-        "wait for that to end, or cancel it"
+        f"{path}, which process {claim.pid} uses",
+        f"{path} is busy, it is being used by process {claim.pid} ({claim.cmd}): wait for that to end, or cancel it",
     )
 
 
 def _is_alive(of_process: list[Claim]) -> bool:
     pid, command = of_process[0].pid, of_process[0].cmd
     if of_process[0].is_own:
-        return _is_locked(Target(*command.removeprefix(OWN_COMMAND).split("@")).folder)
+        return is_locked(Target(*command.removeprefix(OWN_COMMAND).split("@")).folder)
     with suppress(psutil.Error):  # it is a command of DVC; another program may have its id now
         if pid != os.getpid() and _has_command(pid, command):
             return True
     # For DVC on another machine, check the file lock of its stage. An output is the stage's folder, or a file in it.
     outputs = [Path(os.path.relpath(claim.path)) for claim in of_process if claim.mode == "write"]
-    return any(_is_locked(folder) for output in outputs for folder in (output, output.parent))
+    return any(is_locked(folder) for output in outputs for folder in (output, output.parent))
 
 
 def _has_command(pid: int, command: str) -> bool:
@@ -157,8 +167,8 @@ def _has_command(pid: int, command: str) -> bool:
     return " ".join(psutil.Process(pid).cmdline()).endswith(command.rpartition(" ")[2])
 
 
-def _is_locked(folder: Path) -> bool:
-    with suppress(InUse), file_lock(folder):
+def is_locked(path: Path) -> bool:
+    with suppress(InUse), file_lock(path):
         return False
     return True
 

@@ -26,6 +26,10 @@ class Run:
         assert state is not None
         return state
 
+    def name(self) -> str:
+        with get_client(sync_client=True) as client:
+            return client.read_flow_run(self.id).name
+
     def final_state(self) -> State[Any]:
         wait_for(lambda: self.state().is_final())
         return self.state()
@@ -71,8 +75,8 @@ class Run:
         return (process.info["environ"] or {}).get("PREFECT__FLOW_RUN_ID") == str(self.id)
 
 
-def start(**parameters: object) -> Run:
-    run = run_deployment(f"preprocess/{DATASET}", parameters=parameters, timeout=0)
+def start(flow: str = "preprocess", **parameters: object) -> Run:
+    run = run_deployment(f"{flow}/{DATASET}", parameters=parameters, timeout=0)
     assert isinstance(run, FlowRun)
     return Run(run.id)
 

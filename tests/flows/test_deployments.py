@@ -3,15 +3,18 @@
 import logging
 from collections.abc import Iterator
 from functools import partial
+from threading import Event
 from typing import Any
 from unittest.mock import MagicMock
 
 import psutil
 import pytest
+from prefect import Flow
 from prefect.client.orchestration import get_client
 from prefect.client.schemas.sorting import FlowRunSort
-from prefect.states import Cancelling, Crashed
+from prefect.states import Cancelling, Crashed, Submitting
 
+from flows import environment
 from flows.deployments import _rehearse, preprocess
 from flows.run_deployments import FINAL_STATES
 from tests.conftest import change_params
@@ -55,7 +58,9 @@ def shows_running_clips(run: Run) -> bool:
 @pytest.fixture(scope="module")
 def ended(server: Server) -> dict[str, Run]:
     """The server needs 90 seconds to notice a kill. So these runs come first, and their states are looked at last."""
-    runs = {}
+    with get_client(sync_client=True) as client:
+        runs = {"submitting": Run(client.create_flow_run(Flow(lambda: None, "lost"), tags=[environment.TAG]).id)}
+        client.set_flow_run_state(runs["submitting"].id, Submitting())
     for name, (end, _) in ENDINGS.items():
         write_slow_clip(server.project)
         try:
@@ -138,21 +143,31 @@ def test_a_dry_run_changes_nothing_and_a_recomputation_counts_unusable_videos(se
 
 
 @pytest.mark.server
-def test_runs_for_the_same_data_set_wait_for_each_other(served: Project) -> None:
+def test_runs_wait_for_all_others_of_their_dataset_and_can_be_cancelled(served: Project) -> None:
     write_slow_clip(served)
     repro = served.start("dvc", "repro", TRAINING_DATA)
     wait_for_slow_clip(served)
-    runs = [start(), start()]  # the server may begin with either
+    params = served.root / "params.yaml"
+    before = params.read_text()
+    waiting, cancelled = start(), start("evaluate", recompute="clips")
+    names = [f"{flow} {DATASET} (waiting for dvc repro, process {repro.pid})" for flow in ("preprocess", "evaluate")]
+    wait_for(lambda: [waiting.name(), cancelled.name()] == names, message=lambda: waiting.name() + cancelled.name())
+    processes = cancelled.processes()
+    cancel(cancelled)
+    assert_ended(processes, 60)
+    assert (state_of(cancelled), cancelled.name()) == ("CANCELLED", f"evaluate {DATASET}")
+    assert waiting.graph() == {} and params.read_text() == before
 
-    def logs() -> str:
-        return str([run.logs() for run in runs])
-
-    wait_for(lambda: "is waiting for its files" in logs() and "waiting for an earlier run" in logs())
-    assert [run.graph() for run in runs] == [{}, {}]
     (served.root / "go").touch()
     _, errors = repro.communicate()
     assert repro.returncode == 0, errors
-    assert [run.final_state().type.value for run in runs] == ["COMPLETED", "COMPLETED"]
+    assert waiting.final_state().is_completed() and waiting.name() == f"preprocess {DATASET}"
+    assert not {CLIPS, SEGMENTATION, OPTICAL_FLOW, TRAINING_DATA} & set(waiting.stages())  # DVC has run them all
+
+
+@pytest.mark.server
+def test_a_run_that_is_killed_before_its_first_heartbeat_is_shown_as_crashed(ended: dict[str, Run]) -> None:
+    wait_for(lambda: state_of(ended["submitting"]) == "CRASHED")
 
 
 @pytest.mark.server
@@ -219,7 +234,7 @@ def test_sigterm_of_vid2vid_run_is_shown_as_cancelled(served: Project) -> None:
 def test_a_trial_ends_in_a_state_that_triggers_no_training(monkeypatch: pytest.MonkeyPatch) -> None:
     findings = MagicMock(failures=[], summary=lambda: "No faults")
     monkeypatch.setattr("pipeline.engine.trial.command.run", lambda *_: findings)
-    state = _rehearse(["dataset"], DATASET, MagicMock())
+    state = _rehearse(["dataset"], DATASET, MagicMock(cancelled=Event()))
     assert state.is_completed() and state.name == "Trial" and state.name in FINAL_STATES
 
 
