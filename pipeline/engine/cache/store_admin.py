@@ -51,6 +51,11 @@ def prune(unfinished: bool = False) -> None:
     except TimeoutError as error:
         raise InputError(f"{error}: nothing was removed; wait for it to end") from None
     print(f"{len(removed)} results removed, {len(stored) - len(removed)} kept")
+    if removed:
+        print(
+            "DVC's cache keeps the same files for earlier versions, so their disk space is not free yet. "
+            "To delete those versions from it:\n  dvc gc --workspace"
+        )
     if phases:
         print(f"the states of {len(phases)} phases removed: a training run with changed settings now begins anew")
     if interrupted:
