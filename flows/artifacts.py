@@ -1,7 +1,6 @@
 """Tables, links to web pages, and trainings that the Prefect UI shows beside a run."""
 
 import json
-import os
 import re
 import time
 from pathlib import Path
@@ -71,7 +70,7 @@ class Artifacts:
     def show_link(self, name: tuple[str, ...], text: str, folder: Path) -> None:
         """Links to the page in this folder on the reports server, or to the file if there is no such server."""
         page = folder / "index.html"
-        server = os.environ.get(environment.REPORTS_URL)
+        server = environment.with_dotenv().get(environment.REPORTS_URL)
         if server:
             link = f"{server.rstrip('/')}/{page.relative_to(paths.REPORTS).as_posix()}"
         else:

@@ -2,11 +2,13 @@
 
 from collections.abc import Iterator
 from contextlib import contextmanager
+from typing import Any
 
 import httpx
 from prefect.client.orchestration import SyncPrefectClient, get_client
-from prefect.settings import temporary_settings
+from prefect.settings import get_current_settings, temporary_settings
 
+from flows import environment
 from pipeline.errors import one_line
 
 IMPATIENT = {"client.max_retries": 1, "api.request_timeout": 10.0, "client.server_version_check_enabled": False}
@@ -17,9 +19,14 @@ IMPATIENT = {"client.max_retries": 1, "api.request_timeout": 10.0, "client.serve
 def client(url: str) -> Iterator[SyncPrefectClient]:
     """Yields a client for the server at `url`.
 
-    The password, the key and the certificates are those of Prefect's settings.
+    The password, the key and the certificates are those of Prefect's settings. If these have only the server's
+    password, it is sent to a server on this machine, but never to another one.
     """
-    with temporary_settings({"api.url": url, **IMPATIENT}), get_client(sync_client=True) as connected:
+    settings = get_current_settings()
+    overrides: dict[Any, Any] = {"api.url": url, **IMPATIENT}
+    if not (settings.api.auth_string or settings.api.key) and environment.is_loopback(httpx.URL(url).host):
+        overrides["api.auth_string"] = settings.server.api.auth_string
+    with temporary_settings(overrides), get_client(sync_client=True) as connected:
         yield connected
 
 
@@ -41,7 +48,7 @@ def describe_error(url: str, error: BaseException) -> str:
         return f"the Prefect server at {url} cannot be used ({one_line(error)})"
     if error.response.status_code in (httpx.codes.UNAUTHORIZED, httpx.codes.FORBIDDEN):
         return (
-            f"the Prefect server at {url} refuses the password (set PREFECT_API_AUTH_STRING to USER:PASSWORD, "
+            f"the Prefect server at {url} refuses the password (set {environment.CLIENT_PASSWORD} to USER:PASSWORD, "
             "or PREFECT_API_KEY)"
         )
     hint = "" if "/api" in url else " (its address must end in /api)"

@@ -4,7 +4,9 @@ import os
 import sys
 import tomllib
 import urllib.request
+from functools import reduce
 from http.client import HTTPException
+from ipaddress import ip_address
 from pathlib import Path
 from typing import Any
 
@@ -25,6 +27,9 @@ DEFAULT_OWNER_URL = "http://127.0.0.1:4201/.project"
 
 REPORTS_URL = "V2V_REPORTS_URL"
 """Where `make server` serves reports/."""
+
+SERVER_PASSWORD, CLIENT_PASSWORD = "PREFECT_SERVER_API_AUTH_STRING", "PREFECT_API_AUTH_STRING"
+"""USER:PASSWORD, which the server requires, and which clients send."""
 
 THIS_MACHINE = ("127.0.0.1", "localhost")
 
@@ -75,11 +80,17 @@ def variables(**more: str) -> dict[str, str]:
 
 
 def api_urls() -> list[str]:
-    """Returns the addresses in Prefect's settings: environment, .env, prefect.toml, pyproject.toml, active profile.
+    """Returns the addresses in Prefect's settings, and then the default. Prefect uses the first."""
+    return [*configured(API_URL, "api.url"), DEFAULT_API_URL]
 
-    Prefect uses the first. It is not asked itself, because importing it would add seconds to every stage.
+
+def configured(variable: str, key: str) -> list[str]:
+    """Returns the values of a Prefect setting in: environment or .env, prefect.toml, pyproject.toml, active profile.
+
+    `key` is its name in the TOML files. Prefect is not asked itself, because it reads its settings only once, when it
+    is imported, and that would add seconds to every stage.
     """
-    variables = {**dotenv_values(".env"), **os.environ}
+    variables = with_dotenv()
     home = Path(os.environ.get("PREFECT_HOME", "~/.prefect")).expanduser()
     files = [_toml(Path("prefect.toml")), _toml(Path("pyproject.toml")).get("tool", {}).get("prefect", {})]
     places = [variables.get("PREFECT_PROFILES_PATH"), *(file.get("profiles_path") for file in files)]
@@ -89,8 +100,22 @@ def api_urls() -> list[str]:
         notice(f"warning: {problem}")
         profiles = {}
     profile = profiles.get("profiles", {}).get(os.environ.get("PREFECT_PROFILE") or profiles.get("active"), {})
-    urls = [variables.get(API_URL), *(file.get("api", {}).get("url") for file in files), profile.get(API_URL)]
-    return [str(url) for url in (*urls, DEFAULT_API_URL) if url is not None]
+    in_files = [reduce(lambda table, name: (table or {}).get(name), key.split("."), file) for file in files]
+    return [str(value) for value in (variables.get(variable), *in_files, profile.get(variable)) if value is not None]
+
+
+def with_dotenv() -> dict[str, str | None]:
+    """Returns the variables of .env, overridden by those of the environment."""
+    with as_input_error(".env: cannot be read as UTF-8 text"):
+        return {**dotenv_values(".env"), **os.environ}
+
+
+def is_loopback(host: str) -> bool:
+    """Returns whether only this machine can reach a server with this name or address."""
+    try:
+        return ip_address(host).is_loopback
+    except ValueError:
+        return host.lower() == "localhost"
 
 
 def _toml(path: Path) -> dict[str, Any]:
@@ -104,7 +129,7 @@ def url_for_display() -> str:
     The default one is used only if it is running, and if no other project has started it.
     """
     url = api_urls()[0]
-    if url != DEFAULT_API_URL or API_URL in {**dotenv_values(".env"), **os.environ}:
+    if url != DEFAULT_API_URL or API_URL in with_dotenv():
         return url
     if not server_answers(url):
         return ""

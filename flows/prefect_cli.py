@@ -2,9 +2,13 @@
 
 Prefect begins most transactions as DEFERRED. If one reads and then writes while another writes, SQLite does not wait:
 it fails at once with "database is locked". An IMMEDIATE transaction waits for its turn.
+
+The process ends when its stdin closes, so it does not keep the port after `vid2vid server` was killed.
 """
 
+import os
 import runpy
+from threading import Thread
 from typing import Any
 
 from prefect.server.database.configurations import AioSqliteConfiguration
@@ -16,6 +20,13 @@ def _begin_immediate(self: Any, session: Any, with_for_update: bool = False) -> 
     return _begin_transaction(self, session, with_for_update=True)
 
 
+def _exit_when_stdin_closes() -> None:
+    while os.read(0, 1):
+        continue
+    os._exit(1)
+
+
 if __name__ == "__main__":
+    Thread(target=_exit_when_stdin_closes, daemon=True).start()
     AioSqliteConfiguration.begin_transaction = _begin_immediate
     runpy.run_module("prefect", run_name="__main__")

@@ -5,6 +5,7 @@ Data sets that are added later get theirs within seconds.
 """
 
 import asyncio
+import re
 import signal
 import socket
 import sys
@@ -21,6 +22,7 @@ from prefect.client.schemas.objects import StateType
 from prefect.deployments.runner import DeploymentApplyError, RunnerDeployment
 from prefect.events.actions import ChangeFlowRunState
 from prefect.events.schemas.automations import AutomationCore, EventTrigger, Posture
+from prefect.exceptions import ObjectNotFound
 from prefect.runner import Runner
 from prefect.utilities.annotations import freeze
 
@@ -31,17 +33,22 @@ from flows.run_display import HEARTBEAT
 from pipeline import paths
 from pipeline.errors import InputError, one_line
 from pipeline.params.file import load
+from pipeline.runtime import log
 
 FLOWS: tuple[Flow[..., Any], ...] = (preprocess, train, evaluate)
 POLL_SECONDS = 3.0
 """How often to ask the server for new runs, and to read params.yaml."""
+OWNER = "Runs in `{}` on `{}`."
+"""Ends the description of a deployment, with the project's folder and the host."""
+UPDATED_FIELDS = {"name", "flow_name", "entrypoint", "version", "parameters", "tags", "description"}
+"""What a restart writes to a stored deployment. All else, such as schedules and limits, belongs to the users."""
 FINAL_STATES = ("Completed", SUPERSEDED, DRY_RUN, TRIAL, "Failed", "Cancelled", "Crashed")
 
 CRASH_DETECTION = AutomationCore(
     name="Mark killed runs of vid2vid as crashed",
     description="A killed process cannot report its end: after 90 seconds without a heartbeat, its run has crashed.",
     trigger=EventTrigger(
-        after={HEARTBEAT},
+        after={HEARTBEAT, "prefect.flow-run.Submitting"},  # a run may be killed before its first heartbeat
         expect={HEARTBEAT, *(f"prefect.flow-run.{state}" for state in FINAL_STATES)},
         match={"prefect.resource.id": "prefect.flow-run.*"},
         # other flows may send fewer heartbeats
@@ -73,11 +80,7 @@ async def serve(names: DeploymentNaming, command: str) -> None:
 
     `command` is how the user calls Prefect for this server.
     """
-    async with get_client() as client:
-        if not (stored := await client.read_automations_by_name(CRASH_DETECTION.name)):
-            await client.create_automation(CRASH_DETECTION)
-        elif TRIAL not in str(stored[0].trigger):  # it is from an older release
-            await client.update_automation(stored[0].id, CRASH_DETECTION)
+    await _add_crash_detection()
     runner = Runner(pause_on_shutdown=False, query_seconds=POLL_SECONDS, limit=None)  # waiting runs would count
     # SIGTERM has the effect of Ctrl-C, so that the flow runs are cancelled: see below.
     runner.handle_sigterm = lambda *_: signal.raise_signal(signal.SIGINT)  # type: ignore[method-assign]
@@ -97,6 +100,19 @@ async def serve(names: DeploymentNaming, command: str) -> None:
         raise
 
 
+async def _add_crash_detection() -> None:
+    """Creates the automation, or adds the events that an older release lacked. Edits in the UI are kept."""
+    async with get_client() as client:
+        if not (found := await client.read_automations_by_name(CRASH_DETECTION.name)):
+            await client.create_automation(CRASH_DETECTION)
+            return
+        stored, current = found[0].trigger, cast(EventTrigger, CRASH_DETECTION.trigger)
+        if isinstance(stored, EventTrigger) and not (current.after <= stored.after and current.expect <= stored.expect):
+            stored.after |= current.after
+            stored.expect |= current.expect
+            await client.update_automation(found[0].id, AutomationCore(**found[0].model_dump(exclude={"id"})))
+
+
 async def deploy_new(runner: Runner, deployed: list[str], names: DeploymentNaming) -> None:
     """Creates deployments for the data sets that are not in `deployed` yet, and adds them there."""
     all_params = load(paths.PARAMS)
@@ -106,7 +122,9 @@ async def deploy_new(runner: Runner, deployed: list[str], names: DeploymentNamin
         await _require_own([names.prefix + dataset for dataset in new])
     for dataset in new:
         for flow in FLOWS:
-            await runner.aadd_deployment(await asyncio.to_thread(_deployment, flow, dataset, names.prefix + dataset))
+            deployment = await asyncio.to_thread(_deployment, flow, dataset, names.prefix + dataset)
+            await _keep_edits(deployment)
+            await runner.aadd_deployment(deployment)
         deployed.append(dataset)
 
 
@@ -129,7 +147,7 @@ async def _require_own(names: list[str]) -> None:
 
 
 def _owner() -> str:
-    return f"Runs in `{Path.cwd()}` on `{socket.gethostname()}`."
+    return OWNER.format(Path.cwd(), socket.gethostname())
 
 
 async def watch_params(runner: Runner, deployed: list[str], names: DeploymentNaming) -> None:
@@ -151,12 +169,27 @@ def _deployment(flow: Flow[..., Any], dataset: str, name: str) -> RunnerDeployme
     """Returns the deployment of a flow for one data set.
 
     `freeze` fixes the parameter `dataset`: the form in the UI shows it, and the server refuses any other value.
-    It has no `concurrency_limit`: after a restart of the server, Prefect would end a run for having lost its slot.
+    It has no `concurrency_limit`, because Prefect ends a run that cannot renew its slot while the server is down.
     """
     tags, parameters = [environment.TAG, f"dataset:{dataset}"], {"dataset": freeze(dataset)}
     description = f"{flow.description}\n\n{_owner()}"
-    created = flow.to_deployment(name, parameters=parameters, tags=tags, description=description)
-    deployment = cast(RunnerDeployment, created)
-    # Prefect updates only the fields that are set. These two belong to the user, and must survive a restart.
-    deployment.model_fields_set.difference_update({"schedules", "paused"})
-    return deployment
+    return cast(RunnerDeployment, flow.to_deployment(name, parameters=parameters, tags=tags, description=description))
+
+
+async def _keep_edits(deployment: RunnerDeployment) -> None:
+    """Takes over what people have set in the stored deployment of the same name, if there is one."""
+    async with get_client() as client:
+        try:
+            stored = await client.read_deployment_by_name(deployment.full_name)
+        except ObjectNotFound:
+            return
+    if stored.global_concurrency_limit:
+        log.warn(
+            f"warning: {deployment.full_name} has a concurrency limit, so Prefect may end its runs while the server is "
+            "down. Runs of one dataset take turns without it: remove it in the UI"
+        )
+    deployment.parameters = stored.parameters | deployment.parameters
+    deployment.tags = list(dict.fromkeys([*deployment.tags, *stored.tags]))
+    if description := re.sub(OWNER.format(".*", ".*"), "", stored.description or "").strip():
+        deployment.description = f"{description}\n\n{_owner()}"
+    deployment.model_fields_set.intersection_update(UPDATED_FIELDS)  # Prefect updates only the fields that are set

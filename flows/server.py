@@ -5,7 +5,6 @@ With `--existing`, no Prefect server is started.
 """
 
 import asyncio
-import html
 import os
 import re
 import shlex
@@ -18,18 +17,17 @@ from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext, suppress
 from pathlib import Path
 from threading import Event, Thread
+from urllib.parse import urlsplit
 
 import uvicorn
-from starlette.applications import Starlette
-from starlette.requests import Request
-from starlette.responses import HTMLResponse, PlainTextResponse
-from starlette.routing import Mount, Route
-from starlette.staticfiles import StaticFiles
+from dotenv import dotenv_values
 
-from flows import environment
+from flows import environment, reports_server
+from flows.environment import API_URL, CLIENT_PASSWORD, DEFAULT_API_URL, REPORTS_URL, SERVER_PASSWORD
 from pipeline import paths
 from pipeline.errors import InputError
 from pipeline.params.file import load
+from pipeline.runtime import log
 
 HOST = "127.0.0.1"
 MAX_START_SECONDS = 300.0
@@ -50,18 +48,16 @@ def serve(port: int, host: str, existing: bool = False, prefix: str = "", only: 
     _require_free(port + 1)
     for number in (signal.SIGINT, signal.SIGTERM):  # shell scripts start background commands with SIGINT ignored
         signal.signal(number, signal.default_int_handler)
-    configured = environment.api_urls()
-    # Each project names the default address in its prefect.toml, which would hide that of a profile.
-    other = next((url for url in configured if url and url != environment.DEFAULT_API_URL), environment.DEFAULT_API_URL)
-    url = (os.environ.get(environment.API_URL) or other) if existing else f"http://{HOST}:{port}/api"
-    is_in_files = url == (environment.DEFAULT_API_URL if environment.API_URL in os.environ else configured[0])
-    reports = os.environ.get(environment.REPORTS_URL) or f"http://{HOST}:{port + 1}/"
-    for_command = ({} if is_in_files else {environment.API_URL: url}) | environment.without_proxy()
-    command = " ".join([*(f"{name}={shlex.quote(value)}" for name, value in for_command.items()), "prefect"])
-    os.environ.update(environment.variables(**{environment.API_URL: url, environment.REPORTS_URL: reports}))
-    settings = {"host": host, "port": port + 1, "log_level": "error"}
-    Thread(target=uvicorn.run, args=[_reports(has_own_server=not existing)], kwargs=settings, daemon=True).start()
-    with suppress(KeyboardInterrupt), nullcontext() if existing else _prefect_server(port, host):
+    address = HOST if host in ("", "0.0.0.0", "localhost") else host
+    url = _existing_url() if existing else f"http://{address}:{port}/api"
+    reports_url = environment.with_dotenv().get(REPORTS_URL) or f"http://{address}:{port + 1}/"
+    password = _password(url, existing=existing)
+    _warn_of_exposure(host, password)
+    command = _prefect_command(url, password)
+    credentials = {CLIENT_PASSWORD: password} if password else {}
+    os.environ.update(environment.variables(**{API_URL: url, REPORTS_URL: reports_url}, **credentials))
+    _start_reports(host, port + 1, reports_url, password, has_own_server=not existing)
+    with suppress(KeyboardInterrupt), nullcontext() if existing else _prefect_server(port, host, password):
         from flows import connection, run_deployments  # they import Prefect, which reads the environment
 
         if problem := connection.check(url):
@@ -76,21 +72,78 @@ def _require_free(port: int) -> None:
         try:
             probe.bind((HOST, port))
         except (OSError, OverflowError) as error:
-            raise InputError(f"port {port} of {HOST} cannot be used ({error}): choose another with --port") from None
+            raise InputError(
+                f"port {port} of {HOST} cannot be used ({error}): stop the server there, or choose another with --port"
+            ) from None
+
+
+def _existing_url() -> str:
+    # Each project names the default address in its prefect.toml, which would hide that of a profile.
+    others = (url for url in environment.api_urls() if url and url != DEFAULT_API_URL)
+    return os.environ.get(API_URL) or next(others, DEFAULT_API_URL)
+
+
+def _password(url: str, *, existing: bool) -> str:
+    """Returns the password of the Prefect server, which also protects the reports. Empty if there is none."""
+    of_server = environment.configured(SERVER_PASSWORD, "server.api.auth_string")
+    if existing:
+        of_client = environment.configured(CLIENT_PASSWORD, "api.auth_string")
+        is_local = environment.is_loopback(urlsplit(url).hostname or "")
+        return next(iter([*of_client, *of_server] if is_local else of_client), "")
+    if of_server and not (of_server[0] and of_server[0].isascii()):  # Prefect would refuse every request
+        raise InputError(f"{SERVER_PASSWORD} is empty or not ASCII: set it to USER:PASSWORD, or remove it")
+    return next(iter(of_server), "")
+
+
+def _warn_of_exposure(host: str, password: str) -> None:
+    if not password and not environment.is_loopback(host):
+        log.warn(
+            f"warning: --host {host} has no password, so anyone who reaches it can run code and read the reports: "
+            f"set {SERVER_PASSWORD}=USER:PASSWORD in .env"
+        )
+    if password and password in dotenv_values(".env").values():
+        with suppress(FileNotFoundError):  # git is not installed
+            if subprocess.run(["git", "check-ignore", ".env"], capture_output=True).returncode == 1:
+                log.warn("warning: .env has the password, but git does not ignore it: add it to .gitignore")
+
+
+def _prefect_command(url: str, password: str) -> str:
+    """Returns how to call Prefect for this server in another terminal, without showing the password."""
+    in_files = DEFAULT_API_URL if API_URL in os.environ else environment.api_urls()[0]
+    variables = ({} if url == in_files else {API_URL: url}) | environment.without_proxy()
+    assignments = [f"{name}={shlex.quote(value)}" for name, value in variables.items()]
+    dotenv = dotenv_values(".env")
+    if password and dotenv.get(CLIENT_PASSWORD) != password:
+        if dotenv.get(SERVER_PASSWORD) == password:
+            assignments.append(f'{CLIENT_PASSWORD}="$(dotenv get {SERVER_PASSWORD})"')
+        elif os.environ.get(SERVER_PASSWORD) == password:  # `:?` makes a shell without the variable say so
+            assignments.append(f'{CLIENT_PASSWORD}="${{{SERVER_PASSWORD}:?}}"')
+    return " ".join([*assignments, "prefect"])
+
+
+def _start_reports(host: str, port: int, url: str, password: str, *, has_own_server: bool) -> None:
+    """Serves the reports in a thread. `url` is the address in links, which may be that of a proxy."""
+    names = {host, *environment.THIS_MACHINE, "::1", urlsplit(url).hostname or host}
+    hosts = names if environment.is_loopback(host) else None
+    application = reports_server.application(password=password, hosts=hosts, has_own_server=has_own_server)
+    settings = {"host": host, "port": port, "log_level": "error"}
+    Thread(target=uvicorn.run, args=[application], kwargs=settings, daemon=True).start()
 
 
 @contextmanager
-def _prefect_server(port: int, host: str) -> Iterator[None]:
+def _prefect_server(port: int, host: str, password: str) -> Iterator[None]:
     """Starts the server, waits until it answers, and ends it after the `with` block."""
-    print(f"Starting Prefect, which takes a minute or two. Its UI: http://{HOST}:{port}", flush=True)
+    url = os.environ[API_URL]
+    print(f"Starting Prefect, which takes a minute or two. Its UI: {url.removesuffix('/api')}", flush=True)
     home = Path(os.environ.get("PREFECT_HOME", ".prefect")).resolve()
     os.environ["PREFECT_HOME"] = str(home)
     home.mkdir(parents=True, exist_ok=True)
+    os.environ.update(_server_defaults(port), **({SERVER_PASSWORD: password} if password else {}))
     command = [sys.executable, "-m", "flows.prefect_cli", "server", "start", "--host", host, "--port", str(port)]
     server = _ServerProcess(command, home / "server.log")
     try:
         deadline = time.monotonic() + MAX_START_SECONDS
-        while not environment.server_answers(os.environ[environment.API_URL]):
+        while not environment.server_answers(url):
             if server.has_ended() or time.monotonic() > deadline:
                 raise InputError(f"the Prefect server did not start: see {server.log}")
             time.sleep(0.5)
@@ -100,12 +153,26 @@ def _prefect_server(port: int, host: str) -> Iterator[None]:
         server.stop()
 
 
+def _server_defaults(port: int) -> dict[str, str]:
+    """Returns the variables that replace Prefect's defaults, except for settings that the user has made."""
+    defaults = {
+        # By default, every web site may use the API.
+        "server.api.cors_allowed_origins": ",".join(f"http://{name}:{port}" for name in environment.THIS_MACHINE),
+        # By default, a restart forgets the slots of a concurrency limit, and Prefect ends the runs that hold them.
+        "server.concurrency.lease_storage": "prefect.server.concurrency.lease_storage.filesystem",
+    }
+    if environment.configured("PREFECT_SERVER_CORS_ALLOWED_ORIGINS", "server.api.cors_allowed_origins"):  # older name
+        del defaults["server.api.cors_allowed_origins"]
+    variables = {key: f"PREFECT_{key.upper().replace('.', '_')}" for key in defaults}
+    return {name: defaults[key] for key, name in variables.items() if not environment.configured(name, key)}
+
+
 class _ServerProcess:
     """The process of the Prefect server. Once `watchdog` runs, it starts the process again if it dies."""
 
-    def __init__(self, command: list[str], log: Path) -> None:
+    def __init__(self, command: list[str], log_file: Path) -> None:
         self._command = command
-        self.log = log
+        self.log = log_file
         self.watchdog = Thread(target=self._restart_until_stopped, daemon=True)
         self._stopping = Event()
         self._process = self._start()
@@ -121,11 +188,11 @@ class _ServerProcess:
         self._process.wait()
 
     def _start(self) -> subprocess.Popen[bytes]:
-        with self.log.open("a") as log:
+        with self.log.open("a") as output:
             # In its own session, Ctrl-C does not reach the server.
-            # It must run until the deployments have reported their end.
+            # It must run until the deployments have reported their end. If this process dies, its stdin closes.
             return subprocess.Popen(
-                self._command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True
+                self._command, stdin=subprocess.PIPE, stdout=output, stderr=output, start_new_session=True
             )
 
     def _restart_until_stopped(self) -> None:
@@ -133,25 +200,6 @@ class _ServerProcess:
             if self.has_ended():
                 print(f"The Prefect server has died: see {self.log}. Starting it again.", file=sys.stderr, flush=True)
                 self._process = self._start()
-
-
-def _reports(*, has_own_server: bool) -> Starlette:
-    """Returns an application that serves reports/.
-
-    Starlette supports range requests, which browsers need to seek in videos; http.server does not.
-    """
-    # There may be no reports yet, and their files may be links into DVC's cache.
-    files = StaticFiles(directory=paths.REPORTS, html=True, check_dir=False, follow_symlink=True)
-    owner = PlainTextResponse(os.fsencode(Path.cwd()) if has_own_server else "")  # see environment.DEFAULT_OWNER_URL
-    return Starlette(routes=[Route("/", _list_of_reports), Route("/.project", owner), Mount("/", files)])
-
-
-def _list_of_reports(_request: Request) -> HTMLResponse:
-    names = sorted(page.parent.name for page in paths.REPORTS.glob("*/index.html"))
-    items = "".join(f'<li><a href="{html.escape(name)}/">{html.escape(name)}</a></li>' for name in names)
-    return HTMLResponse(
-        f"<!DOCTYPE html><html lang=en><title>Reports</title><h1>Reports</h1><ul>{items or '<li>none yet'}</ul></html>"
-    )
 
 
 if __name__ == "__main__":

@@ -38,7 +38,7 @@ jobs:
             ~/.cache/huggingface
           key: weights-${{ matrix.target }}-${{ hashFiles('pipeline/weights/weights.csv') }}
           restore-keys: weights-${{ matrix.target }}-
-      - run: sudo apt-get update -qq && sudo apt-get install -y -qq --no-install-recommends ffmpeg git-lfs
+      - run: sudo apt-get update -qq && sudo apt-get install -y -qq --no-install-recommends ffmpeg git-lfs postgresql
       - run: make install TORCH=cpu
       - run: make --keep-going ${{ matrix.target }}
   macos:

@@ -1,17 +1,20 @@
 import asyncio
 import os
 import socket
+import subprocess
 import urllib.request
-from unittest.mock import AsyncMock
+from unittest.mock import AsyncMock, Mock
 
 import httpx
 import pytest
 from prefect.deployments import run_deployment
 from prefect.deployments.runner import DeploymentApplyError
 from prefect.runner import Runner
+from prefect.settings import temporary_settings
 from ruamel.yaml import YAML
 
-from flows import environment, run_deployments
+from flows import connection, environment, run_deployments
+from flows.server import _warn_of_exposure
 from pipeline.__main__ import main
 from pipeline.errors import InputError
 from tests.flows.conftest import Server
@@ -35,6 +38,45 @@ def test_a_port_in_use_is_an_error() -> None:
 def test_only_needs_a_known_dataset() -> None:
     with pytest.raises(SystemExit, match=r"smokee.*smoke\b"):
         main(["server", "--only", "smokee"])
+
+
+@pytest.mark.parametrize("password", ["", "team:größe"])
+def test_a_password_that_prefect_cannot_check_is_an_error(monkeypatch: pytest.MonkeyPatch, password: str) -> None:
+    monkeypatch.setenv(environment.SERVER_PASSWORD, password)
+    monkeypatch.setattr("signal.signal", Mock())
+    with pytest.raises(SystemExit, match="PREFECT_SERVER_API_AUTH_STRING is empty or not ASCII"):
+        main(["server", "--port", str(free_port())])
+
+
+@pytest.mark.parametrize(
+    ("host", "password", "is_ignored", "warning"),
+    [
+        ("127.0.0.1", "", True, ""),
+        ("localhost", "", True, ""),
+        ("0.0.0.0", "", True, "--host 0.0.0.0 has no password"),
+        ("0.0.0.0", "team:dummy", True, ""),
+        ("127.0.0.1", "team:dummy", False, "git does not ignore it"),
+    ],
+)
+def test_an_open_server_and_a_password_in_git_get_a_warning(
+    tmp_path, monkeypatch, capsys, host, password, is_ignored, warning
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    subprocess.run(["git", "init", "--quiet"], check=True)
+    (tmp_path / ".gitignore").write_text(".env" if is_ignored else "")
+    (tmp_path / ".env").write_text(f"{environment.SERVER_PASSWORD}={password}")
+    _warn_of_exposure(host, password)
+    printed = capsys.readouterr().err
+    assert warning in printed and bool(printed) == bool(warning) and "dummy" not in printed
+
+
+@pytest.mark.parametrize(("host", "is_sent"), [("127.0.0.1", True), ("localhost", True), ("lab.example", False)])
+def test_clients_send_the_password_of_the_server_only_to_this_machine(host: str, is_sent: bool) -> None:
+    with (
+        temporary_settings({"server.api.auth_string": "team:dummy"}),
+        connection.client(f"http://{host}/api") as client,
+    ):
+        assert ("authorization" in client._client.headers) == is_sent
 
 
 def test_requests_to_this_machine_avoid_a_proxy(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -81,6 +123,20 @@ def test_the_default_server_shows_only_runs_of_its_project(server: Server, proje
     assert environment.url_for_display() == "" and f"belongs to {server.project.root}" in capsys.readouterr().err
     (project.root / ".env").write_text(f"{environment.API_URL}={url}")
     assert environment.url_for_display() == url
+
+
+@pytest.mark.server
+def test_other_web_sites_are_refused(server: Server) -> None:
+    def allowed(origin: str) -> str | None:
+        headers = {"Origin": origin, "Access-Control-Request-Method": "POST"}
+        return httpx.options(f"{server.url}/api/flows/filter", headers=headers).headers.get(
+            "access-control-allow-origin"
+        )
+
+    assert (allowed("https://other.example"), allowed(server.url)) == (None, server.url)
+    reports = f"http://127.0.0.1:{httpx.URL(server.url).port + 1}"
+    statuses = [httpx.get(reports, headers={"Host": host}).status_code for host in ("other.example", "localhost:9000")]
+    assert statuses == [400, 200]
 
 
 @pytest.mark.server

@@ -1,8 +1,9 @@
-"""A Prefect server that somebody else has started, with a password."""
+"""Prefect servers with a password: one that somebody else has started, and our own on PostgreSQL."""
 
 import logging
 import shutil
 import signal
+import subprocess
 from contextlib import nullcontext
 from functools import partial
 from pathlib import Path
@@ -10,8 +11,9 @@ from unittest.mock import Mock, create_autospec
 from uuid import uuid4
 
 import httpx
+import psutil
 import pytest
-from prefect.client.orchestration import SyncPrefectClient, get_client
+from prefect.client.orchestration import SyncPrefectClient
 from prefect.client.schemas.filters import DeploymentFilter
 from prefect.settings import Settings
 from prefect.states import Completed, Scheduled
@@ -19,10 +21,12 @@ from prefect.states import Completed, Scheduled
 from flows import environment
 from flows.run_display import RunDisplay
 from flows.stage_flow import StageDisplay
-from tests.flows.deployment_run import Run, wait_for_slow_clip, write_slow_clip
+from tests.at_start import fork_server
+from tests.flows.deployment_run import wait_for_slow_clip, write_slow_clip
 from tests.flows.tiny_project import DATASET, IN_CATALOG, Project
 from tests.support.clone import free_port
-from tests.support.processes import wait_for
+from tests.support.postgresql import postgresql  # noqa: F401
+from tests.support.processes import assert_ended, wait_for
 
 pytestmark = pytest.mark.slow
 
@@ -106,36 +110,52 @@ def test_deployments_are_served_there_and_its_end_costs_only_the_display(project
 
 
 @pytest.mark.server
-def test_schedules_survive_a_restart_and_start_runs(server, project, start):
-    project.variables = server.project.variables
-    client = get_client(sync_client=True)
-    name = f"preprocess/nightly-{IN_CATALOG}"  # its runs end at once
+def test_a_password_and_edits_in_the_ui_survive_a_kill_on_postgresql(postgresql, project, start, tmp_path):  # noqa: F811
+    port, password = free_port(), "team:dummy-secret"
+    url, reports = f"http://127.0.0.1:{port}/api", f"http://127.0.0.1:{port + 1}/"
+    settings = {environment.SERVER_PASSWORD: password, "PREFECT_SERVER_DATABASE_CONNECTION_URL": postgresql}
+    (project.root / ".env").write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
+    project.variables |= {"PREFECT_HOME": str(tmp_path / "home"), fork_server.ADDRESS: ""}
 
     def serve():
-        command = ["flows.server", "--existing", "--prefix", "nightly-", "--port", str(free_port())]
-        serving, printed = start(project, *command, "--only", IN_CATALOG)
-        wait_for(lambda: "Ready" in printed(), message=printed)
-        return serving
+        serving, printed = start(project, "flows.server", "--port", str(port), "--only", IN_CATALOG)
+        wait_for(lambda: "Ready" in printed() or serving.poll() is not None, message=printed)
+        assert "Ready" in printed() and "dummy-secret" not in printed(), printed()
+        return serving, printed().partition("terminal: ")[2].partition(" --watch")[0]
 
-    serving = serve()
-    names = [deployment.name for deployment in client.read_deployments() if deployment.name.startswith("nightly-")]
-    assert names == 3 * [f"nightly-{IN_CATALOG}"]
-    created = project.run("prefect", "deployment", "schedule", "create", name, "--interval", "86400")
-    assert created.returncode == 0, created.stdout
-    deployment = client.read_deployment_by_name(name).id
+    serving, command = serve()
+    assert not list((tmp_path / "home").glob("*.db"))
+    assert httpx.post(f"{url}/deployments/filter").status_code == httpx.get(reports).status_code == 401
+    assert httpx.get(reports, auth=tuple(password.split(":"))).is_success
+    client = SyncPrefectClient(url, auth_string=password)
+    assert [deployment.name for deployment in client.read_deployments()] == 3 * [IN_CATALOG]
+    deployment = client.read_deployment_by_name(f"preprocess/{IN_CATALOG}").id  # its runs end at once
+    schedule = command.replace("deployment run", "deployment schedule create") + " --interval 86400"
+    subprocess.run(schedule, shell=True, check=True, cwd=project.root, env=environment.variables(**project.variables))
     paused = {"schedule": {"cron": "0 2 * * *"}, "active": False, "parameters": {"trial": True}}
     client.request("POST", f"/deployments/{deployment}/schedules", json=[paused])
-    before = client.read_deployment_schedules(deployment)
-    serving.terminate()
-    serving.wait()
+    stored = client.read_deployment(deployment)
+    edits = {"parameters": stored.parameters | {"recompute": "clips"}, "tags": [*stored.tags, "nightly"]}
+    edits |= {"description": f"Ask first.\n\n{stored.description}", "concurrency_limit": 2}
+    client.request("PATCH", f"/deployments/{deployment}", json=edits)
+
+    def edited():
+        now = client.read_deployment(deployment)
+        return now.parameters, now.tags, now.description, now.global_concurrency_limit.limit, now.schedules
+
+    before, children = edited(), psutil.Process(serving.pid).children()
+    serving.kill()
+    assert_ended(children)
 
     serve()
-    assert len(before) == 2 and client.read_deployment_schedules(deployment) == before
+    assert edited() == before and before[:4] == tuple(edits.values()) and len(before[4]) == 2
     planned_runs = partial(client.read_flow_runs, deployment_filter=DeploymentFilter(id={"any_": [deployment]}))
     wait_for(planned_runs, 120)
-    run = Run(planned_runs()[0].id)
-    client.set_flow_run_state(run.id, Scheduled(), force=True)  # now, instead of tomorrow
-    assert "needs the folder of its files" in run.final_state().message
+    run = planned_runs()[0].id
+    client.set_flow_run_state(run, Scheduled(), force=True)  # now, instead of tomorrow
+    wait_for(lambda: client.read_flow_run(run).state.is_final())
+    assert "needs the folder of its files" in client.read_flow_run(run).state.message
+    assert "dummy-secret" not in (tmp_path / "home/server.log").read_text() + "".join(project.logs())
 
 
 def show_whole_stage(url: str) -> None:
