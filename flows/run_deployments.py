@@ -9,6 +9,7 @@ import re
 import signal
 import socket
 import sys
+import tempfile
 from dataclasses import dataclass
 from datetime import timedelta
 from pathlib import Path
@@ -82,6 +83,8 @@ async def serve(names: DeploymentNaming, command: str) -> None:
     """
     await _add_crash_detection()
     runner = Runner(pause_on_shutdown=False, query_seconds=POLL_SECONDS, limit=None)  # waiting runs would count
+    # Prefect's own choice lies in a folder that only its first user on this host may write to. Prefect removes it.
+    runner._tmp_dir = Path(tempfile.mkdtemp(prefix="vid2vid-runner-"))
     # SIGTERM has the effect of Ctrl-C, so that the flow runs are cancelled: see below.
     runner.handle_sigterm = lambda *_: signal.raise_signal(signal.SIGINT)  # type: ignore[method-assign]
     deployed: list[str] = []  # names of data sets
