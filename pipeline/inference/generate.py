@@ -14,7 +14,7 @@ from models.video_generator import Generated, State
 from pipeline.errors import InputError
 from pipeline.inference.appearances import Appearances
 from pipeline.inference.generator import TrainedGenerator, TrainedImageGenerator
-from pipeline.inference.references import GUIDANCE, ShotGuide
+from pipeline.inference.references import GUIDANCE
 from pipeline.inference.step import Window, forward_input, next_window, step
 from pipeline.params.extra_maps import INPUT
 from pipeline.preprocessing.conditions.extra import ExtraMapCondition
@@ -44,7 +44,6 @@ class ShotState:
     """Those that were given, until the generator has taken over."""
     window: Window | None = None
     past: tuple[Tensor, ...] | None = None
-    guide: ShotGuide = field(default_factory=ShotGuide)
 
     def move_to(self, device: str) -> None:
         if self.window:

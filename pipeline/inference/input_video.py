@@ -8,7 +8,8 @@ import cv2
 import numpy as np
 
 from pipeline.errors import InputError
-from pipeline.inference.segments import InferenceState, MappedFrame, MapStream
+from pipeline.inference.segments import InferenceState, MapStream
+from pipeline.inference.shot_guide import MappedFrame
 from pipeline.inference.video_maps import mark_cuts
 from pipeline.io.images.pixels import Picture
 from pipeline.io.recording import FrameFolder, Recording

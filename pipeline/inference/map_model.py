@@ -28,17 +28,17 @@ from pipeline.inference.generate import (
 )
 from pipeline.inference.generator import TrainedImageGenerator
 from pipeline.inference.model import GivenMaps, Model, Options, StoredClip
-from pipeline.inference.references import GUIDANCE, References, ShotGuide
+from pipeline.inference.references import GUIDANCE
 from pipeline.inference.segment_extraction import SegmentExtractor
 from pipeline.inference.segments import (
     InferenceState,
-    MappedFrame,
     MapStream,
     WorkFolder,
     report_missing,
     split_at_cuts,
     stream_stored,
 )
+from pipeline.inference.shot_guide import MappedFrame, guide_clip
 from pipeline.io import arrays, folders
 from pipeline.io.file_order import sort_by_number, sort_folders
 from pipeline.io.images.files import filter_images, group_by_folder
@@ -118,22 +118,13 @@ class MapModel(Model):
         checked: Iterable[FrameMaps] = self._convert_maps(maps)
         if self.generator.mixtures:  # the appearances are chosen for the whole video
             checked = list(checked)
-        return self._generate(with_appearances(lambda: checked, self.generator, seed), None, seed)
+        frames = ((frame_maps, False) for frame_maps in with_appearances(lambda: checked, self.generator, seed))
+        return self._generate_segment(frames, InferenceState(seed), None)
 
     def _generate(
-        self,
-        maps: Iterator[FrameMaps],
-        first_frames: np.ndarray | None,
-        seed: int,
-        shot: ShotState | None = None,
-        start: int = 0,
+        self, maps: Iterator[FrameMaps], first_frames: np.ndarray | None, seed: int, shot: ShotState
     ) -> Iterator[Picture]:
-        """Generates frames of one shot. `start`: the number of the first one in the video."""
-        shot = shot or ShotState()
-        if self.generator.network.takes_reference:
-            if not shot.num_frames and start not in self.reference_frames.images:
-                self.reference_frames.warn_of_shot_without(start)
-            maps = shot.guide.add_guidance(maps, self.kind, self.reference_frames, start)
+        """Generates frames of one shot."""
         if first_frames is None and self.image_generator:
             first = list(islice(maps, max(0, self.generator.network.past_frames - shot.num_frames)))
             first_frames = generate_single_frames(self.image_generator, first, self.device) if first else None
@@ -210,12 +201,12 @@ class MapModel(Model):
     def _generate_segment(
         self, frames: Iterator[MappedFrame], state: InferenceState, first_frames: np.ndarray | None
     ) -> Iterator[Picture]:
+        if self.generator.network.takes_reference:
+            frames = state.guide.add_guidance(frames, self.kind, self.reference_frames, state.num_frames)
         for follows_cut, maps in split_at_cuts(frames):
             if follows_cut:
                 state.shot = ShotState()
-            for rgb in self._generate(
-                maps, None if follows_cut else first_frames, state.seed, state.shot, state.num_frames
-            ):
+            for rgb in self._generate(maps, None if follows_cut else first_frames, state.seed, state.shot):
                 state.num_frames += 1
                 yield rgb
 
@@ -263,10 +254,9 @@ class MapModel(Model):
         self, maps: Maps, shots: list[range], seed: int, first_frames: np.ndarray | None
     ) -> Iterator[Picture]:
         stored = read_frame_maps(maps, range(len(maps)), self.generator, seed)
-        for shot in shots:
-            yield from self._generate(
-                islice(stored, len(shot)), None if shot.start else first_frames, seed, start=shot.start
-            )
+        cuts = {shot.start for shot in shots[1:]}
+        frames = ((frame_maps, t in cuts) for t, frame_maps in enumerate(stored))
+        return self._generate_segment(frames, InferenceState(seed), first_frames)
 
     # The stage `synthesize`
 
@@ -329,10 +319,10 @@ class MapModel(Model):
         self, clip: StoredClip, frames: range, on_warp: Callable[[Picture], None]
     ) -> Iterator[Picture]:
         """Takes the first real frame as the reference. `on_warp` gets the warped reference before each frame."""
-        references = References({0: arrays.reading(clip.folder / "frames.zip")["rgb"][frames.start]})
+        reference = arrays.reading(clip.folder / "frames.zip")["rgb"][frames.start]
 
         def read_guided() -> Iterator[FrameMaps]:
-            for maps in ShotGuide().add_guidance(clip.maps.read_each_frame(frames), self.kind, references, 0):
+            for maps in guide_clip(clip.maps.read_each_frame(frames), self.kind, reference):
                 on_warp(np.ascontiguousarray(maps[GUIDANCE][..., :3]))
                 yield maps
 

@@ -1,10 +1,11 @@
-"""The reference frames that a user gives to a model, and their guidance for the frames of a shot."""
+"""The reference frames that a user gives to a model."""
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from numbers import Integral
 from pathlib import Path
 
+import cv2
 import numpy as np
 
 from pipeline.errors import InputError
@@ -14,12 +15,12 @@ from pipeline.io.images.files import filter_images
 from pipeline.io.images.pixels import Picture
 from pipeline.params.clips import has_similar_shape
 from pipeline.preprocessing.clips.fit import fit_picture
-from pipeline.preprocessing.conditions.maps import MapKind
-from pipeline.preprocessing.conditions.reference import MapTracker, guidance, without_reference
 from pipeline.runtime.progress import notice
 
 GUIDANCE = "reference/guidance"
 """The key of the guidance among the maps of a frame. No map can have this name."""
+DARK_LINE = 48
+"""In levels. A darker line is hard to see on black."""
 
 
 @dataclass(frozen=True)
@@ -28,46 +29,46 @@ class References:
     """The images or their files, by frame index."""
     numbers: Sequence[int] | None = None
     """The numbers by which the user knows the frames; None = their indices."""
+    are_real: bool = False
+    """Whether the images are the real frames, which need no check."""
+
+    def fitted(self, t: int, size: tuple[int, int]) -> Picture:
+        """Returns the reference of a frame, scaled and cropped as the frames of a video are."""
+        rgb = self.images[t]
+        if isinstance(rgb, Path):
+            rgb, alpha = images.read_layer(rgb)
+            rgb = rgb if alpha is None else _opaque(rgb, alpha)
+        height, width = rgb.shape[:2]
+        if not has_similar_shape((width, height), size):
+            notice(
+                f"warning: {self._name(t)} is {width}x{height}, but the maps are {size[0]}x{size[1]}, "
+                f"so it is cropped: if it is stretched or has bars, scale or crop it to {size[0]}x{size[1]}"
+            )
+        return np.ascontiguousarray(fit_picture(rgb, *size))
+
+    def warn_of_misfit(self, t: int) -> None:
+        if not self.are_real:
+            notice(
+                f"warning: {self._name(t)} does not fit frame {self._number(t)}, so it will be torn apart: "
+                "use an image with everything in place, or `vid2vid new --task edit` if you have the real video"
+            )
 
     def warn_of_shot_without(self, t: int) -> None:
-        number = self.numbers[t] if self.numbers else t
+        number = self._number(t)
         problem = f"the shot from frame {number} begins without a reference" if self.images else "there is no reference"
         remedy = f"add frame_{number:04d}.png to a folder of references" if self.images else "add --reference IMAGE"
+        if number == 0 and 1 in self.images:
+            remedy = f"frames count from 0, so if {self._name(1)} shows the first frame, subtract 1 from each number"
         notice(f"warning: {problem}, so the result will be mostly grey: {remedy}")
+
+    def _number(self, t: int) -> int:
+        return self.numbers[t] if self.numbers else t
+
+    def _name(self, t: int) -> str:
+        return str(self.images[t]) if isinstance(self.images[t], Path) else f"the reference of frame {t}"
 
 
 GivenReference = np.ndarray | str | Path | Mapping[int, np.ndarray | str | Path] | References
-
-
-@dataclass
-class ActiveReference:
-    image: Picture
-    tracker: MapTracker = field(default_factory=MapTracker)
-
-
-@dataclass
-class ShotGuide:
-    """The reference of a shot, from the frame that has one until the next reference or cut."""
-
-    active: ActiveReference | None = None
-
-    def add_guidance(
-        self, frames: Iterable[dict[str, np.ndarray]], kind: MapKind, references: References, start: int
-    ) -> Iterator[dict[str, np.ndarray]]:
-        """Yields the maps of each frame with its GUIDANCE. `start`: the number of the first one in the video."""
-        for t, maps in enumerate(frames, start):
-            height, width = maps[kind.conditions[0].name].shape[:2]
-            if t in references.images:
-                self.active = ActiveReference(_fitted(references.images[t], t, (width, height)))
-            added = without_reference(height, width)
-            if self.active:
-                motion = self.active.tracker.advance(maps, kind)
-                if self.active.tracker.is_after_cut:
-                    references.warn_of_shot_without(t)
-                    self.active = None
-                else:
-                    added = guidance(self.active.image, motion)
-            yield maps | {GUIDANCE: added}
 
 
 def by_frame(given: GivenReference, numbers: Sequence[int] | None = None) -> References:
@@ -114,14 +115,10 @@ def _checked(image: np.ndarray | str | Path, t: int) -> np.ndarray | Path:
     return rgb
 
 
-def _fitted(image: np.ndarray | Path, t: int, size: tuple[int, int]) -> Picture:
-    """Scales and crops a reference as the frames of a video are. Transparent parts become black."""
-    rgb, name = image, f"the reference of frame {t}"
-    if isinstance(image, Path):
-        rgb, alpha = images.read_layer(image)
-        rgb, name = rgb if alpha is None else images.composite_on_black(rgb, alpha), str(image)
-    assert isinstance(rgb, np.ndarray)
-    height, width = rgb.shape[:2]
-    if not has_similar_shape((width, height), size):
-        notice(f"warning: {name} is {width}x{height}, but the maps are {size[0]}x{size[1]}, so it is cropped")
-    return np.ascontiguousarray(fit_picture(rgb, *size))
+def _opaque(rgb: Picture, alpha: np.ndarray) -> Picture:
+    """Fills transparent parts with black, as in videos, or with white if black would hide the lines around them."""
+    is_clear = (alpha < 128).astype(np.uint8)
+    rim = rgb[cv2.dilate(is_clear, np.ones((3, 3), np.uint8)) > is_clear]
+    if len(rim) and np.median(rim.max(axis=-1)) < DARK_LINE:
+        return 255 - images.composite_on_black(255 - rgb, alpha)
+    return images.composite_on_black(rgb, alpha)

@@ -18,7 +18,8 @@ from pipeline.context import StageContext
 from pipeline.inference import segments
 from pipeline.inference.generate import require_suitable
 from pipeline.inference.generator import TrainedGenerator
-from pipeline.inference.segments import InferenceState, MappedFrame, MapStream, WorkFolder
+from pipeline.inference.segments import InferenceState, MapStream, WorkFolder
+from pipeline.inference.shot_guide import MappedFrame
 from pipeline.inference.video_maps import ScaledVideo, find_maps, read_cuts, write_frames
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture

@@ -17,7 +17,7 @@ import torch
 from pipeline.errors import InputError
 from pipeline.inference.generate import FrameMaps, ShotState, require_suitable, with_appearances
 from pipeline.inference.generator import TrainedGenerator
-from pipeline.inference.references import ActiveReference, ShotGuide
+from pipeline.inference.shot_guide import ActiveReference, MappedFrame, ShotGuide
 from pipeline.io import arrays, torch_files
 from pipeline.preprocessing.backends.instances import DetectedObject
 from pipeline.preprocessing.conditions.maps import Maps
@@ -33,9 +33,6 @@ T = TypeVar("T")
 SEGMENT_FRAMES = 120
 """A multiple of the keyframe interval, and of the usual batch sizes."""
 
-MappedFrame = tuple[FrameMaps, bool]
-"""The maps of a frame, and whether it follows a cut."""
-
 
 @dataclass
 class InferenceState:
@@ -43,6 +40,7 @@ class InferenceState:
     num_frames: int = 0
     """The number of generated frames."""
     shot: ShotState = field(default_factory=ShotState)
+    guide: ShotGuide = field(default_factory=ShotGuide)
     carried: dict[str, Any] = field(default_factory=dict)
     """By stage: see `StageContext.carried`."""
     held: FrameMaps = field(default_factory=dict)

@@ -19,6 +19,7 @@ from pipeline.params.extra_maps import INPUT
 from pipeline.preprocessing.clips.fit import fit_map, fit_smoothly, notice_crop
 from pipeline.preprocessing.clips.given_maps import array_files, finding
 from pipeline.preprocessing.clips.given_maps.reading import MapFiles, Values
+from pipeline.preprocessing.conditions.edges import EdgeCondition
 from pipeline.preprocessing.conditions.extra import ExtraMapCondition
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.runtime.progress import notice
@@ -30,8 +31,14 @@ def open_maps(kind: ExtraMapCondition, given: Path, *, is_alone: bool, options: 
     return MapFiles(_find(given, kind.name, is_alone=is_alone), options.get("layer"))
 
 
+def is_edge_video(given: Path, kinds: MapKind) -> bool:
+    return isinstance(kinds.only, EdgeCondition) and given.is_file() and given.name.lower().endswith(VIDEOS)
+
+
 def find_videos(given: Path, kinds: MapKind) -> list[Path]:
     """Returns the videos among the given maps."""
+    if is_edge_video(given, kinds):
+        return [given]
     extra = [kind.name for kind in kinds if isinstance(kind, ExtraMapCondition)]
     files = (_find(given, name, is_alone=bool(kinds.only))[0] for name in extra)
     return [file for file in files if file.name.lower().endswith(VIDEOS)]

@@ -23,7 +23,8 @@ from pipeline.inference.generator import TrainedImageGenerator
 from pipeline.inference.map_model import MapModel
 from pipeline.inference.model import Model
 from pipeline.inference.references import References, by_frame
-from pipeline.inference.segments import InferenceState, MappedFrame, MapStream, WorkFolder
+from pipeline.inference.segments import InferenceState, MapStream, WorkFolder
+from pipeline.inference.shot_guide import MappedFrame
 from pipeline.io import arrays, folders, manifest
 from pipeline.io.annotations.label_files import SAMPLE_SIZE
 from pipeline.io.annotations.street_palettes import STREETS, looks_like_street
@@ -69,6 +70,7 @@ def input_files(model: Model, request: Request) -> Iterator[Path]:
 def open_stream(model: MapModel, request: Request, video: Iterable[np.ndarray] | None, work: WorkFolder) -> MapStream:
     """Returns the maps of --video, --maps or --clip, to be read in segments."""
     if video is not None:
+        _warn_of_invisible_lines(video)
         return model.open_maps(video, work, request.name, request.face)
     if not request.maps:
         return segments.stream_stored(_maps_of_clip(model, request.name), (), model.generator, request.name)
@@ -79,6 +81,14 @@ def open_stream(model: MapModel, request: Request, video: Iterable[np.ndarray] |
         files = extra_map_files.open_maps(only, request.maps, is_alone=True, options=options)
         return model.open_maps(files, work, request.name)
     return _stream_map_files(model, request, work)
+
+
+def _warn_of_invisible_lines(video: Iterable[np.ndarray]) -> None:
+    if isinstance(video, Recording) and video.format.has_alpha and not next(iter(video)).any():
+        notice(
+            f"warning: {video.path} begins with a frame that is only black or transparent: "
+            "if it is a line drawing, give it with --maps, not with --video"
+        )
 
 
 def store_whole(

@@ -20,6 +20,7 @@ from pipeline.io import arrays
 from pipeline.io.annotations.instance_files import NO_OBJECT, InstanceImages, find_background_id
 from pipeline.io.annotations.label_files import MODES, MOST_OBJECTS, LabelImages
 from pipeline.io.images import read_exact, read_layer, read_size
+from pipeline.io.video import Video
 from pipeline.preprocessing import edges, extra_maps, instance_masks
 from pipeline.preprocessing.clips import clip_files
 from pipeline.preprocessing.clips.fit import SAME_ASPECT, cropped_share, fit, fit_picture, notice_crop
@@ -87,12 +88,13 @@ class MapFolder:
         self._wanted_size, self._full_size = size, full_size
         self._reported_crops: set[bool] = set()
         self._options = {kind: (options or {}).get(kind.name, {}) for kind in extra}
-        self._listed = list_files(folder, self._kind) if self._kind.conditions else {}
+        self._edge_video = Video(folder) if extra_map_files.is_edge_video(folder, trained_on) else None
+        self._listed = list_files(folder, self._kind) if self._kind.conditions and self._edge_video is None else {}
         self._files = unpack_saved(self._listed, self._kind, scratch)
         self._prepare_readers(palette, stills=stills)
         if folder.is_file() and not stills:
             self._files = {kind: paths * STILL_FRAMES for kind, paths in self._files.items()}
-        self.num_frames = max(map(len, self._files.values()), default=0)
+        self.num_frames = max(map(len, self._files.values()), default=len(self._edge_video or ()))
         self._extra_files = {
             kind: extra_map_files.open_maps(kind, folder, is_alone=bool(trained_on.only), options=own)
             for kind, own in self._options.items()
@@ -105,6 +107,8 @@ class MapFolder:
             self._open(self._files, self._extra_files)
 
     def files_of_each_map(self) -> list[list[Path]]:
+        if self._edge_video:
+            return [[self._folder]]
         lists = [[*map(Path, paths)] for name, paths in self._listed.items() if name != "images"]
         return lists + [[*maps.files] for maps in self._extra_files.values()]
 
@@ -136,6 +140,8 @@ class MapFolder:
             self._write_instances(clip)
             self._write_edges(clip, out, num_frames)
         clip.mkdir(exist_ok=True)
+        if self._edge_video:
+            arrays.write(clip / "edges.zip", {}, edge=islice(self._drawings, num_frames))
         for name, maps in self._extra.items():
             extra_maps.write(clip, name, islice(maps, num_frames), {})
         return Maps.in_folder(clip, self._extra)
@@ -159,6 +165,9 @@ class MapFolder:
         """Starts a video of these files."""
         self._tracker = InstanceTracker()
         size = self._open_images(files) if files else self._wanted_size
+        if video := self._edge_video:
+            notice_crop("the maps", video.size, size or video.size)
+            self._drawings: Iterator[np.ndarray] = (_lines(rgb, size or video.size) for rgb in video)
         self._extra: dict[str, Iterator[np.ndarray]] = {}
         for kind, maps in extra.items():
             size = size or next(maps.read([0], grey=False, name=kind.name)).shape[1::-1]
@@ -230,16 +239,21 @@ def _is_exact_image(file: Path) -> bool:
 def _read_drawings(files: list[str], size: tuple[int, int], shown_as: tuple[int, int] | None) -> Iterator[np.ndarray]:
     """Yields the lines of each drawing, scaled to `size`."""
     for file, rgb in zip(files, image_files.read_images(Path(), files), strict=True):
-        lines = fit_picture(_light_on_black(Path(file), rgb), *size, shown_as)[..., :1] > LEAST_EDGE
-        yield np.where(lines, 255, 0).astype(np.uint8)
+        yield _lines(rgb, size, shown_as, alpha=read_layer(Path(file))[1])
 
 
-def _light_on_black(file: Path, rgb: np.ndarray) -> np.ndarray:
+def _lines(
+    rgb: np.ndarray, size: tuple[int, int], shown_as: tuple[int, int] | None = None, *, alpha: np.ndarray | None = None
+) -> np.ndarray:
+    is_line = fit_picture(_light_on_black(rgb, alpha), *size, shown_as)[..., :1] > LEAST_EDGE
+    return np.where(is_line, 255, 0).astype(np.uint8)
+
+
+def _light_on_black(rgb: np.ndarray, alpha: np.ndarray | None) -> np.ndarray:
     """Turns a drawing with dark lines, on white or on nothing, into one with light lines on black.
 
     `rgb` is the drawing as a frame, in which transparent pixels are black.
     """
-    alpha = read_layer(file)[1]
     if alpha is not None and np.median(alpha) == 0:
         return np.repeat(alpha[..., None], 3, axis=-1)
     paper = int(np.median(rgb.min(axis=-1)))

@@ -10,17 +10,21 @@ openpose/    OpenPose's .json files; also needs images/ or densepose/
 images/      the frames of the video
 NAME/        an extra map, such as depth: see extra_map_files.py
 
-The n-th file of each folder belongs to the n-th frame. Labels alone need no subfolder.
+The n-th file of each folder belongs to the n-th frame. Labels or edges alone need no subfolder.
 """
 
 from itertools import pairwise
 from pathlib import Path
 
+import numpy as np
+
 from pipeline.commands.synthesize import saved_maps
 from pipeline.errors import InputError
 from pipeline.io.file_order import sort_by_number
 from pipeline.io.folders import is_hidden
+from pipeline.io.images import read_layer
 from pipeline.io.images.files import IMAGES, filter_images
+from pipeline.io.images.pixels import Picture
 from pipeline.preprocessing.clips.sources import pairing
 from pipeline.preprocessing.conditions.edges import EdgeCondition
 from pipeline.preprocessing.conditions.face import FaceCondition
@@ -30,6 +34,8 @@ from pipeline.preprocessing.conditions.maps import MapKind
 IMAGE_FOLDERS = ("images", "labels", "instances", "edges", "densepose")
 ENDINGS = {**dict.fromkeys(IMAGE_FOLDERS, IMAGES), "landmarks": (".txt",), "irises": (".txt",), "openpose": (".json",)}
 """The file name extensions that belong in each folder."""
+PAPER_NOISE, LIGHT_PAPER = 16, 200
+"""In levels. The paper of a drawing varies by less than PAPER_NOISE, and is black or at least LIGHT_PAPER."""
 
 Files = dict[str, list[str]]
 """Kind of map -> its files, in order."""
@@ -52,9 +58,16 @@ def list_files(given: Path, trained_on: MapKind) -> Files:
     has_subfolders = any((given / name).is_dir() for name in ENDINGS)
     if drawn and not has_subfolders and filter_images([path.name for path in given.iterdir()]):
         images = sorted_files(given, IMAGES)
-        if drawn == "labels" or any(map(saved_maps.is_saved, images)):  # any photo would pass for edges
+        if drawn == "labels" or any(map(saved_maps.is_saved, images)) or is_drawing(read_layer(images[0])[0]):
             return _cityscapes_files(images, trained_on) or {drawn: [*map(str, images)]}
     return _list_subfolders(given, [name for name in ENDINGS if not unused.get(name)])
+
+
+def is_drawing(rgb: Picture) -> bool:
+    """Returns whether an image is mostly plain paper. Any photograph would pass for edges otherwise."""
+    darkest = rgb.min(axis=-1)
+    paper = np.median(darkest)
+    return bool(not PAPER_NOISE < paper < LIGHT_PAPER and np.mean(np.abs(darkest - paper) < PAPER_NOISE) > 0.5)
 
 
 def _cityscapes_files(images: list[Path], trained_on: MapKind) -> Files:

@@ -5,7 +5,7 @@ place of their 3D points. models/reference_generator.py describes its channels.
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 import cv2
@@ -35,6 +35,10 @@ error. That also fills new areas with similar parts of the reference. A stricter
 CUT_CORRELATION, CUT_DROP, RECENT_FRAMES = 0.6, 0.68, 4
 """A cut is detected if the correlation is below both CUT_CORRELATION and CUT_DROP times its recent minimum.
 The minimum is used because the held frames of an animation correlate perfectly."""
+DETAIL_BLUR = 3
+"""Structures that a blur of this many pixels keeps are no detail."""
+SAME_DETAIL = 0.14
+"""The detail of two outlines correlates less than this across a cut, and about 0.6 between successive frames."""
 DISTORTIONS = 1.5, 3.0
 """The coverage falls from 1 to 0 between these factors of stretching or compression."""
 FAR_LEVEL = 0.02
@@ -68,9 +72,8 @@ class MapTracker:
         *recent, last = self.correlations or [1.0]
         return last < min(CUT_CORRELATION, CUT_DROP * min(recent, default=0))
 
-    def advance(self, maps: Mapping[str, np.ndarray], kind: MapKind) -> MapMotion:
-        """Takes the maps of the next frame. The flows are composed, so that the reference is resampled only once."""
-        now = outline(maps, kind)
+    def advance(self, now: Outline) -> MapMotion:
+        """Takes the outline of the next frame. The flows are composed, so that the reference is resampled only once."""
         if self.first is None or self.previous is None or self.flow is None:
             self.first, flow = now, np.zeros((*now.shape, 2), np.float32)
         else:
@@ -84,8 +87,26 @@ class MapTracker:
             is_better = direct_error + MATCH_MARGIN < BETTER_MATCH * composed_error
             flow = np.where(is_better[..., None], direct, composed)
         self.previous, self.flow = now, flow
-        mismatch = cv2.addWeighted(now, 0.5, warping.warped(self.first, flow), -0.5, NEUTRAL)
-        rounded = stored_flow.as_float16(np.rint(flow / FLOW_STEP) * FLOW_STEP)  # as it is stored
+        return self.motion()
+
+    def is_continued_by(self, now: Outline) -> bool:
+        """Returns whether a frame could be the next one of the shot.
+
+        A flexible flow can align even unrelated outlines roughly, so their detail must also match under a smooth one.
+        """
+        assert self.previous is not None
+        smooth_flow = cv2.GaussianBlur(_optical_flow(now, self.previous), (0, 0), MATCH_BLUR)
+        if _detail_correlation(now, warping.warped(self.previous, smooth_flow)) < SAME_DETAIL:
+            return False
+        trial = replace(self, correlations=self.correlations or [CUT_CORRELATION])
+        trial.advance(now)
+        return not trial.is_after_cut
+
+    def motion(self) -> MapMotion:
+        """Returns the motion of the last frame."""
+        assert self.first is not None and self.previous is not None and self.flow is not None
+        mismatch = cv2.addWeighted(self.previous, 0.5, warping.warped(self.first, self.flow), -0.5, NEUTRAL)
+        rounded = stored_flow.as_float16(np.rint(self.flow / FLOW_STEP) * FLOW_STEP)  # as it is stored
         return MapMotion(stored_flow.as_float32(rounded), mismatch)
 
 
@@ -118,7 +139,7 @@ def write_motion(maps: Maps, file: Path) -> None:
     tracker, kind = MapTracker(), maps.kind
     with arrays.writing(file, {}) as writer:
         for frame_maps in maps.read_each_frame(range(len(maps))):
-            motion = tracker.advance(frame_maps, kind)
+            motion = tracker.advance(outline(frame_maps, kind))
             writer.append("flow", stored_flow.as_float16(motion.flow))
             writer.append("mismatch", motion.mismatch)
 
@@ -139,6 +160,25 @@ def outline(maps: Mapping[str, np.ndarray], kind: MapKind) -> Outline:
         condition = next(condition for condition in kind if isinstance(condition, ExtraMapCondition))
         grey = _creases(maps[condition.name], condition)
     return round_to_uint8(cv2.GaussianBlur(grey, (0, 0), BLUR))
+
+
+def alignment(image: Picture, lines: Outline, kind: MapKind) -> float:
+    """Returns the correlation of an image's gradients with the outline of a frame's maps. Colours do not matter."""
+    if kind.palette and not kind.has(EdgeCondition):  # the outline has regions
+        lines = _gradients(lines[..., None])
+    gradients = cv2.GaussianBlur(_downscaled(_gradients(image)), (0, 0), BLUR)
+    return _detail_correlation(gradients, cv2.GaussianBlur(lines, (0, 0), BLUR))
+
+
+def _detail_correlation(first: np.ndarray, second: np.ndarray) -> float:
+    first, second = (grey - cv2.GaussianBlur(grey.astype(np.float32), (0, 0), DETAIL_BLUR) for grey in (first, second))
+    return cv2.matchTemplate(first, second, cv2.TM_CCOEFF_NORMED).item()
+
+
+def _gradients(image: UInt8[np.ndarray, "h w c"]) -> Float32[np.ndarray, "h w"]:
+    """Returns the square root of the largest gradient of any channel, so that faint borders also count."""
+    dx, dy = (np.atleast_3d(cv2.Sobel(image, cv2.CV_32F, *order)) for order in ((1, 0), (0, 1)))
+    return np.sqrt(np.hypot(dx, dy).max(axis=-1))
 
 
 def _creases(values: Float32[np.ndarray, "h w c"], condition: ExtraMapCondition) -> Float32[np.ndarray, "_ _"]:

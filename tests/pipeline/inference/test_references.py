@@ -5,9 +5,11 @@ import re
 import shlex
 from pathlib import Path
 
+import cv2
 import numpy as np
 import pytest
 import torch
+from PIL import Image, ImageDraw
 
 import vid2vid
 from flows.run import run
@@ -18,11 +20,13 @@ from pipeline.errors import InputError
 from pipeline.inference import references, segments
 from pipeline.inference.custom_generator import CustomGenerator
 from pipeline.inference.references import GUIDANCE
+from pipeline.inference.shot_guide import ShotGuide
 from pipeline.io import arrays, video
 from pipeline.io.split_table import read_index
 from pipeline.params.file import load
 from pipeline.preprocessing.conditions.edges import EdgeCondition
 from pipeline.preprocessing.conditions.maps import MapKind, Maps
+from pipeline.runtime.progress import notice
 from pipeline.training.refiner_windows import CoarseWindows
 from pipeline.training.windows import Windows
 from pipeline.vision import visualize
@@ -71,14 +75,64 @@ def test_a_truncated_reference_is_reported_at_once(tmp_path):
         references.by_frame(tmp_path)
 
 
-@pytest.mark.parametrize("held", [1, 3])
-def test_a_reference_ends_at_a_cut_in_the_edges(held, capsys):
-    frames = np.concatenate([textured_pan(5, 0), textured_pan(3, 1)]).repeat(held, axis=0)
-    given = references.by_frame(frames[0], numbers=range(101, 200))
-    maps = ({"edge": canny(rgb)} for rgb in frames)
-    guided = references.ShotGuide().add_guidance(maps, MapKind(EdgeCondition()), given, 0)
-    assert [one[GUIDANCE][..., 3].any() for one in guided] == [True] * 5 * held + [False] * 3 * held
+def guide(frames, given, cuts=()):
+    """Returns the guidance of each frame. `cuts` are those that the video's own cut detection reports."""
+    notice.cache_clear()
+    maps = (({"edge": canny(rgb)}, t in cuts) for t, rgb in enumerate(frames))
+    guided = ShotGuide().add_guidance(maps, MapKind(EdgeCondition()), references.by_frame(given), 0)
+    return np.array([one[GUIDANCE] for one, _ in guided])
+
+
+def faded(frames, *brightness):
+    return (frames * np.reshape([*brightness, *[1] * (len(frames) - len(brightness))], (-1, 1, 1, 1))).astype(np.uint8)
+
+
+@pytest.mark.parametrize(("held", "black"), [(1, 0), (3, 0), (1, 2)])
+def test_a_reference_ends_at_a_cut_in_the_edges(held, black, capsys):
+    frames = np.concatenate([textured_pan(5, 0), faded(textured_pan(4, 1), *[0] * black)]).repeat(held, axis=0)
+    guided = guide(frames, references.by_frame(frames[0], numbers=range(101, 200)))
+    assert guided[..., 3].any(axis=(1, 2)).tolist() == [True] * 5 * held + [False] * 4 * held
     assert f"the shot from frame {101 + 5 * held} begins without a reference" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("fault", ["blur", "fade-in", "dip"])
+def test_a_reference_outlasts_frames_without_edges(fault, capsys):
+    real = textured_pan(12, speed=1)
+    frames, cuts = {
+        "blur": (np.array([cv2.blur(rgb, (15, 15)) if t == 4 else rgb for t, rgb in enumerate(real)]), ()),
+        "fade-in": (faded(real, 0, 0.1, 0.2, 0.4, 0.7), [1]),
+        "dip": (faded(real, 1, 1, 1, 0.5, 0.1, 0, 0.1, 0.5), [5, 6]),
+    }[fault]
+    guided = guide(frames, real[0], cuts)
+    assert guided[..., 3].any(axis=(1, 2)).all() and not capsys.readouterr().err
+    assert np.abs(guided[-1, :, :80, :3].astype(int) - real[-1, :, :80]).mean() < 4
+
+
+@pytest.mark.parametrize(
+    ("make", "warning"),
+    [
+        (lambda frames: frames[0], ""),
+        (lambda frames: 255 - frames[0], ""),
+        (lambda frames: frames[-1], r"does not fit frame 0, .* --task edit"),
+        (lambda frames: textured_pan(1, seed=5)[0], "does not fit frame 0"),
+        (lambda frames: {1: frames[0]}, "frames count from 0, so if the reference of frame 1 shows the first frame"),
+        (lambda frames: frames[0].repeat(2, axis=0), "is cropped: .* scale or crop it to 192x128"),
+    ],
+)
+def test_a_wrong_reference_is_named(make, warning, capsys):
+    frames = textured_pan(4, width=192, height=128, speed=5)
+    guide(frames, make(frames))
+    printed = capsys.readouterr().err
+    assert re.search(warning, printed) if warning else not printed
+
+
+@pytest.mark.parametrize(("outline", "background"), [(0, 255), (200, 0)])
+def test_a_transparent_background_does_not_hide_outlines(tmp_path, outline, background):
+    cel = Image.new("RGBA", (32, 32))
+    ImageDraw.Draw(cel).rectangle((8, 8, 24, 24), "red", (outline,) * 3)
+    cel.save(tmp_path / "cel.png")
+    fitted = references.by_frame(tmp_path / "cel.png").fitted(0, (32, 32))
+    assert fitted[16, [0, 8, 16]].tolist() == [[background] * 3, [outline] * 3, [255, 0, 0]]
 
 
 def test_a_base_frame_gets_detail_only_where_it_has_kept_the_reference():
@@ -159,6 +213,13 @@ def test_from_new_to_an_exported_model(project, monkeypatch, capsys):
     rate = "--frames-per-second", "15"
     assert np.array_equal(synthesize("of_video", "--video", "frames", "--reference", "first/001.png", *rate), made)
     assert np.array_equal(synthesize("of_maps", "--maps", "maps", "--reference", "first", *rate), made)
+    assert np.array_equal(synthesize("of_folder", "--maps", "maps/edges", "--reference", "first", *rate), made)
+    video.write_mp4(Path("edges.mp4"), np.array([255 - canny(rgb).repeat(3, axis=2) for rgb in real]), "15/1", 0)
+    assert np.array_equal(synthesize("of_edge_video", "--maps", "edges.mp4", "--reference", "first/001.png"), made)
+    Path("lines").mkdir()
+    Image.fromarray(np.dstack([0 * real[0], canny(real[0])])).save("lines/0.png")
+    synthesize("of_lines", "--video", "lines", "--reference", "first/001.png")
+    assert "if it is a line drawing, give it with --maps" in capsys.readouterr().err
 
     save = segments.WorkFolder.save
     with monkeypatch.context() as patch, pytest.raises(ZeroDivisionError):

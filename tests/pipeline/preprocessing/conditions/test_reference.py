@@ -22,7 +22,7 @@ MAPS = {
 def last_guidance(frames, name="edge"):
     condition, extract = MAPS[name]
     tracker = reference.MapTracker()
-    *_, motion = (tracker.advance({name: extract(rgb)}, MapKind(condition)) for rgb in frames)
+    *_, motion = (tracker.advance(reference.outline({name: extract(rgb)}, MapKind(condition))) for rgb in frames)
     return reference.guidance(frames[0], motion), motion
 
 

@@ -1,0 +1,155 @@
+"""Carries a reference through its shot, across blurred frames and fades, and ends it at a cut."""
+
+from collections import deque
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, replace
+from itertools import chain, islice
+
+import numpy as np
+
+from pipeline.inference.references import GUIDANCE, References
+from pipeline.io.images.pixels import Picture
+from pipeline.preprocessing.backends.edges import canny
+from pipeline.preprocessing.conditions.edges import EdgeCondition
+from pipeline.preprocessing.conditions.maps import MapKind
+from pipeline.preprocessing.conditions.reference import (
+    MapMotion,
+    MapTracker,
+    Outline,
+    alignment,
+    guidance,
+    outline,
+    without_reference,
+)
+
+MappedFrame = tuple[dict[str, np.ndarray], bool]
+"""The maps of a frame, and whether it follows a cut."""
+
+FAINT, BLANK = 0.7, 0.25
+"""An outline is faint or blank below these shares of the usual contrast. Two scenes rarely differ as much."""
+CONTRAST_DECAY = 0.98
+"""The usual contrast falls by at most this factor per frame, which is slower than a fade."""
+MAX_GAP, MAX_ODD_FRAMES = 50, 2
+"""A reference outlasts this many frames that do not match it, of which this many need not be faint."""
+MIN_ALIGNMENT = 0.06
+"""The `alignment` is about 0.7 for a frame and its edges, 0.3 for its labels, and below 0.05 for another scene."""
+
+
+@dataclass
+class ActiveReference:
+    image: Picture
+    tracker: MapTracker
+    clear: MapTracker
+    """The tracker as it was after the last frame that was not faint."""
+    contrast: float
+    """The usual standard deviation of the outlines."""
+    gap: int = 0
+    """The number of further frames that get `clear` motion, because their own cannot be measured."""
+
+    @classmethod
+    def begin(cls, image: Picture, first: Outline, kind: MapKind) -> "ActiveReference":
+        """In a fade-in, the first frame has few edges. Those of the reference then stand in for them."""
+        own = outline({"edge": canny.build()(image)}, kind) if kind.has(EdgeCondition) else first
+        clear = MapTracker()
+        clear.advance(own if first.std() < FAINT * own.std() else first)
+        return cls(image, MapTracker(), clear, float(max(own.std(), first.std())))
+
+    def fits(self, first: Outline, kind: MapKind) -> bool:
+        """Returns False if the image shows something else than its frame. A blank frame cannot tell."""
+        return self._is_blank(first) or alignment(self.image, first, kind) >= MIN_ALIGNMENT
+
+    def follow(self, now: Outline, later: Iterator[Outline], *, follows_cut: bool) -> MapMotion | None:
+        """Returns the motion of the next frame, or None if the shot has ended. It reads `later` only at a cut."""
+        if not self.gap:
+            before = self.tracker.previous
+            motion = self.tracker.advance(now)
+            if before is None or not (follows_cut or self.tracker.is_after_cut):
+                return self._accept(now, motion)
+            if follows_cut and not (self._is_blank(now) or self._is_blank(before)):
+                return None
+            if (gap := self._frames_until_return(chain([now], later))) is None:
+                return None
+            self.tracker, self.gap = replace(self.clear), gap
+            if not gap:
+                return self._accept(now, self.tracker.advance(now))
+        self.gap -= 1
+        return self.clear.motion()
+
+    def _accept(self, now: Outline, motion: MapMotion) -> MapMotion:
+        if not self._is_faint(now):
+            self.clear = replace(self.tracker)
+        self.contrast = max(float(now.std()), CONTRAST_DECAY * self.contrast)
+        return motion
+
+    def _is_faint(self, lines: Outline) -> bool:
+        return bool(lines.std() < FAINT * self.contrast)
+
+    def _is_blank(self, lines: Outline) -> bool:
+        return bool(lines.std() <= BLANK * self.contrast)
+
+    def _frames_until_return(self, outlines: Iterator[Outline]) -> int | None:
+        """Returns how many frames precede one that continues the shot, or None if none does."""
+        num_frames = num_odd = num_blank = 0
+        for lines in islice(outlines, MAX_GAP):
+            if not self._is_blank(lines) and self.clear.is_continued_by(lines):
+                return num_frames
+            num_odd += not self._is_faint(lines)
+            if num_odd > MAX_ODD_FRAMES:
+                return None
+            num_frames += 1
+            num_blank += self._is_blank(lines)
+        may_return_in_next_segment = num_blank and not num_odd and num_frames < MAX_GAP
+        return num_frames if may_return_in_next_segment else None
+
+
+@dataclass
+class ShotGuide:
+    """The reference of a shot, from the frame that has one until the next reference or cut."""
+
+    active: ActiveReference | None = None
+
+    def add_guidance(
+        self, frames: Iterable[MappedFrame], kind: MapKind, references: References, start: int
+    ) -> Iterator[MappedFrame]:
+        """Adds GUIDANCE to the maps, and drops the cuts that a reference outlasts. `start`: the first frame's index."""
+        for t, ((maps, follows_cut), later) in enumerate(_with_later(frames), start):
+            height, width = maps[kind.conditions[0].name].shape[:2]
+            now = outline(maps, kind)
+            if t in references.images:
+                self.active = ActiveReference.begin(references.fitted(t, (width, height)), now, kind)
+                if not self.active.fits(now, kind):
+                    references.warn_of_misfit(t)
+            motion = None
+            if self.active:
+                outlines = (outline(later_maps, kind) for later_maps, _ in later)
+                motion = self.active.follow(now, outlines, follows_cut=follows_cut)
+            if self.active and motion:
+                yield maps | {GUIDANCE: guidance(self.active.image, motion)}, follows_cut and t in references.images
+                continue
+            if self.active or follows_cut or t == 0:
+                references.warn_of_shot_without(t)
+            self.active = None
+            yield maps | {GUIDANCE: without_reference(height, width)}, follows_cut
+
+
+def guide_clip(
+    maps: Iterable[dict[str, np.ndarray]], kind: MapKind, reference: Picture
+) -> Iterator[dict[str, np.ndarray]]:
+    """Adds GUIDANCE to the maps of a dataset's clip, whose first frame is the reference."""
+    frames = ((frame_maps, False) for frame_maps in maps)
+    references = References({0: reference}, are_real=True)
+    return (guided for guided, _ in ShotGuide().add_guidance(frames, kind, references, 0))
+
+
+def _with_later(frames: Iterable[MappedFrame]) -> Iterator[tuple[MappedFrame, Iterator[MappedFrame]]]:
+    """Yields each frame with those after it, which are read only on demand. itertools.tee would hold dozens."""
+    source, waiting = iter(frames), deque[MappedFrame]()
+
+    def read_later() -> Iterator[MappedFrame]:
+        yield from waiting
+        for frame in source:
+            waiting.append(frame)
+            yield frame
+
+    while frame := waiting.popleft() if waiting else next(source, None):
+        yield frame, read_later()
