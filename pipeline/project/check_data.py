@@ -6,7 +6,7 @@ from pathlib import Path
 
 from pipeline import params, paths
 from pipeline.engine import absent_footage, extra_maps, raw_scan
-from pipeline.engine.checks import duplicates, file_roles, preflight, sequence_checks, split_leaks
+from pipeline.engine.checks import duplicates, file_roles, preflight, sequence_checks, size_changes, split_leaks
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import all_up_to
 from pipeline.engine.trial import check_backends
@@ -56,6 +56,8 @@ def run(dataset: str, backends: bool = False) -> int:
         print("A run continues without the sequences with these problems: see clips.max_left_out")
     sequence_checks.check_sequences(sequences, dataset, all_params)
     for warning in split_warnings(dataset, entry, sequences, list(sizes)):
+        print(warning)
+    for warning in size_changes.warnings(dataset, entry):
         print(warning)
     for warning in split_leaks.warnings(dataset, entry.source, with_copies, hashes):
         print(warning)

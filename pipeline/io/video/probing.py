@@ -1,6 +1,6 @@
 """Finds the size, length and frame rate of a video, and samples its frames, without decoding all of it."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from fractions import Fraction
@@ -90,6 +90,18 @@ def header_rate(path: Path) -> float | None:
         if container.format.name in ("h264", "hevc") and not stream.codec_context.framerate:
             return None
         return float(stream.guessed_rate or stream.average_rate or 0)
+
+
+def keeps_size(path: Path, seconds: Iterable[float]) -> bool:
+    """Returns whether the keyframes before these times have the size of the first frame. Ends early at any damage."""
+    with suppress(BadFootage), decoding.open_video(path) as (container, stream):
+        first = decoding.first_frame(path, decoding.decode(container, stream))
+        for time in seconds:
+            container.seek(round(((first.time or 0) + time) / stream.time_base), stream=stream)
+            keyframe = next(decoding.decode(container, stream), first)
+            if (keyframe.width, keyframe.height) != (first.width, first.height):
+                return False
+    return True
 
 
 def excerpt(path: Path, position: float, length: int, *, most_skipped: int = 0) -> Iterator[Picture]:

@@ -159,6 +159,8 @@ class Video:
                     for frame in _check_frames(self.path, first, others, len(frames), frames.start):
                         if frame.interlaced_frame:  # it needs the frames around it
                             break
+                        if (frame.height, frame.width) != (self.display.height, self.display.width):
+                            break  # decoding from the start names the frame at which the size changes
                         yield frame
                         frames = frames[1:]
                     else:

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace
+from fractions import Fraction
 from functools import partial
 from itertools import compress, islice
 from pathlib import Path, PurePosixPath
@@ -49,6 +50,8 @@ from pipeline.vision.boxes import Box
 
 SAMPLED_FRAMES = 12
 """If a video is not searched whole, its black bars are measured in this many frames."""
+SIZE_CHECK_FRAMES, MAX_SIZE_CHECKS = 100, 200
+"""Its frame size is checked once in this many frames, but at most this often, which takes a few seconds."""
 
 
 def find_sequences(source: params.Videos, files: list[str]) -> list[SourceSequence]:
@@ -174,7 +177,7 @@ def _open_with_transitions(
     if len(pieces) == 1:  # subjobs would cost more than they save
         in_parts = None
     footage = None
-    if p and uses_little and jumps and (sample := _sample_bars(path)):
+    if p and uses_little and jumps and _keeps_size(path, properties) and (sample := _sample_bars(path)):
         usable = _keep_usable_frames(whole, sequence, properties, replace(sample, kept=np.ones(len(all_frames), bool)))
         footage = sampled_search.find_clips(usable, sequence, replace(search, sample=sample), p=p, in_parts=in_parts)
     if footage is None:
@@ -197,6 +200,13 @@ def _uses_little(whole: Footage, sequence: SourceSequence, p: params.Clips) -> b
         return False
     planned = planning.clips_of_sequence(sequence, whole, p)
     return sampled_search.frames_to_search(planned, whole.num_frames, p) < whole.num_frames
+
+
+def _keeps_size(path: Path, properties: video.VideoProperties) -> bool:
+    """Checks a sample of the keyframes. If their size changes, the whole search says where, and refuses the video."""
+    step = max(SIZE_CHECK_FRAMES, properties.num_frames // MAX_SIZE_CHECKS)
+    rate = float(Fraction(properties.frames_per_second))
+    return video.keeps_size(path, (t / rate for t in range(properties.num_frames - 1, 0, -step)))
 
 
 def _sample_bars(path: Path) -> Trim | None:

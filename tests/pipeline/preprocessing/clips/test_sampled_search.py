@@ -2,6 +2,7 @@
 
 from fractions import Fraction
 from itertools import pairwise
+from pathlib import Path
 
 import av
 import cv2
@@ -12,8 +13,10 @@ from hypothesis import strategies as st
 
 from pipeline import params, paths
 from pipeline.context import StageContext
+from pipeline.engine.checks import size_changes
+from pipeline.errors import BadFootage
 from pipeline.io import arrays, manifest, video
-from pipeline.preprocessing.clips import clips, sampled_search, shots, trimming
+from pipeline.preprocessing.clips import clips, raw_files, sampled_search, shots, trimming
 from pipeline.preprocessing.clips.planning import plan_clips
 from pipeline.preprocessing.clips.sources import Footage, find_sequences
 from tests.support.raw_videos import CLIPS
@@ -162,6 +165,47 @@ def test_sampled_clips_equal_the_frames_of_a_full_decode(tmp_path, searched, nam
     for row in (train, test):
         stored = arrays.reading(tmp_path / row["clip"] / "frames.zip")["rgb"]
         assert all(np.array_equal(stored[t], whole[row["first_frame"] + t]) for t in range(20))
+
+
+def write_with_other_size(file, changed, size):
+    """Writes 600 frames, of which those in `changed` have this width and height."""
+    with av.open(str(file), "w") as container:
+        stream = container.add_stream("mjpeg", rate=16, width=64, height=36, pix_fmt="yuvj420p")
+        for t, rgb in enumerate(pan(0, 600)):
+            encoder = av.CodecContext.create("mjpeg", "w")
+            encoder.width, encoder.height = size if t in changed else (64, 36)
+            encoder.pix_fmt, encoder.time_base = "yuvj420p", Fraction(1, 16)
+            frame = av.VideoFrame.from_ndarray(rgb, format="rgb24").reformat(encoder.width, encoder.height, "yuvj420p")
+            frame.pts, frame.time_base = t, encoder.time_base
+            for packet in encoder.encode(frame):
+                packet.stream = stream
+                container.mux(packet)
+
+
+@pytest.mark.parametrize(("changed", "size"), [(range(10, 600), (36, 64)), (range(590, 600), (128, 72))])
+def test_a_size_that_changes_is_refused_as_by_a_full_decode(tmp_path, changed, size):
+    write_with_other_size(file := tmp_path / "a.mkv", changed, size)
+    expected = f"size changes: frame {changed[0]} is {size[0]}x{size[1]}, the first frame is 64x36"
+    jumps = video.frames_at(file, 16, [595]), video.Video(file).read(range(595, 597))
+    for frames in (video.frames(file), *jumps):
+        with pytest.raises(BadFootage, match=expected):
+            list(frames)
+    with pytest.raises(BadFootage, match=expected):
+        cut(file)
+
+
+def test_stored_clips_of_another_size_get_a_warning(project):
+    write_with_other_size(Path("a.mkv"), range(200, 400), (36, 64))
+    unset = dict.fromkeys(["frames_per_second", "scene_threshold", "splits"])
+    source = params.Videos(kind="videos", path="a.mkv", test_frames=0, test_videos=[], **unset)
+    entry = params.Entry.model_construct(source=source, clips=spread())
+    raw_files.run("mine", Path("a.mkv"))
+    assert not [*size_changes.warnings("mine", entry)]
+    shared = {"key": "k", "split": "train", "sequence": "a", "num_frames": 20, "frames_per_second": "16/1"}
+    rows = [{"clip": f"a_{t}", "first_frame": t, **shared} for t in (180, 200, 380, 400)]
+    manifest.write_table(paths.manifest(paths.stage("mine", "clips")), rows, [*rows[0]])
+    (warning,) = size_changes.warnings("mine", entry)
+    assert "a.mkv changes" in warning and "cropped: a_200, a_380;" in warning
 
 
 @pytest.mark.parametrize("kind", ["cut", "dissolve", "fade", "frozen"])
