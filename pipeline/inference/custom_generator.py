@@ -128,6 +128,11 @@ class CustomGenerator(FrameGenerator):
                 f"{self.file}: optimizer must return a torch.optim.Optimizer, or (optimizer, scheduler), "
                 f"not {_describe(result)}"
             )
+        if hasattr(scheduler, "param_groups"):
+            raise InputError(
+                f"{self.file}: optimizer returns two optimizers, but only one is saved and resumed: "
+                "return one, with a parameter group for each part"
+            )
         return optimizer, scheduler
 
     def compile(self, *arguments: Any, **keywords: Any) -> None:

@@ -4,7 +4,7 @@ import gc
 from collections.abc import Iterator
 from contextlib import suppress
 from copy import copy
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
@@ -18,8 +18,9 @@ from pipeline import params, paths
 from pipeline.errors import InputError, as_input_error, format_names
 from pipeline.inference.generate import generate
 from pipeline.inference.generator import TrainedGenerator
-from pipeline.inference.references import References, ShotGuide
+from pipeline.inference.references import GUIDANCE
 from pipeline.preprocessing.conditions.maps import MapKind
+from pipeline.preprocessing.conditions.reference import without_reference
 from pipeline.preprocessing.conditions.tensors import maps_as_tensors
 from pipeline.runtime import user_code
 from pipeline.runtime.progress import track
@@ -40,6 +41,10 @@ TOLERANCE = 1e-3
 """A frame may exceed [-1, 1] by this much, through rounding."""
 LATE = 0.9
 """After this share of the steps, a scheduler should still have a learning rate."""
+NEGLIGIBLE = 1e-3
+"""A learning rate below this share of the highest one hardly trains. It should not last for half of the steps."""
+SHOWN_SHARES = (0.02, 0.2, 0.5, 1.0)
+"""The learning rate is printed after these shares of the steps."""
 SAME_LEVELS = 1
 """Two frames are the same if no value differs by more than this, of 255."""
 
@@ -78,7 +83,7 @@ def rehearse(p: params.Train, kind: MapKind, size: tuple[int, int], device: str)
             warnings = [f"warning: {file}: {warning}" for warning in check.run()]
         except Diverged:
             return [f"warning: {file}: its loss is NaN or infinite on random maps, so it is not checked further"]
-    return [f"{file} trains, resumes and loads on random maps of {size[0]}x{size[1]}", *warnings]
+    return [f"{file} trains, resumes and loads on random maps of {size[0]}x{size[1]}", *check.notes, *warnings]
 
 
 def _settings(p: params.Train) -> params.Train:
@@ -98,6 +103,8 @@ class GeneratorCheck:
     windows: RandomWindows
     devices: Devices
     work: Path
+    notes: list[str] = field(default_factory=list)
+    """The lines that `run` has to print besides its warnings."""
 
     def run(self) -> Iterator[str]:
         """Yields warnings."""
@@ -179,7 +186,7 @@ class GeneratorCheck:
         trained.network = training.model(step).eval()
         maps = [self.windows.maps_of(np.random.default_rng(t)) for t in range(2)]
         if self.p.generator.reference:
-            maps = [*ShotGuide().add_guidance(maps, self.windows.kind, References(), 0)]
+            maps = [one | {GUIDANCE: without_reference(*next(iter(one.values())).shape[:2])} for one in maps]
         before, after = (np.array([*generate(generator, maps, device)], int) for generator in (trained, loaded))
         if (difference := np.abs(after - before).max()) > SAME_LEVELS:
             raise InputError(
@@ -188,13 +195,17 @@ class GeneratorCheck:
             )
 
     def _try_whole_schedule(self, trainer: Trainer) -> Iterator[str]:
-        steps = self.p.last_step
+        file, steps = self.p.generator.file, self.p.last_step
         for scheduler in trainer.schedulers.values():
-            with as_input_error(f"{self.p.generator.file}: its scheduler must last for {steps} steps"):
-                scheduler.load_state_dict({"steps": (late := int(LATE * steps))})
-                if scheduler.rate <= 0:
-                    yield f"its scheduler has the learning rate 0 at step {late} of {steps}: lengthen it"
-                scheduler.load_state_dict({"steps": steps})
+            rates = {}
+            with as_input_error(f"{file}: its scheduler must last for {steps} steps"):
+                for step in range(scheduler.state_dict()["steps"] + 1, steps + 1):
+                    rates[step] = scheduler.rate
+                    scheduler.step()
+            if shown := sorted(rates.keys() & {int(share * steps) for share in SHOWN_SHARES}):
+                self.notes.append(f"{file}: learning rate " + ", ".join(f"{rates[n]:.2g} at step {n}" for n in shown))
+                if problem := _schedule_problem(rates, is_whole=not self.p.early_stop):
+                    yield f"its scheduler {problem}: it counts steps, not epochs, so fit it to {steps} steps"
 
     def _weights_after_resuming(self) -> dict[str, torch.Tensor]:
         training, state = self._new_training()
@@ -207,6 +218,22 @@ class GeneratorCheck:
             ) from None
         self._take_steps(training, state, [state.step + 1])
         return _weights_of(training.parts[0].trainer)
+
+
+def _schedule_problem(rates: dict[int, float], *, is_whole: bool) -> str:
+    """Returns why these learning rates, by step, do not suit the length of the training, or an empty string."""
+    steps, values = max(rates), np.array([*rates.values()])
+    if rates.get(late := int(LATE * steps)) == 0:
+        return f"has the learning rate 0 at step {late} of {steps}"
+    if np.all(values[-(steps // 2) :] < NEGLIGIBLE * values.max()):
+        return f"has the learning rate {values[-(steps // 2) :][0]:.2g} after half of the steps"
+    rises, has_fallen = np.diff(values) > 0, np.cumsum(np.diff(values) < 0) > 0
+    if is_whole and rises.size and rises.all():
+        return "is still warming up at the last step"
+    climbs_again = rises[1:] & rises[:-1] & has_fallen[1:]  # a warm restart rises for only one step
+    if climbs_again.any():
+        return f"rises again after step {min(rates) + climbs_again.argmax()}, which suits only a cyclic schedule"
+    return ""
 
 
 def _parameters(trainer: Trainer) -> dict[str, torch.nn.Parameter]:
