@@ -1,5 +1,6 @@
 """`vid2vid export`: copies a trained model to share it, or converts it to ONNX with a page that runs it."""
 
+import os
 import shutil
 import subprocess
 from contextlib import suppress
@@ -30,14 +31,23 @@ def export(model: str, folder: Path, onnx: bool, size: str | None, licence: str 
     with pretrained.exporting(source, folder) as new:
         _copy_record(source, new)
         if source.generator_file and is_custom(new):
-            export_code.complete(new, source.generator_file)
+            export_code.complete(new, source.generator_file, source.entry.train.generator if source.entry else None)
         if source.entry:
             _write_card(source, new, licence)
         has_card = (new / CARD).is_file()
+        _list_copies(new / provenance.OWN_FILES)
     sharing = f" To share it on the Hugging Face hub: hf upload OWNER/{source.name} {folder}" if has_card else ""
     print(f"{folder} is ready.{sharing}")
     if has_card and not licence:
         print(f"{CARD} there names no licence yet: add one with --licence, or others may not use the model")
+
+
+def _list_copies(own_files: Path) -> None:
+    """Prints a line for each folder, so that the user sees what the export would publish."""
+    for folder, inner, names in os.walk(own_files):
+        inner.sort()
+        if names:
+            print(f"copied to {Path(folder).relative_to(own_files.parent)}/: {', '.join(sorted(names))}")
 
 
 def _write_card(source: ModelFolder, folder: Path, licence: str | None) -> None:

@@ -11,6 +11,7 @@ from pipeline.errors import InputError, one_line
 from pipeline.inference import provenance
 from pipeline.inference.custom_generator import CustomGenerator
 from pipeline.runtime import user_code
+from pipeline.runtime.hashing import key_of
 from pipeline.runtime.progress import notice
 
 SELF_CONTAINED = "self_contained"
@@ -19,7 +20,7 @@ SELF_CONTAINED = "self_contained"
 
 def load_custom(folder: Path, description: dict[str, Any], file: Path | None) -> CustomGenerator:
     """Returns the generator in `eval()`. `description` is the content of the folder's generator.json."""
-    weights, arguments = load_file(folder / "generator.safetensors"), _arguments(folder, description["generator"])
+    weights, arguments = load_file(folder / "generator.safetensors"), saved_arguments(folder, description["generator"])
     copies, name = folder / provenance.OWN_FILES, description["generator"]["file"]
     alike = [copy for copy in sorted(copies.rglob("*.py")) if copy.name == name]
     original = min(alike, key=lambda copy: bool(provenance.edited_since_training(folder, [copy])), default=name)
@@ -46,14 +47,19 @@ def load_custom(folder: Path, description: dict[str, Any], file: Path | None) ->
     return network.eval()
 
 
-def weights_copy_name(value: str) -> Path:
-    """Returns the path in own_files/ of the weights that an option names."""
+def weights_copy_name(value: str, *, with_hash: bool = True) -> Path:
+    """Returns the path in own_files/ of the weights that an option names.
+
+    For a path outside of the project, it has a hash, because two may end alike. Older exports have none.
+    """
     path = Path(value).expanduser()
-    is_outside = path.is_absolute() or ".." in path.parts
-    return Path("weights", *(part for part in path.parts[-2:] if part not in ("/", ".."))) if is_outside else path
+    if not path.is_absolute() and ".." not in path.parts:
+        return path
+    ending = [part for part in path.parts[-2:] if part not in ("/", "..")]
+    return Path("weights", key_of({"path": value})[:8] if with_hash else "", *ending)
 
 
-def _arguments(folder: Path, saved: dict[str, Any]) -> dict[str, Any]:
+def saved_arguments(folder: Path, saved: dict[str, Any]) -> dict[str, Any]:
     """Returns the arguments of CustomGenerator. Release 0.14 saved some of them only in made_by.json."""
     train = provenance.read(folder).get("settings", {}).get("train", {})
     options = train.get("generator", {}).get("options")
@@ -75,6 +81,6 @@ def _with_copied_weights(options: dict[str, Any], copies: Path) -> dict[str, Any
         if isinstance(value, dict):
             changed[name] = _with_copied_weights(value, copies)
         elif name.endswith("weights") and isinstance(value, str) and value:
-            copy = copies / weights_copy_name(value)
-            changed[name] = str(copy) if copy.exists() else value
+            possible = (copies / weights_copy_name(value, with_hash=with_hash) for with_hash in (True, False))
+            changed[name] = str(next(filter(Path.exists, possible), value))
     return options | changed

@@ -70,7 +70,7 @@ class Generator(Section):
     """Keyword arguments of `build` in that file."""
     code: list[str] = Field(default=[])
     """Further files and folders that it needs, such as the modules that it imports.
-    An edit of them retrains the model, and an export holds them."""
+    An edit of them retrains the model. An export holds them, except git-ignored or linked ones that are not read."""
     multiple: Annotated[int, Field(gt=0, le=1024)] = 1
     """Its input is padded so that height and width are multiples of this number, and its frames are cropped again."""
 

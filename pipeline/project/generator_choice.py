@@ -1,10 +1,13 @@
 """`vid2vid new --generator`: tries a custom generator, to find its settings and its recipe."""
 
+import ast
 import inspect
 import json
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
+from textwrap import dedent
 from typing import Any
 
 from pipeline import paths
@@ -16,6 +19,7 @@ from pipeline.params.file import load
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.project.recipes import Sections, Tag
 from pipeline.runtime import user_code
+from pipeline.runtime.progress import notice
 
 
 @dataclass(frozen=True)
@@ -53,8 +57,7 @@ def _inspect(file: Path, kind: MapKind | None, size: tuple[int, int], reference:
     from pipeline.inference.custom_generator import CustomGenerator
     from pipeline.inference.size_multiple import find_multiple
 
-    after_channels = [*inspect.signature(user_code.import_file(file).build).parameters.values()][1:]
-    options = {option.name: option.default for option in after_channels if _is_plain(option.default)}
+    options = literal_options(file)
     generator = generator_file.with_possible_maps(
         lambda maps: CustomGenerator(file, maps.channels, options, reference=reference), kind
     )
@@ -65,6 +68,33 @@ def _inspect(file: Path, kind: MapKind | None, size: tuple[int, int], reference:
     code = [paths.as_setting(imported).as_posix() for imported in user_code.imported_files(file)]
     settings = {"file": str(file), "options": options, "code": code, "multiple": multiple}
     return "own_objective" if generator.has_objective else "own_network", settings
+
+
+def literal_options(file: Path) -> dict[str, Any]:
+    """Returns the defaults of `build` that are literals in its source. A computed one may be a secret."""
+    build = user_code.import_file(file).build
+    literals, options = _literal_defaults(build), {}
+    for name, option in [*inspect.signature(build).parameters.items()][1:]:
+        if name in literals and _is_plain(option.default) and literals[name] == option.default:
+            options[name] = option.default
+        elif name.endswith("weights") and isinstance(option.default, str | Path):
+            notice(f"warning: {file}: the default of {name} is computed: to export its file, set it in the options")
+    return options
+
+
+def _literal_defaults(build: Callable[..., Any]) -> dict[str, Any]:
+    function = getattr(build, "func", build)  # of a functools.partial
+    try:
+        tree = ast.parse(dedent(inspect.getsource(function.__init__ if inspect.isclass(function) else function)))
+        arguments = next(node for node in ast.walk(tree) if isinstance(node, ast.arguments))
+    except (OSError, TypeError, SyntaxError, StopIteration):  # it has no source
+        return {}
+    positional = zip(reversed(arguments.args), reversed(arguments.defaults), strict=False)
+    literals = {}
+    for argument, default in (*positional, *zip(arguments.kwonlyargs, arguments.kw_defaults, strict=True)):
+        with suppress(ValueError, TypeError):
+            literals[argument.arg] = ast.literal_eval(default)  # type: ignore[arg-type]
+    return literals
 
 
 def _is_plain(value: object) -> bool:

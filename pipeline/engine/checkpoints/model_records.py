@@ -10,16 +10,17 @@ from typing import Any
 
 from pydantic import ConfigDict, TypeAdapter
 
-from pipeline import params
+from pipeline import params, paths
 from pipeline.engine.cache import file_hashes
 from pipeline.engine.cache.keys import StageKeys
 from pipeline.engine.job_kinds import Inputs, Upstream
 from pipeline.engine.stages import STAGES
-from pipeline.inference import provenance
+from pipeline.inference import private_files, provenance
 from pipeline.preprocessing.clips import raw_files
 from pipeline.runtime import fingerprint, source_code
 from pipeline.runtime.graphs import reachable
 from pipeline.runtime.hashing import file_sha256, key_of
+from pipeline.runtime.progress import notice
 
 ABSOLUTE_PATH = re.compile(r"(~([A-Za-z_][\w.-]*)?)?/")
 """Matches /, ~/ and ~USER/."""
@@ -33,6 +34,7 @@ class ModelRecord:
     own_files: dict[str, bytes]
     dataset: Path
     """The output of that stage."""
+    generator: params.Generator
 
     @classmethod
     def of_training(cls, keys: StageKeys, inputs: Inputs, upstream: Upstream) -> "ModelRecord":
@@ -41,9 +43,8 @@ class ModelRecord:
         sections = {name for stage in stages for name in STAGES[stage].section_names()}
         named = {name: file for section in sections for name, file in file_hashes.named_files(entry, section)}
         tables = filter(None, [params.palette_file(entry.source), params.other_paths(entry.source).get("sequences")])
-        copied = {_portable(str(file)): file for file in (*(loss.path for loss in p.own_terms().values()), *tables)}
-        if generator := p.generator.path:
-            copied |= {provenance.copy_name(file, generator): file for file in p.generator.own_files().values()}
+        others = [(_portable(str(file)), file) for file in (*(loss.path for loss in p.own_terms().values()), *tables)]
+        copied = _by_name([*others, *generator_files(p.generator)])
         backends = {file for file in named.values() if file.suffix == ".py"} - {*copied.values()}
         recorded = {_portable(str(file)): file for file in backends} | copied
         weights = keys.shared["weights"].get("train.initial_weights")
@@ -60,7 +61,7 @@ class ModelRecord:
             "settings": portable_settings(entry, keys.dataset, sections),
         }
         own_files = {name: file.read_bytes() for name, file in copied.items() if file.is_file()}
-        return cls(values, own_files, upstream.folders["dataset"])
+        return cls(values, own_files, upstream.folders["dataset"], p.generator)
 
     def write(self, networks: Path) -> None:
         """Writes the record beside the weights."""
@@ -69,12 +70,33 @@ class ModelRecord:
         clips = read_index(self.dataset, "train")
         frames = int(clips["num_frames"].sum()) if len(clips) else 0  # an edit without a look has no training clips
         counts = {"clips": len(clips), "frames": frames}
-        provenance.write(networks, self.values | {"dataset": self.values["dataset"] | counts})
+        values = self.values | {"dataset": self.values["dataset"] | counts}
+        provenance.write(networks, values)
+        p, left_out = self.generator, set[str]()
+        if p.path and (left_out := {*private_files.unneeded(networks, p.path, dict(generator_files(p)), p.code)}):
+            hashes = {name: sha256 for name, sha256 in values["own_files"].items() if name not in left_out}
+            provenance.write(networks, values | {"own_files": hashes})
         shutil.rmtree(networks / provenance.OWN_FILES, ignore_errors=True)
-        for name, content in self.own_files.items():
+        for name in self.own_files.keys() - left_out:
             copy = networks / provenance.OWN_FILES / name
             copy.parent.mkdir(parents=True, exist_ok=True)
-            copy.write_bytes(content)
+            copy.write_bytes(self.own_files[name])
+
+
+def generator_files(p: params.Generator) -> list[tuple[str, Path]]:
+    """Returns the file of a custom generator and those of `code`, each after its path in own_files/."""
+    return [(provenance.copy_name(file, p.path), file) for file in p.own_files().values()] if p.path else []
+
+
+def _by_name(copies: list[tuple[str, Path]]) -> dict[str, Path]:
+    """Warns if two files get the same path in own_files/, as those outside of the project can."""
+    files = dict(copies)
+    for name, file in copies:
+        if paths.normalized(file) != paths.normalized(files[name]):
+            notice(
+                f"warning: a model holds only one of {file} and {files[name]}, as {name}: move them into the project"
+            )
+    return files
 
 
 def count_training_videos(clips: Iterable[dict[str, Any]]) -> int:

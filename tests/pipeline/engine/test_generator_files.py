@@ -2,6 +2,7 @@
 
 import re
 import shutil
+import subprocess
 import sys
 from pathlib import Path
 from textwrap import indent
@@ -14,15 +15,18 @@ import vid2vid
 from flows.run import run
 from pipeline import paths
 from pipeline.__main__ import main
+from pipeline.engine.checkpoints import model_records
 from pipeline.engine.checks import generator_file
 from pipeline.errors import InputError
-from pipeline.inference import segments
+from pipeline.inference import private_files, provenance, segments
 from pipeline.inference.custom_generator import CustomGenerator
+from pipeline.inference.custom_loading import _with_copied_weights, weights_copy_name
 from pipeline.inference.segments import InferenceState, MapStream
 from pipeline.io import video
 from pipeline.params.file import load
 from pipeline.preprocessing.conditions.edges import EdgeCondition
 from pipeline.preprocessing.conditions.maps import MapKind
+from pipeline.project.generator_choice import literal_options
 from pipeline.runtime import user_code
 from tests.conftest import IN_PROCESS, change_params
 from tests.support.custom_generators import CLONED, write_cloned, write_generator
@@ -95,6 +99,7 @@ def check():
         (OPTIMIZER, scheduled("LambdaLR(o, lambda n: n / 5)", "o"), r"rate at 0: return \(optimizer, scheduler\)"),
         (OPTIMIZER, scheduled("OneCycleLR(o, 0.1, total_steps=10)"), r"its scheduler must last for \d+ steps"),
         (OPTIMIZER, scheduled("ReduceLROnPlateau(o)"), "needs a metric"),
+        (OPTIMIZER, scheduled("StepLR(o, 5)", "o, torch.optim.SGD(self.head.parameters())"), "two optimizers"),
     ],
 )
 def test_a_mistake_is_named(project, old, new, expected):
@@ -155,6 +160,69 @@ def test_real_model_code_survives_averaging_resuming_and_loading(project, change
     assert check() == "mine.py trains, resumes and loads on random maps of 40x24"
 
 
+@pytest.mark.parametrize(
+    ("scheduler", "expected"),
+    [
+        ("StepLR(o, 30)", r"0.001 at step 30, 1e-12 at step 300, .*\n.*rate 1e-28 after half of the steps"),
+        ("LambdaLR(o, lambda n: min(1, (n + 1) / 100_000))", r"1.5e-05 at step 1500\n.*still warming up"),
+        ("CosineAnnealingLR(o, 100)", "rises again after step 101"),
+        ("OneCycleLR(o, 0.1, total_steps=1500)", "at step 1500$"),
+        ("CosineAnnealingWarmRestarts(o, 500)", "at step 1500$"),
+    ],
+)
+def test_a_schedule_for_epochs_gets_a_warning(project, scheduler, expected):
+    use(
+        write_generator(Path("mine.py"), {OPTIMIZER: scheduled(scheduler), "< 0.5": "< 2"}),
+        steps=1500,
+        earlier_phases=[],
+    )
+    assert re.search(expected, check())
+
+
+@pytest.mark.parametrize(
+    "head", ["def build({}):", "@torch.no_grad()\ndef build({}):", "class build:\n  def __init__(self, {}):"]
+)
+def test_only_literal_defaults_become_options(project, monkeypatch, capsys, head):
+    monkeypatch.setenv("TOKEN", "secret")
+    arguments = (
+        "c, token=os.environ['TOKEN'], gain=-0.5, size=(1, 2), *, keys=[KEY], net_weights=KEY, layers={'a': [1]}"
+    )
+    (file := project / "mine.py").write_text(
+        f"import os, torch\nKEY = os.getenv('TOKEN')\n{head.format(arguments)} pass"
+    )
+    assert literal_options(file) == {"gain": -0.5, "layers": {"a": [1]}}
+    assert "the default of net_weights is computed" in capsys.readouterr().err
+
+
+def test_ignored_and_linked_files_are_private_unless_they_are_listed_or_read(project, monkeypatch):
+    names = ["key.json", "listed.json", "read.json", "net.py", "clone/key.json", "clone/notes.txt", "clone/net.py"]
+    for file in (*(Path("repo", name) for name in names), Path("elsewhere/rows.csv")):
+        file.parent.mkdir(parents=True, exist_ok=True)
+        file.touch()
+    Path("repo/data").symlink_to("../elsewhere")
+    for folder, ignored in ((".", "*.json"), ("repo/clone", "notes.txt")):
+        subprocess.run(["git", "init", "-q", folder], check=True)
+        Path(folder, ".gitignore").write_text(ignored)
+    monkeypatch.setattr(private_files, "_read_by", lambda *_: {project / "repo/read.json"})
+    files = {str(file): file for file in user_code.list_files(Path("repo"))}
+    left_out = private_files.unneeded(Path(), Path("mine.py"), files, ["repo", "repo/listed.json"])
+    assert left_out == ["repo/clone/key.json", "repo/clone/notes.txt", "repo/data/rows.csv", "repo/key.json"]
+
+
+def test_files_that_end_alike_are_not_confused(project, capsys):
+    options = {f"{name}_weights": f"/runs/{name}/checkpoints/last.pt" for name in ("teacher", "student")}
+    older = Path("copies/weights/checkpoints/last.pt")
+    older.parent.mkdir(parents=True)
+    older.touch()
+    assert _with_copied_weights(options, Path("copies")) == dict.fromkeys(options, str(older))
+    for name, value in options.items():
+        (copy := "copies" / weights_copy_name(value)).parent.mkdir(parents=True)
+        copy.write_text(name)
+    assert [Path(copy).read_text() for copy in _with_copied_weights(options, Path("copies")).values()] == [*options]
+    model_records._by_name([("loss.py", Path("/a/loss.py")), ("loss.py", Path("/b/loss.py"))])
+    assert "only one of /a/loss.py and /b/loss.py" in capsys.readouterr().err
+
+
 def test_two_repositories_keep_their_own_modules(project):
     for name, gain in (("a", 1.0), ("b", 2.0)):
         write_cloned(Path(name), gain)
@@ -196,8 +264,13 @@ def test_a_refiner_is_refused(project):
         load(paths.PARAMS).entry("smoke")
 
 
+def copied_files(model):
+    copies = model / provenance.OWN_FILES
+    return {file.relative_to(copies).as_posix() for file in copies.rglob("*") if file.is_file()}
+
+
 @pytest.mark.slow
-def test_from_new_to_the_tables_and_an_exported_model(project, dry, monkeypatch):  # noqa: F811
+def test_from_new_to_the_tables_and_an_exported_model(project, dry, monkeypatch, capsys):  # noqa: F811
     video.write_mp4(Path("pan.mp4"), pan(24), "15/1", 18)
     write_cloned(Path(), 1.0)
     assert not main(["new", "pan.mp4", "--task", "edges", "--quick", "--generator", "mine.py", "--name", "mine"])
@@ -205,12 +278,24 @@ def test_from_new_to_the_tables_and_an_exported_model(project, dry, monkeypatch)
     assert (train.generator.code, train.generator.multiple, train.ema_decay) == (CLONED, 32, 0.99)
     assert train.generator.options == {"start_weights": "start/net.pt"}
     tiny = {"clips": {"width": 64, "height": 48}, "train": {"step_share": 0.001}, "evaluate": {"pairs": 1}}
+    Path("repo/credentials.json").write_text("secret")
+    Path("repo/util/gain.txt").write_text("1.0")
+    Path("repo/util/config.py").write_text("GAIN = float(open(__file__.replace('config.py', 'gain.txt')).read())")
+    subprocess.run(["git", "init", "-q", "repo"], check=True)
+    Path("repo/.gitignore").write_text("credentials.json\nutil/\n")
+    tiny["train"]["generator"] = {"code": ["late.py", "repo"]}
     tiny["tables"] = {"methods": ["vid2vid"]}
     change_params(paths.PARAMS, {"machine": IN_PROCESS, "datasets": {"mine": tiny}})
     assert run("mine", "tables") == 0
     assert {"custom", "vid2vid"} == set(pd.read_csv(next(Path("reports").rglob("tables.csv")))["method"])
 
+    networks = paths.networks(paths.stage("mine", "train"))
+    needed = {"mine.py", "repo/util/gain.txt", *CLONED}
+    assert copied_files(networks) == provenance.read(networks)["own_files"].keys() == needed
+    shutil.copyfile("repo/credentials.json", networks / "own_files/repo/credentials.json")  # as earlier releases did
     assert not main(["export", "mine", "shared"])
+    assert copied_files(Path("shared")) == {*needed, "start/net.pt"}
+    assert "copied to own_files/repo/util/: __init__.py, config.py, gain.txt\n" in capsys.readouterr().out
     with pytest.raises(InputError, match=r"never runs code: read shared/own_files/mine\.py"):
         vid2vid.load("shared")
     maps = [{"edge": np.eye(48, 64, t, np.uint8)} for t in range(5)]
