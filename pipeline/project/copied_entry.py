@@ -18,6 +18,7 @@ from pipeline.preprocessing.clips.given_maps import array_files
 from pipeline.preprocessing.clips.sources import cityscapes, paired
 from pipeline.preprocessing.clips.sources.frames import group_by_sequence
 from pipeline.preprocessing.clips.sources.videos import footage_files
+from pipeline.preprocessing.clips.splits import TRAIN_ONLY
 from pipeline.project.choices import Choices
 from pipeline.project.raw_data import file_patterns, folder_layout, sequence_table
 from pipeline.project.raw_data.held_out_groups import GroupChoice
@@ -160,7 +161,11 @@ def split_settings(name: str, source: params.Frames | params.VideoFiles, clip_fr
         for row in (row for row in rows if row.published == "test"):
             row.leave_out("because the paper tests on val")
     choice = _groups(source, [*own])
-    split = {} if source.splits else sequence_table.choose(name, rows, path, is_chosen=True, groups=choice)
+    split: dict[str, Any] = {}
+    if not source.splits:
+        split = sequence_table.choose(
+            name, rows, path, is_chosen=True, groups=choice, max_ends=_max_ends(source, choice)
+        )
     table = split.pop("sequences", None)
     # The groups of the entry are those of other files.
     grouping = {"group_by": None, "test_groups": []} | split if source.group_by or split.get("group_by") else {}
@@ -181,11 +186,21 @@ def _groups(source: params.Frames | params.VideoFiles, paths: list[str]) -> Grou
         pattern = ""
     if source.test_groups:
         table = source.sequences
-        num_tested = sequence_table.count_tested(table) if table and Path(table).is_file() else PLANNED_WINDOWS
+        num_tested = sequence_table.count_split(table, "test") if table and Path(table).is_file() else PLANNED_WINDOWS
         usual = GroupChoice(pattern).within(BUDGETS["gpu"].test_frames)
         return GroupChoice(pattern, max_tested=max(usual.max_tested or 0, num_tested))
     has_share = isinstance(source, params.FaceForensics) and source.test_share and source.folders == ["."]
     return GroupChoice(pattern, least_groups=None) if has_share else None
+
+
+def _max_ends(source: params.Frames | params.VideoFiles, choice: GroupChoice | None) -> int | None:
+    """Returns how many sequences of a copy may have test frames at their end: as many as the entry is limited to."""
+    table = source.sequences
+    if table and Path(table).is_file() and sequence_table.count_split(table, TRAIN_ONLY):
+        return sequence_table.count_split(table, "train")
+    if choice and choice.max_tested:
+        return choice.max_tested
+    return PLANNED_WINDOWS if source.test_frames or table else None
 
 
 def _read_export_settings(root: Path) -> Changes:

@@ -12,6 +12,7 @@ from pipeline.errors import InputError, format_names
 from pipeline.io import manifest, tables
 from pipeline.io.file_order import sort_by_number
 from pipeline.preprocessing.clips import frame_rates, published_splits, raw_files
+from pipeline.preprocessing.clips.groups import by_group, default_pattern, take_turns
 from pipeline.preprocessing.clips.published_splits import HELD_OUT
 from pipeline.preprocessing.clips.sources import SourceSequence
 from pipeline.preprocessing.clips.splits import TRAIN_ONLY
@@ -55,9 +56,11 @@ def choose(
     is_chosen: bool,
     few: bool = False,
     groups: GroupChoice | None = None,
+    max_ends: int | None = None,
 ) -> dict[str, Any]:
     """Sets the split of the rows, and returns the settings of the source. With `groups`, some may be held out.
 
+    Without test sequences, at most `max_ends` sequences have test frames at their end.
     `sequences` is None for ordinary footage, which needs no table.
     """
     _split_as_published(rows, path, is_chosen=is_chosen)
@@ -69,6 +72,10 @@ def choose(
         notice(f"--group-by is not used, because {path} has a published split, which stays.")
     if few:
         _keep_few(rows, groups.max_tested if groups else None)
+    if max_ends and not any(row.split == "test" for row in rows):
+        row_of = {row.sequence: row for row in rows if row.split == "train"}
+        for sequence in take_turns(by_group(row_of, settings.get("group_by") or default_pattern(row_of)))[max_ends:]:
+            row_of[sequence].split = TRAIN_ONLY
     follow_settings = ("train", "test") if settings.get("test_groups") else ("train",)
     if all(row.split in follow_settings and not row.published for row in rows):
         return settings | {"sequences": None}
@@ -188,8 +195,8 @@ def has_published_test(table: str | None) -> bool:
     return any(row["split"] == "test" and row["published"] in HELD_OUT for row in rows)
 
 
-def count_tested(table: str) -> int:
-    return sum(row["split"] == "test" for row in tables.read(Path(table), ("sequence", "split")))
+def count_split(table: str, split: str) -> int:
+    return sum(row["split"] == split for row in tables.read(Path(table), ("sequence", "split")))
 
 
 def reasons(table: str | None) -> list[str]:

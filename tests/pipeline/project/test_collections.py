@@ -105,6 +105,11 @@ def test_many_videos_of_few_groups_give_only_the_ends_that_are_asked_for(capsys)
     tested = [(row["sequence"][0], row["num_frames"]) for row in cut() if row["split"] == "test"]
     assert tested == [("a", 20), ("a", 20), ("b", 20), ("b", 20)] and len(splits()) == 12
 
+    write(*(f"../other/{group}/{number}.mp4" for group in "cd" for number in range(4)), num_frames=60)
+    main(shlex.split("new other --like mine --name copy"))
+    copies = find_sequences(load(paths.PARAMS).entry("copy").source, raw_files.names(Path("other")))
+    assert [copy.name[0] for copy in copies if copy.parameters["test_frames"]] == [*"ccdd"] and len(copies) == 8
+
 
 def test_a_dataset_for_other_trainers_holds_out_a_small_group(capsys):
     write("a.mp4", "b.mp4", "d.mp4", num_frames=60)
