@@ -16,6 +16,7 @@ import numpy as np
 
 from pipeline import params
 from pipeline.commands.score import scored_files
+from pipeline.commands.score.colour_matrix import with_fitting_matrix
 from pipeline.commands.score.frame_pairing import Fit, Pair, Pairing, frames_at
 from pipeline.commands.score.pairing_check import (
     Paired,
@@ -184,6 +185,7 @@ def _pair_videos(files: dict[str, tuple[list[Path], list[Path]]], chosen: Pairin
         others = f" and {record['videos'] - 1} more" if record["videos"] > 1 else ""
         by = record["by"] if record["by"].isalpha() else f"steps of {record['by']}"
         notice(f"paired by {by}: {record['example']}{others}: {record['frames']}")
+    paired, _ = with_fitting_matrix(paired, "the fake videos")
     if chosen.given is None:
         warn_of_copies(paired, "the fake videos")
     warn_of_short_videos(paired)

@@ -3,9 +3,10 @@
 import re
 import unicodedata
 from collections.abc import Collection, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from fnmatch import fnmatchcase
 from fractions import Fraction
+from functools import cache, partial
 from itertools import product, takewhile
 from pathlib import Path
 
@@ -16,6 +17,8 @@ from pipeline.errors import InputError, format_names
 from pipeline.io import arrays, folders, images, video
 from pipeline.io.images.files import IMAGES, group_by_folder
 from pipeline.io.images.pixels import Picture
+from pipeline.io.video import decoding
+from pipeline.io.video.display import UNKNOWN, DisplayProperties, is_yuv
 from pipeline.io.video.files import VIDEOS
 from pipeline.preprocessing.clips.sources.image_files import read_images
 from pipeline.runtime.progress import notice
@@ -23,6 +26,8 @@ from pipeline.runtime.progress import notice
 ANIMATIONS = (".gif", ".webp", ".png", ".apng")
 """Pillow reads these if they have several frames."""
 EXACT = "frames.zip"
+BT601 = 5
+"""The number of this colour matrix in video files, which also use 6 for it."""
 MOST_COPIES = 1000
 ROUNDED_RATE = 0.018
 """Durations are whole milliseconds: 62 stands for 16 frames per second. That changes a rate by less than this share."""
@@ -41,7 +46,13 @@ class ScoredVideo:
     frames_per_second: Fraction | None = None
     """Images have none."""
     pages: tuple[int, ...] = ()
-    """The frames of an animation."""
+    """The frames of an animation, or a part of those in a frames.zip."""
+    matrix: int | None = None
+    """The colour matrix that a YUV video is read with."""
+    is_tagged: bool = True
+    """False if the file leaves its matrix open."""
+    lossy_format: str = ""
+    """The format, unless it is known to keep all values."""
 
     @classmethod
     def open(cls, files: list[Path]) -> "ScoredVideo":
@@ -51,18 +62,27 @@ class ScoredVideo:
             count, height, width, _ = stored["rgb"].shape
             return cls(tuple(files), count, (width, height), Fraction(stored.attributes.get("frames_per_second", 25)))
         ending = files[0].suffix.lower()
+        if len(files) == 1 and ending not in (*IMAGES, *ANIMATIONS):
+            return cls._open_video(files[0])
+        lossy = ending[1:].upper() if ending == ".gif" or images.is_lossy(files[0]) else ""
         if ending in ANIMATIONS and len(files) == 1 and _is_animated(files[0]):
             pages, rate = _evenly_timed_pages(files[0])
-            return cls(tuple(files), len(pages), images.read_size(files[0]), rate, pages)
-        if len(files) > 1 or ending in (*IMAGES, *ANIMATIONS):
-            return cls(tuple(files), len(files), images.read_size(files[0]))
-        properties = video.properties(files[0])
-        return cls(
-            tuple(files),
-            properties.num_frames,
-            (properties.width, properties.height),
-            Fraction(properties.frames_per_second),
-        )
+            return cls(tuple(files), len(pages), images.read_size(files[0]), rate, pages, lossy_format=lossy)
+        return cls(tuple(files), len(files), images.read_size(files[0]), lossy_format=lossy)
+
+    @classmethod
+    def _open_video(cls, file: Path) -> "ScoredVideo":
+        found = video.properties(file)
+        opened = cls((file,), found.num_frames, (found.width, found.height), Fraction(found.frames_per_second))
+        with decoding.open_video(file) as (container, stream):
+            first = decoding.first_frame(file, decoding.decode(container, stream))
+            if stream.codec_context.codec.lossy or not first.format.is_rgb:
+                opened = replace(opened, lossy_format=file.suffix[1:].upper())
+            if not is_yuv(first):
+                return opened
+            matrix = DisplayProperties.from_stream(first, stream).colours or first.colorspace
+        is_601 = matrix in (*UNKNOWN, BT601, 6)
+        return replace(opened, matrix=BT601 if is_601 else matrix, is_tagged=first.colorspace not in UNKNOWN)
 
     @property
     def frame_names(self) -> list[str]:
@@ -71,9 +91,11 @@ class ScoredVideo:
 
     def frames(self) -> Iterator[Picture]:
         if self.files[0].name == EXACT:
-            return map(arrays.reading(self.files[0])["rgb"].__getitem__, range(self.num_frames))
+            return map(arrays.reading(self.files[0])["rgb"].__getitem__, self.pages or range(self.num_frames))
         if self.frames_per_second and not self.pages:
-            return video.frames(self.files[0])
+            decoded = video.decoded_at(self.files[0], None, range(self.num_frames), jumps=False)
+            with_matrix = cache(partial(replace, colours=self.matrix))  # a display keeps its HDR converter
+            return (with_matrix(display).rgb(frame) for frame, display in decoded)
         files = self.files * len(self.pages) if self.pages else self.files
         return read_images(Path(), list(map(str, files)), self.pages)
 
