@@ -1,9 +1,13 @@
 """`vid2vid compare`: opens experiments and the videos of other methods, and writes their comparison."""
 
 import logging
+import re
+from collections.abc import Sequence
 from contextlib import suppress
+from functools import partial
 from math import ceil
 from pathlib import Path
+from typing import Any
 
 import numpy as np
 from dvc.api import DVCFileSystem
@@ -12,6 +16,8 @@ from dvc.exceptions import DvcException
 from flows.experiments import Experiment
 from pipeline import paths
 from pipeline.commands.score import other_methods
+from pipeline.commands.score.frame_pairing import FITS
+from pipeline.commands.score.pairing_check import PairingOptions
 from pipeline.commands.score.scored_files import is_pattern
 from pipeline.commands.synthesize.command import prepare_torch
 from pipeline.errors import InputError
@@ -27,7 +33,16 @@ CHECKED_CLIPS = 50
 
 
 @outputs.clean_up_on_signals()
-def run(names: list[str], out: Path | None, given_frames: int | None = None) -> None:
+def run(
+    names: list[str],
+    out: Path | None,
+    given_frames: int | None = None,
+    *,
+    baselines: bool = False,
+    pair_by: Sequence[str] = (),
+    offset: Sequence[str] = (),
+    fit: Sequence[str] = (),
+) -> None:
     """Writes the page, and prints the table. Each of `names` is NAME, REVISION, REVISION:NAME or LABEL=FOLDER."""
     logging.getLogger("dvc").setLevel(logging.CRITICAL)
     datasets = load(paths.PARAMS).datasets()
@@ -37,6 +52,7 @@ def run(names: list[str], out: Path | None, given_frames: int | None = None) -> 
     if (given_frames or 0) < 0:
         raise InputError(f"--given-frames {given_frames}: give a number of frames, such as 1")
     folders = {label: folder for label, folder in parsed.items() if folder}
+    chosen = _pairing_options([*folders], given_frames, {"--pair-by": pair_by, "--offset": offset, "--fit": fit})
     with arrays.temporary_folder() as copies:
         experiments = _open_experiments([label for label in parsed if label not in folders], datasets, copies)
         methods = {experiment.label: experiment.as_method() for experiment in experiments}
@@ -48,10 +64,13 @@ def run(names: list[str], out: Path | None, given_frames: int | None = None) -> 
             if folders or given_frames:
                 if not are_same:
                     raise InputError(f"{' and '.join(methods)} have different test clips: name only one of them")
-                methods |= _score_on_same_frames(experiments, folders, given_frames)
+                methods |= _score_on_same_frames(experiments, folders, chosen, given_frames, baselines=baselines)
             elif are_same and len(counts := {experiment.given_frames for experiment in experiments}) > 1:
                 notice(f"warning: the models skip different frames: add --given-frames {max(counts)} to score the same")
-            lines = comparison.write([methods[label] for label in parsed], new, clips=clips, groups=groups)
+            columns = [methods[label] for label in parsed]
+            if baselines:
+                columns += methods[(_in_workspace(experiments) or experiments[0]).label].baselines()
+            lines = comparison.write(columns, new, clips=clips, groups=groups)
             if is_default:  # in another folder, it would hide the user's files from git
                 (new / ".gitignore").write_text("*\n")
     print(*lines, f"\n{out} has {', '.join(comparison.FILES)}.", sep="\n")
@@ -73,6 +92,27 @@ def _label_and_folder(name: str, datasets: list[str]) -> tuple[str, Path | None]
     if not (folder.exists() or is_pattern(folder)):
         raise InputError(f"{name}: there is no folder {folder}: name the one with the videos of {label}")
     return label, folder
+
+
+def _pairing_options(
+    labels: list[str], given_frames: int | None, options: dict[str, Sequence[str]]
+) -> dict[str, PairingOptions]:
+    """Returns the options of each folder. `options`: the values of each flag, as LABEL=VALUE."""
+    values: dict[str, dict[str, Any]] = {label: dict.fromkeys(options) for label in labels}
+    for flag, texts in options.items():
+        for text in texts:
+            label, _, value = text.rpartition("=")
+            if label not in labels:
+                raise InputError(f"{flag} {text}: write LABEL=VALUE, with the label of a LABEL=FOLDER")
+            if flag == "--fit" and value not in FITS:
+                raise InputError(f"--fit {text}: choose from {', '.join(FITS)}")
+            if flag == "--offset" and not re.fullmatch(r"[-+]?\d+(\.\d+)?", value):
+                raise InputError(f"--offset {text}: give a number of frames, such as {label}=1 or {label}=-1")
+            values[label][flag] = float(value) if flag == "--offset" else value
+    return {
+        label: PairingOptions(own["--pair-by"], own["--offset"], own["--fit"], given_frames, prefix=f"{label}=")
+        for label, own in values.items()
+    }
 
 
 def _is_revision(name: str) -> bool:
@@ -114,11 +154,20 @@ def _common_clips(experiments: list[Experiment]) -> tuple[list[RealClip], bool]:
     return clips, len(clips) == len(sample) and all(test.equals(tests[0]) for test in tests)
 
 
+def _in_workspace(experiments: list[Experiment]) -> Experiment | None:
+    return next((experiment for experiment in experiments if not experiment.revision), None)
+
+
 def _score_on_same_frames(
-    experiments: list[Experiment], folders: dict[str, Path], given_frames: int | None
+    experiments: list[Experiment],
+    folders: dict[str, Path],
+    chosen: dict[str, PairingOptions],
+    given_frames: int | None,
+    *,
+    baselines: bool,
 ) -> dict[str, ComparedMethod]:
-    """Scores the folders, and the experiments whose scores include frames that another method was given."""
-    own = next((experiment for experiment in experiments if not experiment.revision), None)
+    """Scores the folders, and the experiments whose scores include frames that another method was given or lacks."""
+    own = _in_workspace(experiments)
     if own is None:
         raise InputError(f"scoring needs the test clips of a dataset in the workspace: add {experiments[0].dataset}")
     entry = own.recorded_entry()
@@ -126,11 +175,20 @@ def _score_on_same_frames(
         raise InputError(f"{own.dataset} is a {entry.application}: compare its result with `vid2vid score`")
     given = max(given_frames or 0, *(experiment.given_frames for experiment in experiments))
     clips = other_methods.scored_clips(own.dataset, given)
-    methods = {one.label: one.as_method() for one in experiments if one.given_frames < given}
-    for label, folder in folders.items():
-        methods[label] = other_methods.open_folder(label, folder, clips, checks_copies=given_frames is None)
-    if not methods:
+    opened = {label: other_methods.open_folder(label, path, clips, chosen[label]) for label, path in folders.items()}
+    common = [other_methods.covered_part(clip, [videos[clip.name] for _, videos in opened.values()]) for clip in clips]
+    methods = {one.label: one.as_method() for one in experiments if one.given_frames < given or common != clips}
+    if not (methods or opened):
         return {}
     device = prepare_torch(load(paths.PARAMS).machine, None)
-    scored = other_methods.with_scores([*methods.values()], clips, dataset=own.dataset, entry=entry, device=device)
-    return dict(zip(methods, scored, strict=True))
+    with_scores = partial(other_methods.with_scores, clips=common, dataset=own.dataset, entry=entry, device=device)
+    scored = {}
+    for label, (method, videos) in opened.items():
+        if any(video.is_cropped for video in videos.values()):
+            (scored[label],) = with_scores([method], cropped=videos)
+        else:
+            methods[label] = method
+    if methods:
+        together = with_scores([*methods.values()], baselines=baselines and own.label in methods)
+        scored |= dict(zip(methods, together, strict=True))
+    return scored

@@ -2,7 +2,7 @@
 
 import json
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
 from typing import Any
@@ -17,7 +17,7 @@ from pipeline.engine.checkpoints import model_status
 from pipeline.engine.checkpoints.model_records import portable_settings
 from pipeline.errors import InputError
 from pipeline.evaluation.real_clips import ReadFrame, RealClip
-from pipeline.evaluation.report.comparison import ComparedMethod
+from pipeline.evaluation.report.comparison import ComparedMethod, scoring_settings
 from pipeline.inference import provenance
 from pipeline.io import arrays, dvc_lock
 from pipeline.io.split_table import read_index
@@ -134,13 +134,22 @@ class Experiment:
         def open_video(clip: str) -> ReadFrame:
             return arrays.reading(self.file("synthesize", f"{clip}/frames.zip"))["rgb"].__getitem__
 
-        method = ComparedMethod(
-            self.label, open_video, self.scores, settings=self.settings, losses=self.file("train", "losses.csv")
+        label, note = self.label, ""
+        if WARPED_REFERENCE in self.scores:
+            label += " (ref.)"
+            note = "(ref.) marks a model that gets the first real frame of each clip, which is then not scored."
+        elif self.given_frames:
+            label += " (given)"
+            note = "(given) marks a model that starts from the first real frames of each clip, which are not scored."
+        return ComparedMethod(
+            label,
+            open_video,
+            self.scores,
+            settings=self.settings,
+            losses=self.file("train", "losses.csv"),
+            note=note,
+            scored_with=scoring_settings(self.recorded_entry()),
         )
-        if WARPED_REFERENCE not in self.scores:
-            return method
-        note = "(ref.) marks a model that gets the first real frame of each clip, which is then not scored."
-        return replace(method, label=f"{self.label} (ref.)", note=note)
 
 
 def _sequence_groups(source: params.Source, files: list[str]) -> dict[str, str]:

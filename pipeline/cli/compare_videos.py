@@ -29,6 +29,14 @@ def _add_compare(commands: Commands) -> None:
     compare.add_argument(
         "--given-frames", type=int, metavar="N", help="skip the first N frames for all; default: those that a model got"
     )
+    compare.add_argument("--baselines", action="store_true", help="add the trivial methods of the report")
+    pairing = compare.add_argument_group("pairing", "As for `score`, but for one method. Repeat an option for others.")
+    for flag, value, help_text in (
+        ("--pair-by", "RULE", "number (default), time, or a step: 0.5 = twice the frame rate"),
+        ("--offset", "N", "the real frame that its first frame belongs to; default: 0"),
+        ("--fit", "FIT", "how its frames got their shape: squeeze (default), crop, middle or corner"),
+    ):
+        pairing.add_argument(flag, action="append", default=[], metavar=f"LABEL={value}", help=help_text)
 
 
 def _add_score(commands: Commands) -> None:

@@ -14,9 +14,9 @@ import numpy as np
 from jaxtyping import Int64, UInt8
 
 from pipeline import params
-from pipeline.context import ForClips, StageContext
+from pipeline.context import ForClips, StageContext, one_by_one
 from pipeline.evaluation.map_scores import open_labels, true_labels
-from pipeline.evaluation.real_clips import ReadFrame, RealClip, real_clips
+from pipeline.evaluation.real_clips import ReadFrame, RealClip, Videos, real_clips
 from pipeline.evaluation.scoring import score
 from pipeline.io import arrays
 from pipeline.io.images.pixels import resized
@@ -43,11 +43,18 @@ def run(
     Only applications pass `scored_as`, to score other frames than the generator's.
     """
     test = [scored_as(clip) for clip in real_clips(clips, optical_flow, dataset, synthesize)]
-    colours = _training_colours(clips, segmentation, dataset, context.for_clips) if segmentation else None
-    videos = partial(_videos, synthesize, segmentation, colours)
+    videos = open_videos(clips, segmentation, dataset, synthesize, context.for_clips)
     labels = true_labels(segmentation, segmentation_model, test[0].name)
     scores = score(videos, test, p, context.device, labels=labels, for_clips=context.for_clips)
     (context.out / "metrics.json").write_text(json.dumps(scores, indent=1) + "\n")
+
+
+def open_videos(
+    clips: Path, segmentation: Path | None, dataset: Path, synthesize: Path, for_clips: ForClips = one_by_one
+) -> Videos:
+    """Returns a function that opens the generated video of a clip, its baselines and the real video."""
+    colours = _training_colours(clips, segmentation, dataset, for_clips) if segmentation else None
+    return partial(_videos, synthesize, segmentation, colours)
 
 
 def _videos(

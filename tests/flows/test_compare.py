@@ -7,11 +7,13 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 import pytest
+from PIL import Image
 
-from flows.experiments import _sequence_groups
+from flows.experiments import Experiment, _sequence_groups
 from pipeline import params, paths
 from pipeline.__main__ import main
 from pipeline.commands.score import other_methods
+from pipeline.commands.score.pairing_check import PairingOptions
 from pipeline.errors import InputError
 from pipeline.evaluation.real_clips import RealClip
 from pipeline.io import arrays
@@ -43,9 +45,10 @@ def test_our_own_frames_reproduce_the_scores_of_the_report(capsys):
     assert "Intervals need at least 10" in printed(capsys, "compare base real=results")
     stored = clip_scores("base")
     assert clip_scores("real").to_numpy() == pytest.approx(stored.to_numpy(), rel=1e-3)  # from another processor
-    main(["compare", "real=results", "base", "--given-frames", "3"])
+    main(["compare", "real=results", "base", "--given-frames", "3", "--baselines"])
     assert np.array_equal(clip_scores("real"), clip_scores("base"))
     assert clip_scores("base")["frames"].equals(stored["frames"] - 3)
+    assert clip_scores("copy first frame")["frames"].tolist() == clip_scores("base")["frames"].tolist()
 
     main(
         ["score", "data/base/clips", "data/base/synthesize", "--only", "sharpness", "--offset", "0", "--out", "scored"]
@@ -56,6 +59,58 @@ def test_our_own_frames_reproduce_the_scores_of_the_report(capsys):
     assert of_score["fake"]["sharpness"] == pytest.approx(of_report["vid2vid"]["sharpness"])
     with pytest.raises(SystemExit, match=r"scored is a folder of scores: .* LABEL=FOLDER"):
         main(["compare", "base", "scored"])
+
+
+def test_late_and_cropped_results_are_named_and_then_get_their_true_scores(capsys):
+    main(["scan", "base"])
+    expected = []
+    for clip in other_methods.scored_clips("base", 0):
+        real = np.stack([clip.rgb(t) for t in range(len(clip.times))])
+        fake = real ^ 4  # each value is 4 levels off
+        for t in range(len(real)):
+            visualize.save(Path(f"late/{clip.name}/{t}.png"), fake[max(t - 1, 0)])
+            visualize.save(Path(f"cut/{clip.name}/{t}.png"), fake[t, :, 2:-2])
+        expected.append(len(real) - 1)
+    for method, advice in {"late": "--offset late=-1", "cut": "--fit cut=crop"}.items():
+        with pytest.raises(SystemExit, match=f"clearly better with {advice}"):
+            main(["compare", "base", f"{method}={method}"])
+    printed(capsys, "compare base late=late cut=cut --offset late=-1 --fit cut=crop")
+    for method in ("late", "cut"):
+        assert clip_scores(method)["psnr"].to_numpy() == pytest.approx(20 * np.log10(255 / 4), abs=1e-3)
+    assert all(clip_scores(method)["frames"].tolist() == expected for method in ("base", "late", "cut"))
+    caption = Path("reports/base.compare/comparison.tex").read_text()
+    assert "late is paired with real frame -1" in caption and "are scored for cut, without" in caption
+
+
+@pytest.mark.parametrize("option", ["--offset 1", "--offset base=1", "--offset other=nan", "--fit other=zoom"])
+def test_a_wrong_pairing_option_is_named(option):
+    with pytest.raises(SystemExit, match=f"{option}: "):
+        main(["compare", "base", "other=data", *option.split()])
+
+
+@pytest.mark.parametrize(
+    ("name", "note"), [("walk/{}.png", ""), ("walk/{}.jpg", "are JPG files"), ("walk.gif", "are GIF files")]
+)
+def test_lossy_files_are_named_in_the_caption(name, note):
+    frames = [np.full((16, 16, 3), 40 * t, np.uint8) for t in range(3)]
+    arrays.write(Path("frames.zip"), {}, rgb=frames)
+    first, *others = pictures = [*map(Image.fromarray, frames)]
+    (file := Path("results", name)).parent.mkdir(parents=True)
+    if file.suffix == ".gif":
+        first.save(file, save_all=True, append_images=others, duration=40)
+    else:
+        for t, picture in enumerate(pictures):
+            picture.save(str(file).format(t))
+    clip = RealClip("walk", range(3), 0, Path(), None)
+    method, _ = other_methods.open_folder("other", Path("results"), [clip], PairingOptions())
+    assert note in method.note and bool(method.note) == bool(note)
+
+
+def test_a_model_that_starts_from_real_frames_is_marked():
+    experiment = Experiment("base", "base", "", Path())
+    experiment.scores = {"test": {"clips": 2, "given_frames": 4}}
+    method = experiment.as_method()
+    assert method.label == "base (given)" and method.scored_with["evaluate.stride"] == 1
 
 
 def test_a_short_or_missing_video_is_named():
@@ -87,7 +142,7 @@ def test_a_video_begins_like_its_export_where_frames_show_nobody(exported):
     for t in exported:
         visualize.save(Path(f"results/walk/{t}.png"), frames[t])
     clip = RealClip("walk", range(4, 10), 1, Path(), None)
-    video = other_methods.open_folder("other", Path("results"), [clip], checks_copies=False).open_video("walk")
+    video = other_methods.open_folder("other", Path("results"), [clip], PairingOptions())[0].open_video("walk")
     assert [video(t).max() for t in range(7)] == [*range(3, 10)]
 
 

@@ -74,11 +74,10 @@ class Pair:
         is_resampled = has_rates and abs(self.step("time") - 1) > SAME_RATE
         return "time" if is_resampled and self.real.num_frames != self.fake.num_frames else "number"
 
-    @property
-    def fits(self) -> list[Fit]:
-        """The fits that are possible, and that differ."""
+    def fits(self, default: Fit) -> list[Fit]:
+        """Returns the fits that are possible, and that differ. The default comes first."""
         boxes: dict[object, Fit] = {}
-        for fit in FITS:
+        for fit in (default, *FITS):
             if all(side <= whole for side, whole in zip(self.real_size(fit), self.real.size, strict=True)):
                 boxes.setdefault((self.real_size(fit), fit == "corner" and self.real.size != self.fake.size), fit)
         return list(boxes.values())

@@ -2,25 +2,62 @@
 
 import re
 import unicodedata
-from collections.abc import Mapping, Sequence
-from dataclasses import replace
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, replace
 from functools import partial
+from math import ceil
 from pathlib import Path
 
 from pipeline import params, paths
+from pipeline.commands.score.colour_matrix import with_fitting_matrix
 from pipeline.commands.score.frame_pairing import Pair, Pairing
-from pipeline.commands.score.pairing_check import warn_of_copies
+from pipeline.commands.score.pairing_check import Paired, PairingOptions, checked_pairing, usual_copies, warn_of_copies
 from pipeline.commands.score.scored_files import ScoredVideo, find_scored_videos, match_names
-from pipeline.errors import InputError, format_names
+from pipeline.errors import InputError, format_names, with_unit
+from pipeline.evaluation import evaluate
 from pipeline.evaluation.map_scores import true_labels
-from pipeline.evaluation.real_clips import ReadFrame, RealClip, real_clips
-from pipeline.evaluation.report.comparison import ComparedMethod
+from pipeline.evaluation.real_clips import ReadFrame, RealClip, Videos, real_clips
+from pipeline.evaluation.report.comparison import ComparedMethod, scoring_settings
 from pipeline.evaluation.scoring import require_weights, score
 from pipeline.evaluation.streamed_clips import frame_reader
-from pipeline.io.video.files import VIDEOS
+from pipeline.io.images.pixels import Picture
 from pipeline.params.clips import has_similar_shape
 from pipeline.params.metrics import REAL
+from pipeline.preprocessing.clips.fit import SAME_ASPECT
 from pipeline.runtime.progress import notice, track
+
+
+@dataclass(frozen=True)
+class PairedClip:
+    """The video of a method for one test clip."""
+
+    pair: Pair
+    pairing: Pairing
+    first: int
+    """The frame of `pair.real` at which the test clip begins."""
+
+    @property
+    def covered(self) -> range:
+        """The frames of the test clip from the first to the last one that has a partner."""
+        real = self.pair.numbers(self.pairing)[0] - self.first
+        return range(real[0], real[-1] + 1)
+
+    @property
+    def is_cropped(self) -> bool:
+        return self.pair.real_size(self.pairing.fit) != self.pair.real.size
+
+    def open_video(self) -> ReadFrame:
+        """Opens the video by the frame numbers of the test clip. For the page, its ends are held."""
+        read, covered = frame_reader(partial(self.pair.fake_frames, self.pairing)), self.covered
+        return lambda t: read(min(max(t - covered.start, 0), len(covered) - 1))
+
+
+@dataclass(frozen=True, kw_only=True)
+class CroppedClip(RealClip):
+    crop: Callable[[Picture], Picture]
+
+    def rgb(self, t: int) -> Picture:
+        return self.crop(super().rgb(t))
 
 
 def scored_clips(dataset: str, given: int) -> list[RealClip]:
@@ -32,31 +69,53 @@ def scored_clips(dataset: str, given: int) -> list[RealClip]:
     return [replace(clip, times=clip.times[given - clip.given :], given=given) for clip in clips]
 
 
-def open_folder(label: str, folder: Path, clips: list[RealClip], *, checks_copies: bool) -> ComparedMethod:
-    """Opens a method that has no scores yet. Raises InputError if a video is missing, short or of another shape."""
-    files = _find_results(label, folder, [clip.name for clip in clips])
-    paired = {
-        clip.name: _pair(label, clip, ScoredVideo.open(files[clip.name]))
-        for clip in track(clips, f"opening the videos of {label}", len(clips))
-    }
-    pairs = [pair for pair, _ in paired.values()]
-    if longer := [pair.name for pair in pairs if pair.fake.num_frames > pair.real.num_frames]:
+def open_folder(
+    label: str, folder: Path, clips: list[RealClip], chosen: PairingOptions
+) -> tuple[ComparedMethod, dict[str, PairedClip]]:
+    """Opens a method that has no scores yet, and checks its videos as `vid2vid score` does.
+
+    Raises InputError if a video is missing, short, of another shape, or fits better when it is paired in another way.
+    """
+    files, subject = _find_results(label, folder, [clip.name for clip in clips]), f"the videos of {label}"
+    opened = [
+        _pair(label, clip, ScoredVideo.open(files[clip.name]), chosen)
+        for clip in track(clips, f"checking {subject}", len(clips))
+    ]
+    paired, notes = with_fitting_matrix([(one.pair, one.pairing) for one in opened], subject)
+    videos = {pair.name: replace(one, pair=pair) for one, (pair, _) in zip(opened, paired, strict=True)}
+    scored = [
+        (videos[clip.name].pair, replace(one.pairing, given=one.first + clip.given))
+        for clip, one in zip(clips, opened, strict=True)
+    ]
+    if copies := warn_of_copies(scored, subject) if chosen.given is None else usual_copies(scored):
+        notes.append(f"The scores of {label} include {with_unit(copies, 'copied real frame')} of each clip.")
+    notes += _unequal_conditions(label, paired, chosen)
+    return ComparedMethod(label, lambda clip: videos[clip].open_video(), note=" ".join(notes)), videos
+
+
+def _unequal_conditions(label: str, paired: Paired, chosen: PairingOptions) -> list[str]:
+    """Returns the sentences for the caption, and prints the remedies."""
+    pairs, notes = [pair for pair, _ in paired], []
+    if not chosen.by and (longer := [pair.name for pair in pairs if pair.fake.num_frames > pair.real.num_frames]):
         notice(
             f"warning: {label}: the videos of {format_names(longer, most=3)} are longer than their clips, "
             "so only their first frames are scored: check that they have the frame rate of the clips"
         )
-    if any(own[0].suffix.lower() in VIDEOS for own in files.values()):
-        notice(f"{label}: if these videos are lossy, that affects their scores: prefer PNG images")
-    if checks_copies:
-        warn_of_copies([*paired.values()], f"the videos of {label}")
-
-    def open_video(clip: str) -> ReadFrame:
-        pair, pairing = paired[clip]
-        return frame_reader(partial(pair.fake_frames, replace(pairing, given=pairing.given - clips[0].given)))
-
-    sizes = sorted({"{}x{}".format(*pair.fake.size) for pair in pairs if pair.fake.size != pair.real.size})
-    note = "The videos of {} are scaled from {} to {}x{}.".format(label, format_names(sizes), *clips[0].size)
-    return ComparedMethod(label, open_video, note=note if sizes else "")
+    if lossy := format_names(sorted({pair.fake.lossy_format for pair in pairs} - {""})):
+        notice(f"{label}: {lossy} files can be lossy, which affects the scores: prefer PNG images")
+        notes.append(f"The videos of {label} are {lossy} files, which can be lossy.")
+    if chosen.offset:
+        notes.append(f"Frame 0 of {label} is paired with real frame {chosen.offset:g}.")
+    regions = {(pair.fake.size, pair.real_size(pairing.fit), pair.real.size) for pair, pairing in paired}
+    for fake, region, real in sorted(regions):
+        if fake != region:
+            notes.append("The videos of {} are scaled from {}x{} to {}x{}.".format(label, *fake, *region))
+        if region != real:
+            part = "{}x{} of the {}x{} pixels".format(*region, *real)
+            notes.append(f"Only {part} are scored for {label}, without warping error and mIoU.")
+        if not chosen.fit and abs(fake[0] / fake[1] * real[1] / real[0] - 1) > SAME_ASPECT:
+            notice(f"{label}: the videos count as squeezed; if they are cropped, add --fit {chosen.prefix}crop")
+    return notes
 
 
 def _find_results(label: str, folder: Path, clips: list[str]) -> dict[str, list[Path]]:
@@ -83,37 +142,75 @@ def _composed(name: str) -> str:
     return unicodedata.normalize("NFC", name)
 
 
-def _pair(label: str, clip: RealClip, fake: ScoredVideo) -> tuple[Pair, Pairing]:
-    """Pairs frames by number. Only exports without `--for` have the frames at the ends of a clip that show nobody."""
+def _pair(label: str, clip: RealClip, fake: ScoredVideo, chosen: PairingOptions) -> PairedClip:
+    """Pairs the frames. Only exports without `--for` have the frames at the ends of a clip that show nobody."""
     real = ScoredVideo.open([clip.folder / "frames.zip"])
     where = f"{label}: the video of {clip.name}"
-    start, length = clip.times.start - clip.given, clip.given + len(clip.times)
-    is_whole = fake.num_frames >= real.num_frames
-    if fake.num_frames < length or (start and not is_whole and fake.num_frames > length):
-        needed = length if fake.num_frames < length else real.num_frames
-        raise InputError(f"{where} has {fake.num_frames} frames, but the clip has {needed}: generate all of them")
-    if not has_similar_shape(fake.size, real.size):
+    first, length = clip.times.start - clip.given, clip.given + len(clip.times)
+    if not (chosen.fit or has_similar_shape(fake.size, real.size)):
         sizes = "{}x{}, but the clip is {}x{}".format(*fake.size, *real.size)
-        raise InputError(f"{where} is {sizes}: save only the generated image, in the shape of the clip")
-    offset = 0 if is_whole else start
-    return Pair(clip.name, real, fake), Pairing("number", offset, "squeeze", given=clip.times.start - offset)
+        raise InputError(
+            f"{where} is {sizes}: save only the generated image, in the shape of the clip, "
+            f"or add --fit {chosen.prefix}crop or --fit {chosen.prefix}squeeze"
+        )
+    if first and fake.num_frames <= length:
+        real, first = replace(real, num_frames=length, pages=tuple(range(first, first + length))), 0
+    pair = Pair(clip.name, real, fake)
+    pairing = checked_pairing(pair, replace(chosen, given=None), Pairing("number", fit="squeeze"))
+    needed = real.num_frames if first else length
+    numbers = pair.numbers(pairing)[0]
+    if (numbers < needed).sum() < needed - ceil(abs(pairing.offset)) or numbers[-1] - numbers[0] >= len(numbers):
+        raise InputError(f"{where} has {fake.num_frames} frames, but the clip has {needed}: generate all of them")
+    return PairedClip(pair, pairing, first)
+
+
+def covered_part(clip: RealClip, videos: Sequence[PairedClip]) -> RealClip:
+    """Returns the clip with only the frames that all videos have."""
+    first = clip.times.start - clip.given
+    start = max([clip.given, *(video.covered.start for video in videos)])
+    stop = min([clip.times.stop - first, *(video.covered.stop for video in videos)])
+    if start >= stop:
+        raise InputError(f"--offset leaves no frame of {clip.name} that all methods have: choose a smaller one")
+    return replace(clip, times=range(first + start, first + stop), given=start)
 
 
 def with_scores(
-    methods: Sequence[ComparedMethod], clips: list[RealClip], *, dataset: str, entry: params.Entry, device: str
+    methods: Sequence[ComparedMethod],
+    clips: list[RealClip],
+    *,
+    dataset: str,
+    entry: params.Entry,
+    device: str,
+    baselines: bool = False,
+    cropped: Mapping[str, PairedClip] | None = None,
 ) -> list[ComparedMethod]:
-    """Scores all methods in one pass, so that the features of the real frames are computed once."""
+    """Scores all methods in one pass, so that the features of the real frames are computed once.
+
+    `cropped`: the videos of a method that shows only a part of the real frames. Optical flow and labels do not fit it.
+    """
     require_weights(entry.evaluate)
-    segmentation = paths.stage(dataset, "segmentation") if entry.segmentation.backend else None
-    labels = true_labels(segmentation, paths.stage(dataset, "segmentation_model"), clips[0].name)
+    folder = partial(paths.stage, dataset)
+    segmentation = folder("segmentation") if entry.segmentation.backend else None
+    labels = None if cropped else true_labels(segmentation, folder("segmentation_model"), clips[0].name)
     by_key = {str(number): method for number, method in enumerate(methods)}  # a label could be REAL
+    of_report: Videos | None = None
+    if baselines:
+        of_report = evaluate.open_videos(folder("clips"), segmentation, folder("dataset"), folder("synthesize"))
+    if cropped:
+        clips = [_cropped_like(clip, cropped[clip.name]) for clip in clips]
 
     def videos(clip: RealClip) -> Mapping[str, ReadFrame]:
         made = {key: _skip(method.open_video(clip.name), clip.given) for key, method in by_key.items()}
-        return made | {REAL: clip.rgb}
+        others = {key: video for key, video in of_report(clip).items() if key != "vid2vid"} if of_report else {}
+        return made | others | {REAL: clip.rgb}
 
     scores = score(videos, clips, entry.evaluate, device, labels=labels)
-    return [replace(method, scores=scores, key=key) for key, method in by_key.items()]
+    return [replace(one, scores=scores, key=key, scored_with=scoring_settings(entry)) for key, one in by_key.items()]
+
+
+def _cropped_like(clip: RealClip, video: PairedClip) -> RealClip:
+    crop = partial(video.pair.real_region, fit=video.pairing.fit)
+    return CroppedClip(clip.name, clip.times, clip.given, clip.folder, optical_flow=None, crop=crop)
 
 
 def _skip(video: ReadFrame, count: int) -> ReadFrame:

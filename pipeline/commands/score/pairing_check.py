@@ -1,8 +1,9 @@
-"""Stops `vid2vid score` if a fake video fits its real one clearly better when their frames are paired in another way.
+"""Stops `score` and `compare` if a fake video fits its real one clearly better when they are paired in another way.
 
 It never takes the better pairing by itself: a search over many would flatter a model.
 """
 
+import shlex
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from itertools import compress, islice
@@ -62,6 +63,8 @@ class PairingOptions:
     offset: float | None = None
     fit: Fit | None = None
     given: int | None = None
+    prefix: str = ""
+    """What precedes the value of an option: `LABEL=` in `compare`."""
 
     def __post_init__(self) -> None:
         is_step = self.by and self.by.replace(".", "", 1).isdecimal() and float(self.by) > 0
@@ -79,14 +82,15 @@ class PairingCandidate(NamedTuple):
     """Its mean error, less that of the nearest real frames."""
 
 
-def checked_pairing(pair: Pair, chosen: PairingOptions) -> Pairing:
-    """Returns the usual pairing, with what the user has chosen. Raises InputError if another is clearly better."""
-    pairing = Pairing(chosen.by or pair.usual_rule, chosen.offset or 0.0, chosen.fit or "crop", chosen.given or 0)
+def checked_pairing(pair: Pair, chosen: PairingOptions, default: Pairing | None = None) -> Pairing:
+    """Returns the default pairing, with what the user has chosen. Raises InputError if another is clearly better."""
+    default = default or Pairing(pair.usual_rule)
+    pairing = Pairing(chosen.by or default.by, chosen.offset or 0.0, chosen.fit or default.fit, chosen.given or 0)
     if min(np.subtract(pair.real.size, pair.real_size(pairing.fit))) < 0:
         raise InputError(f"--fit {pairing.fit}: the fake video {pair.name} is larger than the real one: choose another")
     pair.numbers(pairing)  # raises InputError if no frames belong together
     samples = _sampled_frames(pair.fake.num_frames)
-    errors = _frame_errors(pair, samples, [chosen.fit] if chosen.fit else pair.fits)
+    errors = _frame_errors(pair, samples, [chosen.fit] if chosen.fit else pair.fits(default.fit))
     candidates = [
         candidate
         for fit in errors
@@ -95,8 +99,8 @@ def checked_pairing(pair: Pair, chosen: PairingOptions) -> Pairing:
     best = _simplest_of_best(candidates) or pairing
     if _is_clearly_better(pair, samples, errors, best, pairing):
         differing = [option for option, value in best.options().items() if value != pairing.options()[option]]
-        better = " ".join(f"{name} {best.options()[name]}" for name in differing)
-        usual = " ".join(f"{name} {pairing.options()[name]}" for name in differing)
+        better = " ".join(f"{name} {shlex.quote(chosen.prefix + best.options()[name])}" for name in differing)
+        usual = " ".join(f"{name} {shlex.quote(chosen.prefix + pairing.options()[name])}" for name in differing)
         frames = describe_pairing(pair, best)
         raise InputError(
             f"{pair.name}: the fake frames fit the real ones clearly better with {better} ({frames}). "
@@ -112,15 +116,21 @@ def checked_pairing(pair: Pair, chosen: PairingOptions) -> Pairing:
     return pairing
 
 
-def warn_of_copies(paired: Paired, subject: str) -> None:
-    """Warns if the compared frames begin with real ones. `subject` names the fake videos."""
+def usual_copies(paired: Paired) -> int:
+    """Returns with how many real frames the compared ones usually begin."""
     sample = paired[:: ceil(len(paired) / SEARCHED_FOR_COPIES)]
-    if copies := median_high(count_copies(pair, pairing) for pair, pairing in sample):
-        copies += min(pairing.given for _, pairing in paired)
+    return median_high(count_copies(pair, pairing) for pair, pairing in sample)
+
+
+def warn_of_copies(paired: Paired, subject: str) -> int:
+    """Warns if the compared frames begin with real ones, and returns their number. `subject` names the fake videos."""
+    if copies := usual_copies(paired):
+        total = copies + min(pairing.given for _, pairing in paired)
         notice(
-            f"warning: {subject} begin with {with_unit(copies, 'frame')} of the real ones, as image-to-video "
-            f"models do, which flatters the scores: add --given-frames {copies} to leave that out, or --given-frames 0"
+            f"warning: {subject} begin with {with_unit(total, 'frame')} of the real ones, as image-to-video "
+            f"models do, which flatters the scores: add --given-frames {total} to leave that out, or --given-frames 0"
         )
+    return copies
 
 
 def warn_of_short_videos(paired: Paired) -> None:

@@ -13,14 +13,16 @@ from urllib.parse import unquote
 import numpy as np
 import pandas as pd
 
+from pipeline import params
 from pipeline.errors import with_unit
 from pipeline.evaluation import bootstrap
 from pipeline.evaluation.real_clips import ReadFrame, RealClip
 from pipeline.evaluation.report import page
 from pipeline.evaluation.report.players import PlayerVideo, real_video_caption, write_videos
 from pipeline.evaluation.report.score_table import WIDTH, TableRow, as_latex, as_lines, score_rows
+from pipeline.inference.provenance import flat_settings
 from pipeline.io.tables import escape_formula
-from pipeline.params.metrics import BY_KEY, MIN_GROUPS
+from pipeline.params.metrics import BY_KEY, MIN_GROUPS, REAL, method_labels
 from pipeline.training.curves import MAX_POINTS
 from pipeline.training.diagnostics import TEST_LOSS, TEST_WINDOWS
 
@@ -45,10 +47,28 @@ class ComparedMethod:
     settings: dict[str, Any] = field(default_factory=dict)
     losses: Path | None = None
     note: str = ""
+    scored_with: dict[str, Any] = field(default_factory=dict)
+    """The result of `scoring_settings`."""
+    is_baseline: bool = False
+    """The page plays no video of a baseline."""
+
+    def baselines(self) -> list["ComparedMethod"]:
+        """Returns the trivial methods that were scored together with this one."""
+        labels = {key: label for key, label in method_labels(self.scores).items() if key not in ("vid2vid", REAL)}
+        baseline = replace(self, settings={}, losses=None, note="", is_baseline=True)
+        return [replace(baseline, label=label, key=key) for key, label in labels.items()]
 
     def clip_scores(self, groups: Mapping[str, str]) -> pd.DataFrame:
         own = [row for row in self.scores["clips"] if row["method"] == self.key]
         return pd.DataFrame([{"group": groups.get(row["clip"], ""), **row, "method": self.label} for row in own])
+
+
+def scoring_settings(entry: params.Entry) -> dict[str, Any]:
+    """Returns the settings that change the scores of the same video."""
+    flow = entry.optical_flow.model_dump(mode="json", include={"backend", "options"})
+    return flat_settings(
+        {"evaluate": entry.evaluate.model_dump(mode="json", exclude={"metrics"}), "optical_flow": flow}
+    )
 
 
 def write(
@@ -61,14 +81,16 @@ def write(
     labels = [method.label for method in methods]
     clip_scores = [method.clip_scores(groups) for method in methods]
     scores = score_rows([method.scores[method.key] for method in methods], ranked=True)
+    settings = _differing([method.settings for method in methods])
+    unrounded = [_with_intervals(_unrounded(row, methods), clip_scores) for row in scores]
     scores = [_with_intervals(row, clip_scores) for row in scores]
-    rows = [*_differing_settings(methods), *scores]
+    rows = [*settings, *scores]
     test = dict(chain(*(method.scores["test"].items() for method in reversed(methods))))
     notes = _notes(methods, scores, test, num_groups=clip_scores[0]["group"].nunique() if groups else 0)
     shown = clips[:: max(1, len(clips) // SHOWN_CLIPS)][:SHOWN_CLIPS]
     out.mkdir()
-    _write_csv(out / TABLE, labels, rows)
-    pd.concat(clip_scores).map(escape_formula).to_csv(out / CLIP_SCORES, index=False)
+    _write_table(out / TABLE, labels, [*settings, *unrounded])
+    _write_csv(out / CLIP_SCORES, pd.concat(clip_scores).map(escape_formula).to_csv(index=False))
     (out / LATEX).write_text(as_latex(labels, scores, " ".join(notes)), encoding="utf-8")
     values = {
         "name": " and ".join(labels),
@@ -77,11 +99,18 @@ def write(
         "notes": notes,
         "files": FILES,
         "chart": _chart(methods),
-        "clips": [_write_videos(clip, methods, out) for clip in shown],
+        "clips": [_write_videos(clip, [one for one in methods if not one.is_baseline], out) for clip in shown],
         "test": test,
     }
     page.write(out, "comparison.html.j2", values)
     return [*as_lines(labels, rows), "", *textwrap.wrap(" ".join(["* marks the best.", *notes]), WIDTH)]
+
+
+def _unrounded(row: TableRow, methods: Sequence[ComparedMethod]) -> TableRow:
+    """Returns the row with the values of metrics.json, which have two more digits."""
+    assert row.metric
+    values = [method.scores[method.key].get(row.metric.key) for method in methods]
+    return replace(row, cells=["–" if value is None else str(value) for value in values], decimals=row.decimals + 2)
 
 
 def _with_intervals(row: TableRow, clip_scores: list[pd.DataFrame]) -> TableRow:
@@ -98,11 +127,19 @@ def _with_intervals(row: TableRow, clip_scores: list[pd.DataFrame]) -> TableRow:
 def _notes(methods: Sequence[ComparedMethod], rows: list[TableRow], test: dict[str, Any], num_groups: int) -> list[str]:
     """Returns the sentences that explain the table."""
     of_methods = [*dict.fromkeys(method.note for method in methods if method.note)]
+    conditions = [
+        {"the number of skipped first frames": _given(one.scores["test"])} | one.scored_with for one in methods
+    ]
+    for row in _differing(conditions):
+        values = ", ".join(f"{cell} for {method.label}" for cell, method in zip(row.cells, methods, strict=True))
+        of_methods.append(f"The methods are not scored alike: {row.name} is {values}.")
     if not num_groups:
         return ["The test clips differ, so the scores cannot be compared.", *of_methods]
     size = f"{test['frames']:,} frames in {with_unit(test['clips'], 'clip')} of {with_unit(num_groups, 'group')}"
-    given = f", after {with_unit(test['given_frames'] // test['clips'], 'given frame')} of each clip"
-    notes = [f"Scores of {size}{given if test['given_frames'] else ''}."]
+    notes = [
+        f"Scores of {size}"
+        + (f", after {with_unit(_given(test), 'given frame')} of each clip." if _given(test) else ".")
+    ]
     if num_groups < MIN_GROUPS:
         notes.append(f"Intervals need at least {MIN_GROUPS} test groups, so any difference may be chance.")
     else:
@@ -121,10 +158,19 @@ def _notes(methods: Sequence[ComparedMethod], rows: list[TableRow], test: dict[s
     return [*notes, *of_methods]
 
 
-def _write_csv(file: Path, labels: list[str], rows: list[TableRow]) -> None:
+def _given(test: dict[str, Any]) -> int:
+    return int(test["given_frames"] // test["clips"])
+
+
+def _write_table(file: Path, labels: list[str], rows: list[TableRow]) -> None:
     table = [["", *labels], *([row.name, *row.cells] for row in rows)]
     table += ([f"{row.name}, interval of the difference", *row.uncertainties] for row in rows if row.uncertainties)
-    pd.DataFrame(table).map(_escape_cell).to_csv(file, header=False, index=False)
+    _write_csv(file, pd.DataFrame(table).map(_escape_cell).to_csv(header=False, index=False))
+
+
+def _write_csv(file: Path, text: str) -> None:
+    """Excel reads a file as UTF-8 only if it begins with a byte order mark."""
+    file.write_text(text, encoding="ascii" if text.isascii() else "utf-8-sig", newline="")
 
 
 def written_files(out: Path) -> list[str] | None:
@@ -141,12 +187,13 @@ def _escape_cell(cell: str) -> object:
     return cell if is_negative_number else escape_formula(cell)
 
 
-def _differing_settings(methods: Sequence[ComparedMethod]) -> list[TableRow]:
+def _differing(settings: Sequence[dict[str, Any]]) -> list[TableRow]:
+    """Returns a row for each setting that differs between the methods that have settings."""
     rows = []
-    for name in dict.fromkeys(name for method in methods for name in method.settings):
-        values = (method.settings.get(name, "–") for method in methods)
+    for name in dict.fromkeys(chain(*settings)):
+        values = (own.get(name, "–") for own in settings)
         cells = [value if isinstance(value, str) else json.dumps(value, ensure_ascii=False) for value in values]
-        if len({cell for cell, method in zip(cells, methods, strict=True) if method.settings}) > 1:
+        if len({cell for cell, own in zip(cells, settings, strict=True) if own}) > 1:
             rows.append(TableRow(name, cells))
     return rows
 

@@ -33,9 +33,14 @@ LATEX_TEXT = {character: f"\\{character}" for character in "&%$#_{}"} | {
     "↑": r"$\uparrow$",
     "†": r"$^\dagger$",
 }
-GREEK = "αβγδεζηθκλμνξπρστφχψω"
-"""They name hyperparameters, but pdfLaTeX has them only in math mode. Unicode spells one of them lamda."""
-LATEX_TEXT |= {letter: rf"$\{unicodedata.name(letter).split()[-1].lower()}$" for letter in GREEK} | {"λ": r"$\lambda$"}
+GREEK = "αβγδεζηθικλμνξπρστυφχψωΓΔΘΛΞΠΣΥΦΨΩ"
+MATH = {letter: unicodedata.name(letter).split()[-1].lower().replace("lamda", "lambda") for letter in GREEK}
+"""Symbols that name hyperparameters, but that pdfLaTeX has only in math mode, with their commands."""
+MATH |= {letter: MATH[letter].title() for letter in GREEK if letter.isupper()}
+MATH |= {"≥": "geq", "≤": "leq", "≠": "neq", "≈": "approx", "∞": "infty", "∆": "Delta", "∇": "nabla", "ℓ": "ell"}
+MATH |= {"ϵ": "epsilon", "ϕ": "phi", "∼": "sim", "√": "surd", "∈": "in", "⋅": "cdot", "×": "times", "→": "to"}
+LATEX_TEXT |= {symbol: rf"$\{command}$" for symbol, command in MATH.items()} | {"−": "$-$"}
+LATEX_TEXT |= {digit: f"$_{number}$" for number, digit in enumerate("₀₁₂₃₄₅₆₇₈₉")}
 
 
 @dataclass(frozen=True)
@@ -138,5 +143,6 @@ def _latex_line(cells: Sequence[str]) -> str:
 
 
 def _escape_latex(text: str) -> str:
-    escaped = "".join(LATEX_TEXT.get(character, character) for character in " ".join(text.split()))
+    composed = unicodedata.normalize("NFC", " ".join(text.split()))  # pdfLaTeX has no combining accents
+    escaped = "".join(LATEX_TEXT.get(character, character) for character in composed)
     return re.sub("-(?=-)", "-{}", escaped)  # two hyphens would become a dash

@@ -2,6 +2,7 @@
 
 import shutil
 import subprocess
+from dataclasses import replace
 
 import pandas as pd
 import pytest
@@ -10,7 +11,7 @@ from pipeline.evaluation.report import comparison
 from pipeline.evaluation.report.comparison import ComparedMethod
 from pipeline.evaluation.report.score_table import score_rows
 
-NAME = r"[1] 50% a_b & \input{x} #$~^<b>-- λβ"
+NAME = r"[1] 50% a_b & \input{x} #$~^<b>-- λβ ΔΛ≥≤≈×→−₂"
 
 
 def method(label, psnrs, fvd):
@@ -34,6 +35,27 @@ def test_means_get_intervals_and_names_stay_text(tmp_path):
     assert [*clips["method"].unique()] == ["mine", NAME, "'@tie"] and clips["clip"][0] == "'=0" and len(clips) == 36
     assert r"{[1] 50\% a\_b \& \textbackslash{}input\{x\} \#\$" in (out / "comparison.tex").read_text()
     assert "<b>" not in (out / "index.html").read_text()
+
+
+def test_the_csv_is_unrounded_and_opens_in_excel(tmp_path):
+    methods = [method("a", [20] * 12, 90.1234), method("b", [19] * 12, 1234.56)]
+    comparison.write(methods, tmp_path / "out", clips=[], groups={})
+    assert (file := tmp_path / "out/comparison.csv").read_bytes().startswith(b"\xef\xbb\xbf")
+    assert pd.read_csv(file, index_col=0).loc["FVD ↓"].tolist() == [90.1234, 1234.56]
+
+
+def test_the_caption_names_unequal_conditions_and_symbols_are_escaped(tmp_path):
+    plain, other = (replace(method(f"Δ≥{n}", [20] * 12, 90), scored_with={"evaluate.stride": n}) for n in (1, 2))
+    other.scores["test"]["given_frames"] = 12
+    comparison.write([plain, other], tmp_path / "out", clips=[], groups={})
+    latex = (tmp_path / "out/comparison.tex").read_text().replace(r"$\Delta$$\geq$", "#")
+    assert "skipped first frames is 0 for #1, 1 for #2." in latex and "stride is 1 for #1, 2 for #2." in latex
+
+
+def test_baselines_have_the_scores_of_the_report():
+    mine = method("mine", [20] * 12, 90)
+    mine.scores.update(copy_first_frame={"psnr": 15}, real={})
+    assert [(one.label, one.scores[one.key]) for one in mine.baselines()] == [("copy first frame", {"psnr": 15})]
 
 
 def test_a_large_score_does_not_hide_the_difference_of_small_ones():
