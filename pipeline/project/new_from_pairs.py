@@ -33,6 +33,7 @@ LEAST_CORRELATION = 0.5
 """Of the brightness of an input and its target, if they resemble each other."""
 LARGEST_CHANGE = 0.25
 """The share of the range of colours by which `train.generator.residual` can change the input."""
+LUMA = np.array([0.299, 0.587, 0.114])
 MATCHING_DIFFERENCE = 0.025
 """The largest mean difference of thumbnails, as a share of the range of colours, at which the input is the base frame.
 Noise, blur and compression stay far below it."""
@@ -94,11 +95,21 @@ def _choose_networks(draft: Draft, first: "_FirstFrames | None", ratio: float) -
         return
     if "refiner" in draft.tags:
         draft.change(train={"refiner": {"input_scale": scale}})
-    if first and not draft.choices.generator and first.suit_residual():
-        notice("The input resembles the target, so the generator learns only the difference: train.generator.residual.")
-        draft.change(train={"generator": {"residual": True}})
+    if first and not draft.choices.generator and first.resemble_each_other():
+        _choose_residual(draft, first)
     if not may_refine and ratio > 1 and min(draft.resolution.size) < min(draft.size) / ratio:
         notice("warning: the clips are smaller than the inputs, so the model cannot upscale: use --resolution source")
+
+
+def _choose_residual(draft: Draft, first: "_FirstFrames") -> None:
+    if first.suit_residual():
+        notice("The input resembles the target, so the generator learns only the difference: train.generator.residual.")
+        draft.change(train={"generator": {"residual": True}})
+    else:
+        notice(
+            "Small areas of the input differ strongly from the target, as a caption does, so the generator learns "
+            "whole frames. If they do not matter, set train.generator.residual to true, which learns faster."
+        )
 
 
 def _drop_extra_targets(draft: Draft, files: list[str]) -> None:
@@ -140,21 +151,28 @@ class _FirstFrames:
     def resemble_each_other(self) -> bool:
         """Returns whether their brightness correlates, and small changes turn nearly all pixels into the target's."""
         correlation = np.corrcoef(self.inputs.mean(axis=-1).ravel(), self.targets.mean(axis=-1).ravel())[0, 1]
-        return bool(correlation > LEAST_CORRELATION and self._change(0.95) < LARGEST_CHANGE)
+        usual_change = np.quantile(abs(self.inputs - self.targets), 0.95)
+        return bool(correlation > LEAST_CORRELATION and usual_change < LARGEST_CHANGE)
 
     def suit_residual(self) -> bool:
-        """Returns whether `train.generator.residual` also reaches the colours of small areas, such as a caption."""
-        return self.resemble_each_other() and self._change(0.999) < LARGEST_CHANGE
+        """Returns whether `train.generator.residual` also reaches the colours of small areas, such as a caption.
+
+        Most colour footage has a few strongly coloured areas. So for a grey input, only the brightness counts.
+        """
+        change = self.inputs - self.targets
+        if self.lack_colour():
+            change = change @ LUMA
+        return bool(np.quantile(abs(change), 0.999) < LARGEST_CHANGE)
 
     def match(self) -> bool:
         """Returns whether they are nearly equal at a low resolution, in all three colour channels."""
         difference = [resized((self.inputs - self.targets)[n], (16, 16)) for n in range(len(self.inputs))]
-        input_colour, target_colour = (np.ptp(frames, axis=-1).mean() for frames in (self.inputs, self.targets))
-        lacks_colour = input_colour < target_colour / 2 and target_colour > GREY_LEVELS / 255
-        return bool(np.abs(difference).mean() < MATCHING_DIFFERENCE and not lacks_colour)
+        return bool(np.abs(difference).mean() < MATCHING_DIFFERENCE and not self.lack_colour())
 
-    def _change(self, quantile: float) -> float:
-        return float(np.quantile(abs(self.inputs - self.targets), quantile))
+    def lack_colour(self) -> bool:
+        """Returns whether the inputs are much greyer than the targets."""
+        input_colour, target_colour = (np.ptp(frames, axis=-1).mean() for frames in (self.inputs, self.targets))
+        return bool(input_colour < target_colour / 2 and target_colour > GREY_LEVELS / 255)
 
 
 def _read_first_frames(draft: Draft, given_inputs: list[GivenMap]) -> tuple[_FirstFrames | None, float]:
