@@ -6,6 +6,7 @@ it fails at once with "database is locked". An IMMEDIATE transaction waits for i
 The process ends when its stdin closes, so it does not keep the port after `vid2vid server` was killed.
 """
 
+import logging
 import os
 import runpy
 from threading import Thread
@@ -20,6 +21,11 @@ def _begin_immediate(self: Any, session: Any, with_for_update: bool = False) -> 
     return _begin_transaction(self, session, with_for_update=True)
 
 
+def has_no_password(record: logging.LogRecord) -> bool:
+    """A client that reconnects may send its password twice. Prefect takes the second for a bad event, and quotes it."""
+    return not (record.exc_info and "'type': 'auth'" in str(record.exc_info[1]))
+
+
 def _exit_when_stdin_closes() -> None:
     while os.read(0, 1):
         continue
@@ -28,5 +34,6 @@ def _exit_when_stdin_closes() -> None:
 
 if __name__ == "__main__":
     Thread(target=_exit_when_stdin_closes, daemon=True).start()
+    logging.getLogger("uvicorn.error").addFilter(has_no_password)
     AioSqliteConfiguration.begin_transaction = _begin_immediate
     runpy.run_module("prefect", run_name="__main__")

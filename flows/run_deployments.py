@@ -23,7 +23,9 @@ from prefect.client.schemas.objects import StateType
 from prefect.deployments.runner import DeploymentApplyError, RunnerDeployment
 from prefect.events.actions import ChangeFlowRunState
 from prefect.events.schemas.automations import AutomationCore, EventTrigger, Posture
+from prefect.events.worker import EventsWorker
 from prefect.exceptions import ObjectNotFound
+from prefect.logging.handlers import APILogWorker
 from prefect.runner import Runner
 from prefect.utilities.annotations import freeze
 
@@ -39,6 +41,7 @@ from pipeline.runtime import log
 FLOWS: tuple[Flow[..., Any], ...] = (preprocess, train, evaluate)
 POLL_SECONDS = 3.0
 """How often to ask the server for new runs, and to read params.yaml."""
+FLUSH_SECONDS = 10.0
 OWNER = "Runs in `{}` on `{}`."
 """Ends the description of a deployment, with the project's folder and the host."""
 UPDATED_FIELDS = {"name", "flow_name", "entrypoint", "version", "parameters", "tags", "description"}
@@ -101,6 +104,12 @@ async def serve(names: DeploymentNaming, command: str) -> None:
         watching.cancel()
         await runner.astop()  # cancels the flow runs while the server can still record it
         raise
+
+
+def flush_logs_and_events() -> None:
+    """Prefect would send them at exit, when its server has stopped, and retry for over a minute."""
+    APILogWorker.drain_all(timeout=FLUSH_SECONDS)
+    EventsWorker.drain_all(timeout=FLUSH_SECONDS)
 
 
 async def _add_crash_detection() -> None:

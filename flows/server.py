@@ -63,7 +63,10 @@ def serve(port: int, host: str, existing: bool = False, prefix: str = "", only: 
         if problem := connection.check(url):
             raise InputError(problem)
         names = run_deployments.DeploymentNaming(prefix, is_shared=existing, only=only)
-        asyncio.run(run_deployments.serve(names, command))
+        try:
+            asyncio.run(run_deployments.serve(names, command))
+        finally:
+            run_deployments.flush_logs_and_events()
 
 
 def _require_free(port: int) -> None:

@@ -1,10 +1,11 @@
 """Prefect servers with a password: one that somebody else has started, and our own on PostgreSQL."""
 
+import json
 import logging
 import shutil
 import signal
 import subprocess
-from contextlib import nullcontext
+from contextlib import nullcontext, suppress
 from functools import partial
 from pathlib import Path
 from unittest.mock import Mock, create_autospec
@@ -17,6 +18,8 @@ from prefect.client.orchestration import SyncPrefectClient
 from prefect.client.schemas.filters import DeploymentFilter
 from prefect.settings import Settings
 from prefect.states import Completed, Scheduled
+from websockets import ConnectionClosed
+from websockets.sync.client import connect
 
 from flows import environment
 from flows.run_display import RunDisplay
@@ -155,6 +158,11 @@ def test_a_password_and_edits_in_the_ui_survive_a_kill_on_postgresql(postgresql,
     client.set_flow_run_state(run, Scheduled(), force=True)  # now, instead of tomorrow
     wait_for(lambda: client.read_flow_run(run).state.is_final())
     assert "needs the folder of its files" in client.read_flow_run(run).state.message
+    with connect(f"ws://127.0.0.1:{port}/api/events/in", subprotocols=["prefect"], proxy=None) as events:
+        for _ in range(2):  # as a client may after a restart
+            events.send(json.dumps({"type": "auth", "token": password}))
+        with suppress(ConnectionClosed):
+            list(events)
     assert "dummy-secret" not in (tmp_path / "home/server.log").read_text() + "".join(project.logs())
 
 
