@@ -24,7 +24,7 @@ from pipeline.io.split_table import read_index
 from pipeline.io.video.files import VIDEOS
 from pipeline.params.file import load, parse
 from pipeline.params.metrics import WARPED_REFERENCE
-from pipeline.params.tasks import require_ability
+from pipeline.params.model_types import require_ability
 from pipeline.preprocessing.clips import raw_files
 from pipeline.preprocessing.clips.groups import group_of
 from pipeline.preprocessing.clips.sources import faceforensics, find_sequences
@@ -89,7 +89,7 @@ class Experiment:
 
     @cached_property
     def scores(self) -> dict[str, Any]:
-        require_ability(self._entry.task, "compare", self.label)
+        require_ability(self._entry.model_type, "compare", self.label)
         file = self.file("evaluate", "metrics.json")
         are_own = self._has_recorded_results if self.revision else model_status.has_own_results(self.dataset)
         if not (file.is_file() and are_own):

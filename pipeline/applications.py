@@ -74,9 +74,6 @@ HOOKS: dict[str | None, dict[str, str]] = {
 }
 """`module:function`, inside vid2vid_apps/APPLICATION/."""
 
-OF_TASK = {"edit": "edit", "portrait": "portrait", "person": "person", "street": "place"}
-"""By the value of `vid2vid new --task`. A new street is only a place if it gets `clips.full_size`."""
-
 OF_NETWORK = {hooks["network"].partition(":")[2]: name for name, hooks in HOOKS.items() if "network" in hooks}
 """By the class in generator.json."""
 

@@ -6,12 +6,9 @@ from pathlib import Path
 from typing import Any
 
 from pipeline.cli.command import PALETTE_HELP, Commands, add_command
+from pipeline.tasks import TASKS, OptionGroup
 
-TASKS = ("edit", "portrait", "face", "person", "street", "edges", "depth", "pairs")
-MAP_TASKS = ("street", "person", "face", "edges", "depth")
-FOOTAGE_TASKS = (*MAP_TASKS, "pairs")
 LIKE = "--like"
-"""Among the tasks of an option, it stands for copying an entry."""
 
 
 @dataclass(frozen=True)
@@ -25,7 +22,8 @@ class Conflict:
 @dataclass(frozen=True)
 class Option:
     flag: str
-    tasks: tuple[str, ...]
+    group: OptionGroup
+    """The tasks that list this group take the option."""
     help: str
     argparse: dict[str, Any] = field(default_factory=dict)
     """Further arguments of `add_argument`, except `default`: that belongs to the code that takes the value."""
@@ -38,6 +36,7 @@ class Option:
     conflicts: tuple[Conflict, ...] = ()
     """Only one of two conflicting options lists the other."""
     aliases: tuple[str, ...] = ()
+    works_with_like: bool = False
 
     @property
     def dest(self) -> str:
@@ -58,14 +57,14 @@ NEEDS_RESOLUTION = Conflict(
 GENERAL_OPTIONS = (
     Option(
         "--edited",
-        ("edit",),
+        "edit",
         "for an edit: a folder of edited frames, or the whole edited video",
         {"type": Path, "metavar": "PATH"},
     ),
-    Option("--remove", ("edit",), MASK_HELP.format("remove"), MASKS),
+    Option("--remove", "edit", MASK_HELP.format("remove"), MASKS),
     Option(
         "--cut-out",
-        ("edit", "person"),
+        "cut_out",
         MASK_HELP.format("cut out") + ". For a person: their mask in one frame, if it is not found from the pose",
         MASKS,
         conflicts=(
@@ -73,10 +72,10 @@ GENERAL_OPTIONS = (
             Conflict(("--for", "--size", "--clip-frames", "--frames-per-second"), "other trainers get whole frames"),
         ),
     ),
-    Option("--blur", ("edit",), MASK_HELP.format("blur"), MASKS),
+    Option("--blur", "edit", MASK_HELP.format("blur"), MASKS),
     Option(
         "--footage",
-        MAP_TASKS,
+        "maps",
         "the footage in PATH, as in '{name}_src.mp4' or '{name}/rgb/{frame}.png'; * is anything, "
         "and ! in front leaves files out; may be repeated",
         {"action": "append", "metavar": "PATTERN"},
@@ -87,7 +86,7 @@ GENERAL_OPTIONS = (
     ),
     Option(
         "--map",
-        MAP_TASKS,
+        "maps",
         "the files of a map in PATH, as in 'depth={name}_depths.npz'; may be repeated",
         {"dest": "maps", "action": "append", "metavar": "NAME=PATTERN"},
         parse="choices:parse_maps",
@@ -97,26 +96,26 @@ GENERAL_OPTIONS = (
     ),
     Option(
         "--exr-layer",
-        FOOTAGE_TASKS,
+        "footage",
         "the layer or part of a map's EXR files; the input of pairs is named input_video; may be repeated",
         {"dest": "exr_layers", "action": "append", "metavar": "NAME=LAYER"},
         parse="choices:parse_exr_layers",
     ),
-    Option("--input", ("pairs",), PAIRS_HELP.format("input", "A"), {"dest": "inputs", "metavar": "FILES"}),
-    Option("--target", ("pairs",), PAIRS_HELP.format("target", "B"), {"dest": "targets", "metavar": "FILES"}),
-    Option("--estimate-depth", ("depth",), "use a model, even if files in PATH look like depth", SWITCH),
-    Option("--frames", MAP_TASKS, FOLDER_HELP.format("frames"), {"metavar": "FOLDER"}, remedy=PAIRS_REMEDY),
-    Option("--labels", MAP_TASKS, FOLDER_HELP.format("label images"), {"metavar": "FOLDER"}, remedy=PAIRS_REMEDY),
-    Option("--palette", (*FOOTAGE_TASKS, LIKE), PALETTE_HELP),
+    Option("--input", "pairs", PAIRS_HELP.format("input", "A"), {"dest": "inputs", "metavar": "FILES"}),
+    Option("--target", "pairs", PAIRS_HELP.format("target", "B"), {"dest": "targets", "metavar": "FILES"}),
+    Option("--estimate-depth", "estimate_depth", "use a model, even if files in PATH look like depth", SWITCH),
+    Option("--frames", "maps", FOLDER_HELP.format("frames"), {"metavar": "FOLDER"}, remedy=PAIRS_REMEDY),
+    Option("--labels", "maps", FOLDER_HELP.format("label images"), {"metavar": "FOLDER"}, remedy=PAIRS_REMEDY),
+    Option("--palette", "footage", PALETTE_HELP, works_with_like=True),
     Option(
         "--packing",
-        FOOTAGE_TASKS,
+        "footage",
         "where label images have classes and objects, as in red:green,blue or grey:1000",
         parse="choices:parse_packing",
     ),
     Option(
         "--stills",
-        ("street",),
+        "labels",
         "for a street: the labelled images are not a video; each becomes a clip with a simulated camera move",
         SWITCH,
         remedy="for Cityscapes, use --like cityscapes-fast",
@@ -128,22 +127,22 @@ GENERAL_OPTIONS = (
     ),
     Option(
         "--edges",
-        ("street",),
+        "labels",
         "for a street: whether the model also sees the Canny edges of the real frames; "
         "default: yes, except for stills and published test splits",
         {"action": BooleanOptionalAction},
     ),
-    Option("--caption", FOOTAGE_TASKS, "let a model write a caption for each clip that has none", SWITCH),
+    Option("--caption", "footage", "let a model write a caption for each clip that has none", SWITCH),
     Option(
         "--quick",
-        TASKS,
+        "all",
         "train only briefly, for a first result",
         SWITCH,
         remedy="with --like, train.step_share shortens the training",
     ),
     Option(
         "--resolution",
-        FOOTAGE_TASKS,
+        "footage",
         "the shorter side of the generated video, in any number of pixels, but at most that of the footage; "
         "`low` is small and fast, without a refiner; "
         "with this option, a street or person gets a plain model instead of an application; "
@@ -154,7 +153,7 @@ GENERAL_OPTIONS = (
     ),
     Option(
         "--generator",
-        FOOTAGE_TASKS,
+        "footage",
         "train the custom generator in this file, without a refiner, at --resolution, which is then `low` by default: "
         "see docs/guide/custom-code.md",
         {"type": Path, "metavar": "FILE"},
@@ -164,7 +163,7 @@ GENERAL_OPTIONS = (
     ),
     Option(
         "--reference",
-        ("edges", "depth", "street"),
+        "reference",
         "train a model that also takes one real frame, and so can generate scenes that it was not trained on: "
         "see docs/guide/reference-frame.md",
         SWITCH,
@@ -173,7 +172,7 @@ GENERAL_OPTIONS = (
     ),
     Option(
         "--max-frames",
-        FOOTAGE_TASKS,
+        "footage",
         "train on about this many frames, from all groups; default: 600 with --quick, 3,000 on a CPU, "
         "and on GPUs as many as the training reads",
         {"metavar": "N|all"},
@@ -181,7 +180,7 @@ GENERAL_OPTIONS = (
     ),
     Option(
         "--test-frames",
-        FOOTAGE_TASKS,
+        "footage",
         "score about this many frames, or all that are held out; default: 60 with --quick, 150 on a CPU, "
         "and on GPUs enough for FVD, within 10 GB",
         {"metavar": "N|all"},
@@ -189,7 +188,7 @@ GENERAL_OPTIONS = (
     ),
     Option(
         "--group-by",
-        FOOTAGE_TASKS,
+        "footage",
         "hold out whole groups of videos for testing, as in '*/{group}' for the second folder or '{group}_*'; "
         "default: the first folder that tells videos apart, or else the file, if that gives at least ten groups",
         {"dest": "groups", "metavar": "PATTERN"},
@@ -198,44 +197,46 @@ GENERAL_OPTIONS = (
     ),
     Option(
         "--storage",
-        FOOTAGE_TASKS,
+        "footage",
         "`video` stores the training clips as H.264, and their optical flow as small as it is computed, "
         "and gives a street or person a plain model; default: `video` for videos whose frames would exceed 1 GB",
         {"choices": ["lossless", "video"]},
     ),
     Option(
         "--gpus",
-        (*FOOTAGE_TASKS, LIKE),
+        "footage",
         "write the recipe for N GPUs, even if this machine has none; with --quick, train briefly on them",
         {"type": int, "metavar": "N"},
+        works_with_like=True,
     ),
     Option(
         "--weights-from",
-        (*MAP_TASKS, LIKE),
+        "maps",
         "what labels a street: "
         "a dataset with its own model, a segmentation model on the Hugging Face hub (OWNER/MODEL), or a folder",
         {"metavar": "MODEL"},
         remedy="it chooses the model that labels a street",
+        works_with_like=True,
     ),
 )
 CLIP_OPTIONS = (
     Option(
         "--for",
-        MAP_TASKS,
+        "maps",
         "only what that export needs, stored as video; default: 81 frames of 832x480 at 16 frames per second",
         {"dest": "trainer", "choices": ["diffusion"]},
     ),
     Option(
         "--size",
-        FOOTAGE_TASKS,
+        "footage",
         "such as 832x480; default: that of the footage. To train here, use --resolution",
         {"metavar": "WIDTHxHEIGHT"},
         parse="choices:parse_size",
     ),
-    Option("--clip-frames", FOOTAGE_TASKS, "the length of a clip, such as 81", {"type": int, "metavar": "N"}),
+    Option("--clip-frames", "footage", "the length of a clip, such as 81", {"type": int, "metavar": "N"}),
     Option(
         "--frames-per-second",
-        FOOTAGE_TASKS,
+        "footage",
         "convert videos to this rate; for images, their own rate",
         {"type": float, "metavar": "RATE"},
         aliases=("--fps",),

@@ -13,26 +13,27 @@ from pipeline.errors import InputError
 from pipeline.project import add_dataset
 from pipeline.project.choices import Choices
 from pipeline.project.create import create_if_missing
-from pipeline.project.resolution import LOW
+from pipeline.tasks import LOW, TASKS, Task
 
 
 def new(path: Path | None, name: str, task: str | None, like: str | None, **arguments: Any) -> None:
     given = {dest: value for dest, value in arguments.items() if value not in (None, "")}
-    _check_path(path, task, like)
-    _check_options(given, task or LIKE, path)
+    chosen = TASKS[task] if task else None
+    _check_path(path, chosen, like)
+    _check_options(given, chosen, path)
     values = {option.dest: _parse(option, given[option.dest], path) for option in OPTIONS if option.dest in given}
     if "generator" in values:
         values["resolution"] = values.get("resolution") or LOW
     choices = Choices(**{field.name: values.pop(field.name) for field in fields(Choices) if field.name in values})
     _check_values(choices, path, like)
-    options = _group_masks(task, values)
+    options = _group_masks(chosen, values)
     create_if_missing()
     if like:
         add_dataset.copy_entry(name, path, like, arguments["weights_from"], choices.palette, choices.gpus)
-    elif path:
+    elif path and chosen:
         if choices.for_diffusion:
             options["format_command"] = partial(format_command, path, task, **given)
-        add_dataset.from_footage(name, path, task, choices, **options)
+        add_dataset.from_footage(name, path, chosen, choices, **options)
     add_dataset.print_next_steps(name, choices, is_copy=bool(like))
 
 
@@ -50,12 +51,12 @@ def _as_typed(option: Option, value: object) -> str:
     return option.flag.replace("--", "--no-") if value is False else option.flag
 
 
-def _check_options(given: dict[str, Any], task: str, path: Path | None) -> None:
-    """Raises InputError if the table does not allow these options together, or for this task."""
+def _check_options(given: dict[str, Any], task: Task | None, path: Path | None) -> None:
+    """Raises InputError if the table does not allow these options together, or for this task. None means --like."""
     options = {option.flag: option for option in OPTIONS if option.dest in given}
     for option in options.values():
-        if task not in option.tasks:
-            problem = f"{_as_typed(option, given[option.dest])} only works with {_format_tasks(option.tasks)}"
+        if not (task.takes(option.group) if task else option.works_with_like):
+            problem = f"{_as_typed(option, given[option.dest])} only works with {_format_tasks(option)}"
             raise InputError(f"{problem}; {option.remedy}" if option.remedy else problem)
         if option.needs_folder and not (path and path.expanduser().is_dir()):
             raise InputError(f"{option.flag} needs a folder as PATH")
@@ -66,9 +67,10 @@ def _check_options(given: dict[str, Any], task: str, path: Path | None) -> None:
                 raise InputError(f"{option.flag} does not work with {others[0]}: {conflict.reason}")
 
 
-def _format_tasks(tasks: tuple[str, ...]) -> str:
-    names = " or ".join(", ".join(task for task in tasks if task != LIKE).rsplit(", ", 1))
-    return ", or with ".join(filter(None, [f"--task {names}" if names else "", LIKE if LIKE in tasks else ""]))
+def _format_tasks(option: Option) -> str:
+    names = ", ".join(task.name for task in TASKS.values() if task.takes(option.group))
+    tasks = "--task " + " or ".join(names.rsplit(", ", 1))
+    return f"{tasks}, or with {LIKE}" if option.works_with_like else tasks
 
 
 def _parse(option: Option, value: Any, path: Path | None) -> Any:
@@ -90,8 +92,8 @@ def _check_values(choices: Choices, path: Path | None, like: str | None) -> None
         )
 
 
-def _check_path(path: Path | None, task: str | None, like: str | None) -> None:
-    if task == "pairs" and not path:
+def _check_path(path: Path | None, task: Task | None, like: str | None) -> None:
+    if task and task.learns_from_pairs and not path:
         raise InputError("--task pairs needs the folder that holds inputs and targets: vid2vid new FOLDER --task pairs")
     if not (like or (task and path)):
         raise InputError("--task needs the path of a video, or of a folder of videos")
@@ -103,11 +105,11 @@ def _check_path(path: Path | None, task: str | None, like: str | None) -> None:
         )
 
 
-def _group_masks(task: str | None, values: dict[str, Any]) -> dict[str, Any]:
+def _group_masks(task: Task | None, values: dict[str, Any]) -> dict[str, Any]:
     """Returns the values with the masks as their task takes them: `masks` for an edit, and `mask` for a person."""
     masks = {action: values.get(action, []) for action in ("remove", "cut_out", "blur")}
     others = {dest: value for dest, value in values.items() if dest not in masks}
-    if task == "person" and (files := masks["cut_out"]):
+    if task and not task.takes("edit") and (files := masks["cut_out"]):
         if len(files) > 1 or not files[0].is_file():
             raise InputError(
                 f"--cut-out {files[-1]}: --task person takes one file, with a mask of the person in one frame"

@@ -7,7 +7,7 @@ from pipeline import paths
 from pipeline.errors import InputError, format_names
 from pipeline.io import captions, outputs
 from pipeline.params.file import load
-from pipeline.params.tasks import require_ability
+from pipeline.params.model_types import require_ability
 from pipeline.preprocessing.dataset.export import diffusion, exact, flat_controls, nvidia
 from pipeline.preprocessing.dataset.export.clips import Export, clips_to_export
 from pipeline.preprocessing.dataset.finished import DatasetVersion, FinishedDataset
@@ -40,7 +40,7 @@ def run(
     else:
         all_params = load(paths.PARAMS)
         all_params.require(dataset)
-        require_ability(all_params.entry(dataset).task, "export_maps", dataset)
+        require_ability(all_params.entry(dataset).model_type, "export_maps", dataset)
         finished, workers = FinishedDataset(paths.DATA / dataset), all_params.machine.workers
         finished.warn_if_other_version()
     outputs.require_new_folder("FOLDER", folder)

@@ -55,7 +55,7 @@ def _write_card(source: ModelFolder, folder: Path, licence: str | None) -> None:
     dataset, command = source.name, f"`vid2vid run {source.name}`"
     if not source.step and (causes := model_status.why_outdated(dataset)):
         notice(f"warning: this is not the model of the present settings, because {causes}: {command} trains that")
-    if write_card := applications.load_hook(source.application(source.task()), "card"):
+    if write_card := applications.load_hook(source.application(source.model_type()), "card"):
         return write_card(dataset, folder, licence)
     has_results = not source.step and model_status.has_own_results(dataset)
     if not has_results:

@@ -14,7 +14,7 @@ from typing import Literal
 
 from pipeline import applications, params, paths
 from pipeline.io.manifest import Row
-from pipeline.params.tasks import Application
+from pipeline.params.model_types import Application
 
 MAPS = "maps"
 """An input that stands for all conditioning maps that the generator sees. It is passed as `Maps`."""
@@ -27,8 +27,8 @@ class Need(StrEnum):
 
     ROOT = "root"
     """The folder of the raw files."""
-    TASK = "task"
-    """See pipeline/params/tasks.py. The code of the application's model then counts in the key."""
+    MODEL_TYPE = "model_type"
+    """See pipeline/params/model_types.py. The code of the application's model then counts in the key."""
     DATASET_NAME = "dataset_name"
     """It counts in the key, so datasets do not share the result."""
     OWN_LABELS = "own_labels"

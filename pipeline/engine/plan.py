@@ -23,7 +23,7 @@ from pipeline.io import manifest
 from pipeline.io.manifest import WHOLE
 from pipeline.io.store import Store
 from pipeline.params.file import Params
-from pipeline.params.tasks import require_ability
+from pipeline.params.model_types import require_ability
 from pipeline.preprocessing.clips import raw_files
 from pipeline.runtime import torchrun
 
@@ -77,7 +77,7 @@ class StagePlan:
         """Works out the key of each job. Raises InputError if the stage cannot run."""
         stage, dataset = keys.stage, keys.dataset
         if stage.dvc_file == paths.TABLES_DVC_YAML:
-            require_ability(keys.entry.task, "tables", dataset)
+            require_ability(keys.entry.model_type, "tables", dataset)
         _check_test_clips(stage, dataset, upstream.clips)
         self.keys = keys
         self.kind = job_kind(stage)(stage, dataset, keys.all_params, upstream)
@@ -158,7 +158,12 @@ def _job_maker(keys: StageKeys) -> Callable[[str, str, Inputs, dict[str, Any]], 
     called, device = stage.for_application(entry.application), keys.all_params.machine.device
     declared = {*called.inputs, *called.needs, *job_kind(stage).item}
     root = raw_files.root(params.raw_path(entry.source) or Path()).resolve()
-    of_dataset = {"root": root, "task": entry.task, "dataset_name": dataset, "generator": entry.train.generator}
+    of_dataset = {
+        "root": root,
+        "model_type": entry.model_type,
+        "dataset_name": dataset,
+        "generator": entry.train.generator,
+    }
     made_by = {**keys.shared, "version": stage.version_for(entry.application), "libraries": keys.libraries}
     starts_processes = stage.trains_generator and torchrun.this_process().world_size == 1
     processes = parallel_training.training_processes(stage.name, dataset, keys.all_params) if starts_processes else 1

@@ -27,8 +27,8 @@ from pipeline import applications, params, paths, weights
 from pipeline.errors import InputError, as_input_error, did_you_mean
 from pipeline.io import manifest, outputs
 from pipeline.params.file import load
+from pipeline.params.model_types import Application, ModelType, application_of
 from pipeline.params.sources import cuts_out, has_real_person
-from pipeline.params.tasks import Application, Task, application_of
 from pipeline.preprocessing import backends
 from pipeline.preprocessing.conditions.condition import TrainingStatistics
 from pipeline.preprocessing.conditions.maps import MapKind, Maps
@@ -117,23 +117,23 @@ class ModelFolder:
         if needs_references and not (self.networks / REFERENCES).is_file():
             yield "It lacks the real frames, which are added when training ends: see train.stop_at"
 
-    def task(self) -> Task:
-        """Returns the task that the model was trained for.
+    def model_type(self) -> ModelType:
+        """Returns the type of the model.
 
         Its files decide, because params.yaml may have been changed since.
         """
         file = self.networks / "generator.json"
         if not file.is_file():
-            return self.entry.task if self.entry else "maps"  # loading the generator reports the missing file
+            return self.entry.model_type if self.entry else "maps"  # loading the generator reports the missing file
         with as_input_error(f"{self.networks}: the trained generator is damaged, retrain it"):
             description = json.loads(file.read_text())
             network, kind = description["class"], MapKind.from_attributes(description["maps"])
         if kind.body_channels and self._has_scene(kind):
             return "cut_out"
-        return cast(Task, applications.OF_NETWORK.get(network, "maps"))  # these tasks are named as their applications
+        return cast(ModelType, applications.OF_NETWORK.get(network, "maps"))  # named as their applications
 
-    def application(self, task: Task) -> Application | None:
-        return application_of(task, has_full_size=(self.networks / REFERENCES).is_file())
+    def application(self, model_type: ModelType) -> Application | None:
+        return application_of(model_type, has_full_size=(self.networks / REFERENCES).is_file())
 
     def is_trained(self) -> bool:
         """Returns False for an edit that has no look."""
@@ -144,7 +144,7 @@ class ModelFolder:
             return "background" in self.training_statistics(kind)
         clips = paths.stage(self.name, "clips")
         rows = manifest.clips(clips, "train") if paths.manifest(clips).is_file() else []
-        return (clips / rows[0]["clip"] / "scene.zip").is_file() if rows else self.entry.task == "cut_out"
+        return (clips / rows[0]["clip"] / "scene.zip").is_file() if rows else self.entry.model_type == "cut_out"
 
     def preprocessing(self, kind: MapKind) -> Preprocessing | None:
         """Returns how the model's maps are found in a video, or None for a folder that does not say it."""
@@ -177,7 +177,7 @@ class ModelFolder:
         if self.entry:
             finders = (
                 kind.only.training_statistics if kind.only else None,
-                applications.load_hook(self.application(self.task()), "statistics"),
+                applications.load_hook(self.application(self.model_type()), "statistics"),
             )
             return {
                 name: value for find in finders if find for name, value in find(self.name, self.entry.source).items()

@@ -79,7 +79,7 @@ class MapModel(Model):
     @property
     def works_in_segments(self) -> bool:
         """False for the applications, which need the maps of the whole video."""
-        return self.folder.application(self.task) is None
+        return self.folder.application(self.model_type) is None
 
     @property
     def input_scale(self) -> float | None:

@@ -19,7 +19,7 @@ from pipeline.inference.folder import ModelFolder
 from pipeline.inference.references import GivenReference, References, by_frame
 from pipeline.io.images.pixels import Picture
 from pipeline.io.recording import Recording, read_video
-from pipeline.params.tasks import Task, require_ability
+from pipeline.params.model_types import ModelType, require_ability
 from pipeline.preprocessing.conditions.maps import MapKind, Maps
 
 if TYPE_CHECKING:
@@ -59,12 +59,17 @@ class Model(ABC):
     frames_file = "frames.zip"
     """In the folder of a clip: the frames that have the size of the results."""
 
-    def __init__(self, folder: ModelFolder, task: Task, device: str) -> None:
+    def __init__(self, folder: ModelFolder, model_type: ModelType, device: str) -> None:
         self.folder = folder
         self.name = folder.name
-        self.task: Task = task
+        self.model_type = model_type
         self.device = device
         self.reference_frames = References()
+
+    @property
+    def task(self) -> ModelType:
+        """The name of `model_type` in the Python API."""
+        return self.model_type
 
     @cached_property
     def generator(self) -> "TrainedGenerator":
@@ -130,7 +135,7 @@ class Model(ABC):
     def options(self, seed: int, face: int | None, whole_frame: bool) -> Options:
         """Returns the options of `translate`. Raises InputError for those that this model does not have."""
         if whole_frame:
-            require_ability(self.task, "whole_frame", self.name, maps=str(self.kind))
+            require_ability(self.model_type, "whole_frame", self.name, maps=str(self.kind))
         if face is not None:
             preprocessing = self.folder.preprocessing(self.kind)
             if not (preprocessing and preprocessing.face_crop):

@@ -8,7 +8,7 @@ from pipeline.errors import InputError
 from pipeline.inference.loading import open_networks
 from pipeline.inference.model import StoredClip
 from pipeline.inference.provenance import edited_since_training
-from pipeline.params.tasks import Task
+from pipeline.params.model_types import ModelType
 from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.weights import load_once
 
@@ -22,7 +22,7 @@ def run_clip(
     context: StageContext,
     real_flow: Path | None = None,
     root: Path = Path(),
-    task: Task = "maps",
+    model_type: ModelType = "maps",
     generator: params.Generator | None = None,
 ) -> None:
     """Writes `video.mp4` and `frames.zip`.
@@ -32,7 +32,7 @@ def run_clip(
     file = generator.path if generator else None
     if generator and file and (edited := edited_since_training(paths.networks(train), generator.own_files().values())):
         raise InputError(f"{edited[0]} was edited after the training: run again")
-    model = load_once(open_networks, paths.networks(train), task, context.device, file)
+    model = load_once(open_networks, paths.networks(train), model_type, context.device, file)
     clip = StoredClip(
         clips, maps, root=root, image_generator=paths.networks(train_image_generator), real_flow=real_flow
     )

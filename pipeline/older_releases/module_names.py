@@ -50,6 +50,7 @@ MOVED = {
     "pipeline.preprocessing.backends._own_files": "pipeline.runtime.user_code",
     "pipeline.preprocessing.backends._own_models": "pipeline.runtime._user_modules",
     "pipeline.progress": "pipeline.runtime.progress",
+    "pipeline.params.tasks": "pipeline.params.model_types",
     "pipeline.project.export_model": "pipeline.commands.export_model",
     "pipeline.report": "pipeline.evaluation.report",
     "pipeline.report.frame_pairing": "pipeline.commands.score.frame_pairing",

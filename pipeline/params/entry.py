@@ -11,6 +11,7 @@ from pipeline.params.captions import Captions
 from pipeline.params.clips import Clips
 from pipeline.params.edits import Edit
 from pipeline.params.extra_maps import ExtraMap, MapName
+from pipeline.params.model_types import Application, ModelType, application_of
 from pipeline.params.section import MayBeEmpty, Section
 from pipeline.params.single_frames import TrainImageGenerator
 from pipeline.params.sources import (
@@ -27,7 +28,6 @@ from pipeline.params.sources import (
     has_real_person,
     has_stills,
 )
-from pipeline.params.tasks import Application, Task, application_of
 from pipeline.params.training import Train
 
 
@@ -56,7 +56,7 @@ class Entry(Section):
     """A number for each stage that `vid2vid run --recompute` has named. It counts in the keys, unless it is 0."""
 
     @property
-    def task(self) -> Task:
+    def model_type(self) -> ModelType:
         if isinstance(self.source, Edit):
             return "edit"
         if self.edges.backend == "face_landmarks":
@@ -65,7 +65,7 @@ class Entry(Section):
 
     @property
     def application(self) -> Application | None:
-        return application_of(self.task, has_full_size=bool(self.clips.full_size))
+        return application_of(self.model_type, has_full_size=bool(self.clips.full_size))
 
     @property
     def has_maps(self) -> bool:
@@ -114,7 +114,7 @@ class Entry(Section):
 
     @model_validator(mode="after")
     def _sections_fit_together(self) -> "Entry":
-        problems_of_task = _problems_of_edit if self.task == "edit" else _problems_of_maps
+        problems_of_task = _problems_of_edit if self.model_type == "edit" else _problems_of_maps
         problems = [
             *_problems_of_extra_maps(self),
             *problems_of_task(self),
@@ -129,7 +129,7 @@ class Entry(Section):
             problems.append("clips.storage must be lossless for edits, portraits, source.cut_out and clips.full_size")
         if self.application and self.clips.filters.limits():
             problems.append("clips.filters must be empty for edits, portraits, source.cut_out and clips.full_size")
-        if self.task == "edit" and self.has_set("captions"):
+        if self.model_type == "edit" and self.has_set("captions"):
             problems.append("captions must be empty for an edit, whose clips do not store the footage")
         if problems:
             raise ValueError(problems[0])
@@ -161,9 +161,9 @@ def _problems_of_extra_maps(e: Entry) -> Iterator[str]:
     for name, p in e.extra_maps.items():
         if name in SECTION_NAMES:
             yield f"extra_maps.{name} has the name of a section: choose another"
-        if e.task == "edit":
+        if e.model_type == "edit":
             yield "extra_maps must be empty for an edit, whose clips do not store the footage"
-        if e.task != "maps" and (p.input or p.backend == "given"):
+        if e.model_type != "maps" and (p.input or p.backend == "given"):
             yield (
                 f"extra_maps.{name}: portraits and cut-out people only take maps that are not given and have "
                 "input: false; for whole frames, add the footage with --size"
@@ -183,7 +183,9 @@ def _problems_of_maps(e: Entry) -> Iterator[str]:
         yield f"segmentation.backend is given, but {e.source.kind} does not have the labels of every frame"
     if e.segmentation_model.pretrained_weights and has_labels(e.source):
         yield "segmentation_model.pretrained_weights is for footage without label images, which can have other classes"
-    if e.clips.full_size and (not e.segmentation.backend or e.task != "maps" or isinstance(e.source, FaceForensics)):
+    if e.clips.full_size and (
+        not e.segmentation.backend or e.model_type != "maps" or isinstance(e.source, FaceForensics)
+    ):
         yield "clips.full_size is for models of label maps that show the whole frame, such as streets: set it to null"
     if e.edges.missing == "keep" or (e.pose.missing == "keep" and cuts_out(e.source)):
         yield "edges.missing cannot be keep, nor can pose.missing with source.cut_out: set it to cut"
@@ -203,7 +205,7 @@ def _problems_of_maps(e: Entry) -> Iterator[str]:
             "segmentation, pose and edges all have backend null, but the model needs at least one of these maps, "
             "or an input among extra_maps"
         )
-    if e.task == "portrait":
+    if e.model_type == "portrait":
         yield from _problems_of_portrait(e)
     elif e.instances.backend and not e.optical_flow.backend:
         yield "optical_flow.backend is null, but instances are tracked along it: set instances.backend to null too"

@@ -34,6 +34,7 @@ from pipeline.project.choices import Choices
 from pipeline.runtime import log
 from pipeline.runtime.machine_variables import setting_name
 from pipeline.runtime.progress import notice, notice_all
+from pipeline.tasks import Task
 
 GPU_ENTRIES = ("cityscapes", "cityscapes-fast", "apolloscape", "faceforensics", "dance")
 
@@ -108,21 +109,21 @@ def _require_footage(like: str, entry: params.Entry) -> None:
         raise InputError(f"--like {like} needs the footage, but {path} has none: run this on a machine that has it")
 
 
-def from_footage(name: str, path: Path, task: Any, choices: Choices, *, quick: bool = False, **given: Any) -> None:
+def from_footage(name: str, path: Path, task: Task, choices: Choices, *, quick: bool = False, **given: Any) -> None:
     """Adds a data set with settings that suit the footage. The task's function gets the `given` options."""
     if choices != Choices():
         given["choices"] = choices
-    if task == "pairs":
+    if task.learns_from_pairs:
         new_from_pairs.run(name, path, quick=quick, **given)
     elif choices.for_diffusion:
-        for_diffusion.run(name, path, task=task, quick=quick, **given)
+        for_diffusion.run(name, path, task=task.name, quick=quick, **given)
     elif choices.keeps_all or choices.resolution or choices.reference or choices.storage == "video":
-        new_from_footage.run(name, path, task=task, quick=quick, **given)
+        new_from_footage.run(name, path, task=task.name, quick=quick, **given)
     else:
         new_from_footage.function_for_task(task)(name, path, quick=quick, **given)
-        if task == "face":
-            log.say("For the video of one person, --task portrait is faster, and has the size of the footage.")
-        if task in ("street", "person", "face") and "mask" not in given:
+        if task.advice:
+            log.say(task.advice)
+        if task.takes("footage") and (task.application or task.crops_face) and "mask" not in given:
             _print_other_resolution(name, task)
     if choices.size and not choices.for_diffusion:
         log.say(
@@ -130,13 +131,13 @@ def from_footage(name: str, path: Path, task: Any, choices: Choices, *, quick: b
         )
 
 
-def _print_other_resolution(name: str, task: str) -> None:
+def _print_other_resolution(name: str, task: Task) -> None:
     entry = load(paths.PARAMS).entry(name)
     if entry.train.refiner:
         log.say("For a small and faster model without a refiner, add --resolution low.")
     elif entry.application:
         log.say("For a model that generates large frames itself, and holds no photographs, add --resolution 480p.")
-    elif task != "face" and min(entry.clips.width, entry.clips.height) < 480:
+    elif not task.crops_face and min(entry.clips.width, entry.clips.height) < 480:
         log.say("For larger frames, add --resolution 480p.")
 
 

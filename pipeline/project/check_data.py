@@ -65,7 +65,7 @@ def run(dataset: str, backends: bool = False) -> int:
         print(warning)
     if backends and usable and check_backends.run(dataset, all_params, list(sizes), usable).show():
         return 1
-    is_only_data = entry.task == "maps" and not entry.optical_flow.backend
+    is_only_data = entry.model_type == "maps" and not entry.optical_flow.backend
     preflight.check(STAGES["clips"], dataset, all_params, ["dataset"] if is_only_data else all_up_to("report"))
     return 1 if problems else 0
 

@@ -13,7 +13,8 @@ from pipeline.params.sources import checked_group_pattern
 from pipeline.preprocessing.clips.planning import FEWEST
 from pipeline.project.generator_choice import GeneratorChoice
 from pipeline.project.raw_data.held_out_groups import GroupChoice
-from pipeline.project.resolution import LOW, SMALLEST_SIDE, SOURCE
+from pipeline.project.resolution import SMALLEST_SIDE
+from pipeline.tasks import LOW, SOURCE
 
 SHORTEST_CLIP = 3
 """The generator needs two past frames."""

@@ -28,9 +28,9 @@ TIMES_THE_USUAL_UPSCALING = 2.0
 
 def choose(draft: Draft, planned: Mapping[str, Planned]) -> dict[str, dict[str, float]]:
     """Returns the setting. It is empty for published splits, and if the sample shows that a split may lose all."""
-    is_face = "face" in draft.tags
+    is_face = draft.task.crops_face
     is_fixed = has_stills(draft.source) or sequence_table.has_published_test(draft.source.sequences)
-    if not (is_face or "street" in draft.tags) or is_fixed or draft.choices.keeps_all:
+    if not (is_face or draft.task.learns_from_labels) or is_fixed or draft.choices.keeps_all:
         return {}
     rows = [*_measure_sample(draft, planned)]
     values = [row["upscaling" if is_face else "motion"] for row in rows if row["split"] == "train"]
@@ -65,7 +65,7 @@ def _measure_sample(draft: Draft, planned: Mapping[str, Planned]) -> Iterator[Ro
 
 def _read_starts(draft: Draft, name: str, clips: Planned) -> Iterator[tuple[list[Picture], str]]:
     """Yields the first frames of each clip, and their rate."""
-    footage, count = draft.footage[name], 1 if "face" in draft.tags else SAMPLED_FRAMES
+    footage, count = draft.footage[name], 1 if draft.task.crops_face else SAMPLED_FRAMES
     if is_sampled(draft.source):
         path = raw_files.root(Path(draft.source.path)) / draft.sequences[name].files[0]
         for split, frames in clips:

@@ -12,7 +12,7 @@ from pipeline.io.images.pixels import resized
 from pipeline.params.file import load
 from pipeline.project import new_from_footage
 from pipeline.project.choices import Choices
-from pipeline.project.resolution import LOW
+from pipeline.tasks import LOW, TASKS
 
 
 @dataclass(frozen=True)
@@ -28,14 +28,18 @@ class Demo:
     columns: slice = field(default_factory=lambda: slice(None))
     size: tuple[int, int] | None = None
     """Width and height to scale it to."""
+    options: dict[str, Any] = field(default_factory=dict)
+    """Further arguments of the task's function."""
 
 
 DEMOS = {
-    "demo-street": Demo("street", "demo-street"),
+    "demo-street": Demo("street", "demo-street", options={"weights_from": "demo-street"}),  # not another street's
     "demo-edit": Demo("edit", "demo-person", range(55, 155), size=(960, 540)),
     "demo-remove": Demo("edit", "demo-person", range(55, 155), size=(960, 540)),
     "demo-portrait": Demo("portrait", "demo-face", range(388)),
-    "demo-face": Demo("face", "demo-face", range(230, 388), slice(0, 360), slice(0, 640)),
+    "demo-face": Demo(
+        "face", "demo-face", range(230, 388), slice(0, 360), slice(0, 640), options={"choices": Choices(resolution=LOW)}
+    ),
     "demo-person": Demo("person", "demo-person", range(55, 174), slice(500, 970), slice(0, 1500)),
 }
 
@@ -47,12 +51,10 @@ def add_missing(name: str) -> None:
         write_footage(demo, path)
     if name in load(paths.PARAMS).datasets():
         return
-    if add := applications.load_hook(applications.OF_TASK.get(demo.task), "demo"):
+    task = TASKS[demo.task]
+    if add := applications.load_hook(task.application, "demo"):
         return add(name, path)
-    options: dict[str, Any] = {"choices": Choices(resolution=LOW)} if demo.task == "face" else {}
-    if demo.task == "street":
-        options["weights_from"] = name  # not the model of another street in this project
-    new_from_footage.function_for_task(demo.task)(name, path, quick=True, **options)
+    new_from_footage.function_for_task(task)(name, path, quick=True, **demo.options)
 
 
 def write_footage(demo: Demo, path: Path) -> None:

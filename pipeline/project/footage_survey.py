@@ -21,9 +21,10 @@ from pipeline.project.choices import Choices
 from pipeline.project.clip_length import STILL_FRAMES
 from pipeline.project.draft import Draft
 from pipeline.project.raw_data import footage_sample, footage_sizes, footage_source, maps_beside, sequence_table
-from pipeline.project.recipes import BUDGETS, Budget, FootageTask, Sections, Tag
+from pipeline.project.recipes import BUDGETS, Budget, Sections, Tag
 from pipeline.project.resolution import Resolution
 from pipeline.project.scored_footage import PLANNED_WINDOWS
+from pipeline.tasks import LOW, TASKS, Task
 
 
 @dataclass(frozen=True)
@@ -48,7 +49,7 @@ class _Survey:
 def make_draft(
     name: str,
     path: Path,
-    task: FootageTask,
+    task_name: str,
     *,
     quick: bool,
     weights_from: str | None = None,
@@ -60,6 +61,7 @@ def make_draft(
     `weights_from`: a data set or a finished model that labels a street.
     `is_plain`: neither an application nor pairs will take the draft. These need to know the shots.
     """
+    task = TASKS[task_name]
     all_params, path = load(paths.PARAMS), paths.as_setting(path)
     choices = replace(choices or Choices(), keep_unlabelled=bool(weights_from))
     budget, choices = _budget_and_choices(task, choices, quick=quick, is_plain=is_plain)
@@ -108,19 +110,19 @@ def _open_footage(
 
 
 def _choose_labels(
-    name: str, task: FootageTask, *, survey: _Survey, weights_from: str | None, pretrained: str | None
+    name: str, task: Task, *, survey: _Survey, weights_from: str | None, pretrained: str | None
 ) -> tuple[set[Tag], Sections]:
     sections: Sections = {"segmentation": {"weights_from": name}}
     if pretrained:
         return {"labels", "pretrained_labels"}, sections | {"segmentation_model": {"pretrained_weights": pretrained}}
-    if task != "street":
+    if not task.learns_from_labels:
         return set(), sections
     num_cuts = _count_cuts(survey.footage, survey.usable, estimate=survey.is_estimated and not weights_from)
     tags, segmentation = task_maps.choose_labels(name, survey.source, weights_from, num_cuts, load(paths.PARAMS))
     return tags, {"segmentation": segmentation}
 
 
-def _given_maps(survey: _Survey, task: FootageTask, choices: Choices) -> Sections:
+def _given_maps(survey: _Survey, task: Task, choices: Choices) -> Sections:
     source, usable, root = survey.source, survey.usable, survey.root
     map_files = {} if has_stills(source) and not choices.maps else find_all_maps(source, usable, root, survey.files)
     settings = maps_beside.settings(map_files, usable, root, task, choices)
@@ -128,12 +130,12 @@ def _given_maps(survey: _Survey, task: FootageTask, choices: Choices) -> Section
 
 
 def _sized_draft(
-    name: str, task: FootageTask, *, survey: _Survey, budget: Budget, choices: Choices, sections: Sections
+    name: str, task: Task, *, survey: _Survey, budget: Budget, choices: Choices, sections: Sections
 ) -> Draft:
     """Chooses the resolution, and returns the draft with its settings and tags."""
     source = survey.source
     size = (footage_sizes.median_size if has_stills(source) else footage_sizes.usual_size)([*survey.sizes.values()])
-    chosen = footage_source.with_face(source, load(paths.PARAMS)) if task == "face" else source
+    chosen = footage_source.with_face(source, load(paths.PARAMS)) if task.crops_face else source
     sizing = _choose_resolution(task, chosen, survey.footage, size=size, budget=budget, choices=choices)
     first_files = {sequence.name: sequence.files[0] for sequence in survey.usable}
     return Draft(
@@ -143,7 +145,8 @@ def _sized_draft(
         footage=survey.footage,
         size=size,
         budget=budget if choices.keeps_all else resolution.within_budget(budget, sizing),
-        tags={task, budget.name, *_clip_tags(choices, sizing)},
+        task=task,
+        tags={budget.name, *_clip_tags(choices, sizing)},
         sections=sections | {"clips": {"width": sizing.size[0], "height": sizing.size[1]}},
         left_out=survey.left_out,
         sizes=survey.sizes,
@@ -160,11 +163,11 @@ def _complete(draft: Draft, sequences: list[SourceSequence], all_params: Params)
         draft.change(captions={"backend": "transformers", "options": {"weights": SMOLVLM2}})
     if "refiner" in draft.tags:
         draft.change(train={"refiner": {"coarse_side": draft.resolution.coarse_side}})
-    if "street" in draft.tags:
+    if draft.task.learns_from_labels:
         _complete_street(draft, sequences, all_params)
 
 
-def _budget_and_choices(task: FootageTask, choices: Choices, *, quick: bool, is_plain: bool) -> tuple[Budget, Choices]:
+def _budget_and_choices(task: Task, choices: Choices, *, quick: bool, is_plain: bool) -> tuple[Budget, Choices]:
     """Returns the budget, and the choices with all that follows from it."""
     budget = BUDGETS["quick"]
     if not quick:
@@ -193,11 +196,11 @@ def _count_cuts(footage: dict[str, Footage], sequences: list[SourceSequence], *,
     return sum(len(opened.shots) for opened in footage.values()) - after_gaps
 
 
-def _fewest_videos_of_plain_model(task: FootageTask, budget: Budget) -> int | None:
+def _fewest_videos_of_plain_model(task: Task, budget: Budget) -> int | None:
     """Returns the number of videos that rules out the task's application. None = no number does."""
-    if task == "street" and resolution.default_for(task, budget) != resolution.LOW:
+    if task.learns_from_labels and resolution.default_for(task, budget) != LOW:
         return 1
-    return 2 if task == "person" else None
+    return task.max_application_videos + 1 if task.max_application_videos else None
 
 
 def _complete_street(draft: Draft, sequences: list[SourceSequence], all_params: Params) -> None:
@@ -227,7 +230,7 @@ def _clip_tags(choices: Choices, sizing: Resolution) -> set[Tag]:
 
 
 def _choose_resolution(
-    task: FootageTask,
+    task: Task,
     source: params.Videos | params.Frames | params.FaceForensics,
     footage: dict[str, Footage],
     *,
@@ -237,11 +240,11 @@ def _choose_resolution(
 ) -> Resolution:
     """`size`: the usual width and height of the footage."""
     width, height = size
-    low = resolution.frame_size(1.0 if task == "face" else width / height, min(budget.pixels, width * height))
+    low = resolution.frame_size(1.0 if task.crops_face else width / height, min(budget.pixels, width * height))
     if choices.keeps_all:
-        return Resolution(choices.size or (low if task == "face" else size), None)
+        return Resolution(choices.size or (low if task.crops_face else size), None)
     has_test_split = bool(source.test_groups) or sequence_table.has_published_test(source.sequences)
     wanted = choices.resolution or resolution.default_for(task, budget, has_test_split=has_test_split)
-    if isinstance(source, params.FaceForensics) and wanted != resolution.LOW:
+    if isinstance(source, params.FaceForensics) and wanted != LOW:
         size = resolution.face_crop_size([*footage.values()], source)
     return resolution.choose(wanted, size, low)

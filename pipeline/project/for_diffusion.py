@@ -11,7 +11,6 @@ from pipeline.project import new_from_footage
 from pipeline.project.choices import Choices
 from pipeline.project.draft import Draft
 from pipeline.project.footage_survey import make_draft
-from pipeline.project.recipes import FootageTask
 
 SIZE = 832, 480
 FRAMES = 81
@@ -22,7 +21,7 @@ FACE_SIZE = 480, 480
 
 
 def run(
-    name: str, path: Path, task: FootageTask, *, choices: Choices, format_command: Callable[..., str], **options: Any
+    name: str, path: Path, task: str, *, choices: Choices, format_command: Callable[..., str], **options: Any
 ) -> None:
     """Adds the dataset. `format_command` returns the user's command line, with the arguments that it gets replaced."""
     if choices.size and any(side % 2 for side in choices.size):
@@ -33,10 +32,10 @@ def run(
         frames_per_second=choices.frames_per_second or FRAMES_PER_SECOND,
     )
     draft = make_draft(name, path, task, choices=with_defaults, **options)
-    width, height = choices.size or (FACE_SIZE if task == "face" else _choose_size(draft))
+    width, height = choices.size or (FACE_SIZE if draft.task.crops_face else _choose_size(draft))
     turned = [sequence for sequence, size in draft.sizes.items() if is_turned(size, (width, height))]
     # If no video has the orientation of a given size, a crop is what was asked for.
-    by_orientation = task != "face" and len(turned) < len(draft.sizes)
+    by_orientation = not draft.task.crops_face and len(turned) < len(draft.sizes)
     if by_orientation:
         for sequence in turned:
             del draft.footage[sequence]

@@ -15,8 +15,8 @@ from pipeline.errors import InputError, format_names, short_repr
 from pipeline.inference import provenance
 from pipeline.params import yaml_file
 from pipeline.params.file import Params, check_name, load, parse
+from pipeline.params.model_types import has_ability
 from pipeline.params.sources import raw_path
-from pipeline.params.tasks import has_ability
 from pipeline.preprocessing import backends
 from pipeline.preprocessing.clips import raw_files, repeats
 from pipeline.preprocessing.clips.sources import find_sequences
@@ -282,9 +282,9 @@ def _insert(name: str, entry: CommentedMap, *, is_copy: bool = False) -> None:
     def change(text: str) -> str:
         require_new(name, parse(text, paths.PARAMS))
         added = parse(edit_params.put(text, "datasets", name, entry), paths.PARAMS).entry(name)
-        if has_ability(added.task, "tables") and "from_train" not in entry["tables"]:
+        if has_ability(added.model_type, "tables") and "from_train" not in entry["tables"]:
             entry["tables"].update(from_train=True, seeds=added.tables.with_first_seed(added.train.seed).seeds)
-        if not is_copy and has_ability(added.task, "saved_steps"):
+        if not is_copy and has_ability(added.model_type, "saved_steps"):
             _add_training_defaults(entry, added.train)
         changed = edit_params.put(text, "datasets", name, entry)
         parse(changed, paths.PARAMS).require(name)

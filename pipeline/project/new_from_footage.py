@@ -1,10 +1,11 @@
 """`vid2vid new PATH --task TASK`: looks at the footage, and adds a data set with settings that suit it."""
 
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
 from functools import partial
 from itertools import chain
 from pathlib import Path
-from typing import Any, cast
+from typing import Any
 
 import numpy as np
 
@@ -15,13 +16,14 @@ from pipeline.preprocessing.clips import repeats, scene_cuts
 from pipeline.preprocessing.clips.fit import cropped_share
 from pipeline.preprocessing.clips.planning import Planned, plan_clips, why_no_room
 from pipeline.preprocessing.clips.sources import Footage
-from pipeline.project import default_filters, machine, new_dataset, resolution, storage, summary
+from pipeline.project import clip_settings, default_filters, machine, new_dataset, resolution, storage, summary
 from pipeline.project.draft import Draft
 from pipeline.project.footage_survey import make_draft
 from pipeline.project.frame_limit import surplus_sequences
 from pipeline.project.raw_data import footage_sample, sequence_table
-from pipeline.project.recipes import FootageTask
+from pipeline.project.recipes import Sections
 from pipeline.runtime.progress import notice, track
+from pipeline.tasks import Task
 
 GREY_LEVELS = 4
 """In compressed grey footage, the channels of a pixel differ by at most this."""
@@ -29,90 +31,132 @@ UNSEEN_DAMAGE = 0.2
 """The share of sampled videos that may turn out to be damaged, besides those whose headers show it."""
 
 
-def function_for_task(task: str) -> Callable[..., None]:
-    """Returns the function for `vid2vid new --task`. It takes the name of the data set, the path, and options."""
-    return applications.load_hook(applications.OF_TASK.get(task), "new") or partial(run, task=cast("FootageTask", task))
+@dataclass(frozen=True)
+class ClipPlan:
+    """How the footage of a draft is cut."""
+
+    source: params.Videos | params.Frames | params.FaceForensics
+    clips: params.Clips
+    test_frames: int
+    """The value of `source.test_frames`."""
+    by_sequence: dict[str, Planned]
+    left_out: dict[str, str]
+    """What is wrong with each sequence that gives no clip."""
 
 
-def run(name: str, path: Path, task: FootageTask, **options: Any) -> None:
-    """Adds the data set to params.yaml and prints what was chosen."""
+def function_for_task(task: Task) -> Callable[..., None]:
+    """Returns the function for `vid2vid new --task`. It takes the name of the dataset, the path, and options."""
+    return applications.load_hook(task.application, "new") or partial(run, task=task.name)
+
+
+def run(name: str, path: Path, task: str, **options: Any) -> None:
+    """Adds the dataset to params.yaml and prints what was chosen."""
     add(make_draft(name, path, task, **options, is_plain=True))
 
 
 def add(draft: Draft) -> None:
     """Plans the clips of a draft, writes it to params.yaml, and prints a summary."""
-    if custom := draft.choices.generator:
-        tag, generator = custom.recipe(draft.name, draft.settings() | {"source": draft.source.as_settings()})
-        draft.tags.add(tag)
-        draft.change(train={"generator": generator})
-    clips, test_frames = draft.clips(is_plain=not draft.is_application)
-    is_estimated = is_sampled(draft.source) and not draft.choices.for_diffusion
-    if is_estimated:
-        clips = clips.model_copy(update={"skip_short" if draft.choices.keeps_all else "fit_to_shots": True})
-    planned, left_out = _plan_all(draft, clips, test_frames)
-    has_training_clip = any(split == "train" for own in planned.values() for split, _ in own)
-    if not planned.keys() - draft.tested or (is_estimated and not has_training_clip):
-        raise _too_short_error(draft, [*left_out.values()])
-    footage = {name: draft.footage[name] for name in planned}
-    if not (draft.is_application or has_stills(draft.source)):
-        planned = _within_frame_limits(draft, planned, clips)
-    if Path(draft.source.path).is_dir():
-        share = len(left_out) / (len(left_out) + len(planned)) + (UNSEEN_DAMAGE if is_estimated else 0)
-        clips = clips.model_copy(update={"max_left_out": min(1.0, round(share + new_dataset.MAX_LEFT_OUT, 2))})
-    if not draft.is_application:  # an application needs all frames that it has planned
-        share = repeats.FOR_TRAINERS if draft.choices.keeps_all else repeats.FOR_ANIMATION
-        clips = clips.model_copy(update={"max_repeated": share, "statistics": True})
-        _complete_plain_model(draft, planned, is_estimated=is_estimated)
-    settings = draft.settings()
-    settings["source"] = draft.source.as_settings() | {"test_frames": test_frames}
-    settings["clips"] = clips.model_dump(exclude_none=True, exclude_defaults=True) | settings["clips"]
-    if draft.budget.name == "gpu" and not draft.is_application:
-        settings["train"]["precision"] = machine.half_precision()
-    new_dataset.add(draft.name, settings)
+    draft = _with_custom_generator(draft)
+    whole_plan = _plan_clips(draft)
+    plan = _within_frame_limits(draft, whole_plan)
+    draft = replace(draft, source=plan.source)
+    if not draft.is_application:
+        draft = _with_plain_model_settings(draft, plan)
+    new_dataset.add(draft.name, _entry(draft, plan))
     if draft.uses_gpus:
         machine.use_gpus(wanted=draft.choices.gpus)
-    summary.show(draft, footage, planned, left_out)
+    usable = {name: draft.footage[name] for name in whole_plan.by_sequence}
+    summary.show(draft, usable, plan.by_sequence, plan.left_out)
 
 
-def _plan_all(draft: Draft, clips: params.Clips, test_frames: int) -> tuple[dict[str, Planned], dict[str, str]]:
-    """Returns the clips of each usable sequence, and what is wrong with each of the others."""
+def _with_custom_generator(draft: Draft) -> Draft:
+    if not (custom := draft.choices.generator):
+        return draft
+    tag, generator = custom.recipe(draft.name, draft.settings() | {"source": draft.source.as_settings()})
+    return replace(draft, tags=draft.tags | {tag}).changed(train={"generator": generator})
+
+
+def _is_estimated(draft: Draft) -> bool:
+    """Returns whether only a sample of the footage was read, so that its shots are unknown."""
+    return is_sampled(draft.source) and not draft.choices.for_diffusion
+
+
+def _plan_clips(draft: Draft) -> ClipPlan:
+    """Cuts all sequences. Raises InputError if that gives no training clip."""
+    clips, test_frames = clip_settings.choose(draft)
+    if _is_estimated(draft):
+        clips = clips.model_copy(update={"skip_short" if draft.choices.keeps_all else "fit_to_shots": True})
     planned, left_out = {}, dict(draft.left_out)
     for name, footage in draft.footage.items():
         try:
             planned[name] = plan_clips(footage, "all" if name in draft.tested else test_frames, clips, name)
         except BadFootage:
             left_out[name] = why_no_room(name, footage, clips.frames, test_frames)
-    return planned, left_out
+    has_training_clip = any(map(_count_training_frames, planned.values()))
+    if not planned.keys() - draft.tested or (_is_estimated(draft) and not has_training_clip):
+        raise _too_short_error(draft, [*left_out.values()])
+    return ClipPlan(draft.source, clips, test_frames, planned, left_out)
 
 
-def _within_frame_limits(draft: Draft, planned: dict[str, Planned], clips: params.Clips) -> dict[str, Planned]:
-    """Leaves out sequences, or their test frames, in the table of the draft, if either split would have too many."""
-    training = {name: own for name, own in planned.items() if name not in draft.tested}
-    frames = {name: sum(len(clip) for split, clip in own if split == "train") for name, own in training.items()}
-    surplus = set(surplus_sequences(frames, draft.sequences, draft.source.group_by, draft.frame_limit()))
-    surplus.update(draft.unscored())
-    planned = {name: own for name, own in planned.items() if name not in surplus}
-    train_only = draft.unscored_ends(planned)
-    if surplus or train_only:
-        table = sequence_table.apply_limits(
-            draft.name, draft.source.sequences, draft.sequences.values(), unused=surplus, train_only=train_only
-        )
-        draft.source = draft.source.model_copy(update={"sequences": table})
-    return planned | {name: plan_clips(draft.footage[name], 0, clips, name) for name in train_only}
+def _count_training_frames(clips: Planned) -> int:
+    return sum(len(frames) for split, frames in clips if split == "train")
 
 
-def _complete_plain_model(draft: Draft, planned: dict[str, Planned], *, is_estimated: bool) -> None:
+def _within_frame_limits(draft: Draft, plan: ClipPlan) -> ClipPlan:
+    """Leaves out sequences, or their test frames, if either split would have too many frames."""
+    if draft.is_application or has_stills(draft.source):
+        return plan
+    training = {name: _count_training_frames(own) for name, own in plan.by_sequence.items() if name not in draft.tested}
+    surplus = set(surplus_sequences(training, draft.sequences, draft.source.group_by, draft.frame_limit()))
+    surplus.update(clip_settings.unscored_sequences(draft))
+    kept = {name: own for name, own in plan.by_sequence.items() if name not in surplus}
+    train_only = clip_settings.unscored_ends(draft, kept)
+    if not (surplus or train_only):
+        return plan
+    table = sequence_table.apply_limits(
+        draft.name, draft.source.sequences, draft.sequences.values(), unused=surplus, train_only=train_only
+    )
+    replanned = {name: plan_clips(draft.footage[name], 0, plan.clips, name) for name in train_only}
+    return replace(plan, source=plan.source.model_copy(update={"sequences": table}), by_sequence=kept | replanned)
+
+
+def _with_plain_model_settings(draft: Draft, plan: ClipPlan) -> Draft:
     """Adds the settings that an application does not get."""
-    if not (draft.choices.keeps_all or draft.choices.generator or cuts_out(draft.source)) and _is_grey(draft):
-        draft.change(train={"generator": {"grey": True}})
-        if is_estimated:
+    may_be_grey = not (draft.choices.keeps_all or draft.choices.generator or cuts_out(draft.source))
+    if may_be_grey and _is_grey(draft):
+        draft = draft.changed(train={"generator": {"grey": True}})
+        if _is_estimated(draft):
             notice("The sampled frames are grey. If others have colour, set train.generator.grey to false.")
     if _needs_footage_size(draft):
-        draft.change(synthesize={"footage_size": [*draft.size]})
-    if limits := default_filters.choose(draft, planned):
-        draft.change(clips={"filters": limits})
-    num_frames = sum(len(frames) for own in planned.values() for _, frames in own)
-    draft.change(**storage.choose(draft.settings(), draft.source, draft.tags, draft.choices, num_frames))
+        draft = draft.changed(synthesize={"footage_size": [*draft.size]})
+    if limits := default_filters.choose(draft, plan.by_sequence):
+        draft = draft.changed(clips={"filters": limits})
+    num_frames = sum(len(frames) for own in plan.by_sequence.values() for _, frames in own)
+    return draft.changed(**storage.choose(draft.settings(), draft.source, draft.task, draft.choices, num_frames))
+
+
+def _entry(draft: Draft, plan: ClipPlan) -> Sections:
+    """Returns all that is written to params.yaml."""
+    entry = draft.settings()
+    clips = plan.clips.model_copy(update=_tolerances(draft, plan))
+    entry["source"] = plan.source.as_settings() | {"test_frames": plan.test_frames}
+    entry["clips"] = clips.model_dump(exclude_none=True, exclude_defaults=True) | entry["clips"]
+    if draft.budget.name == "gpu" and not draft.is_application:
+        entry["train"]["precision"] = machine.half_precision()
+    return entry
+
+
+def _tolerances(draft: Draft, plan: ClipPlan) -> dict[str, Any]:
+    """Returns the settings of `clips` that say how much of the footage a run may leave out."""
+    settings: dict[str, Any] = {}
+    if Path(draft.source.path).is_dir():
+        unusable = len(plan.left_out) / (len(plan.left_out) + len(plan.by_sequence))
+        unseen = UNSEEN_DAMAGE if _is_estimated(draft) else 0
+        settings["max_left_out"] = min(1.0, round(unusable + unseen + new_dataset.MAX_LEFT_OUT, 2))
+    if not draft.is_application:  # an application needs all frames that it has planned
+        settings["max_repeated"] = repeats.FOR_TRAINERS if draft.choices.keeps_all else repeats.FOR_ANIMATION
+        settings["statistics"] = True
+    return settings
 
 
 def _needs_footage_size(draft: Draft) -> bool:

@@ -25,8 +25,8 @@ from pipeline.project.draft import Draft
 from pipeline.project.footage_survey import make_draft
 from pipeline.project.new_from_footage import GREY_LEVELS, add
 from pipeline.project.raw_data import pair_layouts
-from pipeline.project.resolution import LOW
 from pipeline.runtime.progress import notice, notice_all, track
+from pipeline.tasks import LOW
 
 COMPARED_SEQUENCES = 8
 LEAST_CORRELATION = 0.5

@@ -15,10 +15,8 @@ Sections = dict[str, dict[str, Any]]
 """The settings of a dataset that differ from the defaults, by section."""
 
 BudgetName = Literal["quick", "cpu", "gpu"]
-FootageTask = Literal["street", "face", "person", "edges", "depth", "pairs"]
 Tag = Literal[
     BudgetName,
-    FootageTask,
     "all",  # every dataset
     "labels",  # the model learns from label maps
     "ground_truth",  # the user has labels: dense_labels, sparse_labels or stills
@@ -79,8 +77,8 @@ BUDGETS: dict[BudgetName, Budget] = {name: Budget(name=name, **limits) for name,
 OVERLAYS: dict[str, Sections] = _DECLARED["overlays"]
 
 
-def settings_for(tags: Collection[Tag], overlays: Mapping[str, Sections] = OVERLAYS) -> Sections:
-    """Merges the overlays that match the tags, at any depth. Later overlays win."""
+def settings_for(tags: Collection[str], overlays: Mapping[str, Sections] = OVERLAYS) -> Sections:
+    """Merges the overlays that match the tags and the task's name, at any depth. Later overlays win."""
 
     def holds(condition: str) -> bool:
         has_tag = condition.removeprefix("not ") in {"all", *tags}

@@ -10,10 +10,7 @@ from pipeline import params
 from pipeline.io.images.pixels import Picture
 from pipeline.preprocessing.clips.sources import Footage
 from pipeline.project.recipes import Budget
-
-LOW = "low"
-SOURCE = "source"
-"""The values of --resolution, besides a shorter side such as 720p."""
+from pipeline.tasks import LOW, OF_BUDGET, SOURCE, Task
 
 LEAST_GAIN = 1.25
 """Frames need a refiner if they are this many times as wide as those that the generator learns."""
@@ -40,11 +37,13 @@ class Resolution:
         return self.size[0] * self.size[1]
 
 
-def default_for(task: str, budget: Budget, *, has_test_split: bool = False) -> str:
-    """A test split of whole videos shows other streets, for which the place application would have no pixels."""
-    if task == "street" and (budget.name == "gpu" or has_test_split):
-        return budget.resolution
-    return {"pairs": SOURCE, "edges": budget.resolution, "face": "480p"}.get(task, LOW)
+def default_for(task: Task, budget: Budget, *, has_test_split: bool = False) -> str:
+    """Returns the default of --resolution.
+
+    A test split of whole videos shows other streets, for which the place application would have no pixels.
+    """
+    is_plain_street = task.learns_from_labels and (budget.name == "gpu" or has_test_split)
+    return budget.resolution if task.resolution == OF_BUDGET or is_plain_street else task.resolution
 
 
 def face_crop_size(footage: Sequence[Footage], source: params.FaceForensics) -> tuple[int, int]:

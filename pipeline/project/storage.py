@@ -1,6 +1,6 @@
 """Chooses how the clips of a new dataset are stored, and warns if lossless frames take far more than their footage."""
 
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 
@@ -13,8 +13,9 @@ from pipeline.preprocessing.clips.planning import plan_clips
 from pipeline.preprocessing.clips.sources import Footage, SourceSequence
 from pipeline.project.choices import Choices
 from pipeline.project.estimates import RGB_BYTES
-from pipeline.project.recipes import Sections, Tag
+from pipeline.project.recipes import Sections
 from pipeline.runtime.progress import as_bytes
+from pipeline.tasks import Task
 
 MANY_BYTES = 10**9
 """If the lossless frames of videos would take more, their training clips are stored as video."""
@@ -23,15 +24,13 @@ SAMPLES = 20
 """The number of sequences that the estimate is made from."""
 
 
-def choose(
-    settings: Sections, source: params.Source, tags: Collection[Tag], choices: Choices, num_frames: int
-) -> Sections:
+def choose(settings: Sections, source: params.Source, task: Task, choices: Choices, num_frames: int) -> Sections:
     """Returns the changes to `settings` that give the storage. `num_frames`: those of all clips."""
     if choices.for_diffusion:  # its recipe stores video that the export can copy
         return {"clips": {"storage": choices.storage}} if choices.storage else {}
     is_large = num_frames * settings["clips"]["width"] * settings["clips"]["height"] * RGB_BYTES > MANY_BYTES
     # The target of a pair must not get artefacts that its input lacks.
-    suits_video = isinstance(source, params.VideoFiles) and "pairs" not in tags
+    suits_video = isinstance(source, params.VideoFiles) and not task.learns_from_pairs
     if choices.storage == "lossless" or not (choices.storage or (is_large and suits_video)):
         return {}
     changes: Sections = {"clips": {"storage": "video", "video_format": 2}}

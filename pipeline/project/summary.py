@@ -252,7 +252,7 @@ def _coverage_lines(footage: Mapping[str, Footage], planned: Mapping[str, Planne
 
 
 def _size_lines(entry: params.Entry, sizes: Mapping[str, tuple[int, int]]) -> Lines:
-    if entry.task != "maps" or isinstance(entry.source, params.FaceForensics):  # the crop follows a person
+    if entry.model_type != "maps" or isinstance(entry.source, params.FaceForensics):  # the crop follows a person
         return
     width, height = entry.clips.full_size or (entry.clips.width, entry.clips.height)
     named = {f"{name} ({size[0]}x{size[1]})": size for name, size in sizes.items()}

@@ -12,9 +12,10 @@ from pipeline.preprocessing.clips.sources import SourceSequence
 from pipeline.project import new_dataset
 from pipeline.project.choices import Choices
 from pipeline.project.raw_data import sequence_table
-from pipeline.project.recipes import FootageTask, Sections, Tag
+from pipeline.project.recipes import Sections, Tag
 from pipeline.project.resolution import Resolution
 from pipeline.runtime.progress import notice
+from pipeline.tasks import Task
 
 MOST_CUTS = 5
 """In footage with more cuts, no labels are looked for: each shot would get its own."""
@@ -91,15 +92,13 @@ def coarse_label_settings(settings: Sections, resolution: Resolution, all_params
     return changes
 
 
-def check_labeller(
-    name: str, task: FootageTask, source: params.Videos | params.Frames, all_params: Params
-) -> str | None:
+def check_labeller(name: str, task: Task, source: params.Videos | params.Frames, all_params: Params) -> str | None:
     """Raises InputError if the segmentation model `name` would not be used, or has other classes than the label images.
 
     Returns the setting `segmentation_model.pretrained_weights`, or None if `name` is a data set.
     """
-    if task != "street":
-        raise InputError(f"--weights-from {name} is for --task street: the task {task} needs no labels")
+    if not task.learns_from_labels:
+        raise InputError(f"--weights-from {name} is for --task street: the task {task.name} needs no labels")
     pretrained = new_dataset.pretrained_weights(name, all_params)
     theirs = None if pretrained else all_params.entry(name).source
     if isinstance(source, params.Frames) and params.has_labels(source):

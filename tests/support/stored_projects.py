@@ -12,7 +12,7 @@ from pipeline import paths
 from pipeline.engine.stages import STAGES
 from pipeline.io import manifest
 from pipeline.params.file import Params, load
-from pipeline.params.tasks import Application
+from pipeline.params.model_types import Application
 from tests.conftest import REPOSITORY
 
 

@@ -1,11 +1,13 @@
 """`vid2vid new --task street`. If the footage is much larger than the clips, results get its size."""
 
+from dataclasses import replace
 from math import ceil
 from pathlib import Path
 from typing import Any
 
 from pipeline.io.images.pixels import fitting_size
 from pipeline.params.clips import LARGEST_RESULT, MOST_REFERENCES, has_similar_shape
+from pipeline.project import clip_settings
 from pipeline.project.clip_length import count_training_frames
 from pipeline.project.footage_survey import make_draft
 from pipeline.project.new_from_footage import add
@@ -18,7 +20,7 @@ LARGE_TEST_FRAMES = 300
 
 def run(name: str, path: Path, **options: Any) -> None:
     draft = make_draft(name, path, "street", **options)
-    clips, test_frames = draft.clips()
+    clips, test_frames = clip_settings.choose(replace(draft, tags=draft.tags | {"application"}))
     large = tuple(clips.crop or draft.size)[-2:]
     small = draft.sections["clips"]["width"], draft.sections["clips"]["height"]
     can_be_place = draft.tags >= {"labels", "real_edges"} and draft.tags.isdisjoint({"refiner", "stills"})

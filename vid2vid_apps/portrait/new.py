@@ -13,6 +13,7 @@ from pipeline.project import estimates, new_dataset, recipes
 from pipeline.project.clip_length import choose_clips_and_test_frames
 from pipeline.project.raw_data import footage_source
 from pipeline.runtime import log
+from pipeline.tasks import TASKS
 
 LARGEST = 1024
 PORTRAIT_TRAINING: dict[str, Any] = {
@@ -41,7 +42,9 @@ def run(name: str, path: Path, *, quick: bool) -> None:
     if not path.exists():
         raise InputError(f"{path}: no such folder or file")
     files = raw_files.names(path)
-    source = footage_source.with_face(footage_source.find(name, path, files, "face", all_params)[0], all_params)
+    source = footage_source.with_face(
+        footage_source.find(name, path, files, TASKS["portrait"], all_params)[0], all_params
+    )
     source = source.model_copy(update={"one_crop": True, "restore_bars": source.cut_bars})
     if len(sequences := find_sequences(source, files)) > 1:
         raise InputError(

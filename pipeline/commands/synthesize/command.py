@@ -25,7 +25,7 @@ from pipeline.io.recording import Recording
 from pipeline.io.video import Video, sound
 from pipeline.io.video.writing import SegmentWriter, describe_picture_losses, saving_images, writing_video
 from pipeline.params.file import load_or_released
-from pipeline.params.tasks import has_ability, require_ability
+from pipeline.params.model_types import has_ability, require_ability
 from pipeline.preprocessing.clips import raw_files
 from pipeline.runtime import allocator, determinism, gpu_checks, nvidia_driver
 from pipeline.runtime.progress import notice_all
@@ -78,7 +78,7 @@ def _require_supported(model: Model, request: Request) -> None:
         model.with_reference(References())  # raises InputError if the model takes no reference
     model.options(request.seed, request.face, request.whole_frame)
     if not request.video or request.first_frames or request.image_generator:
-        require_ability(model.task, "stored_maps", request.model)
+        require_ability(model.model_type, "stored_maps", request.model)
     if request.video and isinstance(model, MapModel):
         model.require_preprocessing()
 
@@ -129,7 +129,7 @@ def _run_application(model: Model, request: Request, original: Recording | None)
     """Applications need the whole video at once, and do not resume."""
     request.require_free_image_folders()
     write = partial(_write_whole, model=model, request=request, original=original)
-    if original is not None and not has_ability(model.task, "stored_maps"):
+    if original is not None and not has_ability(model.model_type, "stored_maps"):
         options = model.options(request.seed, request.face, request.whole_frame)
         return write(model.translate_for_writing(original, options), request.results()[0])
     assert isinstance(model, MapModel)

@@ -21,8 +21,8 @@ from pipeline.io.store import Store
 from pipeline.older_releases.keys import version_in_key
 from pipeline.params.file import Params
 from pipeline.params.metrics import METRICS
+from pipeline.params.model_types import Application
 from pipeline.params.section import MOST_THREADS
-from pipeline.params.tasks import Application
 from pipeline.preprocessing import backends
 from pipeline.preprocessing.clips import sources
 from pipeline.runtime import fingerprint, source_code
@@ -182,7 +182,7 @@ def root_modules(stage: Stage, application: str | None) -> list[str]:
 
     A stage that needs the task opens the trained model, so the application's model counts, too.
     """
-    hooks = [stage.name, "model"] if Need.TASK in stage.needs else [stage.name]
+    hooks = [stage.name, "model"] if Need.MODEL_TYPE in stage.needs else [stage.name]
     hook_modules = filter(None, (applications.hook_module(application, hook) for hook in hooks))
     scores = METRICS if params.Evaluate in stage.settings.values() else ()
     return [stage.module, *hook_modules, *(module for metric in scores for module in metric.modules)]

@@ -19,7 +19,7 @@ from pipeline.io import outputs
 from pipeline.io.manifest import WHOLE
 from pipeline.io.store import Store
 from pipeline.params.file import load
-from pipeline.params.tasks import has_ability, require_ability
+from pipeline.params.model_types import has_ability, require_ability
 from pipeline.runtime.progress import notice
 from pipeline.training.phase_cache import PhaseCache
 from pipeline.training.saved_steps import SavedStep, checkpoints_in, find_saved_steps, mark_unfinished, stopped_step
@@ -41,7 +41,7 @@ class SavedModels:
         self._is_output_current = False
         if last := _step_of_result(output, self.entry.train.validation.take):
             self.of_output[last] = SavedStep(output, paths.networks(output))
-        if not has_ability(self.entry.task, "saved_steps"):
+        if not has_ability(self.entry.model_type, "saved_steps"):
             return
         with suppress(InputError):  # an earlier stage has not run
             self.planned = plan(STAGES["train"], dataset, all_params, Store(paths.store()))
@@ -86,7 +86,7 @@ class SavedModels:
     def _step_of(self, name: str) -> int:
         dataset = self.dataset
         if not self.steps:
-            require_ability(self.entry.task, "saved_steps", dataset)
+            require_ability(self.entry.model_type, "saved_steps", dataset)
             raise InputError(f"{dataset} has no saved step yet: `vid2vid run {dataset}` trains a model")
         if name == LATEST:
             return self.latest()

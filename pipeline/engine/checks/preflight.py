@@ -20,7 +20,7 @@ from pipeline.io.store import Store
 from pipeline.older_releases.dvc_yaml import project_has_stage
 from pipeline.params import yaml_file
 from pipeline.params.file import Params
-from pipeline.params.tasks import require_ability
+from pipeline.params.model_types import require_ability
 from pipeline.preprocessing import backends
 from pipeline.preprocessing.clips import raw_files
 from pipeline.preprocessing.clips.sources import cityscapes, find_sequences
@@ -49,7 +49,7 @@ def check_stages(
     `is_planned`: another process has found the jobs, so videos and their tables need not be listed again.
     """
     if any(STAGES[name].dvc_file == paths.TABLES_DVC_YAML for name in stages):
-        require_ability(all_params.entry(dataset).task, "tables", dataset)
+        require_ability(all_params.entry(dataset).model_type, "tables", dataset)
         if not all_params.entry(dataset).train.generator_steps:
             raise InputError(
                 f"{dataset} trains only a refiner, but the tables compare generators: "
@@ -105,7 +105,7 @@ def _say_what_is_slow(dataset: str, all_params: Params, *, trains: bool) -> None
 def _suggest_detector(stages: set[str], dataset: str, entry: params.Entry) -> None:
     """Names the settings with which MediaPipe searches whole frames on its own."""
     used = {"pose.backend": entry.pose.backend} if "pose" in stages else {}
-    if "evaluate" in stages and "pck" in entry.evaluate.metrics and entry.task == "maps":
+    if "evaluate" in stages and "pck" in entry.evaluate.metrics and entry.model_type == "maps":
         used["evaluate.pck_backend"] = entry.evaluate.pck_backend
     for setting, backend in used.items():
         if backend == "mediapipe":
@@ -125,7 +125,7 @@ def list_missing(stages: set[str], dataset: str, all_params: Params, *, tries_ge
         lines += generator_file.problems(dataset, all_params, stages)
     if stages & TRAININGS and entry.train.precision == "float16" and machine.device == "cpu":
         lines.append(f"datasets.{dataset}.train.precision: float16 needs a GPU, but machine.device is cpu: use float32")
-    if stages & TRAININGS and entry.task in ("maps", "cut_out") and not entry.optical_flow.backend:
+    if stages & TRAININGS and entry.model_type in ("maps", "cut_out") and not entry.optical_flow.backend:
         lines.append(
             f"datasets.{dataset}.optical_flow.backend: training needs one, such as opencv_dis; "
             "`--stage dataset` does not"

@@ -12,7 +12,7 @@ from pipeline.engine.trial.trial import Trial, workspace
 from pipeline.evaluation.report.trial_page import Findings, StageResult
 from pipeline.io import arrays, manifest
 from pipeline.params.file import Params
-from pipeline.params.tasks import require_ability
+from pipeline.params.model_types import require_ability
 from pipeline.preprocessing import backends
 from pipeline.preprocessing.clips import clip_files, raw_files
 from pipeline.preprocessing.clips.camera_moves import animate_if_still
@@ -34,7 +34,7 @@ IN_ORDER = [name for name in STAGES if name == "segmentation_model" or (backends
 
 def run(dataset: str, all_params: Params, files: list[str], plans: list[PlannedSequence]) -> Findings:
     """Tries each back-end, and writes the page."""
-    require_ability(all_params.entry(dataset).task, "backends", dataset)
+    require_ability(all_params.entry(dataset).model_type, "backends", dataset)
     sequence = max((plan.sequence for plan in plans), key=lambda sequence: bool(sequence.truth.get("label")))
     notice(f"trying the backends on {FRAMES} frames of {sequence.name}")
     with workspace(all_params.machine) as folder:

@@ -17,7 +17,7 @@ from pipeline.errors import InputError, prefix_name
 from pipeline.evaluation.report.trial_page import Findings, StageResult
 from pipeline.io import manifest
 from pipeline.params.file import Params, load
-from pipeline.params.tasks import has_ability
+from pipeline.params.model_types import has_ability
 from pipeline.preprocessing.clips import raw_files
 from pipeline.preprocessing.clips.clip_count import PlannedSequence, plan_sequences
 from pipeline.preprocessing.clips.sources import find_sequences
@@ -32,7 +32,7 @@ def run(dataset: str, stages: list[str], say: Callable[[str], None] = lambda lin
     entry = all_params.entry(dataset)
     if entry.application:
         advice = f": `vid2vid check {dataset} --backends` tries its backends"
-        has_backends = advice if has_ability(entry.task, "backends") else ""
+        has_backends = advice if has_ability(entry.model_type, "backends") else ""
         raise InputError(f"--trial is not for the application {entry.application}, which {dataset} uses{has_backends}")
     targets = with_upstream([Target(stage, dataset) for stage in stages], all_params)
     subject = f"a run up to {stages[0]}"

@@ -19,7 +19,7 @@ from pipeline.inference import provenance, synthesize
 from pipeline.io import outputs
 from pipeline.io.split_table import read_index
 from pipeline.params.metrics import CUSTOM_LABEL
-from pipeline.params.tasks import Task
+from pipeline.params.model_types import ModelType
 from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime import torchrun
 from pipeline.runtime.costs import logging_part
@@ -132,7 +132,7 @@ def run(
     p: params.Train,
     videos: params.Synthesize,
     context: TrainingContext,
-    task: Task = "maps",
+    model_type: ModelType = "maps",
     models: dict[str, Path] | None = None,
     generator: params.Generator | None = None,
 ) -> None:
@@ -176,7 +176,7 @@ def run(
                 p=videos,
                 context=replace(context, out=context.out / clip),
                 real_flow=optical_flow / clip if chosen.network.sees_real_flow else None,
-                task=task,
+                model_type=model_type,
                 generator=p.generator,
             )
 

@@ -2,7 +2,7 @@
 
 import re
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from itertools import islice
 from pathlib import Path
 from typing import Any, TypeVar
@@ -36,8 +36,8 @@ from pipeline.project.raw_data import (
 from pipeline.project.raw_data.folder_layout import LABELS, FolderLayout, first_with_name
 from pipeline.project.raw_data.known_datasets import KnownDataset
 from pipeline.project.raw_data.sequence_table import SequenceRow
-from pipeline.project.recipes import FootageTask
 from pipeline.runtime.progress import notice, track
+from pipeline.tasks import Task
 
 T = TypeVar("T", bound=params.Source)
 
@@ -57,8 +57,18 @@ FEW_SEQUENCES = 3
 """With more, one progress bar counts the sequences, in place of one for the frames of each."""
 
 
+@dataclass(frozen=True)
+class FoundImages:
+    files: list[str]
+    """The files among which frames and labels were looked for."""
+    layout: FolderLayout
+    known: KnownDataset | None = None
+    """The published dataset that the folders belong to."""
+    uses_labels: bool = False
+
+
 def find(
-    name: str, path: Path, files: list[str], task: FootageTask, all_params: Params, choices: Choices | None = None
+    name: str, path: Path, files: list[str], task: Task, all_params: Params, choices: Choices | None = None
 ) -> tuple[params.Videos | params.Frames, dict[str, str]]:
     """Returns where the frames are, and their labels, if there are any. Other settings are as in the catalog.
 
@@ -111,43 +121,62 @@ def notice_if_labels(name: str, rgb: UInt8[np.ndarray, "h w 3"]) -> None:
 
 
 def _choose_source(
-    name: str, path: Path, files: list[str], task: FootageTask, all_params: Params, choices: Choices
+    name: str, path: Path, files: list[str], task: Task, all_params: Params, choices: Choices
 ) -> params.Videos | params.Frames:
     """Returns the source for the files in `path`: videos, or images with their labels if there are any."""
     allowed = file_patterns.allowed_files(raw_files.root(path), files, choices)
     videos = [] if choices.frames else filter_videos(raw_files.root(path), allowed)
     if choices.footage and videos:
         return _video_source(name, path, files, videos=videos, all_params=all_params, choices=choices)
-    pictures = _files_except_maps(files, choices)
     if choices.footage:
         choices = replace(choices, frames=choices.frames or file_patterns.folder_of_frames(choices.footage, allowed))
-    known, layout = None, FolderLayout(choices.frames)
-    if task == "street" or not (videos or choices.footage):
-        known, layout = _find_layout(path, pictures, choices, needs_labels=task == "street", has_videos=bool(videos))
-    has_labels = bool(task == "street" and layout.frames and layout.labels)
-    if choices.stills and not has_labels:
+    images = _find_images(path, files, task, choices, has_videos=bool(videos))
+    if not images.uses_labels:
+        _check_without_labels(path, files, task, choices)
+    if videos and not images.uses_labels:
+        if task.learns_from_labels and (labels := images.layout.labels):
+            notice(f"The labels in {labels} are not used, because their frames are missing: put these into images/.")
+        return _video_source(name, path, files, videos=videos, all_params=all_params, choices=choices)
+    source = _image_source(path, images, task, all_params, choices)
+    sequences = group_by_sequence(source, images.files)[0].values()
+    source = source.model_copy(update=file_patterns.settings_for_images(files, sequences, choices))
+    return frames_source.add_splits_and_labels(
+        name, source, files, choices=choices, known=images.known, uses_labels=images.uses_labels
+    )
+
+
+def _find_images(path: Path, files: list[str], task: Task, choices: Choices, *, has_videos: bool) -> FoundImages:
+    """Looks for folders of frames and labels, unless videos or patterns already say what the footage is."""
+    candidates = _files_except_maps(files, choices)
+    needs_labels = task.learns_from_labels
+    if not needs_labels and (has_videos or choices.footage):
+        return FoundImages(candidates, FolderLayout(choices.frames))
+    known, layout = _find_layout(path, candidates, choices, needs_labels=needs_labels, has_videos=has_videos)
+    return FoundImages(candidates, layout, known, uses_labels=bool(needs_labels and layout.frames and layout.labels))
+
+
+def _check_without_labels(path: Path, files: list[str], task: Task, choices: Choices) -> None:
+    """Raises InputError if an option needs labels. Names a file that may hold labels in another format."""
+    if choices.stills:
         raise InputError(f"--stills: {path} has no images with labels: put them into images/ and labels/")
-    if (choices.palette or choices.packing) and not has_labels:
+    if choices.palette or choices.packing:
         option = f"--palette {choices.palette}" if choices.palette else "--packing"
         raise InputError(f"{option}: {path} has no frames with label images, or --task is not street")
-    if task == "street" and not has_labels and (unread := [file for file in files if OTHER_LABELS.search(file)]):
+    if task.learns_from_labels and (unread := next(filter(OTHER_LABELS.search, files), None)):
         notice(
-            f"{unread[0]} is not read. If it has labels, export them as masks or polygons with their frames: "
+            f"{unread} is not read. If it has labels, export them as masks or polygons with their frames: "
             "see docs/reference/inputs.md."
         )
-    if videos and not has_labels:
-        if task == "street" and layout.labels:
-            notice(
-                f"The labels in {layout.labels} are not used, because their frames are missing: put these into images/."
-            )
-        return _video_source(name, path, files, videos=videos, all_params=all_params, choices=choices)
-    frames = _folder_of_frames(path, pictures, layout, task)
-    scene_threshold = None  # a published data set is used as it is
-    if not (known and known.packing):
-        scene_threshold = _from_catalog(params.Videos, "videos", all_params).scene_threshold
+
+
+def _image_source(path: Path, images: FoundImages, task: Task, all_params: Params, choices: Choices) -> params.Frames:
+    """Returns the source of images, before its splits and classes are chosen."""
+    layout, known = images.layout, images.known
+    is_used_as_published = known and known.packing
+    usual_threshold = _from_catalog(params.Videos, "videos", all_params).scene_threshold
     settings = {
         "path": str(path),
-        "frames": frames,
+        "frames": _folder_of_frames(path, images.files, layout, task),
         "footage": choices.footage,
         "maps": choices.maps if choices.footage else {},
         "labels": layout.labels or None,
@@ -157,19 +186,14 @@ def _choose_source(
         "labels_cover": "some",
         "palette": choices.palette or None,
         "packing": choices.packing,
-        "scene_threshold": scene_threshold,
+        "scene_threshold": None if is_used_as_published else usual_threshold,
         **params.Frames.newest_reading(),
     }
     if rate := choices.frames_per_second or (known.frames_per_second if known else None):
         settings["frames_per_second"] = rate
-    if layout.labels and not has_labels:
+    if layout.labels and not images.uses_labels:
         notice(f"The label images in {layout.labels} are not used: only --task street learns from labels.")
-    source = _from_catalog(params.Frames, "camvid", all_params, **settings)
-    sequences = group_by_sequence(source, pictures)[0].values()
-    source = source.model_copy(update=file_patterns.settings_for_images(files, sequences, choices))
-    return frames_source.add_splits_and_labels(
-        name, source, files, choices=choices, known=known, uses_labels=has_labels
-    )
+    return _from_catalog(params.Frames, "camvid", all_params, **settings)
 
 
 def _files_except_maps(files: list[str], choices: Choices) -> list[str]:
@@ -215,7 +239,7 @@ def _has_outlines(root: Path, files: list[str], chosen: FolderLayout) -> bool:
     return False
 
 
-def _folder_of_frames(path: Path, files: list[str], layout: FolderLayout, task: FootageTask) -> str:
+def _folder_of_frames(path: Path, files: list[str], layout: FolderLayout, task: Task) -> str:
     """Returns `source.frames`. Raises InputError if there are no frames for this task."""
     if not layout.frames and (alone := layout.labels or first_with_name(group_by_folder(files, "."), LABELS)):
         raise InputError(
@@ -223,11 +247,11 @@ def _folder_of_frames(path: Path, files: list[str], layout: FolderLayout, task: 
             "put them into images/ and the labels into labels/, "
             "with a subfolder for each recording"
         )
-    if task != "face" and (layout.frames or group_by_folder(files, ".")):
+    if not task.crops_face and (layout.frames or group_by_folder(files, ".")):
         return layout.frames or "."
     if path.is_file():
         raise InputError(f"{path} is not a video (mp4, mov, mkv, avi, webm, mts and others)")
-    images = "" if task == "face" else ", and no images in this folder, in images/ or in frames/"
+    images = "" if task.crops_face else ", and no images in this folder, in images/ or in frames/"
     raise InputError(f"{path}: there are no videos (mp4, mov, mkv, avi, webm, mts and others){images}")
 
 

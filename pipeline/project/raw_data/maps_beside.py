@@ -1,7 +1,7 @@
 """Chooses `extra_maps` for the maps that lie beside new footage."""
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping, Sequence, Set
 from pathlib import Path
 from typing import Any
 
@@ -18,6 +18,7 @@ from pipeline.preprocessing.clips.sources import SourceSequence
 from pipeline.project.choices import Choices
 from pipeline.project.raw_data import map_meaning
 from pipeline.runtime.progress import notice, track
+from pipeline.tasks import Task
 
 EXACT = re.compile(r"normal|seg|flow|densepose")
 """These maps look like pictures, but the mean of two of their colours would be wrong."""
@@ -26,46 +27,83 @@ SAMPLES = 3
 
 
 def settings(
-    beside: Mapping[str, MapsOfSequences], sequences: Sequence[SourceSequence], root: Path, task: str, choices: Choices
+    beside: Mapping[str, MapsOfSequences], sequences: Sequence[SourceSequence], root: Path, task: Task, choices: Choices
 ) -> dict[str, dict[str, Any]]:
-    """Returns `extra_maps` for the maps `beside` the footage. The generator sees only the map that is the task."""
+    """Returns `extra_maps` for the maps `beside` the footage. The generator sees only the task's input map."""
+    _check_choices(beside.keys(), task, choices)
     maps: dict[str, dict[str, Any]] = {}
-    if unknown := sorted(choices.exr_layers.keys() - beside.keys()):
-        raise InputError(f"--exr-layer: there is no map {unknown[0]}; the maps are: {', '.join(beside) or 'none'}")
-    if task == "depth" and choices.maps and "depth" not in choices.maps and not choices.estimate_depth:
-        notice("warning: no --map is called depth, so a model computes the depth")
     for word, map_files in beside.items():
-        if task == "pairs" and word == INPUT:  # new_from_pairs.py checks and adds it
+        if _is_replaced(word, task, choices):
             continue
-        if choices.estimate_depth and word.startswith("depth"):
-            continue
-        layer = choices.exr_layers.get(word)
         try:
             _require_usable(sequences, root, map_files)
-            frames, is_picture = _sample_frames(sequences, root, map_files, name=word, layer=layer)
+            frames, is_picture = _sample_frames(
+                sequences, root, map_files, name=word, layer=choices.exr_layers.get(word)
+            )
         except InputError as problem:
-            if word in choices.maps or layer or (word.startswith(task) and task == "depth"):
-                other = "" if word in choices.maps or layer else "; with --estimate-depth, a model computes the depth"
-                raise InputError(f"the {word} maps cannot be used: {problem}{other}") from None
-            notice(f"warning: the {word} maps are not used: {problem}")
+            _report_unusable(word, problem, task, choices)
             continue
-        name = "depth" if word.startswith("depth") and "depth" not in maps else re.sub(r"\W", "_", word)
-        name = f"given_{name}" if params.TAKEN_NAMES.fullmatch(name) else name
-        options: dict[str, Any] = {} if name == word else {"named": word}
-        if layer:
-            options["layer"] = layer
-        telling_name = map_files[sequences[0].name][0].lower() if word == CONTROL else name
-        if any(depth in telling_name for depth in params.DEPTH_MAPS):
-            meaning = map_meaning.guess_for_depth(name, frames, is_picture=is_picture)
-        else:
-            meaning = map_meaning.guess_for_other_map(frames)
-            if meaning == "picture" and is_picture and not EXACT.search(telling_name):
-                options["smooth"] = True  # keeps thin lines
-        maps[name] = {"backend": "given", "options": options} if options else {"backend": "given"}
-        maps[name] |= {"input": name == task, "meaning": meaning}
-        if choices.for_diffusion and name in params.DEPTH_MAPS and meaning != "picture":
-            maps[name]["stretch"] = True
+        name = _map_name(word, task, taken=maps.keys())
+        content = map_files[sequences[0].name][0].lower() if word == CONTROL else name
+        meaning, is_smooth = _guess_meaning(name, content, frames, is_picture=is_picture)
+        maps[name] = _section(name, word, meaning, is_smooth=is_smooth, task=task, choices=choices)
+    if task.input_map and task.input_map not in maps and not task.estimates_depth:
+        raise InputError(f"{root} has no {task.input_map} maps: name their files with --map {task.input_map}=PATTERN")
     return maps
+
+
+def _check_choices(words: Set[str], task: Task, choices: Choices) -> None:
+    if unknown := sorted(choices.exr_layers.keys() - words):
+        raise InputError(f"--exr-layer: there is no map {unknown[0]}; the maps are: {', '.join(words) or 'none'}")
+    if task.estimates_depth and choices.maps and "depth" not in choices.maps and not choices.estimate_depth:
+        notice("warning: no --map is called depth, so a model computes the depth")
+
+
+def _is_replaced(word: str, task: Task, choices: Choices) -> bool:
+    """Returns whether other code adds this map: new_from_pairs.py the input of pairs, or the recipe a depth model."""
+    return (task.learns_from_pairs and word == INPUT) or (choices.estimate_depth and task.is_input(word))
+
+
+def _report_unusable(word: str, problem: InputError, task: Task, choices: Choices) -> None:
+    """Raises InputError if the user or the task has asked for the map. Otherwise, warns."""
+    is_named = word in choices.maps or word in choices.exr_layers
+    if is_named or task.is_input(word):
+        remedy = "; with --estimate-depth, a model computes the depth" if task.estimates_depth and not is_named else ""
+        raise InputError(f"the {word} maps cannot be used: {problem}{remedy}") from None
+    notice(f"warning: the {word} maps are not used: {problem}")
+
+
+def _map_name(word: str, task: Task, taken: Set[str]) -> str:
+    """Returns the name in `extra_maps` for the files that are named with this word."""
+    if task.is_input(word) and task.input_map not in taken:
+        return task.input_map
+    if word.startswith("depth") and "depth" not in taken:
+        return "depth"
+    name = re.sub(r"\W", "_", word)
+    return f"given_{name}" if params.TAKEN_NAMES.fullmatch(name) else name
+
+
+def _guess_meaning(name: str, content: str, frames: list[Values], *, is_picture: bool) -> tuple[str, bool]:
+    """Returns the map's `meaning`, and whether to scale it smoothly, which keeps thin lines.
+
+    `content`: the name of the map or its file, whichever says what it shows.
+    """
+    if any(depth in content for depth in params.DEPTH_MAPS):
+        return map_meaning.guess_for_depth(name, frames, is_picture=is_picture), False
+    meaning = map_meaning.guess_for_other_map(frames)
+    return meaning, meaning == "picture" and is_picture and not EXACT.search(content)
+
+
+def _section(name: str, word: str, meaning: str, *, is_smooth: bool, task: Task, choices: Choices) -> dict[str, Any]:
+    """Returns the settings of one map, without those that keep their defaults."""
+    options = {"named": word if word != name else None, "layer": choices.exr_layers.get(word), "smooth": is_smooth}
+    section: dict[str, Any] = {"backend": "given"}
+    if any(options.values()):
+        section["options"] = {option: value for option, value in options.items() if value}
+    section |= {"input": name == task.input_map, "meaning": meaning}
+    if choices.for_diffusion and name in params.DEPTH_MAPS and meaning != "picture":
+        section["stretch"] = True
+    return section
 
 
 def _require_usable(sequences: Sequence[SourceSequence], root: Path, map_files: dict[str, list[str]]) -> None:

@@ -23,15 +23,16 @@ from pipeline.project.choices import Choices
 from pipeline.project.raw_data.file_patterns import MOST_PATTERNS, patterns_of_footage
 from pipeline.project.raw_data.folder_layout import FLAT
 from pipeline.runtime.progress import notice
+from pipeline.tasks import Task
 
 Forms = dict[str, list[str]]
 """A pattern -> its files."""
 
 
-def check(source: params.Videos | params.Frames, files: list[str], task: str, choices: Choices) -> None:
+def check(source: params.Videos | params.Frames, files: list[str], task: Task, choices: Choices) -> None:
     """Raises InputError if a model would compute the depth although such files exist. Other tasks get a warning."""
     guesses_among_images = isinstance(source, params.Frames) and not choices.footage
-    if choices.estimate_depth or not (task == "depth" or guesses_among_images):
+    if choices.estimate_depth or not (task.estimates_depth or guesses_among_images):
         return
     root, sequences = folders.root(Path(source.path)), find_sequences(source, files)
     maps = find_all_maps(source, sequences, root, files)
@@ -40,7 +41,8 @@ def check(source: params.Videos | params.Frames, files: list[str], task: str, ch
         return
     other_maps = [name for name in (CONTROL, *choices.maps) if not _count_depth_words(name)]
     named = {file for name in other_maps for file in chain(*maps.get(name, {}).values())}
-    suspects = _suspects(root, [file for file in (files if task == "depth" else used) if file not in named], set(used))
+    candidates = files if task.estimates_depth else used
+    suspects = _suspects(root, [file for file in candidates if file not in named], set(used))
     suspects = _without_true_footage(root, suspects, set(used))
     footage = sorted(set(used) - set(suspects))
     name_of = _names(footage, suspects, choices)
@@ -50,7 +52,7 @@ def check(source: params.Videos | params.Frames, files: list[str], task: str, ch
     lines += list(_options_to_use(depth, name_of, files, choices)) or [
         "  --footage PATTERN --map depth=PATTERN, for files and patterns as in docs/reference/inputs.md"
     ]
-    if task != "depth":
+    if not task.estimates_depth:
         return notice("\n".join([f"warning: {lines[0]}", *lines[1:], "Now they are footage."]))
     keeps_footage = choices.footage or len(footage) == len(used)
     chosen = [] if keeps_footage else patterns_of_footage(footage, used, set(name_of.values()), {})

@@ -21,7 +21,7 @@ from pipeline.inference.onnx import export
 from pipeline.inference.onnx.step_module import StepByStep
 from pipeline.io import outputs
 from pipeline.params.file import load_or_released
-from pipeline.params.tasks import Ability, require_ability
+from pipeline.params.model_types import Ability, require_ability
 from pipeline.preprocessing.conditions.condition import Camera, Condition
 from pipeline.preprocessing.conditions.edges import EdgeCondition
 from pipeline.preprocessing.conditions.extra import ExtraMapCondition
@@ -37,7 +37,7 @@ class TrainedModel:
 
     `name`: see `load`. `size`: width and height of the frames; None = those of the training.
 
-    Raises InputError if the task of the model lacks the `ability`.
+    Raises InputError if the type of the model lacks the `ability`.
     """
 
     def __init__(self, name: str, size: tuple[int, int] | None, ability: Ability = "play") -> None:
@@ -45,7 +45,7 @@ class TrainedModel:
         if is_custom(folder.networks):
             raise InputError(f"{name} has a custom generator, which play and --onnx cannot run: use synthesize")
         self.model = open_folder(folder)
-        self.folder, self.task = self.model.folder, self.model.task
+        self.folder, self.model_type = self.model.folder, self.model.model_type
         self.entry, self.name, self.networks = self.folder.entry, self.folder.name, self.folder.networks
         has_own_example = not self.entry and not size and (self.networks / examples.FILE).is_file()
         self.shared = ExampleMaps.load(self.networks) if has_own_example else None
@@ -59,7 +59,7 @@ class TrainedModel:
         if self.generator.network.takes_reference:
             raise InputError(f"{name} takes a reference frame, which play and --onnx cannot give it: use synthesize")
         self.kind: MapKind = self.generator.kind
-        require_ability(self.task, ability, self.name)
+        require_ability(self.model_type, ability, self.name)
         if isinstance(self.generator.network, RefinedGenerator):
             self._drop_refiner(self.generator.network)
         if self.folder.first_frames:

@@ -28,7 +28,7 @@ def play(model: str, size: str | None, port: int | None, browser: bool) -> None:
             raise InputError(f"--size: {model} is an exported model of one size: export it again with another --size")
         return local_page.serve(application(folder, None), listener, does, browser)
     trained = TrainedModel(model, parse_size(size))
-    if own_page := applications.load_hook(trained.folder.application(trained.task), "page"):
+    if own_page := applications.load_hook(trained.folder.application(trained.model_type), "page"):
         with TemporaryDirectory() as described:
             return local_page.serve(own_page(trained.model, Path(described)), listener, does, browser)
     place = trained.model if trained.model.full_size else None

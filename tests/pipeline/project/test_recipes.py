@@ -16,6 +16,7 @@ from pipeline.__main__ import main
 from pipeline.params.file import load
 from pipeline.project import create, new_dataset, recipes
 from pipeline.project.raw_data import footage_sizes, footage_source
+from pipeline.tasks import TASKS
 from tests.support.new_project import empty_project  # noqa: F401
 from tests.support.pairs import colour, save
 from tests.support.raw_folder import write
@@ -97,7 +98,7 @@ def source_key(name, path, files, task, all_params, choices):
 
 def test_overlays_name_only_known_tags():
     used = {condition.removeprefix("not ") for name in recipes.OVERLAYS for condition in name.split(", ")}
-    assert used == set(get_args(recipes.Tag))
+    assert used == {*get_args(recipes.Tag), *(task.name for task in TASKS.values() if task.takes("footage"))}
 
 
 def test_matching_overlays_are_merged_deeply_and_in_order():

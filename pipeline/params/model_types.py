@@ -1,13 +1,10 @@
-"""The tasks that a model can have, and what each of them cannot do.
-
-`Entry.task` and `Model.task` say which one it is.
-"""
+"""The types of model, and what each of them cannot do. The tasks of `vid2vid new` are in pipeline/tasks.py."""
 
 from typing import Literal
 
 from pipeline.errors import InputError
 
-Task = Literal["maps", "cut_out", "portrait", "edit"]
+ModelType = Literal["maps", "cut_out", "portrait", "edit"]
 """maps: frames are generated from labels, edges or poses. cut_out: from poses, of a person who is then put before their
 background.
 portrait: real frames of a face are moved by landmarks. edit: the change in some edited frames is carried to all others.
@@ -26,7 +23,7 @@ _ONLY_VIDEO = "{name} only takes --video, without --first-frames and --image-gen
 _NO_SAVED_STEPS = "edits and portraits are whole only at their end: to end {name} now, set train.stop_at"
 _NO_WHOLE_FRAME = "--whole-frame is for portraits, but {name} was trained on {maps}"
 
-REFUSALS: dict[Task, dict[Ability, str]] = {
+REFUSALS: dict[ModelType, dict[Ability, str]] = {
     "maps": {"whole_frame": _NO_WHOLE_FRAME},
     "cut_out": {"whole_frame": _NO_WHOLE_FRAME},
     "portrait": {
@@ -53,24 +50,24 @@ REFUSALS: dict[Task, dict[Ability, str]] = {
         "whole_frame": _NO_WHOLE_FRAME,
     },
 }
-"""For each task, what it cannot do, with the message that says so. It can do all that is not listed."""
+"""For each type, what it cannot do, with the message that says so. It can do all that is not listed."""
 
 
-def application_of(task: Task, *, has_full_size: bool) -> Application | None:
-    """Returns the application that a task uses, or None for the paper's pipeline alone."""
-    if task == "maps":
+def application_of(model_type: ModelType, *, has_full_size: bool) -> Application | None:
+    """Returns the application that a type of model uses, or None for the paper's pipeline alone."""
+    if model_type == "maps":
         return "place" if has_full_size else None
-    return "person" if task == "cut_out" else task
+    return "person" if model_type == "cut_out" else model_type
 
 
-def has_ability(task: Task, ability: Ability) -> bool:
-    return ability not in REFUSALS[task]
+def has_ability(model_type: ModelType, ability: Ability) -> bool:
+    return ability not in REFUSALS[model_type]
 
 
-def require_ability(task: Task, ability: Ability, name: str, *, maps: str = "") -> None:
-    """Raises InputError if the task lacks the ability.
+def require_ability(model_type: ModelType, ability: Ability, name: str, *, maps: str = "") -> None:
+    """Raises InputError if the type of model lacks the ability.
 
     For the message: `name` of the data set or model, and the `maps` that it sees.
     """
-    if not has_ability(task, ability):
-        raise InputError(REFUSALS[task][ability].format(name=name, maps=maps))
+    if not has_ability(model_type, ability):
+        raise InputError(REFUSALS[model_type][ability].format(name=name, maps=maps))
