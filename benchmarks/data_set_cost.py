@@ -1,4 +1,4 @@
-"""Bytes and CPU time of a data set that `new --for diffusion` makes, against ffmpeg, PyAV and lossless frames.
+"""Bytes and CPU time of a dataset that `new --for diffusion` makes, against ffmpeg, PyAV and lossless frames.
 
 Needs the programs ffmpeg and GNU time.
 """
@@ -64,7 +64,7 @@ def measured(videos: list[Path], many: int) -> Rows:
     yield row("CPU time of `new` and `clips`, against ffmpeg", made, ffmpeg, "s", "2")
     made += command("run", "mine", "--stage", "dataset").seconds
     page = command("run", "mine", "--stage", "quality_page").seconds
-    yield row("`quality_page`, against the data set with edges", page, made, "s", "0.2")
+    yield row("`quality_page`, against the dataset with edges", page, made, "s", "0.2")
     exported = command("export-dataset", "mine", "export", "--for", "diffusion").seconds
     yield row("`export-dataset` with edges, against ffmpeg", exported, ffmpeg, "s", "1")
     yield from against_lossless()

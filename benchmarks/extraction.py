@@ -1,8 +1,8 @@
-"""Accuracy of the back-ends where the truth is known: the tables of docs/results.md.
+"""Accuracy of the backends where the truth is known: the tables of docs/results.md.
 
 edges          68 landmarks found by `face_sketch`, compared with those that people marked in COCO-WholeBody
 optical_flow   mean end-point error in pixels, compared with assuming no motion
-pose           people whom the pose back-ends find, in footage that also shows animals and things
+pose           people whom the pose backends find, in footage that also shows animals and things
 segmentation   mean IoU, flicker and time of the segmentation models on CamVid
 
 FOLDER holds photos and videos with their true landmarks, optical flow and labels (`frames`, `flow_gt`, `seg_gt`), and
@@ -52,7 +52,7 @@ def main() -> None:
         label_models.compare(arguments.data / "seg_gt/camvid_0016E5_15hz", arguments.models)
     else:
         scenes = ["RubberWhale", "FlyingChairs", "street 256x128, stride 1, 3, 9"]
-        print_table(["back-end", *scenes, "time per street frame"], optical_flow(arguments.data))
+        print_table(["backend", *scenes, "time per street frame"], optical_flow(arguments.data))
 
 
 def edges(data: Path) -> Iterator[list[str]]:
@@ -113,7 +113,7 @@ def optical_flow(data: Path) -> Iterator[list[str]]:
 def errors(scenes: list[list[Pair]], measure: Measure | None, scale: float) -> list[str]:
     """The mean error in each scene, as cells of the table.
 
-    `measure` is a back-end; None = no motion. `scale`: enlarges the frames.
+    `measure` is a backend; None = no motion. `scale`: enlarges the frames.
     """
 
     def error(pair: Pair) -> float:

@@ -1,6 +1,6 @@
 """How closely generated faces and people follow their sketches and poses.
 
-Finds the points of the face or body again in the generated test videos of a data set, and compares them with the points
+Finds the points of the face or body again in the generated test videos of a dataset, and compares them with the points
 that the videos were made from. The error is the mean distance, divided by the height of the face or person. For
 comparison: the error if the first real frame is shown all the time.
 """

@@ -43,7 +43,7 @@ Bodies = Float32[np.ndarray, "person 25 3"]
 
 @dataclass(frozen=True)
 class Result:
-    """What a back-end finds in a shot."""
+    """What a backend finds in a shot."""
 
     hits: list[bool]
     """For each frame, whether it has the main person. In a shot without people: anybody."""
@@ -51,7 +51,7 @@ class Result:
 
 
 def rows(data: Path) -> Iterator[list[str]]:
-    """Yields the name of each measure, and its value for each back-end."""
+    """Yields the name of each measure, and its value for each backend."""
     photos = [_pck(data, backend) for backend in BACKENDS]  # first, so that loading the networks is not timed
     names = *WITHOUT_PEOPLE, *RIDERS, *ONE_PERSON
     results = {name: _measure(data, name) for name in track(names, "shots", len(names))}
@@ -77,7 +77,7 @@ def _bodies(backend: str, frames: list[Frame]) -> list[Bodies]:
 
 
 def _measure(data: Path, name: str) -> dict[str, Result]:
-    """Runs each back-end on a shot."""
+    """Runs each backend on a shot."""
     frames = _frames(data, name, LONGEST)
     height = frames[0].shape[0]
     results = {}

@@ -1,4 +1,4 @@
-"""What a small run spends on starting processes, compared with another checkout. The data set is `smoke`.
+"""What a small run spends on starting processes, compared with another checkout. The dataset is `smoke`.
 
 CPU times are those of a command and all of its children. Each is measured in a new project.
 """

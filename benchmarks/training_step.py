@@ -45,7 +45,7 @@ from pipeline.training.trainer import Trainer
 
 CASES: dict[str, dict[str, object]] = {  # changes of the section `train`
     "here": {},
-    "with the discriminators of new data sets": {"discriminators_see": "features"},
+    "with the discriminators of new datasets": {"discriminators_see": "features"},
     "with checkpointing": {"checkpointing": True},
     "in bfloat16": {"precision": "bfloat16"},
 }

@@ -1,9 +1,9 @@
 """Makes the README's pictures.
 
 `python -m docs.picture street` uses the included model, and `python -m docs.picture NAME [--video]` the test clips of a
-finished data set.
+finished dataset.
 `python -m docs.picture demo-street`, `demo-edit` and `demo-portrait` use the results of these demos.
-`python -m docs.picture maps` uses a data set named maps, which has all five.
+`python -m docs.picture maps` uses a dataset named maps, which has all five.
 `python -m docs.picture denoising MODEL VIDEO` uses the model of `benchmarks.resolution`, and the juggler of SAM 2.
 `python -m docs.picture reference-frame MODEL VIDEO` uses a model of `benchmarks.reference_frame`, and SAM 2's coffee.
 """

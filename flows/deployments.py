@@ -75,7 +75,7 @@ def preprocess(
     dry: bool = False,
     recompute: str | None = None,
 ) -> State[Any]:
-    """Turns raw video into the data set that a model is trained on."""
+    """Turns raw video into the dataset that a model is trained on."""
     return run_up_to(all_up_to("dataset"), dataset, path, trial, sync=sync, dry=dry, recompute=recompute)
 
 

@@ -204,7 +204,7 @@ def _never_run(targets: list[Target], all_params: Params) -> list[Stage]:
 def _preflight_in_worker(steps: list[StageForecast], all_params: Params) -> Iterator[None]:
     """Looks for missing weights, libraries and options during the block, and raises InputError after it.
 
-    That imports back-ends, which the worker needs anyway, and the driver does not.
+    That imports backends, which the worker needs anyway, and the driver does not.
     """
     with_work = [step.target for step in steps if step.missing]
     stages = {dataset: {target.stage for target in with_work if target.dataset == dataset} for _, dataset in with_work}
@@ -220,7 +220,7 @@ def _preflight_in_worker(steps: list[StageForecast], all_params: Params) -> Iter
 
 
 def require_runnable(steps: list[StageForecast], all_params: Params, *, allow_training: bool = True) -> None:
-    """Raises InputError if one of the stages that are out of date would stop. It imports their back-ends."""
+    """Raises InputError if one of the stages that are out of date would stop. It imports their backends."""
     outdated = [step for step in steps if step.is_used and step.is_outdated]
     if problem := next((step.problem for step in outdated if step.needs_footage), None):
         raise InputError(problem)

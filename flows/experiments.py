@@ -1,4 +1,4 @@
-"""Opens the results of an evaluated data set: in the workspace, or at a git revision or DVC experiment."""
+"""Opens the results of an evaluated dataset: in the workspace, or at a git revision or DVC experiment."""
 
 import json
 from contextlib import suppress

@@ -1,4 +1,4 @@
-"""`vid2vid get-dataset`: copies one version of a data set from the DVC remote of its project, without any model.
+"""`vid2vid get-dataset`: copies one version of a dataset from the DVC remote of its project, without any model.
 
 `dvc import data/NAME` would also fetch the model, and fails on stages that have not run.
 """
@@ -37,7 +37,7 @@ FILE_LIST = ".fetched.json"
 
 @outputs.clean_up_on_signals()
 def run(repository: str, dataset: str, rev: str, out: Path | None, remote: str | None, subfolder: str = "") -> None:
-    """Fetches the data set to `out`.
+    """Fetches the dataset to `out`.
 
     Replaces a version that was fetched before, and keeps all other files.
     """
@@ -103,7 +103,7 @@ def _open_subfolder(top: Any, folder: str, remote: str | None) -> Any:
 
 
 def _datasets(project: Any) -> set[str]:
-    """Returns the names of the finished data sets."""
+    """Returns the names of the finished datasets."""
     made = {Path(output.def_path) for output in project.index.outs if output.hash_info}
     names = {path.parent.name for path in made}
     return {name for name in names if all(paths.stage(name, stage) in made for stage in REQUIRED)}
@@ -133,7 +133,7 @@ def _fetched_files(out: Path) -> list[str] | None:
 
 def _download(project: Any, dataset: str, out: Path) -> None:
     top = f"/{(paths.DATA / dataset).as_posix()}"
-    # According to dvc.lock. A stage that the data set does not use has only its manifest, which need not be pushed.
+    # According to dvc.lock. A stage that the dataset does not use has only its manifest, which need not be pushed.
     used = {Path(output.def_path) for output in project.repo.index.outs if (output.meta.nfiles or 0) > 1}
     stages = [stage for stage in STAGES if stage in REQUIRED or paths.stage(dataset, stage) in used]
     files = [file for stage in stages for file in project.find(f"{top}/{stage}")]

@@ -41,7 +41,7 @@ class LastRun:
         return False
 
     def remember(self) -> None:
-        """Saves the state of all dependencies and outputs in dvc.lock, except those of other data sets."""
+        """Saves the state of all dependencies and outputs in dvc.lock, except those of other datasets."""
         watched = set(map(str, LOCK_FILES))
         for lock in filter(Path.is_file, LOCK_FILES):
             for name, stage in yaml_file.read(lock).get("stages", {}).items():
@@ -53,7 +53,7 @@ class LastRun:
 
 
 def _named_files(entry: params.Entry) -> Iterator[Path]:
-    """Returns the files that count in keys, but that only a scan tells DVC of: weights, own back-ends and a palette."""
+    """Returns the files that count in keys, but that only a scan tells DVC of: weights, own backends and a palette."""
     return (file for section in params.SECTION_NAMES for _, file in named_files(entry, section))
 
 

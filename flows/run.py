@@ -33,7 +33,7 @@ def run(
     """Runs a stage after all stages that it depends on, if they are out of date. Returns the exit status.
 
     Without `stage`, it runs all stages of dvc.yaml.
-    A data set that is an example of the catalog is added to params.yaml first.
+    A dataset that is an example of the catalog is added to params.yaml first.
     """
     if stage:
         require_stage(stage)

@@ -1,7 +1,7 @@
 """Creates deployments on a Prefect server and runs them on this machine.
 
-Each data set in `datasets` and `catalog` of params.yaml has preprocess/NAME, train/NAME and evaluate/NAME.
-Data sets that are added later get theirs within seconds.
+Each dataset in `datasets` and `catalog` of params.yaml has preprocess/NAME, train/NAME and evaluate/NAME.
+Datasets that are added later get theirs within seconds.
 """
 
 import asyncio
@@ -90,7 +90,7 @@ async def serve(names: DeploymentNaming, command: str) -> None:
     runner._tmp_dir = Path(tempfile.mkdtemp(prefix="vid2vid-runner-"))
     # SIGTERM has the effect of Ctrl-C, so that the flow runs are cancelled: see below.
     runner.handle_sigterm = lambda *_: signal.raise_signal(signal.SIGINT)  # type: ignore[method-assign]
-    deployed: list[str] = []  # names of data sets
+    deployed: list[str] = []  # names of datasets
     await deploy_new(runner, deployed, names)
     print(
         f"Ready. In another terminal: {command} deployment run preprocess/{names.prefix}{deployed[0]} --watch",
@@ -126,7 +126,7 @@ async def _add_crash_detection() -> None:
 
 
 async def deploy_new(runner: Runner, deployed: list[str], names: DeploymentNaming) -> None:
-    """Creates deployments for the data sets that are not in `deployed` yet, and adds them there."""
+    """Creates deployments for the datasets that are not in `deployed` yet, and adds them there."""
     all_params = load(paths.PARAMS)
     datasets = [names.only] if names.only else dict.fromkeys([*all_params.datasets(), *all_params.catalog()])
     new = [dataset for dataset in datasets if dataset not in deployed]
@@ -163,7 +163,7 @@ def _owner() -> str:
 
 
 async def watch_params(runner: Runner, deployed: list[str], names: DeploymentNaming) -> None:
-    """Creates deployments for data sets that are added to params.yaml. Prints a problem only once while it lasts."""
+    """Creates deployments for datasets that are added to params.yaml. Prints a problem only once while it lasts."""
     last_problem = ""
     while True:
         await asyncio.sleep(POLL_SECONDS)
@@ -178,7 +178,7 @@ async def watch_params(runner: Runner, deployed: list[str], names: DeploymentNam
 
 
 def _deployment(flow: Flow[..., Any], dataset: str, name: str) -> RunnerDeployment:
-    """Returns the deployment of a flow for one data set.
+    """Returns the deployment of a flow for one dataset.
 
     `freeze` fixes the parameter `dataset`: the form in the UI shows it, and the server refuses any other value.
     It has no `concurrency_limit`, because Prefect ends a run that cannot renew its slot while the server is down.

@@ -1,7 +1,7 @@
 """`python -m flows.stage NAME --dataset D`, which is the same as `vid2vid stage`: the command of every DVC stage.
 
 If a Prefect server answers, it shows the stage as a flow run and its clips as tasks. The work is the same without one.
-Most modules are imported only when they are needed: DVC also starts the stages that a data set does not use.
+Most modules are imported only when they are needed: DVC also starts the stages that a dataset does not use.
 """
 
 import logging

@@ -5,7 +5,7 @@ A hook with the name of a stage replaces the function of that stage.
 It gets the same arguments: see engine/stages.py. The other hooks:
 
 new           `vid2vid new`
-demo          adds the data set of a demo, if `new` is not enough
+demo          adds the dataset of a demo, if `new` is not enough
 source        the module of a source with the name of the application: see preprocessing/clips/sources/
 trial         the frames for `vid2vid check --backends`
 needs         its weights, and the networks that its stages import by name: see `Needs`
@@ -84,7 +84,7 @@ class Needs:
     """Names in weights.csv; * stands for any text."""
     networks: Mapping[str, str] = field(default_factory=dict)
     """Stage -> a module that it imports by name.
-    So the device and the threads only count in the keys of data sets that use it."""
+    So the device and the threads only count in the keys of datasets that use it."""
 
 
 @dataclass(frozen=True)
@@ -138,7 +138,7 @@ def run_command(application: str, hook: str, **arguments: Any) -> int | None:
 def needs(application: str | None, source: object) -> Needs:
     """Returns the weights and networks that the application needs beyond those of the pipeline.
 
-    `source`: the settings of the data set's source.
+    `source`: the settings of the dataset's source.
     """
     own = load_hook(application, "needs")
     return own(source) if own else Needs()

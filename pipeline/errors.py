@@ -22,7 +22,7 @@ class InputError(ValueError):
 
 
 class BadFootage(InputError):
-    """A video or sequence is damaged, empty or too short. A data set may leave it out: see `clips.max_left_out`."""
+    """A video or sequence is damaged, empty or too short. A dataset may leave it out: see `clips.max_left_out`."""
 
 
 class Interrupted(InputError):

@@ -1,7 +1,7 @@
 """Where files and folders are. docs/reference/files.md lists the files of each stage.
 
 data/<dataset>.files.csv              raw files with hashes (in git)
-data/<dataset>.hashes.yaml            hashes of weights, back-ends and palettes (in git)
+data/<dataset>.hashes.yaml            hashes of weights, backends and palettes (in git)
 data/<dataset>.clips.csv              clips with their splits (in git)
 data/<dataset>.labels/                pictures that somebody has labelled with `vid2vid label` (in git)
 data/<dataset>.palette.yaml           the classes of a labelling tool (in git)
@@ -33,9 +33,9 @@ RUNS = Path("runs")
 SCENE = "scene.zip"
 """In the folder of a clip: the background of a cut-out person."""
 EXTRA_MAPS = "extra_maps.txt"
-"""In the output of the stage `dataset`: the names of the extra maps that the data set was made with."""
+"""In the output of the stage `dataset`: the names of the extra maps that the dataset was made with."""
 ORIGIN = "origin.json"
-"""In the folder of a data set that `vid2vid get-dataset` has fetched."""
+"""In the folder of a dataset that `vid2vid get-dataset` has fetched."""
 
 CHECKOUT = Path(__file__).parents[1]
 """The folder with the source code, unless the package was installed from a wheel."""
@@ -104,7 +104,7 @@ def files_table(dataset: str) -> Path:
 
 
 def file_hashes(dataset: str) -> Path:
-    """Returns the file with the hashes of weights, back-ends and other files that the settings name."""
+    """Returns the file with the hashes of weights, backends and other files that the settings name."""
     return DATA / f"{dataset}.hashes.yaml"
 
 

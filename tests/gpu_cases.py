@@ -1,6 +1,6 @@
-"""Tiny data sets and commands that run the code that computes with `machine.device`. gpu_path.py runs them.
+"""Tiny datasets and commands that run the code that computes with `machine.device`. gpu_path.py runs them.
 
-To cover a new task, stage or back-end, add an entry to CASES. The video FID is left out, because it takes too long.
+To cover a new task, stage or backend, add an entry to CASES. The video FID is left out, because it takes too long.
 """
 
 import json
@@ -37,7 +37,7 @@ class Case:
     stages: Sequence[str]
     """Each of them must compute on the GPU. The stages before them run, too."""
     settings: dict[str, dict[str, Any]] = field(default_factory=dict)
-    """What differs from the data set `smoke`. A source with a `kind` replaces that of `smoke`."""
+    """What differs from the dataset `smoke`. A source with a `kind` replaces that of `smoke`."""
     commands: Sequence[str] = ()
     """Arguments of `vid2vid`, which run after the stages."""
     prepare: Callable[[], object] = lambda: None
@@ -451,11 +451,11 @@ NOT_COVERED = {
     "densepose": "needs detectron2",
     "densepose_and_openpose": "needs detectron2 and OpenPose",
 }
-"""Stages and back-ends that take a device, but are in no case, with the reason."""
+"""Stages and backends that take a device, but are in no case, with the reason."""
 
 
 def write_params(cases: dict[str, Case] = CASES) -> None:
-    """Writes params.yaml with a data set for each case. Jobs run in this process."""
+    """Writes params.yaml with a dataset for each case. Jobs run in this process."""
     values = yaml_file.read(paths.release("params.yaml"))
     smoke, values["datasets"] = values["datasets"]["smoke"], {}
     values["machine"] |= {"device": "cuda", "threads": 1, "workers": 1, "stall_seconds": None}

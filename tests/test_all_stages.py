@@ -1,4 +1,4 @@
-"""Runs all stages of the data set `smoke` in this process, to see whether they fit together."""
+"""Runs all stages of the dataset `smoke` in this process, to see whether they fit together."""
 
 from graphlib import TopologicalSorter
 

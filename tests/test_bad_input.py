@@ -39,7 +39,7 @@ def settings(project: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.fixture
 def frames() -> None:
-    """Adds the data set `mine`, which has the sequences `good` and `bad`."""
+    """Adds the dataset `mine`, which has the sequences `good` and `bad`."""
     for sequence in ("good", "bad"):
         write_frames(sequence)
     new_dataset.run("mine", Path("raw"), like="frames")

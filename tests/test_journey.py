@@ -1,4 +1,4 @@
-"""`dvc repro` and DVC's experiments on the data set `smoke`."""
+"""`dvc repro` and DVC's experiments on the dataset `smoke`."""
 
 import csv
 import json

@@ -1,4 +1,4 @@
-"""What keeps a large data set affordable, tried on a tiny one."""
+"""What keeps a large dataset affordable, tried on a tiny one."""
 
 import json
 import subprocess

@@ -1,4 +1,4 @@
-"""Adds data sets with `vid2vid new`, and runs their stages on tiny raw files."""
+"""Adds datasets with `vid2vid new`, and runs their stages on tiny raw files."""
 
 import json
 import shutil

@@ -1,4 +1,4 @@
-"""A data set goes through a DVC remote to a colleague, whose cache is linked and cleaned."""
+"""A dataset goes through a DVC remote to a colleague, whose cache is linked and cleaned."""
 
 import shutil
 from contextlib import chdir
@@ -91,7 +91,7 @@ def test_an_experiment_finds_footage_that_its_copy_lacks(first, tmp_path):
 
 
 def test_another_repository_gets_a_version_by_its_tag(first, tmp_path, monkeypatch):
-    """The later commit has no data set any more, and the repository has no cache."""
+    """The later commit has no dataset any more, and the repository has no cache."""
     sh(tmp_path, f"git clone -q {first} origin")
     commit = "git -c user.name=a -c user.email=a@localhost commit -qam m"
     sh(tmp_path / "origin", "git tag v1", "git rm -q dvc.lock", commit)

@@ -1,4 +1,4 @@
-"""Use a data set or a trained vid2vid model from Python.
+"""Use a dataset or a trained vid2vid model from Python.
 
     windows = vid2vid.open_dataset("mine", split="train", frames=8)
 
@@ -57,7 +57,7 @@ if not TYPE_CHECKING:  # type checkers would accept any name
     def __getattr__(name: str) -> Any:
         if name not in _PLACES:
             raise AttributeError(f"module 'vid2vid' has no attribute {name!r}")
-        if name in ("Model", "load"):  # a trainer that only reads a data set may have its own `models`
+        if name in ("Model", "load"):  # a trainer that only reads a dataset may have its own `models`
             _require_own("models")
             _prefer_own_models()
         module, inside = _PLACES[name].split(":")

@@ -1,7 +1,7 @@
 """Scores models of a person at the size of their footage, in the whole frame and in the person's box.
 
 Small frames are enlarged. A cut-out person is compared with the steadied footage.
-Give data sets of one video, after `synthesize`.
+Give datasets of one video, after `synthesize`.
 """
 
 import argparse
@@ -46,7 +46,7 @@ def main() -> None:
             for frames in (made, real)
         ]
         rows += [[name, "whole frame", *scores(name, made, real)], [name, "box", *scores(name, *in_box)]]
-    print_table(["data set", "part", "distance", "sharpness", "PSNR", "flicker, relative to the real video"], rows)
+    print_table(["dataset", "part", "distance", "sharpness", "PSNR", "flicker, relative to the real video"], rows)
 
 
 def frames_of(name: str) -> tuple[list[np.ndarray], list[np.ndarray], np.ndarray]:

@@ -2,7 +2,7 @@
 
 DATASET is trained, and has `clips.full_size`. The last frames of a training show the place of the test, so the
 references come from its first half alone, unless `--all-references` is given.
-`--long SECONDS` instead makes a film of 2048x1024 from the maps of the data set, played again and again, and shows its
+`--long SECONDS` instead makes a film of 2048x1024 from the maps of the dataset, played again and again, and shows its
 memory.
 """
 

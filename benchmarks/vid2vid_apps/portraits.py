@@ -30,7 +30,7 @@ def main() -> None:
         [name, f"{clip['width']}x{clip['height']}", f"{rates[name]:.0f}", f"{rates[name] / first:.2f}"]
         for name, clip in clips.items()
     ]
-    print_table(["data set", "size", "frames per second", "relative to the first"], rows)
+    print_table(["dataset", "size", "frames per second", "relative to the first"], rows)
 
 
 def generating(dataset: str, clip: str) -> Callable[[], object]:

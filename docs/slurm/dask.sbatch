@@ -1,5 +1,5 @@
 #!/bin/bash
-# Makes a data set on several machines, with a Dask worker for each GPU. Needs `machine.task_runner: dask`.
+# Makes a dataset on several machines, with a Dask worker for each GPU. Needs `machine.task_runner: dask`.
 # In the project: sbatch dask.sbatch NAME [LAST STAGE]
 #SBATCH --nodes=2 --ntasks-per-node=8 --cpus-per-task=4 --mem=128G --gpus-per-task=1 --time=24:00:00
 # Two minutes before the time limit, the run stops, and the job is requeued.

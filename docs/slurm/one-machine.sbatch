@@ -1,5 +1,5 @@
 #!/bin/bash
-# Runs a data set on one machine. In the project: sbatch one-machine.sbatch NAME [OPTIONS OF vid2vid run]
+# Runs a dataset on one machine. In the project: sbatch one-machine.sbatch NAME [OPTIONS OF vid2vid run]
 #SBATCH --nodes=1 --ntasks=1 --cpus-per-task=16 --mem=64G --gpus-per-node=1 --time=24:00:00
 # Two minutes before the time limit, the training saves its state, and the job is requeued.
 #SBATCH --signal=B:USR1@120

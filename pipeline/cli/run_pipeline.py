@@ -1,4 +1,4 @@
-"""The commands that add a data set, check it and run its stages."""
+"""The commands that add a dataset, check it and run its stages."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""The commands that bring a finished data set to another project or trainer."""
+"""The commands that bring a finished dataset to another project or trainer."""
 
 from pathlib import Path
 

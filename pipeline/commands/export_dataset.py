@@ -1,4 +1,4 @@
-"""`vid2vid export-dataset`: checks the options, opens the data set, and has it written in the chosen layout."""
+"""`vid2vid export-dataset`: checks the options, opens the dataset, and has it written in the chosen layout."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -24,9 +24,9 @@ def run(
     skeleton: str | None = None,
     split: str | None = None,
 ) -> None:
-    """Exports a data set to the new `folder`, and prints how to use it.
+    """Exports a dataset to the new `folder`, and prints how to use it.
 
-    With `trainer`, the data set may also be one that `vid2vid get-dataset` has fetched.
+    With `trainer`, the dataset may also be one that `vid2vid get-dataset` has fetched.
     """
     if split == "test" and trainer:
         raise InputError("--for writes a layout for training, which needs training clips: use --split test --videos")

@@ -35,7 +35,7 @@ COLUMNS = 4
 
 
 def write(dataset: str, folder: Path, licence: str | None, *, has_results: bool = True) -> None:
-    """Adds the files to `folder`, which has the model of this data set.
+    """Adds the files to `folder`, which has the model of this dataset.
 
     Without `has_results`, the card has no picture and no scores.
     """

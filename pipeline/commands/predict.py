@@ -56,7 +56,7 @@ def run(*, model: str, seen: Path, num_frames: int, out: Path) -> None:
 
 
 def _last_frames(path: Path, rate: float, number: int, p: params.Clips) -> UInt8[np.ndarray, "seen h w 3"]:
-    """Reads the last frames of a video, at the size of the data set's clips."""
+    """Reads the last frames of a video, at the size of the dataset's clips."""
     frames = deque(video.frames(path, rate), maxlen=number)
     if len(frames) < number:
         raise InputError(f"{path}: has {len(frames)} frames, but the prediction needs {number}")
@@ -68,7 +68,7 @@ def _find_maps(
     rgb: UInt8[np.ndarray, "seen h w 3"], predictor: TrainedGenerator, model: ModelFolder, device: str
 ) -> Float[Tensor, "seen c h w"]:
     preprocessing = model.preprocessing(predictor.kind)
-    assert preprocessing  # the model has a data set
+    assert preprocessing  # the model has a dataset
     video_maps.require_finders(preprocessing, model.labeller, model.name)
     with TemporaryDirectory() as clip:
         arrays.write(Path(clip) / "frames.zip", {}, rgb=rgb)

@@ -60,7 +60,7 @@ class Stage:
     version: int = 1
     """Raise it when a change of the code changes results, so that they are computed again. It is part of their keys."""
     only_for: tuple[tuple[int, Application], ...] = ()
-    """Versions that have changed only the results of one application. Other data sets skip them."""
+    """Versions that have changed only the results of one application. Other datasets skip them."""
     is_used: Callable[[params.Entry, str], bool] | None = None
     """Takes a dataset and its name. By default, the stage is used unless its own section is unset or has no backend."""
     derived_settings: Callable[[params.Entry], dict[str, params.Section]] | None = None
@@ -104,7 +104,7 @@ class Stage:
     """If it writes index.html, the text of the link in the Prefect UI."""
 
     def version_for(self, application: Application | None, version: int | None = None) -> int:
-        """Returns the version that counts in the keys of a data set.
+        """Returns the version that counts in the keys of a dataset.
 
         `version`: that of the project; None = the installed one.
         """
@@ -147,7 +147,7 @@ class Stage:
         return [*stages, *maps, *self.after]
 
     def models(self, entry: params.Entry) -> list[str]:
-        """Returns the stages whose trained models it also reads for this data set."""
+        """Returns the stages whose trained models it also reads for this dataset."""
         return entry.models_for(entry.trained_method, entry.train.seed) if Need.MODELS in self.needs else []
 
     def settings_of(self, entry: params.Entry) -> dict[str, params.Section]:

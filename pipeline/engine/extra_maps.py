@@ -16,7 +16,7 @@ GivenMaps = dict[tuple[str, str], GivenMap]
 
 
 def find_given_maps(entry: params.Entry, files: Sequence[str]) -> GivenMaps:
-    """Finds the files of the maps whose back-end is `given`, among the raw files."""
+    """Finds the files of the maps whose backend is `given`, among the raw files."""
     settings = {name: p for name, p in entry.extra_maps.items() if p.backend == "given"}
     if not settings:
         return {}

@@ -425,9 +425,9 @@ class MethodJobs(JobKind):
 
 
 class DatasetJob(JobKind):
-    """A single job for the whole data set."""
+    """A single job for the whole dataset."""
 
-    unit = "data set"
+    unit = "dataset"
 
     def inputs(self) -> dict[str, Inputs]:
         keys, clips = self._earlier_keys(), self.clips

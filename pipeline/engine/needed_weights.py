@@ -1,4 +1,4 @@
-"""Lists the pretrained weights that the stages of a data set need."""
+"""Lists the pretrained weights that the stages of a dataset need."""
 
 import fnmatch
 from collections.abc import Collection, Iterator
@@ -35,7 +35,7 @@ def names_of_weights(dataset: str, all_params: Params, stages: Collection[str] =
 
 
 def _unnamed_weights(dataset: str, all_params: Params, stages: set[str]) -> Iterator[str]:
-    """Yields the weights that a data set uses without a setting that names them."""
+    """Yields the weights that a dataset uses without a setting that names them."""
     entry = all_params.entry(dataset)
     labelled_by = all_params.entry(entry.segmentation.weights_from)
     used = {cls for name in stages for cls in STAGES[name].settings.values()}

@@ -36,7 +36,7 @@ class Job:
 
     stage: Stage
     name: str
-    """The sequence, clip, split, or method and seed; `*` for the whole data set."""
+    """The sequence, clip, split, or method and seed; `*` for the whole dataset."""
     key: str
     """The name of the result in the store."""
     store: Store
@@ -71,7 +71,7 @@ class Job:
 
 
 class StagePlan:
-    """The jobs of a stage for one data set, with their inputs and keys."""
+    """The jobs of a stage for one dataset, with their inputs and keys."""
 
     def __init__(self, keys: StageKeys, upstream: Upstream) -> None:
         """Works out the key of each job. Raises InputError if the stage cannot run."""
@@ -135,7 +135,7 @@ def uses_gpus(stage: Stage, dataset: str, all_params: Params) -> bool:
     with suppress(InputError):
         if all_params.machine.device == "cuda":
             make_job = job_maker(stage, dataset, all_params, Store(paths.store()))
-            names = all_params.entry(dataset).extra_maps or [""]  # each has its own back-end
+            names = all_params.entry(dataset).extra_maps or [""]  # each has its own backend
             return any(make_job(WHOLE, {"map": name}, {}).uses_gpu for name in names)
     return False
 

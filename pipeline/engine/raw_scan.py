@@ -1,4 +1,4 @@
-"""Lists and hashes the raw files of a data set. Every run begins with that, and so does `vid2vid scan`."""
+"""Lists and hashes the raw files of a dataset. Every run begins with that, and so does `vid2vid scan`."""
 
 from contextlib import suppress
 from functools import partial
@@ -20,7 +20,7 @@ from pipeline.runtime.progress import notice
 
 
 def scan(dataset: str, *, hashes_later: bool = False) -> list[Row]:
-    """Lists the raw files of a data set for DVC, and returns them. Also adds results from `dvc pull` to the store.
+    """Lists the raw files of a dataset for DVC, and returns them. Also adds results from `dvc pull` to the store.
 
     With `hashes_later`, no file is read. The first run does that.
     """
@@ -69,7 +69,7 @@ def _warn_if_dvc_lacks_files(path: Path, sizes: list[int]) -> None:
 
 
 def _unused_media(entry: params.Entry, files: list[str]) -> set[str]:
-    """Returns the videos and images that `source.sequences` leaves out. They may be most of a large data set."""
+    """Returns the videos and images that `source.sequences` leaves out. They may be most of a large dataset."""
     source = entry.source
     if not isinstance(source, params.Frames | params.VideoFiles) or not splits.leaves_out_most(source):
         return set()

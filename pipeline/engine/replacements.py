@@ -1,4 +1,4 @@
-"""Back-ends that take the place of the paper's, whose libraries must be built from source."""
+"""Backends that take the place of the paper's, whose libraries must be built from source."""
 
 from dataclasses import dataclass
 from typing import Any
@@ -16,7 +16,7 @@ class Replacement:
 
 
 def replacement_for(section: params.Backend) -> Replacement | None:
-    """Returns the nearest back-end that needs no build, if the chosen one lacks a library. Otherwise None."""
+    """Returns the nearest backend that needs no build, if the chosen one lacks a library. Otherwise None."""
     if section.backend not in REPLACEMENTS or not backends.missing_libraries(section):
         return None
     return REPLACEMENTS[section.backend](section.options)
@@ -46,4 +46,4 @@ REPLACEMENTS = {
     "densepose": _detr_mediapipe,
     "openpose": _detr_mediapipe,
 }
-"""Back-end -> function from its options to its replacement."""
+"""Backend -> function from its options to its replacement."""

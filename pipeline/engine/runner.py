@@ -1,4 +1,4 @@
-"""Runs a stage for a data set: computes the jobs that are not in the store, and links all results to the output."""
+"""Runs a stage for a dataset: computes the jobs that are not in the store, and links all results to the output."""
 
 import shutil
 import time
@@ -143,7 +143,7 @@ def _compute(planned: StagePlan, missing: list[Job], observer: Observer) -> list
     jobs = [with_subjobs(job, keys.dataset) for job in sorted(missing, key=lambda job: -lengths.get(job.name, 0))]
     outcomes, reused = [], len(planned.jobs) - len(jobs)
     with raw_changes.require_unchanged(jobs, keys.dataset, keys.entry.source):
-        # extra maps take turns, because their back-ends may need other devices
+        # extra maps take turns, because their backends may need other devices
         for extra_map, map_jobs in groupby(jobs, lambda job: job.arguments.get("name", "")):
             title = f"{target} {extra_map}".strip()
             outcomes += dispatch.compute(title, [*map_jobs], keys.all_params.machine, observer, reused, target.folder)

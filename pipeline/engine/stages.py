@@ -19,7 +19,7 @@ IMAGE_MODEL = ("losses.csv", "networks/image_generator.json", "networks/image_ge
 
 
 def has_own_model(entry: params.Entry, dataset: str) -> bool:
-    """Returns whether the data set has its own segmentation model, instead of that of another data set or none."""
+    """Returns whether the dataset has its own segmentation model, instead of that of another dataset or none."""
     uses_it = uses_segmentation_model(entry.segmentation) and entry.segmentation.weights_from == dataset
     return uses_it and bool(entry.segmentation_model.architecture or entry.segmentation_model.pretrained_weights)
 

@@ -1,4 +1,4 @@
-"""A target is a stage of one data set, such as train@smoke. Finds the targets that it depends on."""
+"""A target is a stage of one dataset, such as train@smoke. Finds the targets that it depends on."""
 
 from collections.abc import Iterable
 from pathlib import Path
@@ -13,7 +13,7 @@ from pipeline.runtime.graphs import reachable
 
 
 class Target(NamedTuple):
-    """A stage of a data set."""
+    """A stage of a dataset."""
 
     stage: str
     dataset: str
@@ -23,7 +23,7 @@ class Target(NamedTuple):
         return paths.stage(self.dataset, self.stage)
 
     def reads(self, all_params: Params) -> list["Target"]:
-        """Returns the targets whose outputs it reads. The segmentation model may be that of another data set."""
+        """Returns the targets whose outputs it reads. The segmentation model may be that of another dataset."""
         stage, entry = STAGES[self.stage], all_params.entry(self.dataset)
         names = [name for name in stage.reads() + stage.models(entry) if project_has_stage(name) or entry.has_set(name)]
         return [
@@ -43,14 +43,14 @@ def with_upstream(targets: Iterable[Target], all_params: Params) -> list[Target]
 def all_up_to(last: str) -> list[str]:
     """Returns this stage, and all that are above it in the table, even if it does not read them.
 
-    DVC's commands fail at a stage that has never run, even if the data set does not use it.
+    DVC's commands fail at a stage that has never run, even if the dataset does not use it.
     """
     names = [*STAGES]
     return [name for name in names[names.index(last) :: -1] if project_has_stage(name)]
 
 
 def input_folders(stage: Stage, dataset: str, all_params: Params) -> dict[str, Path]:
-    """Returns the output folder of each stage that this one reads, except for maps that the data set lacks."""
+    """Returns the output folder of each stage that this one reads, except for maps that the dataset lacks."""
     sections = (section for _, section in all_params.entry(dataset) if isinstance(section, params.OptionalBackend))
     lacking = {params.section_name(type(section)) for section in sections if section.backend is None}
     if not all_params.entry(dataset).extra_maps:

@@ -1,4 +1,4 @@
-"""Decides which stages a data set does not use, and gives them the empty output that DVC needs."""
+"""Decides which stages a dataset does not use, and gives them the empty output that DVC needs."""
 
 import shutil
 
@@ -9,7 +9,7 @@ from pipeline.params.file import Params, load
 
 
 def skip_if_unused(stage: str, dataset: str) -> bool:
-    """Creates an empty output folder if the data set does not use the stage. Returns whether it did."""
+    """Creates an empty output folder if the dataset does not use the stage. Returns whether it did."""
     all_params = load(paths.PARAMS)
     if not is_unused(stage, dataset, all_params):
         return False

@@ -36,7 +36,7 @@ class RealClip:
 
     name: str
     times: range
-    """Numbers of the scored frames in the clip's files: all frames that the data set uses, except those given to
+    """Numbers of the scored frames in the clip's files: all frames that the dataset uses, except those given to
     vid2vid."""
     given: int
     """Number of real frames that vid2vid started from."""
@@ -127,7 +127,7 @@ class Comparison:
 
 
 def real_clips(clips: Path, optical_flow: Path | None, dataset: Path, synthesize: Path) -> list[RealClip]:
-    """Returns the test clips that have scored frames, in the order of the data set."""
+    """Returns the test clips that have scored frames, in the order of the dataset."""
     test_clips = []
     for row in read_index(dataset, "test").to_dict("records"):
         name, start = row["clip"], row["start"]

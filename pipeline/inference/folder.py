@@ -9,7 +9,7 @@ usual.npz                               the training statistics: the face or bod
 segmentation_model/                     the network that finds labels
 first_frames/                           the image generator, if the model has not learned to begin a video
 
-The model of a data set has only the first two lines in data/NAME/train.
+The model of a dataset has only the first two lines in data/NAME/train.
 The rest is gathered from params.yaml and the other stages.
 """
 
@@ -55,15 +55,15 @@ class ModelFolder:
     networks: Path
     """The folder with the weights."""
     entry: params.Entry | None
-    """The settings of the data set, if the model has one in this project."""
+    """The settings of the dataset, if the model has one in this project."""
     step: int | None = None
-    """If it is a saved step of that data set's training, and not its result."""
+    """If it is a saved step of that dataset's training, and not its result."""
     generator_file: Path | None = None
     """The code of a custom generator, as the user or params.yaml names it."""
 
     @classmethod
     def find(cls, model: str | Path) -> "ModelFolder":
-        """Finds the files of `model`: a data set, a folder, or hf:OWNER/MODEL."""
+        """Finds the files of `model`: a dataset, a folder, or hf:OWNER/MODEL."""
         model = Path(model).expanduser() if str(model).startswith("~") else model
         path = Path(model)
         dataset = path.parent.name if path.resolve() == paths.stage(path.parent.name, "train").resolve() else str(model)
@@ -213,7 +213,7 @@ class ModelFolder:
         return None
 
     def require_same_classes(self, kind: MapKind) -> None:
-        """Raises InputError if the segmentation model of the data set has got other classes since the training."""
+        """Raises InputError if the segmentation model of the dataset has got other classes since the training."""
         if self.entry and kind.palette and self.entry.segmentation.backend == "trained" and self.labeller.is_file():
             now = read_palette(self.labeller)
             if kind.palette not in (now, lines.with_class(now)):
@@ -307,7 +307,7 @@ def _stored_settings(dataset: str, entry: params.Entry) -> params.Entry:
 
 
 def project_datasets(*, required: bool) -> list[str]:
-    """Returns the data sets in params.yaml. Unless they are `required`, that file may belong to another program."""
+    """Returns the datasets in params.yaml. Unless they are `required`, that file may belong to another program."""
     try:
         return load(paths.PARAMS).datasets() if paths.PARAMS.is_file() else []
     except InputError:

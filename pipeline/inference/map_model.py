@@ -235,7 +235,7 @@ class MapModel(Model):
         return maps
 
     def maps_of_clip(self, clip: str) -> Maps:
-        """Returns the maps that the stages have made for a clip of the model's data set."""
+        """Returns the maps that the stages have made for a clip of the model's dataset."""
         return Maps.of_clip(self.name, clip)
 
     def generate_from_stored(
@@ -264,7 +264,7 @@ class MapModel(Model):
         """Writes `frames.zip` and `video.mp4`, of the longest run of frames without a missing face or person."""
         require_suitable(clip.maps, self.generator, str(clip.folder))
         frames = clip.maps.usable_frames(len(clip.maps))
-        if not frames:  # the data set leaves the clip out, but a result without this file counts as incomplete
+        if not frames:  # the dataset leaves the clip out, but a result without this file counts as incomplete
             arrays.write(out / "frames.zip", made_by)
             return
         first = frames[: self.generator.network.past_frames]

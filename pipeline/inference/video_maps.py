@@ -1,4 +1,4 @@
-"""Finds the maps of any video, with the stages and back-ends that made those of the training."""
+"""Finds the maps of any video, with the stages and backends that made those of the training."""
 
 import importlib
 from collections import deque

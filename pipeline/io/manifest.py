@@ -20,7 +20,7 @@ INTEGER_COLUMNS = frozenset({"first_frame", "num_frames", "labelled", "height", 
 Row = dict[str, Any]
 
 WHOLE = "*"
-"""The value of the column `clip` for a result of the whole data set.
+"""The value of the column `clip` for a result of the whole dataset.
 For a result of a split, it is the name of the split."""
 
 TRANSITION = "a transition between two shots"

@@ -10,7 +10,7 @@ from pipeline.errors import as_input_error
 def read_index(dataset: Path, split: str) -> pd.DataFrame:
     """Returns a row for each clip: clip, split, sequence, first_frame, start, num_frames, height, width.
 
-    The data set uses `num_frames` frames of a clip, beginning with frame `start`.
+    The dataset uses `num_frames` frames of a clip, beginning with frame `start`.
     Frame 0 of the clip is frame `first_frame` of its sequence.
     """
     path = dataset / f"{split}.parquet"

@@ -1,8 +1,8 @@
 """What stands for version 1 of each stage in the keys of results.
 
 In release 0.1.0, a key contained a hash of the code and the versions of libraries. keys.csv keeps them, for each source
-and back-end that a stage imports by name, so that results of that release are found and not computed again. Later
-versions of a stage, and later stages and back-ends, have their number in the key instead.
+and backend that a stage imports by name, so that results of that release are found and not computed again. Later
+versions of a stage, and later stages and backends, have their number in the key instead.
 """
 
 import csv
@@ -14,7 +14,7 @@ TABLE = Path(__file__).with_suffix(".csv")
 
 
 def version_in_key(stage: str, imported: str, version: int) -> dict[str, Any]:
-    """Returns the fields that stand for a version in a key. `imported`: the source or back-end, or empty."""
+    """Returns the fields that stand for a version in a key. `imported`: the source or backend, or empty."""
     row = _table().get((stage, imported))
     if row is None or version > 1:
         return {"version": version}

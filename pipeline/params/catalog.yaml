@@ -1,4 +1,4 @@
-# Examples of data sets. `vid2vid new FOLDER --like ENTRY --name NAME` copies one of them to `datasets` in params.yaml, which also has the
+# Examples of datasets. `vid2vid new FOLDER --like ENTRY --name NAME` copies one of them to `datasets` in params.yaml, which also has the
 # defaults of everything that an example leaves out.
 
 unchanged: &unchanged
@@ -296,7 +296,7 @@ catalog:
     segmentation_model: {architecture: dinov2, label_every: 1}
     segmentation: {weights_from: frames}
 
-  # Videos that are labelled by the segmentation model of another data set:
+  # Videos that are labelled by the segmentation model of another dataset:
   # new FOLDER --like videos --weights-from DATASET --name NAME
   videos:
     <<: *unchanged

@@ -1,4 +1,4 @@
-"""The settings of a data set, and checks that settings of different sections fit together."""
+"""The settings of a dataset, and checks that settings of different sections fit together."""
 
 from collections.abc import Iterator
 from math import ceil
@@ -145,7 +145,7 @@ SECTIONS: dict[str, type[Section]] = {
 """Name -> type."""
 
 OPTIONAL_SECTIONS = tuple(name for name in SECTION_NAMES if not Entry.model_fields[name].is_required())
-"""Only a data set has these. Each has a stage of its name, which older projects lack."""
+"""Only a dataset has these. Each has a stage of its name, which older projects lack."""
 SHARED_SECTIONS = tuple(name for name in SECTIONS if name not in OPTIONAL_SECTIONS)
 """The sections that have defaults at the top of params.yaml."""
 
@@ -176,7 +176,7 @@ def _problems_of_extra_maps(e: Entry) -> Iterator[str]:
 
 
 def _problems_of_maps(e: Entry) -> Iterator[str]:
-    """Checks that the source has what the back-ends need, and that the stages before training fit together."""
+    """Checks that the source has what the backends need, and that the stages before training fit together."""
     if isinstance(e.source, FaceForensics) and e.clips.crop:
         yield "clips.crop must be null: faceforensics crops each clip around its face"
     if e.segmentation.backend == "given" and (not has_labels(e.source) or isinstance(e.source, Cityscapes)):
@@ -306,7 +306,7 @@ def _problems_of_single_frames(e: Entry, what: str, unused: tuple[str, ...]) -> 
 
 
 def _problems_of_training(e: Entry) -> Iterator[str]:
-    """Checks that the data set has the maps and optical flow that the training needs."""
+    """Checks that the dataset has the maps and optical flow that the training needs."""
     p, augmentation = e.train, e.train.augmentation
     if p.generator.foreground and not e.segmentation.backend and not e.pose.backend:
         yield "train.generator.foreground needs label maps or poses, but segmentation.backend and pose.backend are null"

@@ -17,7 +17,7 @@ from pipeline.runtime import machine_variables
 T = TypeVar("T", bound=params.Section)
 
 GROUPS = ("datasets", "catalog")
-"""The parts of params.yaml that hold entries of data sets."""
+"""The parts of params.yaml that hold entries of datasets."""
 CATALOG = Path(__file__).with_name("catalog.yaml")
 """Examples to copy. Before there was this file, they were in params.yaml, where they are still read."""
 MAX_PROBLEMS = 3
@@ -25,7 +25,7 @@ MAX_PROBLEMS = 3
 
 
 class Params:
-    """The content of params.yaml. A data set is checked when it is used, so errors in other data sets do not matter."""
+    """The content of params.yaml. A dataset is checked when it is used, so errors in other datasets do not matter."""
 
     def __init__(self, values: Any, path: Path) -> None:
         if not isinstance(values, dict):
@@ -48,7 +48,7 @@ class Params:
         return bool(self._values.get("versions"))
 
     def version(self, stage: str, installed: int, *, unlisted: int | None = None) -> int:
-        """Returns the version of a stage or back-end that this project uses.
+        """Returns the version of a stage or backend that this project uses.
         Without the section `versions`, it is the installed one.
 
         `unlisted`: the version if that section lacks the name; None = the installed one.
@@ -71,7 +71,7 @@ class Params:
         return list(self._group("datasets"))
 
     def catalog(self) -> list[str]:
-        """Returns the data sets that `vid2vid new --like` can copy."""
+        """Returns the datasets that `vid2vid new --like` can copy."""
         return list(self._group("catalog"))
 
     def file_of_example(self, name: str) -> Path:
@@ -80,7 +80,7 @@ class Params:
         return paths.release("params.yaml") if name in _released_entries("datasets") else CATALOG
 
     def entry(self, name: str) -> params.Entry:
-        """Returns the settings of a data set, or of an entry of the catalog.
+        """Returns the settings of a dataset, or of an entry of the catalog.
 
         Raises InputError if there is none or if they are wrong.
         """
@@ -94,7 +94,7 @@ class Params:
         return self._entries[name]
 
     def with_entry(self, name: str, entry: params.Entry) -> "Params":
-        """Returns a copy in which this data set has other settings."""
+        """Returns a copy in which this dataset has other settings."""
         changed = copy(self)
         changed._entries = {**self._entries, name: entry}
         return changed
@@ -105,7 +105,7 @@ class Params:
         return Params(self._values | {"datasets": self._group("datasets") | {name: own}}, self._path)
 
     def example(self, name: str) -> params.Entry:
-        """Returns an entry of the catalog, even if a data set has the same name."""
+        """Returns an entry of the catalog, even if a dataset has the same name."""
         if name not in self.catalog():
             raise InputError(
                 f"{self.file_of_example(name)}: the catalog has no {name}{did_you_mean(name, self.catalog())}"
@@ -118,23 +118,23 @@ class Params:
         return _validate(cls, self._values.get(name), f"{self._path}: {name}")
 
     def as_written(self, section: str, dataset: str) -> tuple[Any, Any]:
-        """Returns the defaults of a section, and what the entry of a data set changes."""
+        """Returns the defaults of a section, and what the entry of a dataset changes."""
         return self._values.get(section), self._group("datasets").get(dataset, {}).get(section)
 
     def require(self, name: str) -> None:
-        """Raises InputError unless this is a data set with valid settings. An entry of the catalog is none."""
+        """Raises InputError unless this is a dataset with valid settings. An entry of the catalog is none."""
         self.entry(name)
         if name not in self.datasets():
             raise InputError(f"{name} is in the catalog, not yet a dataset: add it with `{self.command_to_add(name)}`")
 
     def command_to_add(self, name: str) -> str:
-        """Returns the command that adds an entry of the catalog as a data set. Built-in data has no folder."""
+        """Returns the command that adds an entry of the catalog as a dataset. Built-in data has no folder."""
         folder = "FOLDER " if params.raw_path(self.entry(name).source) else ""
         return f"vid2vid new {folder}--like {name} --name {name}"
 
     def _group(self, name: str) -> dict[Any, Any]:
         if name == "catalog" and "catalog" not in self._values:
-            # the data sets of the release are further examples
+            # the datasets of the release are further examples
             return {**_released_entries("datasets"), **_released_entries("catalog")}
         group = self._values.get(name) or {}
         if not isinstance(group, dict):
@@ -158,7 +158,7 @@ class Params:
 
 
 def check_name(name: object, where: str) -> None:
-    """Raises InputError if a data set cannot have this name."""
+    """Raises InputError if a dataset cannot have this name."""
     if not isinstance(name, str):
         raise InputError(f"{where}: YAML does not read this name as text: write it in quotes")
     if not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9_-]{0,59}", name):
@@ -215,9 +215,9 @@ def parse(text: str, path: Path) -> Params:
 
 
 def merge(shared: Any, own: Any) -> Any:
-    """Replaces defaults (`shared`) by a data set's own settings, at any depth.
+    """Replaces defaults (`shared`) by a dataset's own settings, at any depth.
 
-    If it sets a back-end, the default options are dropped.
+    If it sets a backend, the default options are dropped.
     """
     if not (isinstance(shared, dict) and isinstance(own, dict)):
         return own

@@ -10,7 +10,7 @@ background.
 portrait: real frames of a face are moved by landmarks. edit: the change in some edited frames is carried to all others.
 """
 Application = Literal["edit", "portrait", "person", "place"]
-"""What is built on the pipeline. The paper's data sets use none of them."""
+"""What is built on the pipeline. The paper's datasets use none of them."""
 Ability = Literal[
     "tables", "play", "onnx", "stored_maps", "whole_frame", "backends", "export_maps", "saved_steps", "compare"
 ]
@@ -67,7 +67,7 @@ def has_ability(model_type: ModelType, ability: Ability) -> bool:
 def require_ability(model_type: ModelType, ability: Ability, name: str, *, maps: str = "") -> None:
     """Raises InputError if the type of model lacks the ability.
 
-    For the message: `name` of the data set or model, and the `maps` that it sees.
+    For the message: `name` of the dataset or model, and the `maps` that it sees.
     """
     if not has_ability(model_type, ability):
         raise InputError(REFUSALS[model_type][ability].format(name=name, maps=maps))

@@ -96,12 +96,12 @@ class Backend(Section):
 
     @property
     def own_file(self) -> Path | None:
-        """None for a built-in back-end."""
+        """None for a built-in backend."""
         return Path(self.backend).expanduser() if str(self.backend).endswith(".py") else None
 
 
 class OptionalBackend(Backend):
-    """Settings of a stage that a data set can do without."""
+    """Settings of a stage that a dataset can do without."""
 
     backend: str | None  # type: ignore[assignment]
     """null = the dataset has no such maps."""

@@ -129,7 +129,7 @@ class OwnFiles(Section):
 
     @classmethod
     def newest_reading(cls) -> dict[str, Any]:
-        """Returns `reading` for a new data set, and the settings that it stands for."""
+        """Returns `reading` for a new dataset, and the settings that it stands for."""
         return {"reading": READING} | {name: True for name in ALWAYS_RIGHT if name in cls.model_fields}
 
     @model_validator(mode="after")

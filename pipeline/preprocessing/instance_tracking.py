@@ -71,7 +71,7 @@ class InstanceTracker:
     def update(self, objects: Objects, flow_to_previous: Float[np.ndarray, "h w 2"]) -> UInt16[np.ndarray, "h w"]:
         """Returns the id at each pixel of the next frame, from its objects and its flow to the previous frame.
 
-        The back-end numbers the objects of each frame.
+        The backend numbers the objects of each frame.
         Linked objects have the same number in all frames, so it becomes their id.
         """
         is_linked = objects.linked and not self._is_continued

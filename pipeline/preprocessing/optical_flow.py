@@ -98,7 +98,7 @@ def _binary(confidence: UInt8[np.ndarray, "h w"]) -> UInt8[np.ndarray, "h w"]:
 
 
 def scaled_measure(measure: Measure, scale: float) -> Measure:
-    """Returns a `Measure` that resizes frames by `scale` for the back-end, and resizes the flow back."""
+    """Returns a `Measure` that resizes frames by `scale` for the backend, and resizes the flow back."""
     if scale == 1:
         return measure
 

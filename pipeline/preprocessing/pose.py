@@ -17,6 +17,6 @@ from pipeline.preprocessing.pose_tracking import detect, write_tracks
 
 
 def run_clip(clips: Path, p: params.Pose, context: StageContext) -> None:
-    """Writes `pose.zip` with `keypoints`, or `iuv` and `person`, or all three, as the back-end finds them."""
+    """Writes `pose.zip` with `keypoints`, or `iuv` and `person`, or all three, as the backend finds them."""
     shots = scene_cuts.shots_of_clip(arrays.reading(clips / "frames.zip"))
     write_tracks(detect(clips, p, context), shots, name=clips.name, p=p, context=context)

@@ -117,7 +117,7 @@ def _drop_short_tracks(tracks: list[dict[int, DetectedPerson]], num_frames: int)
 
 
 def detection(person: Person, width: int, height: int) -> DetectedPerson | None:
-    """Prepares a back-end's person for tracking. Returns None if no point or pixel of it is inside the frame."""
+    """Prepares a backend's person for tracking. Returns None if no point or pixel of it is inside the frame."""
     keypoints = NOBODY if person.keypoints is None else person.keypoints
     surface = b""
     is_found = keypoints[:, 2:] > 0

@@ -1,4 +1,4 @@
-"""The work of `vid2vid new`: adds a data set to params.yaml, and tells what to do next."""
+"""The work of `vid2vid new`: adds a dataset to params.yaml, and tells what to do next."""
 
 import logging
 from contextlib import suppress
@@ -42,7 +42,7 @@ GPU_ENTRIES = ("cityscapes", "cityscapes-fast", "apolloscape", "faceforensics", 
 def copy_entry(
     name: str, path: Path | None, like: str, weights_from: str | None, palette: str, wanted_gpus: int | None = None
 ) -> None:
-    """Adds a data set with the settings of the entry `like`. GPU_ENTRIES are adapted to the number of GPUs."""
+    """Adds a dataset with the settings of the entry `like`. GPU_ENTRIES are adapted to the number of GPUs."""
     gpus = machine.training_gpus(replace_single_gpu=True) if like in GPU_ENTRIES else 0
     all_params = load(paths.PARAMS)
     if path and not path.expanduser().exists():
@@ -110,7 +110,7 @@ def _require_footage(like: str, entry: params.Entry) -> None:
 
 
 def from_footage(name: str, path: Path, task: Task, choices: Choices, *, quick: bool = False, **given: Any) -> None:
-    """Adds a data set with settings that suit the footage. The task's function gets the `given` options."""
+    """Adds a dataset with settings that suit the footage. The task's function gets the `given` options."""
     if choices != Choices():
         given["choices"] = choices
     if task.learns_from_pairs:
@@ -163,7 +163,7 @@ def print_next_steps(name: str, choices: Choices, *, is_copy: bool = False) -> N
     entry = all_params.entry(name)
     only_dataset = choices.keeps_all
     hashes_later = choices.for_diffusion or (is_sampled(entry.source) and not is_copy)
-    # the segmentation model may be that of another data set
+    # the segmentation model may be that of another dataset
     if entry.segmentation.weights_from != name:
         raw_scan.scan(entry.segmentation.weights_from)
     sizes = {row["path"]: row["bytes"] for row in raw_scan.scan(name, hashes_later=hashes_later)}

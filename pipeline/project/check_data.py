@@ -25,7 +25,7 @@ SHOWN = 10
 def run(dataset: str, backends: bool = False) -> int:
     """Prints the problems and the number of sequences. Returns the exit status: 1 if there are problems.
 
-    With `backends`, it then tries each back-end on a few frames.
+    With `backends`, it then tries each backend on a few frames.
     """
     scanned = raw_scan.scan(dataset)
     all_params = load(paths.PARAMS)

@@ -1,4 +1,4 @@
-"""The demos, such as `make demo-edit`: data sets with real videos, which are downloaded when they are first needed."""
+"""The demos, such as `make demo-edit`: datasets with real videos, which are downloaded when they are first needed."""
 
 import shutil
 from dataclasses import dataclass, field
@@ -45,7 +45,7 @@ DEMOS = {
 
 
 def add_missing(name: str) -> None:
-    """Writes the video to data/NAME.mp4 and adds the data set to params.yaml, unless they are there."""
+    """Writes the video to data/NAME.mp4 and adds the dataset to params.yaml, unless they are there."""
     demo, path = DEMOS[name], paths.DATA / f"{name}.mp4"
     if not path.is_file():
         write_footage(demo, path)

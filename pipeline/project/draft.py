@@ -17,7 +17,7 @@ from pipeline.tasks import Task
 
 @dataclass
 class Draft:
-    """A new data set, before its clips are planned."""
+    """A new dataset, before its clips are planned."""
 
     name: str
     source: params.Videos | params.Frames | params.FaceForensics

@@ -58,7 +58,7 @@ def make_draft(
 ) -> Draft:
     """Looks at the footage, and chooses its source, its maps and the size of its frames.
 
-    `weights_from`: a data set or a finished model that labels a street.
+    `weights_from`: a dataset or a finished model that labels a street.
     `is_plain`: neither an application nor pairs will take the draft. These need to know the shots.
     """
     task = TASKS[task_name]

@@ -1,4 +1,4 @@
-"""`vid2vid new --for diffusion`: a data set with what `export-dataset --for diffusion` needs, and nothing else."""
+"""`vid2vid new --for diffusion`: a dataset with what `export-dataset --for diffusion` needs, and nothing else."""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -44,7 +44,7 @@ def run(
     if turned and by_orientation:
         other = "upright" if width > height else "wide"
         print(f"The {other} videos are left out: {format_names(turned)}.")
-        if not name.endswith(("-upright", "-wide")):  # otherwise, this is the second data set
+        if not name.endswith(("-upright", "-wide")):  # otherwise, this is the second dataset
             command = format_command(name=f"{name}-{other}", size=f"{height}x{width}")
             print(f"For a dataset of them:\n  {command}")
 

@@ -1,4 +1,4 @@
-"""Adds a data set to params.yaml: a copy of another entry with its comments, or new settings."""
+"""Adds a dataset to params.yaml: a copy of another entry with its comments, or new settings."""
 
 from io import StringIO
 from pathlib import Path
@@ -26,10 +26,10 @@ from pipeline.runtime.progress import notice
 from pipeline.weights import hub
 
 MAX_LEFT_OUT = 0.05
-"""`clips.max_left_out` of a new data set, above the share that is known to be bad. More suggests a wrong setting."""
+"""`clips.max_left_out` of a new dataset, above the share that is known to be bad. More suggests a wrong setting."""
 
 CHECKPOINTS = 4
-"""A new data set keeps this many, spread over its training."""
+"""A new dataset keeps this many, spread over its training."""
 
 VideoSource = params.Videos | params.FaceForensics
 
@@ -37,9 +37,9 @@ VideoSource = params.Videos | params.FaceForensics
 def run(
     name: str, path: Path | None, like: str, weights_from: str | None = None, palette: str = "", gpus: int = 0
 ) -> None:
-    """Adds the data set `name` as a copy of the entry `like`, for the footage in `path`.
+    """Adds the dataset `name` as a copy of the entry `like`, for the footage in `path`.
 
-    `weights_from`: what labels the new one, a data set or a finished model. By default, a copy with the same footage
+    `weights_from`: what labels the new one, a dataset or a finished model. By default, a copy with the same footage
     shares the segmentation model of `like`, and new footage gets its own.
     `palette` replaces that of the entry. By default, the label images decide.
     `gpus`: how many the training is to use.
@@ -72,7 +72,7 @@ def run(
 
 
 def _replace_missing_backends(name: str, entry: CommentedMap, copied: params.Entry) -> None:
-    """Replaces each back-end whose libraries are not installed. A comment keeps the one that was copied."""
+    """Replaces each backend whose libraries are not installed. A comment keeps the one that was copied."""
     for section in backends.chosen(copied):
         if not (other := replacement_for(section)):
             continue
@@ -204,7 +204,7 @@ def add(name: str, settings: dict[str, Any], *, is_copy: bool = False) -> None:
 
 
 def add_from_model(name: str, path: Path | None, model: Path) -> None:
-    """Adds a data set with the settings that have made an exported model, for the footage in `path`."""
+    """Adds a dataset with the settings that have made an exported model, for the footage in `path`."""
     record = provenance.read(model)
     if not (settings := record.get("settings")):
         raise InputError(f"--like {model}: it is no model that says what made it: only those since release 0.9 do")
@@ -272,7 +272,7 @@ def _insert(name: str, entry: CommentedMap, *, is_copy: bool = False) -> None:
     """Adds an entry to `datasets`, unless it is wrong.
 
     All sections are written, because `dvc exp run -S` cannot change missing ones.
-    `is_copy`: the entry copies another data set. It keeps the training settings, so that both share their results.
+    `is_copy`: the entry copies another dataset. It keeps the training settings, so that both share their results.
     """
     for section in params.SECTION_NAMES:
         if section not in entry:
@@ -294,7 +294,7 @@ def _insert(name: str, entry: CommentedMap, *, is_copy: bool = False) -> None:
 
 
 def _add_training_defaults(entry: CommentedMap, train: params.Train) -> None:
-    """Adds the settings that only new data sets get, because they would train stored ones again."""
+    """Adds the settings that only new datasets get, because they would train stored ones again."""
     entry["train"].setdefault("initial_channels", "by_name")
     if not train.checkpoints.keep:
         checkpoints = CommentedMap(every=max(1, int(float(f"{train.total_steps / CHECKPOINTS:.2g}"))), keep=CHECKPOINTS)

@@ -1,4 +1,4 @@
-"""`vid2vid new PATH --task TASK`: looks at the footage, and adds a data set with settings that suit it."""
+"""`vid2vid new PATH --task TASK`: looks at the footage, and adds a dataset with settings that suit it."""
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace

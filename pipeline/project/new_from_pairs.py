@@ -42,7 +42,7 @@ Noise, blur and compression stay far below it."""
 def run(
     name: str, path: Path, *, quick: bool, inputs: str = "", targets: str = "", choices: Choices | None = None
 ) -> None:
-    """Adds the data set. `inputs` and `targets` are the values of --input and --target."""
+    """Adds the dataset. `inputs` and `targets` are the values of --input and --target."""
     root = paths.as_setting(path)
     if not root.is_dir():
         advice = pair_layouts.advice_for_clean_footage(root.parent, [root.name]) if root.is_file() else ""

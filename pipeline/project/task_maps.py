@@ -95,7 +95,7 @@ def coarse_label_settings(settings: Sections, resolution: Resolution, all_params
 def check_labeller(name: str, task: Task, source: params.Videos | params.Frames, all_params: Params) -> str | None:
     """Raises InputError if the segmentation model `name` would not be used, or has other classes than the label images.
 
-    Returns the setting `segmentation_model.pretrained_weights`, or None if `name` is a data set.
+    Returns the setting `segmentation_model.pretrained_weights`, or None if `name` is a dataset.
     """
     if not task.learns_from_labels:
         raise InputError(f"--weights-from {name} is for --task street: the task {task.name} needs no labels")
@@ -117,7 +117,7 @@ def _classes(source: params.Frames) -> tuple[palettes.Class, ...]:
 
 
 def _find_labeller(all_params: Params) -> str | None:
-    """Returns a data set with labels of real streets, if there is one."""
+    """Returns a dataset with labels of real streets, if there is one."""
     for name in all_params.datasets():
         source = all_params.entry(name).source
         if (

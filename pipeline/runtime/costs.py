@@ -56,7 +56,7 @@ class CostEstimate:
     """In bytes. Both are for the whole run."""
     processes: int = 1
     settings: str = ""
-    """Where the settings of a part are in its data set, such as train.earlier_phases[0]."""
+    """Where the settings of a part are in its dataset, such as train.earlier_phases[0]."""
     seconds_in_trial: float = 0.0
     """How long the trial has worked on a part."""
 

@@ -35,7 +35,7 @@ DATA_ENDINGS = (".css", ".csv", ".j2", ".js", ".yaml")
 NOT_INSTALLED = "not installed"
 
 RELEASED = Path(__file__).with_name("released.csv")
-"""The columns are module, hash, and the VERSION of a back-end. engine/cache/release_hashes.py writes it."""
+"""The columns are module, hash, and the VERSION of a backend. engine/cache/release_hashes.py writes it."""
 
 
 COMPUTING = {
@@ -50,7 +50,7 @@ COMPUTING |= {"scenedetect": "scenedetect-headless", "transformers": "transforme
 def reached_modules(*roots: str) -> list[str]:
     """Returns all modules of this project that `roots` import directly or indirectly, also inside functions.
 
-    Modules that are imported by name, such as back-ends, must be among `roots`.
+    Modules that are imported by name, such as backends, must be among `roots`.
     """
 
     def own_imports(module: str) -> list[str]:

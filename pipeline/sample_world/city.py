@@ -52,7 +52,7 @@ class City:
     """All textures."""
 
 
-@lru_cache(maxsize=4)  # a data set may have several cities
+@lru_cache(maxsize=4)  # a dataset may have several cities
 def build_city(number: int) -> City:
     """Returns the style of a city. `number` is the seed for everything that its streets share."""
     rng, weather = np.random.default_rng(number), _WEATHERS[number % len(_WEATHERS)]

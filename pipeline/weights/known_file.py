@@ -27,7 +27,7 @@ class KnownFile:
     """Size of the file, only for the user. `~` means about."""
     licence: str
     used_by: str
-    """The setting in params.yaml that the weights are for, with the back-end or network in brackets."""
+    """The setting in params.yaml that the weights are for, with the backend or network in brackets."""
     maker: str = ""
     second_url: str = ""
     """A Python package with the same file, if `url` is another address."""

@@ -62,7 +62,7 @@ class Folders:
 
 @pytest.fixture(scope="module")
 def finished(tmp_path_factory):
-    """A clone with the data set `smoke`, and a project beside it with `smoke` and `own`. All have run."""
+    """A clone with the dataset `smoke`, and a project beside it with `smoke` and `own`. All have run."""
     root = tmp_path_factory.mktemp("drivers")
     clone, outside = Folders(root / "clone", root / "clone"), Folders(root / "clone", root / "project")
     for name in ("pipeline", "flows", "models", "vid2vid_apps"):
@@ -217,7 +217,7 @@ def test_a_stage_whose_code_is_edited_after_its_import_is_not_recorded(folders):
 
 
 def test_a_worker_stores_nothing_if_its_code_is_not_that_of_the_key(folders):
-    """The back-end of the first stage edits Canny, which no worker has imported yet."""
+    """The backend of the first stage edits Canny, which no worker has imported yet."""
     edit = f"open({str(folders.code / CANNY)!r}, 'a').write('EDITED = True\\n')"
     (folders.project / "flow.py").write_text(
         f"import numpy\ndef build():\n    {edit}\n    return lambda a, b: numpy.zeros((*a.shape[:3], 2), 'float32')\n"

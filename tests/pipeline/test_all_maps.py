@@ -1,4 +1,4 @@
-"""Runs all stages from the data set to the report on tiny clips with different maps."""
+"""Runs all stages from the dataset to the report on tiny clips with different maps."""
 
 import json
 

@@ -43,7 +43,7 @@ class DensePoseResultExtractor:
 
 @pytest.fixture
 def backend(monkeypatch, tmp_path):
-    """Imports a back-end with the fake libraries. Returns the module, weights and detectron2 settings."""
+    """Imports a backend with the fake libraries. Returns the module, weights and detectron2 settings."""
     settings = MagicMock()
     settings.INPUT.MIN_SIZE_TEST, settings.INPUT.MAX_SIZE_TEST = 800, 1333
     contents = {

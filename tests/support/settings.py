@@ -13,7 +13,7 @@ REMOVED = object()
 
 
 def changed(changes: dict[str, Any]) -> Params:
-    """`{"datasets.smoke.train.steps": 5}` sets one value. The catalog's data sets can be used like the others."""
+    """`{"datasets.smoke.train.steps": 5}` sets one value. The catalog's datasets can be used like the others."""
     values = json.loads(_as_json())
     for place, value in changes.items():
         *folders, name = place.split(".")

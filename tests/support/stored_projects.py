@@ -18,7 +18,7 @@ from tests.conftest import REPOSITORY
 
 @dataclass(frozen=True)
 class Stored:
-    """A data set that an earlier release has computed."""
+    """A dataset that an earlier release has computed."""
 
     release: str
     name: str
@@ -30,7 +30,7 @@ class Stored:
         return REPOSITORY / "tests/releases" / self.release
 
     def stages(self) -> list[str]:
-        """Returns the stages that have run, including those that the data set does not use."""
+        """Returns the stages that have run, including those that the dataset does not use."""
         return [stage for stage in STAGES if paths.manifest(self.folder / paths.stage(self.name, stage)).is_file()]
 
     def version(self, stage: str) -> int:

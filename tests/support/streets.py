@@ -1,4 +1,4 @@
-"""A tiny street whose labels are known, and what a data set reads back from its files."""
+"""A tiny street whose labels are known, and what a dataset reads back from its files."""
 
 from collections.abc import Iterable
 from pathlib import Path

@@ -52,7 +52,7 @@ def section(**changes: Any) -> params.Train:
 
 
 class Folder:
-    """A data set, and trainings with it."""
+    """A dataset, and trainings with it."""
 
     def __init__(self, root: Path, has: Collection[str] = ("labels",), headless: str = "") -> None:
         """`headless`: names of the clips in which people have no head."""

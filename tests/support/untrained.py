@@ -26,7 +26,7 @@ NO_LABELS = {"segmentation": {"backend": None, "weights_from": "mine"}, "instanc
 
 
 def add_untrained(kind: MapKind, source: str = "videos", **sections: dict) -> None:
-    """Adds the data set `mine`, with an untrained model and the name of one training clip."""
+    """Adds the dataset `mine`, with an untrained model and the name of one training clip."""
     Path("params.yaml").write_text(PARAMS_TEXT)
     chosen = load(paths.PARAMS).entry(source).source.model_dump() | (
         {"test_share": 0.0} if source == "faceforensics" else {}
@@ -37,7 +37,7 @@ def add_untrained(kind: MapKind, source: str = "videos", **sections: dict) -> No
 
 
 class Street:
-    """A data set in `root` with the test clip `drive`, and generators for it."""
+    """A dataset in `root` with the test clip `drive`, and generators for it."""
 
     def __init__(self, root: Path, num_frames: int) -> None:
         self.root, clips = root, MappedClips(root, {"labels"})

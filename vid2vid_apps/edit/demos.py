@@ -1,4 +1,4 @@
-"""The data sets of `vid2vid demo-edit` and `demo-remove`."""
+"""The datasets of `vid2vid demo-edit` and `demo-remove`."""
 
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -35,7 +35,7 @@ def _add_colouring(name: str, path: Path) -> None:
 
 
 def _add_removal(name: str, path: Path) -> None:
-    """Adds a data set that removes the woman from the video. SAM 2 makes her mask from one click."""
+    """Adds a dataset that removes the woman from the video. SAM 2 makes her mask from one click."""
     from vid2vid_apps.shared.tracking.selector import Selector  # imports torch
 
     mask = Selector(read_frame(video.Video(path), MARKED_FRAME))(*CLICK_ON_WOMAN)

@@ -1,4 +1,4 @@
-"""`vid2vid new PATH --task edit` adds the data set of an edit, and writes frames to edit."""
+"""`vid2vid new PATH --task edit` adds the dataset of an edit, and writes frames to edit."""
 
 import shutil
 from collections.abc import Mapping, Sequence
@@ -39,7 +39,7 @@ def run(
     truth: Path | None = None,
     masks: Mapping[str, Sequence[Path]] | None = None,
 ) -> None:
-    """Adds the data set of an edit to params.yaml, and prints what it has.
+    """Adds the dataset of an edit to params.yaml, and prints what it has.
 
     `edited`: a folder of keyframes, or all frames after the edit.
     `truth`: all frames after the edit, only to score the result.
@@ -91,7 +91,7 @@ def run(
 
 
 def add_empty(name: str, path: Path) -> None:
-    """Adds a data set without keyframes or things, and reads only the first frame. `vid2vid edit` fills it."""
+    """Adds a dataset without keyframes or things, and reads only the first frame. `vid2vid edit` fills it."""
     recording, recipe = open_footage(path), recipes.QUICK_EDIT
     source = _source_settings(path, paths.keyframes(name), None, recipe)
     new_dataset.add(name, _dataset_settings(name, source, recipe, fitting_size(recording.size, recipe.side)))

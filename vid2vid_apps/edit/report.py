@@ -61,7 +61,7 @@ def write_media(
 ) -> dict[str, Any]:
     """Writes the result, the masks and the folder `media`. Returns the values for report.html.j2.
 
-    `clips` are the folders of the segments, and `name` is that of the data set.
+    `clips` are the folders of the segments, and `name` is that of the dataset.
     """
     result = EditResult(clips, synthesize, root)
     segments, recording, frames = result.segments, result.recording, result.frames

@@ -31,7 +31,7 @@ class EditResult:
         self.recording = self.segments[0].recording(root)
         """With the reader that the stages have used."""
         self._accurate = self.recording
-        """With the accurate reader. That of older data sets is too dark."""
+        """With the accurate reader. That of older datasets is too dark."""
         if isinstance(self.recording, Video) and not self.recording.accurate:
             self._accurate = self.recording.with_other_reader()
         self.has_alpha = "alpha" in self.files[0]

@@ -114,7 +114,7 @@ def make_shot(recording: Recording, frames: range, content: str, device: str = "
 
 
 def all_keyframes(clips: Path) -> dict[int, Keyframe]:
-    """Returns the keyframes of a data set by their frame.
+    """Returns the keyframes of a dataset by their frame.
 
     `clips` is the folder of that stage. A pair of videos has none.
     """
@@ -126,7 +126,7 @@ def all_keyframes(clips: Path) -> dict[int, Keyframe]:
 
 
 def marked_footage(clips: Path) -> MarkedFootage | None:
-    """Returns the things of a data set with the masks of all shots, or None if it has none."""
+    """Returns the things of a dataset with the masks of all shots, or None if it has none."""
     segments = [StoredSegment(clips / row["clip"]) for row in manifest.clips(clips, "test")]
     things = [
         replace(in_segments[0], masks={t: mask for thing in in_segments for t, mask in thing.masks.items()})

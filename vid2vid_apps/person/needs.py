@@ -1,11 +1,11 @@
-"""The weights and networks that the data set of a person needs beyond those of the pipeline."""
+"""The weights and networks that the dataset of a person needs beyond those of the pipeline."""
 
 from pipeline import params
 from pipeline.applications import Needs
 
 OUTLINE = "vid2vid_apps.person.figure.outline"
-"""The module that runs SAM 2. It is imported by its name, like a back-end.
-So PyTorch and the device only count in the keys of data sets that use it."""
+"""The module that runs SAM 2. It is imported by its name, like a backend.
+So PyTorch and the device only count in the keys of datasets that use it."""
 
 
 def needs(source: params.Videos) -> Needs:

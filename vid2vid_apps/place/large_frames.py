@@ -1,4 +1,4 @@
-"""large.zip: frames of a clip at the size of the footage, if the data set has `clips.full_size`.
+"""large.zip: frames of a clip at the size of the footage, if the dataset has `clips.full_size`.
 
 A test clip has its first frames there, up to `clips.large_test_frames`.
 A training clip has those that can become references: see vid2vid_apps/place/detail/.

@@ -49,7 +49,7 @@ def _without_edges(maps: FrameMaps) -> FrameMaps:
 
 
 def stored_frames(clips: Path, rows: pd.DataFrame) -> list[tuple[str, int]]:
-    """Returns the clip and the number of each large frame in these rows of the data set."""
+    """Returns the clip and the number of each large frame in these rows of the dataset."""
     used = {row["clip"]: range(row["start"], row["start"] + row["num_frames"]) for row in rows.to_dict("records")}
     frames = [(name, t) for name in used for t in large_frames.stored_numbers(clips / name) if t in used[name]]
     if not frames and (clips / rows["clip"].iloc[0] / large_frames.FILE).is_file():

@@ -1,4 +1,4 @@
-"""`vid2vid new VIDEO --task portrait`: finds the face's crop, and adds a data set that stores it at its own size."""
+"""`vid2vid new VIDEO --task portrait`: finds the face's crop, and adds a dataset that stores it at its own size."""
 
 from dataclasses import replace
 from pathlib import Path

@@ -123,7 +123,7 @@ def run(
 
 def _named_scores(p: params.Evaluate, metrics: str, only: str, *, fid: bool) -> tuple[list[str], params.Evaluate]:
     """Returns the keys of the scores that options and settings name, and the settings for them."""
-    if "pck_backend" not in p.model_fields_set:  # the default is that of stored data sets
+    if "pck_backend" not in p.model_fields_set:  # the default is that of stored datasets
         p = p.model_copy(update={"pck_backend": "detr_mediapipe"})
     asked = params.checked_metrics([*([] if only else p.metrics), *metrics.replace(",", " ").split()])
     named = list(dict.fromkeys([*_checked_only(only), *asked, *(["video_fid"] if fid else [])]))

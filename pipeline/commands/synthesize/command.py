@@ -170,7 +170,7 @@ def prepare_torch(machine: params.Machine, device: str | None) -> str:
 
 
 def footage(dataset: str, entry: params.Entry) -> list[Path]:
-    """Returns the raw files of a data set, which no output may replace."""
+    """Returns the raw files of a dataset, which no output may replace."""
     path, table = params.raw_path(entry.source), paths.files_table(dataset)
     raw = [raw_files.root(path) / name for name in raw_files.read(table)] if path and table.is_file() else []
     return [*raw, *params.other_paths(entry.source).values()]

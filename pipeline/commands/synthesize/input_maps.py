@@ -187,7 +187,7 @@ def warn_of_unseen_classes(model: MapModel, maps: Maps) -> None:
 def _mislabelled_palette(model: MapModel) -> str:
     """Returns the name of the model's palette if it has learned from other ids under this name, or else empty text.
 
-    Older data sets may have such ids. Maps with them must not be converted.
+    Older datasets may have such ids. Maps with them must not be converted.
     """
     palette, networks = model.kind.palette, model.folder.networks
     if not palette or palette.name not in STREETS:

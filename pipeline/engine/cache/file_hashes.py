@@ -1,4 +1,4 @@
-"""Writes data/NAME.hashes.yaml, by which DVC notices edited weights, back-ends, palettes and code.
+"""Writes data/NAME.hashes.yaml, by which DVC notices edited weights, backends, palettes and code.
 
 It has a section for each stage, with the sha256 of each file that the stage's settings name.
 A section also has the stage's `recompute` number, because DVC cannot track a setting that may be missing.
@@ -24,13 +24,13 @@ from pipeline.runtime import fingerprint, hashing, source_code
 CODE = "edited_code"
 """The section with the modules that differ from the released ones."""
 VERSIONS = "versions"
-"""The section with the versions of each stage and its back-ends, if params.yaml has none, as in a clone."""
+"""The section with the versions of each stage and its backends, if params.yaml has none, as in a clone."""
 RECOMPUTE = "--recompute"
 """The key of the `recompute` number in a section. It cannot clash with a file name."""
 
 
 def write(dataset: str, entry: params.Entry) -> None:
-    """Writes the hashes of a data set, if they have changed.
+    """Writes the hashes of a dataset, if they have changed.
 
     A file that is missing here keeps its hash, because its results may have been pulled.
     """

@@ -1,7 +1,7 @@
 """The key of a result: a hash of all that it depends on.
 
 These are its inputs, settings and weights, and the version of the stage, which rises when a release changes results.
-A back-end adds its own version, or the content of its file if it is the user's. Edited code adds its hash.
+A backend adds its own version, or the content of its file if it is the user's. Edited code adds its hash.
 
 A stage or backend can declare that the device and the thread count enter its key. Both are machine settings, so a
 result that was computed with other values is still reused, and an unfinished training run resumes.
@@ -37,7 +37,7 @@ class CodeVersion(NamedTuple):
 
 
 class StageKeys:
-    """Makes the keys of a stage for a data set."""
+    """Makes the keys of a stage for a dataset."""
 
     def __init__(self, stage: Stage, dataset: str, all_params: Params, store: Store, extra_map: str = "") -> None:
         entry, machine = all_params.entry(dataset), all_params.machine
@@ -45,11 +45,11 @@ class StageKeys:
         self.all_params, self.entry = all_params, entry
         names = entry.extra_maps if stage.per == "map" and not extra_map else ()
         self.map_keys = {name: StageKeys(stage, dataset, all_params, store, name) for name in names}
-        """Each extra map has its own back-end, and so its own keys."""
+        """Each extra map has its own backend, and so its own keys."""
         self.sections = {"p": entry.section(extra_map)} if extra_map else stage.settings_of(entry)
         chosen = _chosen_modules(stage, entry, self.sections)
         self.backend = next(iter(chosen), "")
-        """The name of the back-end, or of the source."""
+        """The name of the backend, or of the source."""
         self.versions, self.kept_versions = _versions(stage, entry.application, chosen, all_params)
         """`versions`: all from the first to the installed one.
         `kept_versions`: those whose results the project accepts until `vid2vid update`."""
@@ -189,7 +189,7 @@ def root_modules(stage: Stage, application: str | None) -> list[str]:
 
 
 def _chosen_modules(stage: Stage, entry: params.Entry, sections: dict[str, params.Section]) -> dict[str, str]:
-    """Returns the name and the module of the source or back-end, which the stage imports by name."""
+    """Returns the name and the module of the source or backend, which the stage imports by name."""
     if stage.per == "sequence":
         return {entry.source.kind: sources.module_name(entry.source.kind)}
     chosen = (section for section in sections.values() if isinstance(section, params.Backend))

@@ -29,7 +29,7 @@ class RunRecord:
     inputs: dict[str, str] | None = None
     """A hash for each sequence, or for each stage that is read. None if only the fields above are known."""
     files: dict[str, str] = field(default_factory=dict)
-    """The hashes of weights, a palette and a user's back-end."""
+    """The hashes of weights, a palette and a user's backend."""
     edited: dict[str, str] = field(default_factory=dict)
     """The hashes of edited modules."""
     recompute: int = 0

@@ -1,7 +1,7 @@
 """Writes released.csv, and so declares that the code gives the results of its versions: see runtime/fingerprint.py.
 
-The stored projects in tests/releases/ check that for the stages and for some back-ends.
-If the code of another back-end has changed, but not its VERSION, this asks whether its results are the same.
+The stored projects in tests/releases/ check that for the stages and for some backends.
+If the code of another backend has changed, but not its VERSION, this asks whether its results are the same.
 The variable SAME answers without a terminal: SAME="edges_hed pose_openpose".
 """
 
@@ -26,7 +26,7 @@ CHECKED = {
     "segmentation_given",
     "segmentation_trained",
 }
-"""The back-ends that a stored project runs."""
+"""The backends that a stored project runs."""
 
 
 def table() -> str:
@@ -42,7 +42,7 @@ def table() -> str:
 
 
 def unconfirmed_backends() -> dict[str, list[str]]:
-    """Returns the unchecked back-ends that still have their released version, with their changed modules."""
+    """Returns the unchecked backends that still have their released version, with their changed modules."""
     with fingerprint.RELEASED.open(newline="", encoding="utf-8") as file:
         released = {row["module"]: int(row.get("version") or 1) for row in csv.DictReader(file)}
     doubts = {}

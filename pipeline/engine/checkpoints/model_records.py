@@ -114,7 +114,7 @@ def footage_hash(scanned: Iterable[dict[str, Any]]) -> str:
 def portable_settings(
     entry: params.Entry, dataset: str, sections: Iterable[str] = params.SECTION_NAMES
 ) -> dict[str, Any]:
-    """Returns all settings of these sections, without the paths of this machine and the name of the data set."""
+    """Returns all settings of these sections, without the paths of this machine and the name of the dataset."""
     values = entry.model_dump(include=set(sections))  # mode="json" would turn an infinite option into None
     settings = _portable(
         TypeAdapter(Any, config=ConfigDict(ser_json_inf_nan="constants")).dump_python(values, mode="json")

@@ -1,4 +1,4 @@
-"""Tells whether the model of a data set is that of the present settings, and whether the scores are its own."""
+"""Tells whether the model of a dataset is that of the present settings, and whether the scores are its own."""
 
 from collections.abc import Callable
 from pathlib import Path

@@ -16,8 +16,8 @@ from pipeline.runtime import gpu_checks
 def load(model: str | Path, device: str = "cpu", *, generator: str | Path | None = None) -> Model:
     """Opens a trained model.
 
-    `model` is a data set of the project in this folder, the folder of a model, or hf:OWNER/MODEL.
-    NAME@latest and NAME@STEP are saved steps of a data set's training, also while it runs.
+    `model` is a dataset of the project in this folder, the folder of a model, or hf:OWNER/MODEL.
+    NAME@latest and NAME@STEP are saved steps of a dataset's training, also while it runs.
 
     `device`: cpu or cuda.
     `generator`: the Python file of a custom generator, which is then run. A dataset takes the one in params.yaml.

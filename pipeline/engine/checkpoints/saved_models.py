@@ -1,4 +1,4 @@
-"""The models NAME@STEP and NAME@latest: generators from the states and checkpoints of a data set's training.
+"""The models NAME@STEP and NAME@latest: generators from the states and checkpoints of a dataset's training.
 
 It only reads and links files, and takes no lock, so a running training is not disturbed.
 """

@@ -20,7 +20,7 @@ NOT_COMPARED = {"", hashlib.sha256().hexdigest()}
 @dataclass(frozen=True)
 class Duplicates:
     used: list[SourceSequence]
-    """The sequences of the data set."""
+    """The sequences of the dataset."""
     originals: dict[str, str]
     """The name of each copy -> that of the sequence with the same footage."""
     are_left_out: bool

@@ -1,4 +1,4 @@
-"""Accounts for every raw file of a data set: `new` and `check` print a line for each form of path, with its role."""
+"""Accounts for every raw file of a dataset: `new` and `check` print a line for each form of path, with its role."""
 
 import re
 import shlex

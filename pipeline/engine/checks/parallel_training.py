@@ -1,4 +1,4 @@
-"""Finds how many processes can train together with the batch sizes and the normalization of a data set."""
+"""Finds how many processes can train together with the batch sizes and the normalization of a dataset."""
 
 from pipeline import params
 from pipeline.engine.stages import STAGES

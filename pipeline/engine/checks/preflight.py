@@ -161,7 +161,7 @@ def upstream_stages(stage: Stage) -> set[str]:
 
 
 def _check_segmentation_model(dataset: str, all_params: Params, where: str) -> None:
-    """Raises InputError if the data set in `weights_from` lacks a segmentation model, or labels that it needs."""
+    """Raises InputError if the dataset in `weights_from` lacks a segmentation model, or labels that it needs."""
     segmentation = all_params.entry(dataset).segmentation
     if segmentation.backend == "given" or not backends.uses_segmentation_model(segmentation):
         return

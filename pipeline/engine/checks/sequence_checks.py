@@ -1,4 +1,4 @@
-"""Checks the sequences of a data set: their names, their splits, and how many may be left out."""
+"""Checks the sequences of a dataset: their names, their splits, and how many may be left out."""
 
 import os
 from collections import Counter
@@ -53,7 +53,7 @@ def missing_split(
 
 
 def check_without_tests(stage: Stage, dataset: str) -> None:
-    """Raises InputError if this stage needs test clips. It is called for a data set that has none."""
+    """Raises InputError if this stage needs test clips. It is called for a dataset that has none."""
     advice = (
         f"set datasets.{dataset}.source.test_frames, "
         f"or stop earlier with `vid2vid run {dataset} --stage dataset` or `--stage train`"

@@ -81,7 +81,7 @@ class DryRun:
     def __init__(self, all_params: Params, files: dict[str, list[Row]], *, count_clips: bool = False) -> None:
         """Prepares a dry run.
 
-        `files`: the raw files of each data set, as a scan finds them.
+        `files`: the raw files of each dataset, as a scan finds them.
 
         With `count_clips`, there are as many placeholders as there can be clips. That opens each video that is not cut.
         """

@@ -1,4 +1,4 @@
-"""`vid2vid check NAME --backends`: a trial of only the back-ends, on four frames."""
+"""`vid2vid check NAME --backends`: a trial of only the backends, on four frames."""
 
 from collections.abc import Iterator
 from dataclasses import replace
@@ -33,7 +33,7 @@ IN_ORDER = [name for name in STAGES if name == "segmentation_model" or (backends
 
 
 def run(dataset: str, all_params: Params, files: list[str], plans: list[PlannedSequence]) -> Findings:
-    """Tries each back-end, and writes the page."""
+    """Tries each backend, and writes the page."""
     require_ability(all_params.entry(dataset).model_type, "backends", dataset)
     sequence = max((plan.sequence for plan in plans), key=lambda sequence: bool(sequence.truth.get("label")))
     notice(f"trying the backends on {FRAMES} frames of {sequence.name}")

@@ -115,7 +115,7 @@ def _plan_usable_sequences(
 
 
 def _fit_settings_to_sample(trial: Trial, plans: list[PlannedSequence]) -> None:
-    """Changes the settings that suit the whole data set, but would refuse a part of it."""
+    """Changes the settings that suit the whole dataset, but would refuse a part of it."""
     entry = trial.entry
     trial.change("clips", stride=None)
     trial.change("dataset", exclude=[])
@@ -127,7 +127,7 @@ def _fit_settings_to_sample(trial: Trial, plans: list[PlannedSequence]) -> None:
 
 
 def _lacks_clips(trial: Trial, stage: str, last: StageResult, plans: list[PlannedSequence]) -> bool:
-    """Returns whether this stage has shown that the sample is too small, and not the data set."""
+    """Returns whether this stage has shown that the sample is too small, and not the dataset."""
     if stage == "dataset":
         return "clips are left out" in last.problem
     if stage != "clips":

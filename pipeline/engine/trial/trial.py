@@ -66,7 +66,7 @@ class Trial:
         sample: list[SourceSequence],
         folder: Path,
     ) -> None:
-        """Prepares a trial on the `sample`, with all results in `folder`. `files` and `plans` cover the data set."""
+        """Prepares a trial on the `sample`, with all results in `folder`. `files` and `plans` cover the dataset."""
         self.dataset, self.all_params, self.folder = dataset, all_params, folder
         first_files = {plan.sequence.name: plan.sequence.files[0] for plan in plans if plan.sequence.files}
         captioned = captions.with_own_captions(self.entry.source, first_files, files)

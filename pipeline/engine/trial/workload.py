@@ -25,7 +25,7 @@ class Workload:
 @dataclass(frozen=True)
 class FrameCounts:
     plans: list[PlannedSequence]
-    """All of the data set."""
+    """All of the dataset."""
     clips: Path
     """The output of the stage `clips` for the sample."""
     clips_on_page: int

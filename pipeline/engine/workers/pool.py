@@ -204,7 +204,7 @@ class _Team:
 def _can_reuse_worker(job: Job) -> bool:
     """Returns whether the job leaves its process fit for other stages.
 
-    CUDA keeps memory on the GPU until the process ends. A user's back-end may change any setting of a library, and
+    CUDA keeps memory on the GPU until the process ends. A user's backend may change any setting of a library, and
     torchrun's launcher sets variables of the environment.
     """
     own_file = getattr(job.arguments.get("p"), "own_file", None)

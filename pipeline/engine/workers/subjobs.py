@@ -1,6 +1,6 @@
 """Splits a job into subjobs. It stops where it needs their results, and is started again when they are stored.
 
-A stage for the whole data set, such as `evaluate`, has a subjob for each clip. Its key is that of the stage without
+A stage for the whole dataset, such as `evaluate`, has a subjob for each clip. Its key is that of the stage without
 the other clips. So one more test clip computes one more subjob. Their results are kept only in the store.
 
 A long video has a subjob for each part. Their results are in the job's folder `work`, and are removed with it.

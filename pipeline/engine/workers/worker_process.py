@@ -154,7 +154,7 @@ def _call(function: Callable[..., T], *arguments: Any) -> T:
         return function(*arguments)
     finally:
         signal.signal(signal.SIGINT, signal.SIG_IGN)
-        sys.stdout.flush()  # a signal ends the worker, and what a back-end has printed would be lost
+        sys.stdout.flush()  # a signal ends the worker, and what a backend has printed would be lost
 
 
 def _drop_networks() -> None:

@@ -34,7 +34,7 @@ TRAINED_AGAIN = (
 
 @dataclass(frozen=True)
 class Method:
-    """A method is a change of the data set's settings for training.
+    """A method is a change of the dataset's settings for training.
 
     All methods train on the same data for the same number of steps.
     """

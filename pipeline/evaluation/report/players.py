@@ -49,7 +49,7 @@ def write_videos(
 def real_video_caption(frames: arrays.ArrayFile) -> str:
     """Returns the caption for the original video.
 
-    The included sample data set is rendered, so its video is not called real.
+    The included sample dataset is rendered, so its video is not called real.
     """
     if frames.attributes.get("simulated_motion"):
         return "still with simulated motion"

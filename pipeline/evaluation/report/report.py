@@ -1,4 +1,4 @@
-"""Shows the results of a data set on one page -> reports/<dataset>/index.html.
+"""Shows the results of a dataset on one page -> reports/<dataset>/index.html.
 
 The page can be opened from disk. It has no dates, host names or paths, so that equal inputs give equal bytes.
 """
@@ -134,7 +134,7 @@ def _write_videos(
 ) -> dict[str, Any]:
     """Writes the videos and the stills of a clip. Returns what the page needs to show them.
 
-    `row`: the clip in the table of the data set.
+    `row`: the clip in the table of the dataset.
     """
     name, first, num_frames = row["clip"], row["start"], row["num_frames"]
     real = arrays.reading(clips / name / "frames.zip")

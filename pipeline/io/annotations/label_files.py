@@ -2,7 +2,7 @@
 
 In an image with a colour table, the indices may be ids. But some programs number the colours of each file anew, and
 then only the colours show the classes. So a few images of the sequence are compared first. GIF encoders renumber the
-table alike in all files, so their indices are never used. Simulators and panoptic data sets have the id in one colour
+table alike in all files, so their indices are never used. Simulators and panoptic datasets have the id in one colour
 channel, and may have the number of the object in the others.
 """
 

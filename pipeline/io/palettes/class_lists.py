@@ -1,4 +1,4 @@
-"""Makes a palette of the classes that a labelling tool or a data set lists.
+"""Makes a palette of the classes that a labelling tool or a dataset lists.
 
 labelmap.txt       CVAT: a line `NAME:RED,GREEN,BLUE:PARTS:ACTIONS` for each class
 class_names.txt    labelme: a name on each line, which begin with id 0. Its label images have the colours of Pascal VOC.

@@ -81,11 +81,11 @@ def encoding_frames(
     x264: dict[str, str] | None = None,
     planes_matrix: int | None = None,
 ) -> Iterator[AppendFrame]:
-    """Yields a function that appends a frame of a data set. An odd width or height repeats the last column or row.
+    """Yields a function that appends a frame of a dataset. An odd width or height repeats the last column or row.
 
     `portable`: use BT.601, because older readers assume it whatever the file says.
     Also say that swscale samples chroma in the centre, because H.264's default is half a pixel to the left.
-    False gives the files of data sets without `source.reading`.
+    False gives the files of datasets without `source.reading`.
     `planes_matrix` overrides `portable`. Planes with this matrix are encoded as they are.
     """
     matrix = planes_matrix or (BT601 if portable else BT709)

@@ -1,9 +1,9 @@
-"""Back-ends compute the maps: segmentation, instances, optical flow, poses, edges and extra maps; and captions.
+"""Backends compute the maps: segmentation, instances, optical flow, poses, edges and extra maps; and captions.
 
 Each is one file, `<modality>/<backend>.py`. params.yaml chooses it by its name, for example `edges.backend: canny`.
 A file of the user's project is chosen by its path: `edges.backend: backends/mine.py`.
 
-A back-end has one function, `build`. The `__init__.py` of its folder defines what `build` returns.
+A backend has one function, `build`. The `__init__.py` of its folder defines what `build` returns.
 If `build` has one of these arguments, the stage passes it. All other arguments are options in params.yaml.
 
 clips               folder of the clip: frames.zip, and the maps of the raw data
@@ -14,7 +14,7 @@ match_synonyms      the setting of this name (instances only)
 given, bar          the files beside the footage, and the title of a progress bar (extra_maps only)
 device              "cpu" or "cuda"
 
-A built-in back-end may also have these constants. They are read without importing the file.
+A built-in backend may also have these constants. They are read without importing the file.
 
 WEIGHTS             the names in weights.csv that it needs without an option; * stands for any text
 VERSION             raise it when its results change; the default is 1

@@ -1,4 +1,4 @@
-"""Checks what a user's back-end returns against the contract in the `__init__.py` of its kind.
+"""Checks what a user's backend returns against the contract in the `__init__.py` of its kind.
 
 Tests do that for the built-in ones.
 """

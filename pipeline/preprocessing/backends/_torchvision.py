@@ -1,4 +1,4 @@
-"""Shared by the back-ends that use detectors of torchvision."""
+"""Shared by the backends that use detectors of torchvision."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""Finds the back-end that params.yaml names, checks its options, and builds it. `__init__.py` explains back-ends."""
+"""Finds the backend that params.yaml names, checks its options, and builds it. `__init__.py` explains backends."""
 
 import ast
 import importlib
@@ -31,7 +31,7 @@ BUILT_FROM_SOURCE = ("detectron2", "detectron2-densepose", "pyopenpose")
 
 
 def load(section: params.Backend, **passed: Any) -> Any:
-    """Calls `build` of the chosen back-end with its options, and with those `passed` arguments that it accepts."""
+    """Calls `build` of the chosen backend with its options, and with those `passed` arguments that it accepts."""
     build = _import_build(section)
     accepted = inspect.signature(build).parameters
     options = check_options(section) if section.own_file else section.options
@@ -58,7 +58,7 @@ def _import_build(section: params.Backend) -> Any:
 
 
 def own_hash(section: params.Backend) -> str | None:
-    """Returns the sha256 of a user's back-end."""
+    """Returns the sha256 of a user's backend."""
     return user_code.sha256(section.own_file) if section.own_file else None
 
 
@@ -72,13 +72,13 @@ def uses_segmentation_model(section: params.Segmentation) -> bool:
 
 
 def built_in_modules() -> dict[str, str]:
-    """Returns the module of each back-end, by a name such as `edges_canny`."""
+    """Returns the module of each backend, by a name such as `edges_canny`."""
     files = sorted(FOLDER.glob("*/[!_]*.py"))
     return {f"{file.parent.name}_{file.stem}": f"{PACKAGE}.{file.parent.name}.{file.stem}" for file in files}
 
 
 def raised_versions() -> dict[str, int]:
-    """Returns the versions above 1, by the name of the back-end, as `versions` in params.yaml has them."""
+    """Returns the versions above 1, by the name of the backend, as `versions` in params.yaml has them."""
     return {
         name: version
         for name, module in built_in_modules().items()
@@ -87,13 +87,13 @@ def raised_versions() -> dict[str, int]:
 
 
 def chosen(entry: params.Entry) -> list[params.Backend]:
-    """Returns the sections of a data set that have a back-end."""
+    """Returns the sections of a dataset that have a backend."""
     sections = [*dict(entry).values(), *entry.extra_maps.values()]
     return [section for section in sections if isinstance(section, params.Backend) and section.backend]
 
 
 def backend_module(section: params.Backend) -> str:
-    """Returns the name of the back-end's module; for a user's file, that of its contract.
+    """Returns the name of the backend's module; for a user's file, that of its contract.
 
     Raises InputError if there is none.
     """
@@ -109,7 +109,7 @@ def backend_module(section: params.Backend) -> str:
 
 
 def missing_libraries(section: params.Backend) -> list[str]:
-    """Returns the missing libraries of the back-end, with how to install them."""
+    """Returns the missing libraries of the backend, with how to install them."""
     versions = fingerprint.library_versions(fingerprint.reached_modules(backend_module(section)))
     missing = [name for name, version in versions.items() if version == fingerprint.NOT_INSTALLED]
     return [
@@ -119,7 +119,7 @@ def missing_libraries(section: params.Backend) -> list[str]:
 
 
 def has_options(section: params.Backend) -> bool:
-    """Returns whether options are given or required. `check_options` imports the back-end, which may take seconds."""
+    """Returns whether options are given or required. `check_options` imports the backend, which may take seconds."""
     if section.options or section.own_file:
         return True
     definitions = source_code.syntax_tree(backend_module(section)).body
@@ -137,7 +137,7 @@ def _passed_arguments(section: params.Backend) -> tuple[str, ...]:
 def check_options(section: params.Backend) -> dict[str, Any]:
     """Returns the options with the types that `build` names, or raises InputError.
 
-    The libraries of the back-end must be installed.
+    The libraries of the backend must be installed.
     """
     passed = _passed_arguments(section)
     try:

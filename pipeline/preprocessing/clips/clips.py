@@ -125,7 +125,7 @@ def _why_other_orientation(footage: Footage, p: params.Clips) -> str:
         return ""
     return (
         f"its picture is {first.shape[1]}x{first.shape[0]}: "
-        f"footage of the other orientation needs a data set with --size {p.height}x{p.width}"
+        f"footage of the other orientation needs a dataset with --size {p.height}x{p.width}"
     )
 
 

@@ -1,4 +1,4 @@
-"""Lists the raw files of a data set with size and sha256 in data/<dataset>.files.csv.
+"""Lists the raw files of a dataset with size and sha256 in data/<dataset>.files.csv.
 
 DVC tracks this table, not the folder.
 

@@ -46,7 +46,7 @@ class Condition:
     """How tensors.py makes channels: values divided by 255, one channel for each id, one with the borders between
     ids, or values scaled by a range."""
     finder: ClassVar[str]
-    """The back-end that finds the maps in a new video, if the data set read them from its raw data."""
+    """The backend that finds the maps in a new video, if the dataset read them from its raw data."""
     shows_person: ClassVar[bool] = False
 
     @property

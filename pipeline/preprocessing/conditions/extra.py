@@ -110,7 +110,7 @@ class ExtraMapCondition(Condition):
 
     @classmethod
     def of_clip(cls, name: str, folder: Path) -> "ExtraMapCondition":
-        """Returns the condition for the folder of a clip. Outside a data set, a map has the range of its own values."""
+        """Returns the condition for the folder of a clip. Outside a dataset, a map has the range of its own values."""
         if folder.parent.parts[-2:] == ("extra_maps", name):
             return cls.load(folder.parent)
         file = folder / f"{name}.zip"

@@ -138,7 +138,7 @@ class MapKind:
 
 @dataclass(frozen=True, init=False)
 class Maps:
-    """The maps of a data set, or of one clip."""
+    """The maps of a dataset, or of one clip."""
 
     folders: dict[str, Path]
     """The output folder of each stage that has made maps, and the folder of each extra map by its name."""
@@ -154,14 +154,14 @@ class Maps:
 
     @classmethod
     def of_clip(cls, dataset: str, clip: str) -> "Maps":
-        """Returns the maps that the stages of a data set have made for its generator."""
+        """Returns the maps that the stages of a dataset have made for its generator."""
         folders = {kind.stage: paths.stage(dataset, kind.stage) / clip for kind in KINDS}
         extra = paths.stage(dataset, "extra_maps").glob("[a-z]*/")
         folders |= {folder.name: folder / clip for folder in extra if ExtraMapCondition.load(folder).input}
         return cls(**{stage: folder for stage, folder in folders.items() if (folder / f"{stage}.zip").is_file()})
 
     def for_clip(self, clip: str) -> "Maps":
-        """Returns the maps of one clip of the data set."""
+        """Returns the maps of one clip of the dataset."""
         return Maps(**{stage: folder / clip for stage, folder in self.folders.items()})
 
     def files(self) -> dict[str, arrays.ArrayFile]:

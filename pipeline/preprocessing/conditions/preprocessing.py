@@ -10,7 +10,7 @@ from pipeline.preprocessing.clips.fit import SAME_ASPECT, cropped_share
 
 B = TypeVar("B", bound=params.Backend)
 CHANGED = "changed"
-"""Stands for a user's back-end that is no longer the one which made the maps of the training."""
+"""Stands for a user's backend that is no longer the one which made the maps of the training."""
 
 
 class FaceCrop(Section):
@@ -65,7 +65,7 @@ class Preprocessing(Section):
         return [(p["backend"], p.get("meaning")) for p in self.stages.values()] == [("given", "picture")]
 
     def without_code(self) -> "Preprocessing":
-        """Sets back-ends to null that are files of a project.
+        """Sets backends to null that are files of a project.
 
         The folder of a model may come from anybody, so it must not run code.
         """
@@ -77,7 +77,7 @@ class Preprocessing(Section):
 
     @property
     def unavailable(self) -> list[str]:
-        """The stages whose back-end has been taken out."""
+        """The stages whose backend has been taken out."""
         return [stage for stage, values in self.stages.items() if values["backend"] in (None, CHANGED)]
 
     @model_validator(mode="after")
@@ -88,7 +88,7 @@ class Preprocessing(Section):
 
 
 def for_new_video(section: B, backend: str, **options: Any) -> B:
-    """Returns the settings of a stage, with this back-end if the data set reads the maps from its raw data."""
+    """Returns the settings of a stage, with this backend if the dataset reads the maps from its raw data."""
     is_given = section.backend is None or section.backend.endswith("given")
     changes: dict[str, Any] = {"backend": backend, "options": options} if is_given else {}
     if isinstance(section, params.Gaps):

@@ -1,4 +1,4 @@
-"""Opens the folder of a finished data set. Needs neither its project, nor the raw files, nor the store."""
+"""Opens the folder of a finished dataset. Needs neither its project, nor the raw files, nor the store."""
 
 from collections.abc import Iterable
 from contextlib import suppress
@@ -20,19 +20,19 @@ from pipeline.runtime.progress import notice
 SPLITS = ("train", "test")
 REQUIRED = ("clips", *params.MAPS, "optical_flow", "dataset")
 STAGES = (*REQUIRED, *params.OPTIONAL_SECTIONS)
-"""Their outputs are the data set. Those of release 0.5 and older have only the required ones."""
+"""Their outputs are the dataset. Those of release 0.5 and older have only the required ones."""
 
 
 @dataclass(frozen=True)
 class FinishedDataset:
-    """A data set whose stages up to `dataset` have run. It reads their tables and files."""
+    """A dataset whose stages up to `dataset` have run. It reads their tables and files."""
 
     folder: Path
     """data/NAME in a project."""
 
     @classmethod
     def open(cls, name: str | Path) -> "FinishedDataset":
-        """Takes the name of a data set in the current folder, or its folder."""
+        """Takes the name of a dataset in the current folder, or its folder."""
         places = [paths.DATA / name, Path(name).expanduser()]
         for folder in places if isinstance(name, str) else places[::-1]:
             if (folder / "clips").is_dir() or (folder / "dataset").is_dir():
@@ -47,7 +47,7 @@ class FinishedDataset:
     def warn_if_other_version(self) -> None:
         """Warns if the data is not the version in dvc.lock.
 
-        `git checkout` changes dvc.lock, but leaves the data as it is. A fetched data set is in no dvc.lock.
+        `git checkout` changes dvc.lock, but leaves the data as it is. A fetched dataset is in no dvc.lock.
         """
         project, name = self.folder.parent.parent, self.folder.name
         if self.folder != project / paths.DATA / name or (self.folder / paths.ORIGIN).is_file():
@@ -85,12 +85,12 @@ class FinishedDataset:
         return table.assign(caption=[text for text, _ in found], caption_model=[model for _, model in found])
 
     def has(self, stage: str) -> bool:
-        """Returns whether the data set uses a stage."""
+        """Returns whether the dataset uses a stage."""
         return bool(self._manifest(stage))
 
     @cached_property
     def maps(self) -> dict[str, Path]:
-        """The folder of each map that the data set has, by the name of its stage or of the extra map."""
+        """The folder of each map that the dataset has, by the name of its stage or of the extra map."""
         listed = self.folder / "dataset" / paths.EXTRA_MAPS
         extra = listed.read_text().split() if listed.is_file() else []
         if extra and not self.has("extra_maps"):
@@ -130,7 +130,7 @@ class FinishedDataset:
 
 
 class DatasetVersion:
-    """Notices if a data set is no longer the one that was opened. Its manifests have the keys of all results."""
+    """Notices if a dataset is no longer the one that was opened. Its manifests have the keys of all results."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder

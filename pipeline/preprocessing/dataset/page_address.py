@@ -1,4 +1,4 @@
-"""Tells where the quality page of a data set is."""
+"""Tells where the quality page of a dataset is."""
 
 from pathlib import Path
 
@@ -14,7 +14,7 @@ def quality_page_hint(dataset: str) -> str:
 
 
 def is_quality_page_stale(dataset: str) -> bool:
-    """Returns whether there is a page that shows other clips or maps than the data set has."""
+    """Returns whether there is a page that shows other clips or maps than the dataset has."""
     lock = paths.DVC_YAML.with_suffix(".lock")
     locked = (dvc_lock.read_entry(lock, stage, dataset) for stage in ("quality", "quality_page"))
     return _page(dataset).is_file() and not all(entry and not dvc_lock.has_other_inputs(entry) for entry in locked)

@@ -1,4 +1,4 @@
-"""`vid2vid.open_dataset`: a finished data set for any PyTorch trainer.
+"""`vid2vid.open_dataset`: a finished dataset for any PyTorch trainer.
 
 It must not import `models`, because trainers have their own.
 """
@@ -25,7 +25,7 @@ def open_dataset(
 ) -> "WindowDataset":
     """Returns all windows of `frames` successive frames of a clip.
 
-    `dataset`: the name of a data set in the current folder, or its folder.
+    `dataset`: the name of a dataset in the current folder, or its folder.
     `maps`: the arrays to read, such as ["rgb", "label"]; None = all. "caption" adds the text of the clip.
     `step`: the distance between the first frames of two windows.
     """

@@ -1,4 +1,4 @@
-"""Limits a pretrained segmentation model to the classes that occur in a data set."""
+"""Limits a pretrained segmentation model to the classes that occur in a dataset."""
 
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""Scores the labels that a back-end has found against the true ones."""
+"""Scores the labels that a backend has found against the true ones."""
 
 import math
 from pathlib import Path

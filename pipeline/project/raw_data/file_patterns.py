@@ -137,7 +137,7 @@ def _find_twins_of_footage(videos: list[str]) -> tuple[set[str], dict[str, Seque
 
 def _guess_maps(footage: Sequences, files: list[str]) -> dict[str, Sequences]:
     """Finds maps by their usual names. Of several kinds of depth, one with exact values is called `depth`."""
-    # Stored data sets still search in each run, and must find no further files. So all arrays go by the name of .npy.
+    # Stored datasets still search in each run, and must find no further files. So all arrays go by the name of .npy.
     arrays = {f"{without_ending(file)}.npy": file for file in files if file.lower().endswith(EXACT_FILES)}
     others = (file for file in files if file.lower().endswith(".npy") or not file.lower().endswith(EXACT_FILES))
     file_of = arrays | {file: file for file in others}

@@ -1,4 +1,4 @@
-"""Finds out which folders of a data set have its frames, and which its label images.
+"""Finds out which folders of a dataset have its frames, and which its label images.
 
 Label images are known by their pixels: they consist of flat areas.
 Their frames are in the nearest folder with the same names or numbers.

@@ -206,7 +206,7 @@ def _files_except_maps(files: list[str], choices: Choices) -> list[str]:
 def _find_layout(
     path: Path, files: list[str], choices: Choices, *, needs_labels: bool, has_videos: bool
 ) -> tuple[KnownDataset | None, FolderLayout]:
-    """Returns the published data set that the folders belong to, if any, and their layout.
+    """Returns the published dataset that the folders belong to, if any, and their layout.
 
     Label images are preferred to outlines.
     """

@@ -1,4 +1,4 @@
-"""Recognizes the published data sets of known_datasets.yaml by their folders and the names of their frames."""
+"""Recognizes the published datasets of known_datasets.yaml by their folders and the names of their frames."""
 
 import re
 from collections.abc import Collection
@@ -14,7 +14,7 @@ from pipeline.project.raw_data.folder_layout import FolderLayout, common_pattern
 
 
 class KnownDataset(BaseModel):
-    """A published data set: a row of known_datasets.yaml."""
+    """A published dataset: a row of known_datasets.yaml."""
 
     model_config = ConfigDict(frozen=True, extra="forbid")
 
@@ -24,13 +24,13 @@ class KnownDataset(BaseModel):
     layouts: tuple[tuple[str, str], ...] = ()
     """The folder of the frames and that of the labels. They may be at any depth."""
     frame_names: str = ""
-    """A regular expression for the path of a frame, if other data sets have the same folders."""
+    """A regular expression for the path of a frame, if other datasets have the same folders."""
     telling_value: int | None = None
-    """Labels in any folders are of this data set if they have this grey value, and only classes of its palette."""
+    """Labels in any folders are of this dataset if they have this grey value, and only classes of its palette."""
     packing: params.Packing | None = None
     tracked: bool = False
     palette: str = ""
-    """Empty: a file of the data set names the classes, or else they are named by their ids."""
+    """Empty: a file of the dataset names the classes, or else they are named by their ids."""
     void: tuple[int, ...] = ()
     """Without a palette: the ids besides 255 that mean no label."""
     split: str = ""
@@ -48,7 +48,7 @@ def table() -> list[KnownDataset]:
 
 
 def find(files: list[str]) -> tuple[KnownDataset | None, FolderLayout]:
-    """Returns the data set that these files belong to, and its folders; or None and an empty layout."""
+    """Returns the dataset that these files belong to, and its folders; or None and an empty layout."""
     examples = {file.rpartition("/")[0]: file for file in filter_images(files)}  # folder -> one of its images
     for known in table():
         for frames, labels in known.layouts:

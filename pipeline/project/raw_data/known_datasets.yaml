@@ -1,4 +1,4 @@
-# How published data sets are read. The fields are those of `KnownDataset` in known_datasets.py. The first row that fits counts.
+# How published datasets are read. The fields are those of `KnownDataset` in known_datasets.py. The first row that fits counts.
 
 - name: KITTI-STEP
   document: github.com/google-research/deeplab2, g3doc/setup/kitti_step.md
@@ -80,7 +80,7 @@
   tracked: true
   palette: mots
 
-# Only a layout: the labels are those of any data set.
+# Only a layout: the labels are those of any dataset.
 - name: imaginaire
   document: github.com/NVlabs/imaginaire, projects/vid2vid/README.md
   layouts: [[images, seg_maps]]

@@ -1,4 +1,4 @@
-"""Chooses the packing and the palette with which all label images of a data set can be read."""
+"""Chooses the packing and the palette with which all label images of a dataset can be read."""
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
@@ -33,7 +33,7 @@ TO_NAME = (
 
 @dataclass(frozen=True)
 class LabelReading:
-    """A way to read the label images of a data set."""
+    """A way to read the label images of a dataset."""
 
     palette: Palette
     packing: params.Packing

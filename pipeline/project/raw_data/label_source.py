@@ -131,7 +131,7 @@ def with_label_images(
 def _choose_reading(
     survey: LabelSurvey, named: str, packing: params.Packing | None, known: KnownDataset | None
 ) -> tuple[LabelReading, KnownDataset | None]:
-    """Returns how to read the labels, and the published data set that they fit, if any.
+    """Returns how to read the labels, and the published dataset that they fit, if any.
 
     `named`: a built-in palette, or a file with the classes.
     """

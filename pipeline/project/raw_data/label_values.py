@@ -19,7 +19,7 @@ from pipeline.project import machine
 from pipeline.runtime.progress import track
 
 DIVISORS = (10_000, 1000, 256, 100)
-"""Data sets store class * divisor + number with these."""
+"""Datasets store class * divisor + number with these."""
 MANY_FILES = 200
 """With more, the progress is shown."""
 SMALL_IDS = 64
@@ -33,7 +33,7 @@ Value = tuple[int, ...]
 
 @dataclass
 class LabelSurvey:
-    """The values that occur in the label images of a data set."""
+    """The values that occur in the label images of a dataset."""
 
     values: set[Value] = field(default_factory=set)
     examples: list[Path] = field(default_factory=list)

@@ -1,4 +1,4 @@
-"""Chooses the split of each sequence of a new data set, and writes it to data/NAME.sequences.csv."""
+"""Chooses the split of each sequence of a new dataset, and writes it to data/NAME.sequences.csv."""
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import asdict, dataclass, replace

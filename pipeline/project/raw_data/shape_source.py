@@ -61,7 +61,7 @@ def _has_outlines(path: Path) -> bool:
 def with_shapes(
     name: str, source: params.Frames, files: list[str], frames: list[list[str]], palette: str
 ) -> params.Frames:
-    """Writes the palette of the data set, unless `palette` names one. `frames`: those of each sequence that is used."""
+    """Writes the palette of the dataset, unless `palette` names one. `frames`: those of each sequence that is used."""
     root, locations = Path(source.path), shapes.find_locations(source, files)
     used = [frame for own in frames for frame in own if frame in locations]
     if source.shapes == "yolo" and shape_files.have_confidence_and_track(

@@ -26,7 +26,7 @@ SCORES = {"test": {"frames": 4}, "vid2vid": {"resnet_distance": 0.71234, "psnr":
 
 @pytest.fixture
 def shared(project, monkeypatch) -> Path:
-    """The exported model of the data set `smoke`."""
+    """The exported model of the dataset `smoke`."""
     clips = MappedClips(paths.stage("smoke", "clips").parent, {"labels"})
     clips.add("learned", "train", 30)
     clips.add("drive", "test", 4)

@@ -1,4 +1,4 @@
-"""The stage `captions`, from `new --caption` to the exports, with a back-end that counts its frames."""
+"""The stage `captions`, from `new --caption` to the exports, with a backend that counts its frames."""
 
 import base64
 import json

@@ -17,7 +17,7 @@ from tests.support.settings import PATH, changed
 
 
 def key(stage: str, changes: dict[str, Any]) -> str:
-    """Returns the key of a stage of the data set `smoke`."""
+    """Returns the key of a stage of the dataset `smoke`."""
     all_params = changed({f"datasets.smoke.{name}": value for name, value in changes.items()})
     return job_maker(STAGES[stage], "smoke", all_params, Store(PATH.parent))("*", {}, {}).key
 
@@ -93,7 +93,7 @@ def test_a_project_keeps_results_of_an_older_version_until_it_is_updated(tmp_pat
 
 
 def test_finished_results_keep_their_device(project, monkeypatch):
-    """`vid2vid new` lets all data sets use a GPU, if there is one."""
+    """`vid2vid new` lets all datasets use a GPU, if there is one."""
     shutil.copy(PATH, paths.PARAMS)
     monkeypatch.setattr(machine, "count_gpus", lambda: 1)
     store = Store(project)

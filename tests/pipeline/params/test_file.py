@@ -98,7 +98,7 @@ def test_unknown_data_set_raises():
 
 
 def test_examples_are_those_of_the_catalog():
-    all_params = changed({"datasets.camvid.source": "of a data set with the same name"})
+    all_params = changed({"datasets.camvid.source": "of a dataset with the same name"})
     assert all_params.example("camvid").source.kind == "frames"
 
 

@@ -1,4 +1,4 @@
-"""Further maps, from their back-ends to data sets and models."""
+"""Further maps, from their backends to datasets and models."""
 
 import shutil
 from pathlib import Path

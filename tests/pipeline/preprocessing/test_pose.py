@@ -1,4 +1,4 @@
-"""Runs the stage with the back-end `given`."""
+"""Runs the stage with the backend `given`."""
 
 import numpy as np
 import pytest

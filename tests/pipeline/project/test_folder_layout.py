@@ -1,4 +1,4 @@
-"""Data sets as they are unpacked: `vid2vid new`, then the frames and labels that the stage `clips` would store."""
+"""Datasets as they are unpacked: `vid2vid new`, then the frames and labels that the stage `clips` would store."""
 
 import re
 from functools import partial

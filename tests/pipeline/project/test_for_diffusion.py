@@ -1,4 +1,4 @@
-"""`new --for diffusion`, and data sets whose frames are stored as video."""
+"""`new --for diffusion`, and datasets whose frames are stored as video."""
 
 import re
 import shlex

@@ -1,4 +1,4 @@
-"""Published data sets keep their splits, classes and objects.
+"""Published datasets keep their splits, classes and objects.
 
 Folders, file names, packings and the shapes of the frames follow the documents in known_datasets.yaml.
 The pictures are small.

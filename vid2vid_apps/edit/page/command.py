@@ -40,7 +40,7 @@ from vid2vid_apps.edit.page.server import Page
 
 @outputs.clean_up_on_signals()
 def run(footage: str, port: int | None, browser: bool) -> None:
-    """Serves the page. `footage` is a video, a folder of frames, or the name of a data set."""
+    """Serves the page. `footage` is a video, a folder of frames, or the name of a dataset."""
     listener = local_page.listen(port)
     dataset = find_or_add(footage)
     with TemporaryDirectory(prefix="vid2vid-") as folder:
@@ -48,7 +48,7 @@ def run(footage: str, port: int | None, browser: bool) -> None:
 
 
 def find_or_add(footage: str) -> str:
-    """Returns the name of the data set. A video that has been edited before keeps its own."""
+    """Returns the name of the dataset. A video that has been edited before keeps its own."""
     datasets = load(paths.PARAMS).datasets() if paths.PARAMS.exists() else []
     if footage in datasets:
         return footage
@@ -56,7 +56,7 @@ def find_or_add(footage: str) -> str:
     if not path.exists():
         raise InputError(f"{footage} is neither a video nor a dataset of this project{did_you_mean(footage, datasets)}")
     for name in datasets:
-        with suppress(InputError):  # an error in another data set does not matter
+        with suppress(InputError):  # an error in another dataset does not matter
             source = load(paths.PARAMS).entry(name).source
             if isinstance(source, params.Edit) and source.keys and paths.raw(source.path).resolve() == path.resolve():
                 return name
@@ -77,7 +77,7 @@ def find_or_add(footage: str) -> str:
 
 
 def application(dataset: str, folder: Path) -> Starlette:
-    """Returns the web application that edits a data set. `folder` is for temporary files."""
+    """Returns the web application that edits a dataset. `folder` is for temporary files."""
     all_params = load(paths.PARAMS)
     source, machine = all_params.entry(dataset).source, all_params.machine
     if not isinstance(source, params.Edit) or not source.keys:

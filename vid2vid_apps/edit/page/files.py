@@ -55,7 +55,7 @@ class FileChanges:
 class Files:
     """Reads the files of an edit, and changes them in steps that can be undone.
 
-    `set_source` writes some settings of the data set's source to params.yaml.
+    `set_source` writes some settings of the dataset's source to params.yaml.
     """
 
     def __init__(self, dataset: str, recording: Recording, set_source: Callable[[dict[str, Any]], None]) -> None:

@@ -158,7 +158,7 @@ class PersonCutter:
     def stabilize(self, t: int, image: np.ndarray, behind: np.ndarray) -> np.ndarray:
         """Returns a stabilized frame. Its border is repeated, so that cut-off legs go on.
 
-        Older data sets show `behind` there.
+        Older datasets show `behind` there.
         """
         return cv2.warpPerspective(
             image, self.seen[t].homography, self.size, flags=cv2.INTER_CUBIC, borderMode=cv2.BORDER_REPLICATE

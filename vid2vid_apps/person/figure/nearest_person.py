@@ -1,4 +1,4 @@
-"""How data sets of 0.2.0 to 0.4.0 find their person: `source.same_person: false`.
+"""How datasets of 0.2.0 to 0.4.0 find their person: `source.same_person: false`.
 
 Their trainings depend on these exact results.
 """

@@ -167,7 +167,7 @@ class MaskTrack:
 def start_tracker(rgb: Picture, pixels: Bool[np.ndarray, "h w"], device: str) -> Any:
     """Returns a `MaskTracker` for the object at these pixels.
 
-    Its module is imported by its name, like a back-end. So PyTorch and the device only count in the keys of data sets
+    Its module is imported by its name, like a backend. So PyTorch and the device only count in the keys of datasets
     with things.
     """
     return import_module(TRACKER).MaskTracker(rgb, pixels, device)

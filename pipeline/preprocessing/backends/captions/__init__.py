@@ -1,4 +1,4 @@
-"""Back-ends for `captions`. `build` returns a `Describe`."""
+"""Backends for `captions`. `build` returns a `Describe`."""
 
 from collections.abc import Callable
 

@@ -1,4 +1,4 @@
-"""Back-ends for edges. `build` returns a `Draw` for any kind of video, or a `LandmarkDetector` for faces."""
+"""Backends for edges. `build` returns a `Draw` for any kind of video, or a `LandmarkDetector` for faces."""
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass

@@ -1,4 +1,4 @@
-"""Back-ends for `extra_maps`. `build` returns a `Find`. A built-in one may return the maps of the whole clip instead.
+"""Backends for `extra_maps`. `build` returns a `Find`. A built-in one may return the maps of the whole clip instead.
 
 Maps are uint8, uint16, float16 or float32, and are stored as they are. NaN means unknown.
 """

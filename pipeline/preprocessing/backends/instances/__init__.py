@@ -1,4 +1,4 @@
-"""Back-ends that find the objects in each frame. `build` returns a `Find`."""
+"""Backends that find the objects in each frame. `build` returns a `Find`."""
 
 from collections.abc import Callable
 from dataclasses import dataclass

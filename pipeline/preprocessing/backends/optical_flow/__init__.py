@@ -1,4 +1,4 @@
-"""Back-ends for optical flow. `build` returns a `Measure`, or a `KnownMotion` if the raw data include the flow."""
+"""Backends for optical flow. `build` returns a `Measure`, or a `KnownMotion` if the raw data include the flow."""
 
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass

@@ -1,4 +1,4 @@
-"""Shared by the back-ends that use a neural network."""
+"""Shared by the backends that use a neural network."""
 
 import math
 from collections.abc import Callable

@@ -1,4 +1,4 @@
-"""Back-ends that find the people in each frame. `build` returns `Poses`."""
+"""Backends that find the people in each frame. `build` returns `Poses`."""
 
 from collections.abc import Callable
 from dataclasses import dataclass

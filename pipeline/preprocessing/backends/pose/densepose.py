@@ -28,7 +28,7 @@ def build(
     min_score: Fraction = 0.7,
     shortest_side: Pixels = 800,
 ) -> Poses:
-    """Loads DensePose, and returns a back-end that finds body surfaces.
+    """Loads DensePose, and returns a backend that finds body surfaces.
 
     `network`: the name in DensePose's model zoo, without densepose_rcnn_.
 

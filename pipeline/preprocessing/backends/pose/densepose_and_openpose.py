@@ -23,7 +23,7 @@ def build(
     face: bool = True,
     hands: bool = True,
 ) -> Poses:
-    """Returns a back-end that runs both networks, and matches their people.
+    """Returns a backend that runs both networks, and matches their people.
 
     The options are those of densepose.py (up to `shortest_side`) and openpose.py.
     """

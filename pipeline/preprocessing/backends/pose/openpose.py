@@ -14,7 +14,7 @@ from pipeline.weights import load_once, path_of
 
 
 def build(folder_weights: str, net_resolution: str = "-1x368", face: bool = True, hands: bool = True) -> Poses:
-    """Starts OpenPose, and returns a back-end that finds keypoints.
+    """Starts OpenPose, and returns a backend that finds keypoints.
 
     `folder_weights`: the folder `models` of OpenPose.
 

@@ -16,7 +16,7 @@ MACHINE_IN_KEY = True
 def build(
     weights: str, device: str, min_score: Fraction = 0.7, min_point_score: float = 0.0, shortest_side: Pixels = 800
 ) -> Poses:
-    """Loads Keypoint R-CNN, and returns a back-end that finds keypoints.
+    """Loads Keypoint R-CNN, and returns a backend that finds keypoints.
 
     `min_score`: people with a lower score are ignored. `min_point_score`: points with a lower logit are missing.
 

@@ -1,4 +1,4 @@
-"""Back-ends that label each pixel. `build` returns `Labels`."""
+"""Backends that label each pixel. `build` returns `Labels`."""
 
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -20,7 +20,7 @@ def build(
     precision: Literal["float32", "bfloat16"] = "float32",
     light_lines: bool = False,
 ) -> Labels:
-    """Loads the trained network, and returns a back-end that labels frames with it.
+    """Loads the trained network, and returns a backend that labels frames with it.
 
     `light_lines`: add a class for road markings, poles and other thin, light structures, except on cars, people and
     other objects.

@@ -49,7 +49,7 @@ ENDINGS = {"keypoints": (".txt",), "irises": (".txt",), "openpose": (".json",)}
 """Extensions of files that are not images."""
 
 SETTINGS = "vid2vid.yaml"
-"""A file beside the folders, with the settings that read an exported data set as it was."""
+"""A file beside the folders, with the settings that read an exported dataset as it was."""
 
 
 def find_sequences(source: params.Paired, files: list[str]) -> list[SourceSequence]:

@@ -119,7 +119,7 @@ def _keep_usable_frames(
 
 @dataclass(frozen=True)
 class VideoReader:
-    """Reads some frames of a video, at the frame rate of the data set."""
+    """Reads some frames of a video, at the frame rate of the dataset."""
 
     path: Path
     frames_per_second: float | None

@@ -1,4 +1,4 @@
-"""`python -m pipeline synthesize`, with maps from a data set or from plain files."""
+"""`python -m pipeline synthesize`, with maps from a dataset or from plain files."""
 
 import sys
 from pathlib import Path
@@ -29,7 +29,7 @@ FILES = ("--maps", "plain", "--frames-per-second", "12.5")
 
 @pytest.fixture
 def street(project) -> Street:
-    """The data set `mine`, with a copy of its maps as plain files in `plain`."""
+    """The dataset `mine`, with a copy of its maps as plain files in `plain`."""
     street = Street(project / "data" / "mine", FRAMES)
     Path("params.yaml").write_text(PARAMS_TEXT)
     new_dataset.add(
@@ -135,7 +135,7 @@ def test_bad_input_raises_an_error_and_leaves_no_files(street, monkeypatch, opti
     Path("small").mkdir()
     Image.new("RGB", (9, 9)).save("small/0.png")
     Path("raw").mkdir()
-    Path("raw/drive.mp4").write_text("footage of the data set")
+    Path("raw/drive.mp4").write_text("footage of the dataset")
     change_params(paths.PARAMS, {"datasets": {"mine": {"source": {"path": "raw"}}}})
     raw_files.run("mine", Path("raw"))
     before = sorted(Path().rglob("*"))

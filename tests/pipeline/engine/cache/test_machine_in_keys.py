@@ -1,6 +1,6 @@
 """Stages and backends declare whether the device and the number of threads count in their cache keys.
 
-machine_in_keys.csv says how it is in release 0.4.0, for every stage, source, back-end and application.
+machine_in_keys.csv says how it is in release 0.4.0, for every stage, source, backend and application.
 Add rows, but change none.
 """
 

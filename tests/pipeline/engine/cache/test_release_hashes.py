@@ -1,4 +1,4 @@
-"""The versions of back-ends."""
+"""The versions of backends."""
 
 import pytest
 

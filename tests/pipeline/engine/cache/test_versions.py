@@ -50,7 +50,7 @@ def other_edges():
 
 @pytest.fixture
 def pulled_map():
-    """A map that is in dvc.lock, but whose back-end and store are not here."""
+    """A map that is in dvc.lock, but whose backend and store are not here."""
     Path("heat.py").write_text("def build(gain=1):\n    return lambda rgb: rgb[..., :1] * gain\n")
     paths.DVC_YAML.unlink()  # it is older than the stage
     change(extra_maps={"heat": {"backend": "heat.py"}})

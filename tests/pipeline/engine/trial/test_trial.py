@@ -43,7 +43,7 @@ def few_timed_steps(monkeypatch):
 
 
 def add_video(frames, machine=IN_PROCESS, **sections):
-    """Adds the data set x: one video, whose last 8 frames are for testing."""
+    """Adds the dataset x: one video, whose last 8 frames are for testing."""
     video.write_mp4(Path("raw.mp4"), frames, "15/1", 18)
     source = {"kind": "videos", "path": "raw.mp4", "test_videos": [], "test_frames": 8, "scene_threshold": 3.0}
     paths.PARAMS.write_text(PARAMS_TEXT)

@@ -1,4 +1,4 @@
-"""Real worker processes, with a back-end that misbehaves."""
+"""Real worker processes, with a backend that misbehaves."""
 
 from pathlib import Path
 from unittest.mock import Mock

@@ -1,4 +1,4 @@
-"""The back-end `transformers` for captions, and the tidying of what any model answers."""
+"""The backend `transformers` for captions, and the tidying of what any model answers."""
 
 import numpy as np
 import pytest

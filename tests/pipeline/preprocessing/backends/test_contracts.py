@@ -1,4 +1,4 @@
-"""Every back-end returns maps of the right shape, type and range, and the same bytes in a second run."""
+"""Every backend returns maps of the right shape, type and range, and the same bytes in a second run."""
 
 from collections.abc import Callable
 from importlib.util import find_spec
@@ -26,7 +26,7 @@ LENGTH, SIZE = 3, (33, 47)
 
 
 def of(modality: str) -> list[Any]:
-    """Lists the back-ends. Those that need detectron2 are skipped if it is not installed."""
+    """Lists the backends. Those that need detectron2 are skipped if it is not installed."""
     cases = []
     for name in sorted(file.stem for file in (backends.FOLDER / modality).glob("[!_]*.py")):
         needs_it = "detectron2" in name or "densepose" in name

@@ -1,4 +1,4 @@
-"""The back-ends with detectron2 and DensePose, with fake libraries, and the formats of their weights."""
+"""The backends with detectron2 and DensePose, with fake libraries, and the formats of their weights."""
 
 import pickle
 from collections import OrderedDict

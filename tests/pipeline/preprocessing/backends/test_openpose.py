@@ -1,4 +1,4 @@
-"""The back-end openpose, with a fake library that returns real output."""
+"""The backend openpose, with a fake library that returns real output."""
 
 import json
 

@@ -1,4 +1,4 @@
-"""Back-ends that are files of a project."""
+"""Backends that are files of a project."""
 
 import json
 from pathlib import Path
@@ -41,7 +41,7 @@ BUILT = {
         "Poses(lambda rgb: [[Person(np.full((137, 3), n, np.float32), None, 1.0)] for _ in rgb], True, False)",
     ),
 }
-"""The array that each kind stores, and a back-end that fills it with `n`."""
+"""The array that each kind stores, and a backend that fills it with `n`."""
 WRONG = {
     "edges": (", 1)", ", 3)", "uint8 (32, 64, 3)"),
     "optical_flow": ("float32", "float64", "float64 (2, 32, 64, 2)"),

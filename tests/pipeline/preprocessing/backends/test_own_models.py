@@ -1,4 +1,4 @@
-"""A back-end whose code has a package `models`, as vid2vid has."""
+"""A backend whose code has a package `models`, as vid2vid has."""
 
 import sys
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""The back-ends give the same results as torchvision with its published weights."""
+"""The backends give the same results as torchvision with its published weights."""
 
 from pathlib import Path
 

@@ -169,7 +169,7 @@ def test_rolling_credits_are_left_out():
         cv2.putText(page, "Camera   Anna Example", (20, y), cv2.FONT_HERSHEY_SIMPLEX, 0.55, (255, 255, 255))
     frames = [*(cv2.resize(rgb, (256, 144)) for rgb in scene(2, 40, 1)), *(page[t : t + 144] for t in range(20))]
     assert trimming.find(frames, finds_credits=True).kept.tolist() == [True] * 40 + [False] * 20
-    assert trimming.find(frames).kept.all(), "stored data sets keep their clips"
+    assert trimming.find(frames).kept.all(), "stored datasets keep their clips"
 
 
 @pytest.mark.slow
