@@ -64,8 +64,11 @@ nav:
       - docs/reference/exports.md
       - docs/reference/edit-limits.md
       - docs/reference/glossary.md
-  - Project:
+  - Results:
       - docs/results.md
+      - docs/application-results.md
+      - docs/speed-and-cost.md
+  - Project:
       - docs/support.md
       - docs/decisions.md
       - CONTRIBUTING.md

@@ -25,7 +25,7 @@ COMPUTING_SECONDS = 1500  # these tests get only the processor time that the bro
 pytestmark = pytest.mark.timeout(COMPUTING_SECONDS)
 
 LARGEST = 24
-"""Gigabytes, as in docs/results.md. CUDA and cuDNN need 10 to 20 % more."""
+"""Gigabytes, as in docs/speed-and-cost.md. CUDA and cuDNN need 10 to 20 % more."""
 WITH_VALUES = ("stages", "resumed", "custom", "mistakes")
 LARGE = {
     "large cityscapes segmentation_model segmentation optical_flow synthesize evaluate": 19,

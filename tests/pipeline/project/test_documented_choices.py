@@ -13,6 +13,7 @@ from tests.support.raw_folder import write
 
 pytestmark = pytest.mark.slow
 RESULTS = Path(__file__).parents[3] / "docs/results.md"
+OTHER_PAGES = {"Places": RESULTS.with_name("application-results.md")}
 SMALL, LARGE = (208, 120), (848, 480)
 NOT_TRAINING = {"source", "synthesize", "evaluate", "tables", "quality_page"}
 
@@ -74,7 +75,7 @@ def test_new_writes_the_settings_of_a_figure(section, row, monkeypatch):
     monkeypatch.setattr("pipeline.project.add_dataset.print_next_steps", lambda *_, **__: None)
     monkeypatch.setattr("pipeline.project.pair_checks.alignment_warnings", lambda _: [])
     monkeypatch.setattr("pipeline.project.resolution.face_crop_size", lambda *_: (480, 480))
-    assert row in RESULTS.read_text().partition(f"# {section}\n")[2].partition("\n## ")[0]
+    assert row in OTHER_PAGES.get(section, RESULTS).read_text().partition(f"# {section}\n")[2].partition("\n## ")[0]
     write_footage, size, options, pinned = FIGURES[section, row]
     write_footage(scene(size))
     settings = new(f"{options} --quick").model_dump(mode="json", exclude_defaults=True, exclude=NOT_TRAINING)
