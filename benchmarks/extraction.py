@@ -113,7 +113,7 @@ def optical_flow(data: Path) -> Iterator[list[str]]:
 def errors(scenes: list[list[Pair]], measure: Measure | None, scale: float) -> list[str]:
     """The mean error in each scene, as cells of the table.
 
-    `measure` is a backend; None = no motion. `scale`: enlarges the frames.
+    `measure` is a backend; None = no motion. `scale`: upscales the frames.
     """
 
     def error(pair: Pair) -> float:

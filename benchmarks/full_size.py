@@ -1,6 +1,6 @@
 """What Cityscapes costs at 2048x1024: disk space and CPU time of a frame.
 
-The frames are those of CamVid, enlarged.
+The frames are those of CamVid, upscaled.
 Each checkout uses the flow settings of its own entry `cityscapes`, with DIS as the network.
 """
 

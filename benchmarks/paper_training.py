@@ -108,7 +108,7 @@ class Street(RealClip):
         return cv2.resize(super().rgb(t), self.size, interpolation=cv2.INTER_AREA)
 
     def maps(self) -> dict[str, np.ndarray]:
-        """Also has the first frames, which are not scored."""
+        """Returns the maps of all frames, including the first, which are not scored."""
         step, stored = WIDTH // self.size[0], Maps.of_clip(NAME, self.name).read(range(TEST_FRAMES))
         return {name: x[:, step // 2 :: step, step // 2 :: step] for name, x in stored.items()}
 

@@ -17,7 +17,7 @@ from pipeline.runtime.progress import notice
 
 
 def with_request(stage: str | None, targets: list[Target], time: datetime | None = None) -> Params:
-    """Returns the settings with which a run of these targets computes the stage again, if one is given."""
+    """Returns the settings with which a run of these targets recomputes the stage, if one is given."""
     all_params, dataset = load(paths.PARAMS), targets[0].dataset
     if not stage:
         return all_params

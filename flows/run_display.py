@@ -103,7 +103,7 @@ class RunDisplay(logging.Handler):
             self.show(Artifacts.show_training, name, training, at_once=True)
 
     def finish(self, state: State[Any] | None = None) -> None:
-        """Sends the last updates and this state. If the server is away, the thread goes on trying, and this returns."""
+        """Sends the last updates and this state. If the server is away, the thread keeps trying, and this returns."""
         log.LOGGER.removeHandler(self)
         for name in list(self.trainings):
             self.end_training(name)
@@ -155,7 +155,7 @@ class RunDisplay(logging.Handler):
 
     @contextmanager
     def _skipping_refused(self) -> Iterator[None]:
-        """Goes on after an update that can never succeed, such as one of a run that somebody has deleted."""
+        """Continues after an update that can never succeed, such as one of a run that somebody has deleted."""
         try:
             yield
         except Exception as error:

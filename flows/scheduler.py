@@ -43,7 +43,7 @@ class StageEnding(NamedTuple):
 
 class Scheduler:
     def __init__(self, prepared: PreparedRun, server: str = "", deployment: "RunDisplay | None" = None) -> None:
-        """`server`: the address of a Prefect server that shows the stages, as parts of the run of a `deployment`."""
+        """Prepares the stages. The Prefect `server` at this address shows them, within the run of a `deployment`."""
         self._prepared, self._params, self._server, self._deployment = prepared, prepared.all_params, server, deployment
         self._cancelled = deployment.cancelled if deployment else Event()
         self._endings = {step.target: StageEnding("cancelled") for step in prepared.steps}

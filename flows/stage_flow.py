@@ -74,7 +74,7 @@ class JobGroup:
     outcomes: dict[str, Outcome] = field(default_factory=dict)
 
     def final_state(self) -> State[Any]:
-        """Unusable footage does not fail a task run, because the stage may go on without it."""
+        """Unusable footage does not fail a task run, because the stage may continue without it."""
         failed = [outcome for outcome in self.outcomes.values() if outcome.state == "failed"]
         message = "\n".join(map(str, failed)) or f"{len(self.names)} computed"
         if all(outcome.is_bad_footage for outcome in failed):
@@ -126,7 +126,7 @@ class StageDisplay(RunDisplay, Observer):
                 display.end_training(self._title_of_job(outcome.name))
 
     def finish(self, state: State[Any] | None = None) -> None:
-        """Also gives this state to the unfinished clips, which would otherwise stay Running."""
+        """Ends the run and its unfinished clips with this state. The clips would otherwise stay Running."""
         if state:
             for group in {group.key: group for group in self._group_of.values()}.values():
                 self._updates.append(partial(self._end_unfinished, group, state))

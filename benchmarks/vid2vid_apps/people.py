@@ -1,6 +1,6 @@
 """Scores models of a person at the size of their footage, in the whole frame and in the person's box.
 
-Small frames are enlarged. A cut-out person is compared with the steadied footage.
+Small frames are upscaled. A cut-out person is compared with the steadied footage.
 Give datasets of one video, after `synthesize`.
 """
 

@@ -1,4 +1,4 @@
-"""How good the full-size films of places are, beside the enlarged frames of their generators.
+"""How good the full-size films of places are, beside the upscaled frames of their generators.
 
 DATASET is trained, and has `clips.full_size`. The last frames of a training show the place of the test, so the
 references come from its first half alone, unless `--all-references` is given.
@@ -118,7 +118,7 @@ def cloud_of(features: Sequence[Features]) -> FeatureCloud:
 def long_film(name: str, seconds: int) -> Iterator[list[str]]:
     """Yields a row for the first, the third and the last second.
 
-    The references are enlarged to the size of the paper.
+    The references are upscaled to the size of the paper.
     """
     references, inputs, real = of_dataset(name)
     references = replace(

@@ -57,7 +57,7 @@ def soft(mask: np.ndarray) -> np.ndarray:
 def pasted(
     background: Case, thing: Case, path: Callable[[int], tuple[float, float]], *, scale: float, size: tuple[int, int]
 ) -> Case:
-    """`path` gives the thing's centre in each frame, in fractions of the width and height."""
+    """Pastes the thing onto the background. `path` gives its centre in each frame, in fractions of the size."""
     frames, masks = [], []
     for t in range(MADE_FRAMES):
         centre = np.argwhere(thing.masks[t]).mean(axis=0)[::-1]
@@ -123,7 +123,7 @@ def boundary_score(found: np.ndarray, true: np.ndarray) -> float:
 
 
 def followed(case: Case) -> tuple[MaskTrack, float]:
-    """Also returns the seconds for each frame."""
+    """Tracks the marked object. Returns its masks, and the seconds per frame."""
     shot = Shot(range(len(case.frames)), lambda frames: case.frames[frames.start : frames.stop])
     outlines = MaskTrack({case.marked: case.masks[case.marked] * np.uint8(255)}, shot)
     start = process_time()

@@ -1,4 +1,4 @@
-"""Lets a machine without the footage go on from the clips, as after `dvc pull`, or if a drive is not mounted.
+"""Lets a machine without the footage continue from the clips, as after `dvc pull`, or if a drive is not mounted.
 
 The keys of `clips` need the raw files, so its output is kept if dvc.lock has the current settings.
 """

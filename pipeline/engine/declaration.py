@@ -58,7 +58,7 @@ class Stage:
 
     # When it runs
     version: int = 1
-    """Raise it when a change of the code changes results, so that they are computed again. It is part of their keys."""
+    """Raise it when a change of the code changes results, so that they are recomputed. It is part of their keys."""
     only_for: tuple[tuple[int, Application], ...] = ()
     """Versions that have changed only the results of one application. Other datasets skip them."""
     is_used: Callable[[params.Entry, str], bool] | None = None

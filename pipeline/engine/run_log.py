@@ -27,7 +27,7 @@ class RunLog(logging.Handler):
     """Keeps records in memory until `begin`, so that a run with nothing to do writes no file."""
 
     def __init__(self, path: Path, header: Callable[[], list[str]]) -> None:
-        """`header` returns the first lines. It is not called if the file exists: the stages of DVC share one."""
+        """Prepares a log that starts with the lines of `header`, unless the file exists: DVC's stages share one."""
         super().__init__()
         self.path, self.has_begun = path, False
         self._header, self._start = header, time.time()

@@ -2,7 +2,7 @@
 
 The caption of VIDEO.mp4 is in VIDEO.txt, or else in a table, which may have one for each scene: see video_tables.py.
 
-The stage `clips` collects them outside of all keys, so an edit computes nothing again. The stage `captions` has those
+The stage `clips` collects them outside of all keys, so an edit recomputes nothing. The stage `captions` has those
 of a model for the other clips.
 """
 

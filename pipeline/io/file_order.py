@@ -169,7 +169,7 @@ def _first_change(a: SortKey, b: SortKey) -> int:
 def _continues_in_time(names: list[Tokens], t: int, place: int) -> bool:
     """Returns whether frame t follows the one before it in time, although the token at `place` changes.
 
-    That token stands before the number of the frame. Either the number of the frame goes on, or it is a field of the
+    That token stands before the number of the frame. Either the number of the frame continues, or it is a field of the
     time that was full, such as 59 seconds or 967 milliseconds.
     """
     before, now = names[t - 1], names[t]

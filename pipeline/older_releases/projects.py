@@ -1,4 +1,4 @@
-"""Mends the store of projects of releases up to 0.3.0, and warns of their blurs."""
+"""Fixes the store of projects of releases up to 0.3.0, and warns of their blurs."""
 
 import logging
 import uuid

@@ -29,7 +29,7 @@ INNER_UPPER_LIP, INNER_LOWER_LIP = [61, 62, 63], [65, 66, 67]
 """Clockwise around the mouth, so the two run in opposite directions."""
 MIDDLE_OF_MOUTH = [62, 66]
 GRID = 48
-"""Flows are computed at this size, and enlarged."""
+"""Flows are computed at this size, and upscaled."""
 MASKS = 6
 """The face with the forehead, the lips, the inside of the mouth, the eyes; then soft regions around the mouth and
 around the eyes."""

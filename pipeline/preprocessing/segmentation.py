@@ -24,7 +24,7 @@ from pipeline.vision.label_votes import Label, steady_labels
 def run_clip(clips: Path, segmentation_model: Path, p: params.Segmentation, context: StageContext) -> None:
     """Writes `segmentation.zip` with `label`, the class id of each pixel. The attribute `palette` has the classes.
 
-    Where true labels are kept, `predicted.zip` has what the backend has found, for the scores.
+    Where the ground truth is kept, `predicted.zip` has what the backend has predicted, for the scores.
     """
     p = _source_maps.settings_for_clip(p, clips)
     labels: Labels = backends.load(p, clips=clips, segmentation_model=segmentation_model, device=context.device)

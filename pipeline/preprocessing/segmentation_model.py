@@ -1,6 +1,6 @@
 """clips -> segmentation_model: the network that labels the pixels of frames.
 
-It is trained on the true labels of the training clips, or on regions of the scene that are found without labels. Or it
+It is trained on the ground truth of the training clips, or on regions of the scene that are found without labels. Or it
 is a finished network, limited to the classes that occur.
 """
 

@@ -192,7 +192,7 @@ def _budget_and_choices(task: Task, choices: Choices, *, quick: bool, is_plain: 
 def _count_cuts(footage: dict[str, Footage], sequences: list[SourceSequence], *, estimate: bool) -> int:
     if estimate:
         return footage_sample.estimate_cuts([*footage.values()])
-    after_gaps = sum(len(frames_after_gaps([*sequence.files])) for sequence in sequences)  # the same scene goes on
+    after_gaps = sum(len(frames_after_gaps([*sequence.files])) for sequence in sequences)  # the same scene continues
     return sum(len(opened.shots) for opened in footage.values()) - after_gaps
 
 
@@ -238,7 +238,7 @@ def _choose_resolution(
     budget: Budget,
     choices: Choices,
 ) -> Resolution:
-    """`size`: the usual width and height of the footage."""
+    """Chooses the resolution of the clips. `size`: the usual width and height of the footage."""
     width, height = size
     low = resolution.frame_size(1.0 if task.crops_face else width / height, min(budget.pixels, width * height))
     if choices.keeps_all:

@@ -294,7 +294,7 @@ def _insert(name: str, entry: CommentedMap, *, is_copy: bool = False) -> None:
 
 
 def _add_training_defaults(entry: CommentedMap, train: params.Train) -> None:
-    """Adds the settings that only new datasets get, because they would train stored ones again."""
+    """Adds the settings that only new datasets get, because they would retrain stored ones."""
     entry["train"].setdefault("initial_channels", "by_name")
     if not train.checkpoints.keep:
         checkpoints = CommentedMap(every=max(1, int(float(f"{train.total_steps / CHECKPOINTS:.2g}"))), keep=CHECKPOINTS)

@@ -25,7 +25,7 @@ Lines = Iterator[tuple[str, str]]
 
 
 def group_lines(entry: params.Entry, paths: Sequence[str], *, is_guessed: bool) -> Lines:
-    """`paths`: those of the sequences that are used. `is_guessed`: the user has named no pattern."""
+    """Describes the groups of the used sequences, given by `paths`. `is_guessed`: the user has named no pattern."""
     source = entry.source
     if not isinstance(source, params.Frames | params.VideoFiles) or not source.group_by:
         return

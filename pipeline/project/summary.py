@@ -186,7 +186,7 @@ def _extra_map_lines(entry: params.Entry) -> Lines:
 
 
 def _caption_lines(entry: params.Entry, missing: int, machine: params.Machine) -> Lines:
-    """`missing`: the number of clips without a caption."""
+    """Describes where captions come from. `missing`: the number of clips without a caption."""
     clips = with_unit(missing, "clip")
     if entry.captions.backend:
         yield "captions", f"for {clips} without one, by {entry.captions.model_name.partition('@')[0]}"

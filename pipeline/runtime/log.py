@@ -33,7 +33,7 @@ _stage = ContextVar("stage", default="")
 
 
 class _Stderr:
-    """Standard error. If the terminal or pipe was closed, the work goes on without output."""
+    """Standard error. If the terminal or pipe was closed, work continues without output."""
 
     def write(self, text: str) -> None:
         with suppress(OSError):
@@ -97,7 +97,7 @@ class _LoggedWarnings:
 
 
 class _TerminalHandler(logging.Handler):
-    """Prints only the message, above any bars. If the terminal or pipe was closed, the work goes on without output."""
+    """Prints only the message, above any bars. If the terminal or pipe was closed, work continues without output."""
 
     def emit(self, record: logging.LogRecord) -> None:
         stream = getattr(record, "stream", "stderr")

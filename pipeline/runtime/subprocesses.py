@@ -13,7 +13,7 @@ _MAIN_MODULE_LOCK = Lock()
 
 
 def terminate_when(ended: Callable[[], bool]) -> None:
-    """Sends SIGTERM to this process when nobody waits for it any longer. Otherwise it would go on in the background."""
+    """Sends SIGTERM to this process when nobody waits for it any longer. Otherwise it would stay in the background."""
 
     def watch() -> None:
         while not ended():

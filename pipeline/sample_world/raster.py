@@ -37,7 +37,7 @@ class RasterFrame:
     """Number of samples within these bounds; 0 for panels that are not seen."""
 
     def __init__(self, world: World, time: int, width: int, height: int, *, only_centres: bool = False) -> None:
-        """`only_centres`: keep only the samples at the centres of the pixels, which are enough for labels."""
+        """Projects the world at `time`. `only_centres` keeps one sample per pixel, which is enough for labels."""
         self.world, panels = world, world.panels
         self.to_image = world.to_image(time, width, height)
         corners = np.array([[0, 0, 1], [1, 0, 1], [1, 1, 1], [0, 1, 1]]) @ self.to_image.transpose(0, 2, 1)

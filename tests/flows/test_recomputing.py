@@ -41,7 +41,7 @@ def test_a_dry_run_names_the_stage_and_the_later_ones(capsys):
 
 def test_a_training_takes_no_saved_state(capsys, monkeypatch):
     monkeypatch.setenv("V2V_STORE", "unfinished")
-    assert outdated(capsys, "tuned", stage="train")["train"][0] == "goes on after step 8 of 22"
+    assert outdated(capsys, "tuned", stage="train")["train"][0] == "resumes after step 8 of 22"
     assert outdated(capsys, "tuned", stage="train", recompute="train")["train"][0] == "trained from step 1 of 22"
 
 

@@ -171,7 +171,7 @@ def _design_matrix_without_grid(colours: Float[np.ndarray, "n 3"]) -> Float32[np
 def _lut_entries(solution: Float[np.ndarray, "terms 3"]) -> Float32[np.ndarray, "red green blue 3"]:
     """Returns the entries of the LUT.
 
-    The grid is enlarged along one axis after the other, which is faster than `_design_matrix`.
+    The grid is upscaled along one axis after the other, which is faster than `_design_matrix`.
     """
     others, grid = np.split(solution, [-(GRID_KNOTS**3)])
     weights = _knot_weights(NODES[:, 0, 0, 0], GRID_KNOTS)

@@ -17,7 +17,7 @@ NEEDED_SHARE = 0.6
 MAX_ROTATION = 15.0
 """In degrees: the largest angle by which a crop is turned."""
 MAX_ZOOM = 1.22
-"""The largest factor by which a crop is enlarged or shrunk."""
+"""The largest factor by which a crop is upscaled or shrunk."""
 
 
 class KeyframeCrops(Windows):

@@ -44,7 +44,7 @@ class LargeClip(RealClip):
         return lru_cache(2)(lambda t: rgb[self.given + t])
 
     def baselines(self, stage: Path) -> dict[str, ReadFrame]:
-        """Returns the enlarged frames of the generator, and a frozen frame."""
+        """Returns the upscaled frames of the generator, and a frozen frame."""
         small, last = super().open_synthesized(stage), large_frames.read(self.last_training_clip)[-1]
         size = last.shape[1::-1]
         return {

@@ -72,8 +72,9 @@ class MapFolder:
         options: dict[str, dict[str, Any]] | None = None,
         stills: bool = False,
     ) -> None:
-        """`scratch`: a folder for temporary files. `trained_on`: the maps that the generator needs.
+        """Finds the files of each conditioning map in `folder`.
 
+        `scratch`: a folder for temporary files. `trained_on`: the maps that the generator needs.
         Without instance files, each connected region of at least `min_pixels` in a countable class becomes an instance.
         `size`: width and height to scale the maps to; None = their own size.
         `palette`: that of the label images; by default the model's, unless they only look like a street in another.

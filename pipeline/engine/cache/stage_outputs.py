@@ -125,7 +125,7 @@ def pulled_results(stage: Stage, dataset: str, store: Store) -> dict[str, list[R
 
 
 def adopt_outputs(dataset: str) -> None:
-    """Adds results from `dvc pull` to the store, so that they are not computed again."""
+    """Adds results from `dvc pull` to the store, so that they are not recomputed."""
     store = Store(paths.store())
     with store.locked(ALL_RESULTS, shared=True):
         replace_links(store)

@@ -48,7 +48,7 @@ def _pose_condition(p: params.Pose) -> PoseCondition | None:
 
 
 def _given_palette(dataset: str, all_params: Params) -> palettes.Palette | None:
-    """Returns the classes of the label maps, if they are those of the true labels."""
+    """Returns the classes of the label maps, if they are those of the ground truth."""
     section = all_params.entry(dataset).segmentation
     owner = dataset if section.backend == "given" else section.weights_from
     source = all_params.entry(owner).source
@@ -61,7 +61,7 @@ def _given_palette(dataset: str, all_params: Params) -> palettes.Palette | None:
 
 
 def _kind_of_outputs(dataset: str, stages: Collection[str]) -> MapKind | None:
-    """Returns the stored maps, unless they are missing or will be computed again."""
+    """Returns the stored maps, unless they are missing or will be recomputed."""
     if {"clips", "extra_maps", *params.MAPS}.isdisjoint(stages):
         with suppress(InputError, IndexError):
             kind = Maps.of_clip(dataset, manifest.clips(paths.stage(dataset, "clips"))[0]["clip"]).kind

@@ -66,7 +66,7 @@ def check_without_tests(stage: Stage, dataset: str) -> None:
 
 
 def advice_to_leave_out(bad: int, total: int, dataset: str, all_params: Params) -> str:
-    """Returns how to go on without `bad` of `total` sequences.
+    """Returns how to continue without `bad` of `total` sequences.
 
     Empty if the settings allow that already, or if none would remain.
     """

@@ -112,12 +112,12 @@ def _describe_training(step: StageForecast) -> str:
     if isinstance(p, params.Train) and done == p.early_stop:
         return f"stop_at takes the saved step {done}"
     if done:
-        return f"goes on after step {done}{of_all}"
+        return f"resumes after step {done}{of_all}"
     return f"trained from step 1{of_all}" if of_all else "computed"
 
 
 def _begun_methods(step: StageForecast) -> str:
     assert isinstance(step.keys, TrainingKeys)
     done = {name: resuming.steps_done(step.keys, inputs) for name, inputs in step.missing.items()}
-    begun = [f"{name} goes on after step {number}" for name, number in done.items() if number]
+    begun = [f"{name} resumes after step {number}" for name, number in done.items() if number]
     return f"; {format_names(begun)}" if begun else ""

@@ -1,4 +1,4 @@
-"""Maps that take the place of those of a failed stage, so that a trial can go on to the training."""
+"""Maps that take the place of those of a failed stage, so that a trial can continue to the training."""
 
 from pathlib import Path
 from typing import Any
@@ -19,9 +19,9 @@ LABELS = "segmentation.zip"
 
 
 def write_true_labels(clips: Path) -> Path | None:
-    """Writes a folder like that of the stage `segmentation`, and returns it. None if the sample has no true labels.
+    """Writes a folder like that of the stage `segmentation`, and returns it. None if the sample has no ground truth.
 
-    Each frame gets the nearest true label of its clip. A clip without any gets those of another.
+    Each frame gets the nearest ground-truth label of its clip. A clip without any gets those of another.
     """
     rows = manifest.read(clips)
     folder = clips.with_name("true_labels")

@@ -53,7 +53,7 @@ def _video_stream(path: Path, container: Any) -> Any:
     if stream is None or stream.codec_context is None:
         raise BadFootage(f"{path}: has no video that can be decoded")
     if stream.disposition & Disposition.attached_pic:
-        raise BadFootage(f"{path}: has no video, only a cover picture")
+        raise BadFootage(f"{path}: has no video, only a cover image")
     videos = [video for video in container.streams.video if not video.disposition & Disposition.attached_pic]
     if len(videos) > 1:
         notice(f"{path}: has {len(videos)} videos; only the one with {stream.width}x{stream.height} pixels is read")

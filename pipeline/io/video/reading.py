@@ -194,7 +194,7 @@ class Video:
         return _seek(container, stream, wanted, jump=wanted) or _seek(container, stream, wanted, jump=earlier)
 
     def _decode_without_seeking(self, frames: range) -> Iterator[Any]:
-        """Goes on where an earlier call has stopped, so that reading piece by piece decodes each frame once.
+        """Resumes where an earlier call has stopped, so that reading piece by piece decodes each frame once.
 
         Threads may share a video.
         """

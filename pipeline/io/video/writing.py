@@ -107,7 +107,7 @@ class SegmentWriter:
     """Encodes the segments of a generated video to files of their own, and joins these without encoding them again."""
 
     def __init__(self, path: Path, original: Recording | None, frames_per_second: float | None, crf: int) -> None:
-        """`path`: the final video. See `write_video` for the other arguments."""
+        """Chooses the frame rate and format of the final video `path`. See `write_video` for the other arguments."""
         self._path, self.original, self._crf = path, original, crf
         self._rate = _output_rate(path, frames_per_second, original)
         self._has_new_rate = frames_per_second is not None

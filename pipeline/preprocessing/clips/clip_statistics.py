@@ -37,7 +37,7 @@ class ClipMeter:
     """Measures a clip while its frames pass through."""
 
     def __init__(self, num_frames: int, frames_per_second: str, *, normalize_contrast: bool = False) -> None:
-        """`normalize_contrast`: denoise and amplify frames, so that dark ones can be tracked. Only `motion` changes."""
+        """Chooses the frames to measure. `normalize_contrast` denoises and amplifies dark ones, only for `motion`."""
         self._normalize_contrast = normalize_contrast
         rate = float(Fraction(frames_per_second))
         self._gap = min(num_frames - 1, max(1, round(GAP_SECONDS * rate)))

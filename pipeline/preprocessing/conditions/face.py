@@ -102,7 +102,7 @@ class FaceCondition(Condition):
     def augment(self, maps: np.ndarray, transform: Transform) -> np.ndarray:
         """Crops, scales and flips the sketches.
 
-        Enlarging the image also enlarges the distances. Flipping it swaps the channels of left and right lines.
+        Upscaling the image also upscales the distances. Flipping it swaps the channels of left and right lines.
         """
         changed = transform.maps(maps)
         if (scale := math.sqrt(math.prod(transform.scale))) != 1:

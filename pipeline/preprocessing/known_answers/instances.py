@@ -30,7 +30,7 @@ Corners = Float[np.ndarray, "*n 2 2"]
 
 
 def check_clip(clips: Path, segmentation: Path, output: Path, p: params.Instances, **_unused: object) -> list[Verdict]:
-    """`output`: the folder with the stage's result for this clip."""
+    """Compares the instances in `output`, the stage's result for this clip, with reference objects."""
     if _source_maps.settings_for_clip(p, clips).backend == "given":
         return [Verdict("not checked", "the instances are the ground truth")]
     try:

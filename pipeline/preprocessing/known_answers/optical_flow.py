@@ -44,7 +44,7 @@ def check_clip(clips: Path, p: params.OpticalFlow, device: str, **_unused: objec
 
 
 def check(measure: Measure, rgb: Picture, scale: float = 1.0) -> Verdict:
-    """`scale`: the setting `optical_flow.scale`."""
+    """Checks a backend on known motions of an image. `scale`: the setting `optical_flow.scale`."""
     if (factor := SMALLEST_SIDE / (min(rgb.shape[:2]) * scale)) > 1:
         rgb = cv2.resize(rgb, None, fx=factor, fy=factor, interpolation=cv2.INTER_CUBIC)
     height, width = rgb.shape[:2]

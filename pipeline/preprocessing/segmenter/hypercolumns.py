@@ -27,7 +27,7 @@ Levels = list[Float[Tensor, "b _ _ _"]]
 
 class Hypercolumns(nn.Module):
     def __init__(self, enlarge: float, *, with_dinov2: bool, efficientnet: str) -> None:
-        """`enlarge`: the factor by which images are enlarged for EfficientNet. `efficientnet` names its weights."""
+        """Loads the backbones. EfficientNet has the weights `efficientnet`, and sees images upscaled by `enlarge`."""
         super().__init__()
         used = EFFICIENTNET_CHANNELS[:-1] if with_dinov2 else EFFICIENTNET_CHANNELS
         self.enlarge = enlarge
@@ -38,7 +38,7 @@ class Hypercolumns(nn.Module):
             self.channels.append(patches.FEATURES)
 
     def forward(self, image: Float[Tensor, "b 3 h w"]) -> Levels:
-        """`image` is normalised as for ImageNet."""
+        """Returns the features of each level, for an image that is normalised as for ImageNet."""
         padded = F.pad(image, [WINDOW // 2] * 4, mode="replicate")
         colours = F.unfold(padded, WINDOW).view(len(image), -1, *image.shape[-2:])
         levels = [colours, *self.efficientnet(F.interpolate(image, scale_factor=self.enlarge, mode="bilinear"))]
@@ -70,7 +70,7 @@ class PixelClassifier(nn.Module):
         return self.rest(self.first(columns))
 
     def all_pixels(self, levels: Levels) -> Float[Tensor, "b k h w"]:
-        """Equals `forward` on each pixel. The first layer is linear, so it can run before a level is enlarged."""
+        """Equals `forward` on each pixel. The first layer is linear, so it can run before a level is upscaled."""
         size = levels[0].shape[-2:]
         weights = torch.split(self.first.weight, self.channels, dim=1)
         total = F.linear(levels[0].movedim(1, -1), weights[0], self.first.bias)

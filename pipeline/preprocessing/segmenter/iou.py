@@ -1,4 +1,4 @@
-"""Intersection over union of predicted and true labels."""
+"""Intersection over union of predicted labels and the ground truth."""
 
 import numpy as np
 from jaxtyping import Float64, Int64, UInt8
@@ -9,9 +9,9 @@ from pipeline.io.palettes import VOID
 def confusion(
     truth: UInt8[np.ndarray, "*t h w"], predicted: UInt8[np.ndarray, "*t h w"], num_labels: int
 ) -> Int64[np.ndarray, "n 256"]:
-    """Counts pixels by true label (row) and predicted label (column). The matrices of several frames can be added.
+    """Counts pixels by ground truth (row) and prediction (column). The matrices of several frames can be added.
 
-    Pixels without a true label are ignored.
+    Pixels without ground truth are ignored.
     """
     known = truth != VOID
     pairs = truth[known].astype(np.int64) * 256 + predicted[known]

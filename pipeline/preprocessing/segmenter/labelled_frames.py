@@ -1,4 +1,4 @@
-"""Frames with true labels, to train and test the segmentation model."""
+"""Frames with ground-truth labels, to train and test the segmentation model."""
 
 from dataclasses import dataclass
 from pathlib import Path
@@ -16,7 +16,7 @@ from pipeline.vision.label_scaling import limit_frame, limited_size
 
 @dataclass(frozen=True)
 class LabelledFrame:
-    """A frame with a true label map in the raw data."""
+    """A frame with a ground-truth label map in the raw data."""
 
     folder: Path
     """Folder of the clip."""
@@ -39,7 +39,7 @@ class LabelledFrame:
 
 
 def labelled_frames(clips: Path, split: str) -> list[LabelledFrame]:
-    """Returns the frames of `train` or `test` that have a true label, with the single images of that split."""
+    """Returns the frames of `train` or `test` that have ground truth, with the single images of that split."""
     frames = []
     images = manifest.TRAIN_IMAGE if split == "train" else manifest.TEST_IMAGE
     for row in [*manifest.clips(clips, split), *manifest.clips(clips, images)]:

@@ -53,7 +53,7 @@ class FrozenFeatures(nn.Module):
 
 
 class Head(nn.Module):
-    """Enlarges and adds up what it learns from each level, from the smallest to the largest: a quarter of the image."""
+    """Upscales and adds up what it learns from each level, from the smallest to the largest: a quarter of the image."""
 
     def __init__(self, num_classes: int, width: int = 64) -> None:
         super().__init__()
@@ -81,7 +81,7 @@ class Segmenter:
     architecture: str
     """A value of `segmentation_model.architecture`, or transformers for a PretrainedNetwork."""
     enlarge: float
-    """Frames are enlarged by this factor for the network. Labels keep the original size."""
+    """Frames are upscaled by this factor for the network. Labels keep the original size."""
     efficientnet: str = GOOGLE_EFFICIENTNET
     """The name of the weights of EfficientNet-Lite0, if the network has one. A checkpoint records it as `backbone`."""
     max_side: int | None = None
@@ -175,7 +175,7 @@ class Segmenter:
         return np.stack([upscale_labels(label, rgb.shape[1:3]) for label in labels])
 
     def images(self, rgb: UInt8[np.ndarray, "b h w 3"]) -> Float[Tensor, "b 3 height width"]:
-        """Enlarges and normalises frames for the network."""
+        """Upscales and normalises frames for the network."""
         return _resize(normalise_frames(rgb, self.device), [round(side * self.enlarge) for side in rgb.shape[1:3]])
 
     @property

@@ -141,7 +141,7 @@ def _regression(
 
 
 def sharpen(scores: Float[Tensor, "b k rows columns"], image: Float[Tensor, "b 3 h w"]) -> Float[Tensor, "b k h w"]:
-    """Enlarges the scores of patches to those of pixels. Within a window, they are a linear function of the colours.
+    """Upscales the scores of patches to those of pixels. Within a window, they are a linear function of the colours.
 
     This is the fast guided filter (He and Sun 2015). `image` has colours from 0 to 1.
     """

@@ -26,7 +26,7 @@ class PretrainedNetwork(nn.Module):
     """Finds some of the classes that the model knows."""
 
     def __init__(self, folder: Path, channels: Sequence[int] | None = None) -> None:
-        """`channels`: the numbers of the classes to find; None = all."""
+        """Loads the model in `folder`. `channels`: the numbers of the classes to find; None = all."""
         super().__init__()
         of_queries = read_architecture(folder) in MASK_ARCHITECTURES
         auto = "AutoModelForUniversalSegmentation" if of_queries else "AutoModelForSemanticSegmentation"

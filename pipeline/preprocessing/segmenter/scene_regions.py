@@ -2,7 +2,7 @@
 
 1. Cars, people and other objects have names and outlines: see outlines.py. All else is background.
 2. The patches of the background are grouped into regions of the scene, such as the sky or the road: see clusters.py.
-3. The regions are enlarged to pixels, and get the outlines of the masks of SAM 2 that they fill.
+3. The regions are upscaled to pixels, and get the outlines of the masks of SAM 2 that they fill.
 
 In palettes and settings, the regions are called parts.
 """

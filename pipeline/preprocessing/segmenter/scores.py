@@ -17,7 +17,7 @@ def kept_given(segmentation: Path, clip: str) -> bool:
 
 
 def label_scores(clips: Path, segmentation: Path) -> dict[str, Any]:
-    """Returns the mean IoU, and the IoU of each class. Empty if no test frame has a true label of the same palette."""
+    """Returns the mean IoU, and the IoU of each class. Empty if no test frame has ground truth in the same palette."""
     labelled = [frame for frame in labelled_frames(clips, "test") if not kept_given(segmentation, frame.folder.name)]
     if not labelled:
         return {}

@@ -58,7 +58,7 @@ def open_video(path: Path, header: video.VideoProperties, num_videos: int) -> Fo
 
 
 def _read_excerpts(path: Path, count: int, share: float) -> Iterator[Picture]:
-    """`share`: the length of an excerpt, relative to the video."""
+    """Yields frames from `count` evenly spaced excerpts. `share`: the length of an excerpt, relative to the video."""
     for number in range(count):
         position = max(0, (number + 0.5) / count - share / 2)
         frames = video.excerpt(path, position, EXCERPT_FRAMES, most_skipped=MOST_SKIPPED)

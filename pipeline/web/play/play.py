@@ -46,7 +46,7 @@ def play(model: str, size: str | None, port: int | None, browser: bool) -> None:
 def _convert(player: Player, model: str, size: tuple[int, int] | None) -> None:
     """Gives the player the exported model as soon as it is written.
 
-    Another process writes it, so that the video goes on. It starts after the first frame, which would have to wait for
+    Another process writes it, while the video continues. It starts after the first frame, which would have to wait for
     it.
     """
     player.has_begun.wait()

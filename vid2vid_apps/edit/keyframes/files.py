@@ -115,7 +115,7 @@ def read_keyframe(path: Path, recording: Recording, t: int) -> KeyframeFile:
             )
         rgb = images.composite_on_black(rgb, alpha)
 
-    # Of a smaller keyframe, only the change is enlarged, so that the frame keeps its detail.
+    # Of a smaller keyframe, only the change is upscaled, so that the frame keeps its detail.
     compared = rgb.shape[1::-1] if rgb.shape[1] < size[0] else size
     saved, small_source = resized(rgb, compared), resized(source, compared)
     others = [resized(read_frame(recording.with_other_reader(), t), compared)] if isinstance(recording, Video) else []

@@ -90,7 +90,7 @@ def follow_backwards(
     """Follows a keyframe that comes right after these frames.
     Yields where the pixels of each frame are in the keyframe, from the first frame on.
 
-    Also yields the step that leads to each frame but the first, so that it need not be computed again.
+    Also yields the step that leads to each frame but the first, so that it need not be recomputed.
     All of it waits in temporary files, so that memory does not grow with the number of frames.
     """
     with TemporaryDirectory(prefix="vid2vid-") as temporary:

@@ -15,7 +15,7 @@ from pipeline.errors import InputError
 
 T = TypeVar("T")
 PAUSE = 0.02
-"""In seconds: how often a waiting job looks whether it may go on."""
+"""In seconds: how often a waiting job looks whether it may continue."""
 
 
 class Priority(IntEnum):
@@ -146,7 +146,7 @@ class Jobs:
             job.problem = "cancelled"
         except InputError as error:
             job.problem = str(error)
-        except Exception as error:  # the page goes on with the other layers
+        except Exception as error:  # the page continues with the other layers
             traceback.print_exc()
             job.problem = f"{job.title} has failed ({type(error).__name__}): the terminal says more"
         finally:

@@ -212,7 +212,7 @@ class EditPreview:
             except InputError as error:
                 self.problems = [str(error)]
                 self._stopped.wait(WATCH_SECONDS)
-            except Exception as error:  # the page must go on, so that the change can be undone
+            except Exception as error:  # the page must continue, so that the change can be undone
                 traceback.print_exc()
                 self.problems = [f"a frame cannot be drawn: {error}"]
                 self._stopped.wait(1)
@@ -234,7 +234,7 @@ class EditPreview:
         nearest = min(outdated, key=lambda t: abs(t - self.playhead))
         layers = next(layers for layers in shots if nearest in layers.shot.frames)
         frames = _next_batch(nearest, self.playhead, outdated.intersection(layers.shot.frames))
-        versions = [layers.version(t) for t in frames]  # before the drawing, during which jobs go on
+        versions = [layers.version(t) for t in frames]  # before the drawing, during which jobs continue
         for t, version, drawn in zip(frames, versions, layers.draw(frames), strict=True):
             self._save_frame(t, drawn)
             self._drawn[t] = version

@@ -112,7 +112,7 @@ class Page:
 
         def change() -> dict[str, Any]:
             if name in ("click", "smaller"):
-                self._selection.wait()  # other changes can go on meanwhile
+                self._selection.wait()  # other changes can continue meanwhile
             with self._preview.jobs.paused(QUIET_SECONDS.get(name, 0.5)), self._changing:
                 self._require_no_run()
                 answer = validate_call(getattr(self._changes, name))(**arguments)

@@ -45,7 +45,7 @@ BLUR_PER_ZOOM = 4.0
 FLOOR = 30.0
 """In squared levels. Misfits below this are all alike."""
 FRESH_MISFIT = 1500.0
-"""In squared levels. From this misfit to twice as much, the enlarged frame replaces the patches of a single frame."""
+"""In squared levels. From this misfit to twice as much, the upscaled frame replaces the patches of a single frame."""
 COLOUR_SIGMA = 5.0
 """Real pixels take COLOUR_SHARE of the generated colour, blurred over this many pixels.
 That hides the seams between references."""
@@ -120,7 +120,7 @@ class Compositor:
         return BackgroundKeyframe(round_to_uint8(picture), layout, shown, warp_blur, unknown)
 
     def add_patches(self, picture: Colours, layout: GuideLayout, opacity: Weight) -> Colours:
-        """Lays patches over a large frame. Where they do not fit, it is the enlarged frame."""
+        """Lays patches over a large frame. Where they do not fit, it is the upscaled frame."""
         if not opacity.any():
             return picture
         wanted, size = layout.guide(layout.rgb), self.references.size

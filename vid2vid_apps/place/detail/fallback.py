@@ -1,4 +1,4 @@
-"""Says where the enlarged frame is better than real pixels.
+"""Says where the upscaled frame is better than real pixels.
 
 That is in a place that no reference shows, and where the real pixels have the wrong class.
 

@@ -131,7 +131,7 @@ def _mix_keyframes(layout: GuideLayout, *sides: tuple[BackgroundKeyframe, Flow, 
         change = blurred(squared_difference(warped(keyframe.layout.shapes, flow), layout.shapes), 1)
         thin_change = blurred(np.square(warped(_thin_contrast(keyframe.layout), flow) - thin), 1)
         errors.append(change / ALL_CHANGED + thin_change / thin_limit + 2 * outside)
-        sharpness = np.exp(-2 * log_zoom(flow))  # lower where the keyframe is enlarged
+        sharpness = np.exp(-2 * log_zoom(flow))  # lower where the keyframe is upscaled
         penalty = 1 + blurred(change, 3) / CHANGED + 8 * outside  # 1 where the keyframe fits exactly
         weights.append(share**2 * sharpness / penalty**3)
         pictures.append(warped(keyframe.picture, flow, cv2.INTER_CUBIC).astype(np.float32))

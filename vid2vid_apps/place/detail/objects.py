@@ -27,7 +27,7 @@ CHANGE_COST = 0.25
 COLOUR_LEVELS = 150.0
 """A mean difference of colours that costs as much as no overlap."""
 MOST_ZOOM = 3.0
-"""A view that is enlarged more has less detail than the generated frame."""
+"""A view that is upscaled more has less detail than the generated frame."""
 JITTER = 2.0
 """In pixels. Smaller movements of a box are smoothed, because found labels tremble."""
 RIGID_GAIN = 0.3

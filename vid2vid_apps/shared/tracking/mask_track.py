@@ -74,7 +74,7 @@ class MaskTrack:
     def follow(self) -> Iterator[int]:
         """Yields each frame of the shot once it is known: first those that need no work, then outwards from the masks.
 
-        It can be abandoned at any time. The next call goes on from there.
+        It can be abandoned at any time. The next call resumes from there.
         """
         for sweep in self._sweeps:
             if not sweep.is_finished:

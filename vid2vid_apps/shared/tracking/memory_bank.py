@@ -85,6 +85,6 @@ class MemoryBank:
 
 
 def resized_by_side(image: np.ndarray, width: int, height: int) -> np.ndarray:
-    """First shrinks, then enlarges, because OpenCV averages pixels only if no side grows."""
+    """First shrinks, then upscales, because OpenCV averages pixels only if no side grows."""
     smaller = cv2.resize(image, (min(width, image.shape[1]), min(height, image.shape[0])), interpolation=cv2.INTER_AREA)
     return cv2.resize(smaller, (width, height), interpolation=cv2.INTER_CUBIC)

@@ -137,7 +137,7 @@ class MaskTracker:
         return candidate.as_mask(coverage)
 
     def _resume(self, memory: memory_bank.MemoryBank, candidate: MaskCandidate) -> list[CoarseMask]:
-        """Goes on with an object that was found again.
+        """Resumes tracking an object that was found again.
 
         It may be another one, so the frames in which it comes back are unsure.
         """

@@ -24,8 +24,9 @@ THINKING = re.compile(r".*</think>|<think>.*", re.DOTALL)
 
 
 def build(device: str, weights: str, prompt: str | None = None, max_tokens: int = 60) -> Describe:
-    """`weights`: OWNER/MODEL@COMMIT on the Hugging Face hub, or a folder that `save_pretrained` has written.
+    """Loads a vision-language model that describes clips.
 
+    `weights`: OWNER/MODEL@COMMIT on the Hugging Face hub, or a folder that `save_pretrained` has written.
     `prompt`: by default PROMPT, or none for BLIP, BLIP-2 and GIT.
     """
     network, processor = load_once(_load, path_of(weights), device)

@@ -19,7 +19,7 @@ MAX_GAP = 10
 
 
 def build(iris_weights: str | None = None) -> LandmarkDetector:
-    """`iris_weights`: `iris-landmarks` adds irises, and eyelids that close in a blink."""
+    """Builds the landmark detector. `iris_weights: iris-landmarks` adds irises, and eyelids that close in a blink."""
     return LandmarkDetector(partial(_locate, iris_weights=iris_weights))
 
 

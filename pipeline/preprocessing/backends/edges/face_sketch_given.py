@@ -11,7 +11,7 @@ from pipeline.runtime.progress import notice
 
 
 def build(clips: Path, irises: bool = False) -> LandmarkDetector:
-    """`irises`: whether the sketches have irises. They are centred if the raw data has none."""
+    """Reads the landmarks of the raw data. With `irises`, sketches get irises, centred if the data has none."""
     file = _source_maps.read(clips, "edges")
 
     def locate(frames: Frames) -> np.ndarray:

@@ -40,7 +40,7 @@ class MapFiles:
     """The files of one map of a sequence. Its length is the number of frames in them."""
 
     def __init__(self, files: Sequence[Path], layer: str | None = None, *, is_video: bool = False) -> None:
-        """`layer`: see `array_files.read`. `is_video`: also if its ending is unusual, such as .gif."""
+        """Opens the files. `layer`: see `array_files.read`. `is_video`: also if the ending is unusual, like .gif."""
         self.files, self.layer = files, layer
         self.video = _ExactVideo(files[0]) if is_video or files[0].name.lower().endswith(VIDEOS) else None
         self._array = None

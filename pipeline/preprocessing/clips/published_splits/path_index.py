@@ -16,7 +16,7 @@ class PathIndex:
     """Finds the files and folders that the entries of lists name."""
 
     def __init__(self, files: Iterable[str], entries: Collection[str], *, skip_folder: bool = False) -> None:
-        """`skip_folder` ignores the innermost folder: KAIST lists V000/visible/I00019.jpg as V000/I00019."""
+        """Indexes files by path. `skip_folder` drops the last folder: KAIST lists V000/visible/I1.jpg as V000/I1."""
         last_segments = {segment for entry in entries for form in _possible_paths(entry) for segment in form[-1:]}
         self.files: dict[PathSegments, list[str]] = {}
         """Path -> the files in it."""

@@ -70,13 +70,13 @@ def test_an_exported_step_takes_a_video_and_has_no_scores_of_another_model():
 @pytest.mark.parametrize(
     ("changes", "work"),
     [
-        ({}, "goes on after step 8 of 22"),
-        ({"steps": 40}, "goes on after step 8 of 42"),
-        ({"checkpoints": {"keep": 5}}, "goes on after step 8 of 22"),
-        ({"steps": 8}, "goes on after step 2 of 10"),
+        ({}, "resumes after step 8 of 22"),
+        ({"steps": 40}, "resumes after step 8 of 42"),
+        ({"checkpoints": {"keep": 5}}, "resumes after step 8 of 22"),
+        ({"steps": 8}, "resumes after step 2 of 10"),
         ({"stop_at": 8}, "stop_at takes the saved step 8"),
         ({"stop_at": 6}, "stop_at takes the saved step 6"),
-        ({"stop_at": 7}, "goes on after step 2 of 7"),
+        ({"stop_at": 7}, "resumes after step 2 of 7"),
     ],
     ids=str,
 )

@@ -165,7 +165,7 @@ def test_a_training_of_the_last_release_goes_on_with_other_threads(drive, dry, c
     shutil.copytree(f"unfinished/{kept}", paths.store() / kept)
     change(train={"seed": 1})
     change_params(paths.PARAMS, {"machine": {"threads": 2}})
-    assert dry()["train"] == ("goes on after step 3 of 5", "train.seed is 1 (was 0)")
+    assert dry()["train"] == ("resumes after step 3 of 5", "train.seed is 1 (was 0)")
     notice.cache_clear()
     call_in_step(3, sys.exit, monkeypatch)
     assert compute("train")["train"] == 1

@@ -184,7 +184,7 @@ def test_a_cover_picture_is_no_video(tmp_path):
         silence.rate = 8000
         container.mux([*sound.encode(silence), *sound.encode(None)])
         container.mux([*cover.encode(av.VideoFrame.from_ndarray(picture(1), format="rgb24")), *cover.encode(None)])
-    with pytest.raises(InputError, match=r"a\.mp4: has no video, only a cover picture"):
+    with pytest.raises(InputError, match=r"a\.mp4: has no video, only a cover image"):
         video.properties(tmp_path / "a.mp4")
 
 
