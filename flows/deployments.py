@@ -45,7 +45,7 @@ PARAMETERS = """
         trial: Only rehearse the run on a few clips, to find faults and to estimate time, memory and disk space.
         sync: Pull with git and DVC before the run. Commit and push its results afterwards.
         dry: Only list the stages that would run, and why.
-        recompute: A stage to compute again, with all later ones. It changes params.yaml.
+        recompute: A stage to recompute, with all later ones. It changes params.yaml.
 """
 
 
@@ -232,7 +232,7 @@ def _run_stages(targets: list[Target], display: RunDisplay, *, allow_training: b
         signal.signal(signal.SIGTERM, lambda *_: display.cancelled.set())
         with suppress(KeyboardInterrupt):
             scheduler.run()
-    is_custom = bool(prepared.all_params.entry(targets[0].dataset).train.generator.file)
+    is_custom = prepared.all_params.entry(targets[0].dataset).train.generator.kind.runs_user_code
     _show_artifacts(endings := scheduler.endings(), targets[0], display, is_custom=is_custom)
     if scheduler.has_succeeded and not display.cancelled.is_set():
         final_messages.show_result(targets, prepared.all_params)

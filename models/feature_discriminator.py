@@ -29,7 +29,7 @@ class FrameDiscriminator(nn.Module):
     """Scores patches of single frames, separately for each layer of the frozen network."""
 
     def __init__(self, channels: Sequence[int]) -> None:
-        """`channels`: their number in each layer."""
+        """Builds the discriminator for features with these numbers of `channels`, one for each layer."""
         super().__init__()
         self.heads = nn.ModuleList([_head(inputs) for inputs in channels])
 

@@ -89,7 +89,7 @@ class FrameByFrame(FrameGenerator):
         scales: int = 1,
         checkpointing: bool = False,
     ) -> None:
-        """`width` is the number of channels of the global generator at its full size.
+        """Builds pix2pixHD's generator, whose global part has `width` channels at its full size.
 
         `local_blocks`: number of residual blocks of LocalImageGenerator; 0 = use GlobalImageGenerator.
         `scales`: with 2, the global part of LocalImageGenerator gets an output layer, so that it can be trained alone.

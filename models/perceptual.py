@@ -39,7 +39,7 @@ class PerceptualNetwork(nn.Module):
         imagenet_norm: bool,
         checkpointing: bool,
     ) -> None:
-        """`layers` are indices in `features`.
+        """Sets up the comparison of the `layers` of `features`, which are given as indices.
 
         `weights`: the distance is the weighted sum over the layers.
         None = divide each layer's distance by the mean magnitude of the target's features, then average the layers.

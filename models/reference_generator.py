@@ -45,7 +45,7 @@ class ReferenceGenerator(FrameGenerator):
     def __init__(
         self, *, map_channels: int, width: int, downsamplings: int, blocks: int, grey: bool = False, **_unused: Any
     ) -> None:
-        """Takes the arguments of VideoGenerator. Those that are not listed have no meaning here."""
+        """Builds the network from the arguments of VideoGenerator, and ignores those that are not listed."""
         super().__init__()
         self.grey, self.multiple = grey, PATCH * 2**downsamplings
         inputs = map_channels + GUIDANCE_CHANNELS + 1  # the last is the size of the mismatch nearby

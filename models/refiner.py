@@ -67,7 +67,7 @@ class Refiner(FrameGenerator):
         each_alone: bool = False,
         reference: bool = False,
     ) -> None:
-        """`grey`: generate no colours. `each_alone`: ignore the previous output.
+        """Builds the U-Net. With `grey`, it generates no colours; with `each_alone`, it ignores the previous output.
 
         `classes`: the maps begin with this many one-hot channels, which are embedded.
         `distances`: the adjacent channels that hold distances, counted from the first one after the classes.

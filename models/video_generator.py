@@ -108,7 +108,7 @@ class VideoGenerator(FrameGenerator):
         checkpointing: bool = False,
         halvings: int = 0,
     ) -> None:
-        """`width` is the number of channels at the coarsest scale; each finer scale has half as many.
+        """Builds a network for each scale. The coarsest has `width` channels, and each finer one half as many.
 
         `blocks` and `fine_blocks`: numbers of residual blocks of the coarsest scale and of each finer one.
         `each_alone`: generate every frame as if it were a video's first. `checkpointing`: use gradient checkpointing.

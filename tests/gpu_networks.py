@@ -33,7 +33,7 @@ from pipeline.preprocessing.conditions.reference import without_reference
 from pipeline.preprocessing.segmenter import outlines
 from pipeline.preprocessing.segmenter.gradient_training import OPTIMIZERS
 from pipeline.preprocessing.segmenter.network import FineSegmenter, Segmenter
-from pipeline.training import setup
+from pipeline.training import networks, setup
 from pipeline.training.devices import Devices
 from pipeline.weights.networks import resnet50
 
@@ -166,7 +166,7 @@ def _synthesize(entry: params.Entry) -> None:
         p = entry.train
         refiner = setup.refiner_trainer(p.refiner_settings(), kind, devices).generator if p.refiner else None
         video = SimpleNamespace(
-            network=setup.whole_model(p, setup.vid2vid_trainer(p, kind, devices).generator, refiner), kind=kind
+            network=networks.whole_model(p, setup.vid2vid_trainer(p, kind, devices).generator, refiner), kind=kind
         )
         if entry.synthesize.first_frame == "image_generator":
             network = setup.pix2pix_hd_trainer(image.apply_to(entry.train), image.generator, kind, devices).generator

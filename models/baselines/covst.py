@@ -32,7 +32,7 @@ class Covst(FrameGenerator):
         norm: Norm,
         **_unused: Any,
     ) -> None:
-        """Takes the arguments of VideoGenerator. Those that are not listed have no meaning here."""
+        """Builds the network from the arguments of VideoGenerator, and ignores those that are not listed."""
         super().__init__()
         self.multiple = 2**downsamplings
         before = blocks - blocks // 2

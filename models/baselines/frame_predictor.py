@@ -18,7 +18,7 @@ class FramePredictor(ABC, FrameGenerator):
     multiple = 8
 
     def __init__(self, *, past_frames: int) -> None:
-        """`past_frames`: number of frames that the network sees before it predicts."""
+        """Sets up a network that sees `past_frames` frames before it predicts."""
         super().__init__()
         self.past_frames = past_frames
 
@@ -44,7 +44,7 @@ class ConvLSTM(nn.Module):
     """An LSTM with 3x3 convolutions in place of matrix products (Shi et al., NeurIPS 2015)."""
 
     def __init__(self, inputs: int, channels: int, gate: nn.Module) -> None:
-        """`gate`: the activation function of the three gates."""
+        """Builds the cell, whose three gates have the activation function `gate`."""
         super().__init__()
         self.convolution = nn.Conv2d(inputs + channels, 4 * channels, 3, padding=1)
         self.gate = gate

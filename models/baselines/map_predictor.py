@@ -20,7 +20,7 @@ from models.warp import warp
 
 class MapPredictor(FrameGenerator):
     def __init__(self, *, map_channels: int, past_frames: int, width: int, downsamplings: int, **_unused: Any) -> None:
-        """`past_frames`: number of frames whose maps the network sees."""
+        """Builds a network that sees the maps of `past_frames` frames."""
         super().__init__()
         self.past_frames, self.multiple = past_frames, 2**downsamplings
         shared: dict[str, Any] = {"width": width, "blocks": 1, "norm": "instance"}

@@ -23,7 +23,7 @@ class MCNet(FramePredictor):
     """
 
     def __init__(self, *, past_frames: int, width: int = 64, **_unused: Any) -> None:
-        """`width`: number of channels at full size. There are two and four times as many at 1/2 and 1/4 of it."""
+        """Builds the network with `width` channels at full size, and two and four times as many at 1/2 and 1/4."""
         super().__init__(past_frames=past_frames)
         self.width = width
         a, b, c = width, 2 * width, 4 * width

@@ -24,10 +24,7 @@ class PredNet(FramePredictor):
     """
 
     def __init__(self, *, past_frames: int, width: int = 48, **_unused: Any) -> None:
-        """`width`: channels of the second layer.
-
-        The first one has 3, each later one twice as many as the one before.
-        """
+        """Builds the layers. The first has 3 channels, the second `width`, and each later one doubles them."""
         super().__init__(past_frames=past_frames)
         self.channels = (3, width, 2 * width, 4 * width)
         # R sees the errors of its layer (2 * c channels), and R of the layer above.

@@ -13,7 +13,8 @@ from torch import Tensor
 from models.nvidia_checkpoint import Weights, video_generator_weights
 from models.video_generator import VideoGenerator
 from pipeline.errors import InputError, as_input_error
-from pipeline.inference.generator import save_generator, with_more_channels
+from pipeline.inference.generator import save_generator
+from pipeline.inference.initial_weights import with_more_channels
 from pipeline.io import outputs, palettes
 from pipeline.io.torch_files import read_weights
 from pipeline.preprocessing.conditions.face import FaceCondition

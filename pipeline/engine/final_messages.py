@@ -36,8 +36,8 @@ def show_result(targets: list[Target], all_params: Params) -> None:
         return
     if stage == "report":
         entry = all_params.entry(dataset)
-        _show_main_scores(dataset, is_custom=bool(entry.train.generator.file))
-        if entry.segmentation.backend and not (entry.train.generator.reference or entry.train.generator.file):
+        _show_main_scores(dataset, is_custom=entry.train.generator.kind.runs_user_code)
+        if entry.segmentation.backend and entry.train.generator.kind.can_be_played:
             log.say(f"To draw on the labels: vid2vid play {dataset}")
         warn_of_older_blur(dataset, STAGES[stage].version)
     if (warnings := paths.warnings(target.folder)).is_file():

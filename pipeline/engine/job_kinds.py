@@ -1,241 +1,23 @@
-"""The kinds of job, one for each value of `Stage.per`.
+"""The kinds of job, one for each value of `Stage.per`. The one that reads the footage is in sequence_jobs.py."""
 
-A kind says which jobs a stage has, what each one reads and is called with, and how the results appear in the output.
-"""
-
-import json
-from abc import ABC, abstractmethod
-from dataclasses import dataclass, field, replace
 from functools import cached_property
 from itertools import product
 from pathlib import Path
-from typing import Any, ClassVar
+from typing import Any
 
 from pipeline import params, paths, weights
 from pipeline.engine import extra_maps, page_notes
-from pipeline.engine.checks import duplicates, file_roles, sequence_checks, split_leaks
 from pipeline.engine.declaration import ALL_MAPS, MAPS, Need, Stage
+from pipeline.engine.job_interface import Inputs, JobKind
 from pipeline.engine.needed_weights import weight_settings
+from pipeline.engine.sequence_jobs import SequenceJobs
 from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError, did_you_mean
 from pipeline.io import captions, manifest
 from pipeline.io.manifest import WHOLE, Row
-from pipeline.io.store import Store
-from pipeline.params.file import Params
-from pipeline.preprocessing.clips import filters, raw_files
 from pipeline.preprocessing.clips.given_maps import GivenMap
-from pipeline.preprocessing.clips.sources import SourceSequence, find_sequences
-from pipeline.preprocessing.clips.sources.sequence_parameters import SequenceParameters
 from pipeline.preprocessing.conditions.extra import ExtraMapCondition
-from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime.hashing import key_of
-
-Inputs = dict[str, Any]
-"""What a job reads, as keys of earlier results or hashes of raw files."""
-
-
-@dataclass(frozen=True)
-class Upstream:
-    """What a stage is planned from. A dry run simulates the manifests, and a trial has other folders."""
-
-    folders: dict[str, Path]
-    manifests: dict[str, list[Row]]
-    """The output of each stage that it reads, and its manifest."""
-    raw: dict[str, str] = field(default_factory=dict)
-    own_labels: dict[str, str] = field(default_factory=dict)
-    """The sha256 of each raw file, and of each file in data/NAME.labels."""
-    sample: list[SourceSequence] | None = None
-    """The sequences of a trial. None = all that the raw files have."""
-
-    @classmethod
-    def read(cls, stage: Stage, dataset: str, folders: dict[str, Path]) -> "Upstream":
-        """Reads the manifests and the hashes of own labels. Raises InputError if a folder has no manifest."""
-        manifests = {name: manifest.read(folder) for name, folder in folders.items()}
-        own_labels = raw_files.read_own_labels(dataset) if Need.OWN_LABELS in stage.needs else {}
-        return cls({name: folder.resolve() for name, folder in folders.items()}, manifests, own_labels=own_labels)
-
-    @property
-    def clips(self) -> list[Row]:
-        return self.manifests.get("clips", [])
-
-
-@dataclass
-class JobKind(ABC):
-    stage: Stage
-    dataset: str
-    all_params: Params
-    upstream: Upstream
-
-    unit: ClassVar[str]
-    """What messages call one job."""
-    item: ClassVar[tuple[str, ...]] = ()
-    """The arguments that tell the function what one job works on."""
-    reads_raw_files: ClassVar[bool] = False
-
-    @cached_property
-    def entry(self) -> params.Entry:
-        return self.all_params.entry(self.dataset)
-
-    @cached_property
-    def clips(self) -> list[Row]:
-        """The clips that the stage works on."""
-        return [row for row in self.upstream.clips if row["split"] in self.stage.splits]
-
-    @abstractmethod
-    def inputs(self) -> dict[str, Inputs]:
-        """Returns the inputs of each job, by its name."""
-
-    def arguments(self, name: str, inputs: Inputs) -> dict[str, Any]:
-        """Returns what the job offers. The function gets what its stage declares."""
-        return self._shared_arguments
-
-    @staticmethod
-    def folder(output: Path, name: str) -> Path:
-        """Returns where the files of a job are in the output."""
-        return output / name
-
-    def result(self, name: str, key: str) -> Row:
-        """Returns all that decides what a job adds to the output."""
-        return {"clip": name, "key": key}
-
-    def rows(self, results: list[Row], store: Store) -> list[Row]:
-        """Returns a row for each item of the output."""
-        return results
-
-    def apply_filters(self, rows: list[Row]) -> list[Row]:
-        """Returns those of `rows` that are the manifest, and so are seen by later stages."""
-        return rows
-
-    def add_files(self, output: Path) -> None:  # noqa: B027
-        """Writes the files of the output that are outside of all keys. The manifest is there already."""
-
-    def has_outdated_files(self, output: Path) -> bool:
-        """Returns whether `add_files` would write something else, although no key has changed."""
-        return False
-
-    def copies(self) -> dict[str, str]:
-        """Returns what gets no job because it is a copy, each with the name of its original."""
-        return {}
-
-    def warnings(self) -> list[str]:
-        return []
-
-    @cached_property
-    def _shared_arguments(self) -> dict[str, Any]:
-        folders = self.upstream.folders
-        extra = {name: folders["extra_maps"] / name for name in self.entry.extra_inputs if "extra_maps" in folders}
-        picture = None if self.entry.has_maps else folders.get("clips")
-        maps = Maps(**{name: folders.get(name) for name in params.MAPS}, **extra, picture=picture)
-        own_labels = paths.own_labels(self.dataset).resolve() if self.upstream.own_labels else None
-        all_extra = {name: folders["extra_maps"] / name for name in self.entry.extra_maps if "extra_maps" in folders}
-        all_maps = Maps(**{name: folders.get(name) for name in params.MAPS}, **all_extra)
-        others = {MAPS: maps, ALL_MAPS: all_maps, "own_labels": own_labels}
-        return {**dict.fromkeys(self.stage.reads()), **folders, **others}
-
-    def _earlier_keys(self) -> dict[str, dict[str, str]]:
-        """Returns the keys of each stage that is read, by the names of its results."""
-        manifests = dict(self.upstream.manifests)
-        map_rows = manifests.pop("extra_maps", None)
-        keys = {read: {row["clip"]: row["key"] for row in rows} for read, rows in manifests.items()}
-        if map_rows is not None and ALL_MAPS in self.stage.inputs:
-            keys["extra_maps"] = MapJobs.keys_of_pictures(map_rows, self.entry)
-        elif map_rows is not None and self.entry.extra_inputs:
-            keys["extra_maps"] = MapJobs.keys_of_clips(map_rows)
-        return keys
-
-
-class SequenceJobs(JobKind):
-    """A job for each video or folder of images. Its result has a folder for each clip, which the manifest lists."""
-
-    unit = "sequence"
-    item = ("sequence",)
-    reads_raw_files = True
-
-    @cached_property
-    def _duplicates(self) -> duplicates.Duplicates:
-        source, hashes = self.entry.source, self.upstream.raw
-        if self.upstream.sample is not None:  # it was drawn from the sequences that are used
-            return duplicates.Duplicates(self.upstream.sample, {}, are_left_out=False)
-        return duplicates.find(self.dataset, source, find_sequences(source, sorted(hashes)), hashes)
-
-    @cached_property
-    def sequences(self) -> dict[str, SourceSequence]:
-        sequence_checks.check_sequences(self._duplicates.used, self.dataset, self.all_params)
-        video: SequenceParameters = (
-            {"portable_video": True} if self.entry.has_portable_video else {}
-        )  # other clips keep their keys
-        return {
-            sequence.name: replace(sequence, parameters=sequence.parameters | video)
-            for sequence in self._duplicates.used
-        }
-
-    def copies(self) -> dict[str, str]:
-        return self._duplicates.originals if self._duplicates.are_left_out else {}
-
-    def inputs(self) -> dict[str, Inputs]:
-        hashes = self.upstream.raw
-        if unhashed := [
-            file for sequence in self.sequences.values() for file in sequence.all_files if not hashes[file]
-        ]:
-            raise InputError(f"{unhashed[0]} was left out at the last scan: run `vid2vid scan {self.dataset}`")
-        return {
-            name: {
-                "name": name,
-                "files": [hashes[file] for file in sequence.files],
-                "truth": {
-                    kind: {t: hashes[file] for t, file in files.items()} for kind, files in sequence.truth.items()
-                },
-                "parameters": sequence.parameters,
-                "problem": sequence.problem,
-            }
-            for name, sequence in self.sequences.items()
-        }
-
-    def arguments(self, name: str, inputs: Inputs) -> dict[str, Any]:
-        return {"sequence": self.sequences[name]}
-
-    @staticmethod
-    def folder(output: Path, name: str) -> Path:
-        return output
-
-    def rows(self, results: list[Row], store: Store) -> list[Row]:
-        """Returns a row for each clip.
-
-        The key of a clip is derived from that of its sequence, unless it has its own.
-        """
-        rows = []
-        for item_key in (result["key"] for result in results):
-            for row in manifest.read_table(paths.clips_table(store.path(item_key))):
-                key = row.pop("key", "") or key_of({"item": item_key, "clip": row["clip"]})
-                rows.append({"clip": row["clip"], "key": key, "item_key": item_key, **row})
-        return rows
-
-    def apply_filters(self, rows: list[Row]) -> list[Row]:
-        is_trial = self.upstream.sample is not None  # its few clips may all be outside the limits
-        return rows if is_trial else filters.apply(rows, self.entry.clips.filters)
-
-    def add_files(self, output: Path) -> None:
-        if self.entry.clips.statistics:
-            rows = manifest.clips(output)
-            filters.warn_of_upscaling(rows)
-            if not (self.entry.pose.backend or isinstance(self.entry.source, params.FaceForensics)):  # people may rest
-                filters.warn_of_still_tests(rows)
-        if isinstance(source := self.entry.source, params.VideoFiles):
-            videos = {name: sequence.files[0] for name, sequence in self.sequences.items()}
-            files = [*self.upstream.raw] if source.caption_tables else []
-            root = raw_files.root(paths.raw(source.path))
-            rates = {name: sequence.parameters.get("frames_per_second") for name, sequence in self.sequences.items()}
-            captions.write(output, root, videos=videos, files=files, rates=rates)
-            if not self.entry.captions.backend:
-                captions.warn_of_gaps(output)
-
-    def warnings(self) -> list[str]:
-        sequences = list(self.sequences.values())
-        leaks = split_leaks.copies(sequences, self.upstream.raw) if self.entry.has_maps else ()
-        divided = split_leaks.divided_people(self.entry.source, sequences)
-        no_training = sequence_checks.missing_split(sequences, self.dataset, ["training"])
-        unforeseen = file_roles.warnings(self.entry.source, sequences, self.upstream.raw)
-        return list(filter(None, [*self._duplicates.notices(self.dataset), no_training, *leaks, *divided, *unforeseen]))
 
 
 class ClipJobs(JobKind):
@@ -344,32 +126,13 @@ class MapJobs(JobKind):
             training = [file for file, split in splits.items() if split == "train"]
             ExtraMapCondition.from_clips(name, p, list(splits), training).save(output / name)
 
-    @staticmethod
-    def keys_of_clips(rows: list[Row]) -> dict[str, str]:
-        """Returns a key for each clip in the manifest, of only those maps that the generator sees."""
-        seen: dict[str, dict[str, Any]] = {}
-        for row in rows:
-            name, _, clip = row["clip"].partition("/")
-            if json.loads(row["use"])["input"]:
-                seen.setdefault(clip, {})[name] = row["key"], row["use"]
-        return {clip: key_of(maps) for clip, maps in seen.items()}
-
-    @staticmethod
-    def keys_of_pictures(rows: list[Row], entry: params.Entry) -> dict[str, str]:
-        """Returns a key for each clip in the manifest, of all its maps and the settings by which they are drawn."""
-        drawn = {name: p.model_dump(exclude={"input", "mirror"}) for name, p in entry.extra_maps.items()}
-        shown: dict[str, dict[str, Any]] = {}
-        for row in rows:
-            name, _, clip = row["clip"].partition("/")
-            shown.setdefault(clip, {})[name] = row["key"], drawn.get(name)
-        return {clip: key_of(maps) for clip, maps in shown.items()}
-
 
 class SplitJobs(JobKind):
     """A job for the training split, and one for the test split."""
 
     unit = "split"
     item = ("split",)
+    has_folder_per_job = False
 
     def inputs(self) -> dict[str, Inputs]:
         keys, inputs = self._earlier_keys(), {}
@@ -380,10 +143,6 @@ class SplitJobs(JobKind):
 
     def arguments(self, name: str, inputs: Inputs) -> dict[str, Any]:
         return self._shared_arguments | {"split": name}
-
-    @staticmethod
-    def folder(output: Path, name: str) -> Path:
-        return output
 
     def add_files(self, output: Path) -> None:
         if names := sorted(self.entry.extra_maps):  # in no key, so that a further map trains nothing again
@@ -428,6 +187,7 @@ class DatasetJob(JobKind):
     """A single job for the whole dataset."""
 
     unit = "dataset"
+    has_folder_per_job = False
 
     def inputs(self) -> dict[str, Inputs]:
         keys, clips = self._earlier_keys(), self.clips
@@ -439,10 +199,6 @@ class DatasetJob(JobKind):
         if self.upstream.own_labels and Need.OWN_LABELS in self.stage.needs:
             inputs["own_labels"] = self.upstream.own_labels
         return {WHOLE: inputs}
-
-    @staticmethod
-    def folder(output: Path, name: str) -> Path:
-        return output
 
     def add_files(self, output: Path) -> None:
         if self.stage.has_notes:

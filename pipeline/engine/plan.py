@@ -15,7 +15,8 @@ from pipeline.engine.cache.training_keys import TrainingKeys, keys_for
 from pipeline.engine.checkpoints.model_records import ModelRecord
 from pipeline.engine.checks import parallel_training, sequence_checks
 from pipeline.engine.declaration import Stage
-from pipeline.engine.job_kinds import Inputs, Upstream, job_kind
+from pipeline.engine.job_interface import Inputs, Upstream
+from pipeline.engine.job_kinds import job_kind
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import input_folders
 from pipeline.errors import InputError

@@ -46,7 +46,7 @@ class CustomGenerator(FrameGenerator):
         precision: str = "float32",
         reference: bool = False,
     ) -> None:
-        """The same `seed` gives the same module, with any random tensors that its `state_dict` lacks.
+        """Builds the module. The same `seed` gives the same one, with any random tensors that its `state_dict` lacks.
 
         With `reference`, the module's maps end with the channels of the guidance.
         """

@@ -5,37 +5,26 @@ that it needs (MapKind). The files of the stage train_image_generator begin with
 """
 
 import json
-import re
 from pathlib import Path
 from typing import Any, get_args
 
 import torch
-import torch.nn.functional as F
-from einops import rearrange
 from safetensors.torch import load_file, save_file
-from torch import Tensor
 
 from models.baselines import BASELINES
 from models.blocks import Architecture
-from models.feature_encoder import FEATURES
 from models.frame_generator import FrameGenerator
 from models.image_generator import FrameByFrame
-from models.nvidia_checkpoint import RUNNING_STATISTICS
 from models.reference_generator import ReferenceGenerator
 from models.refiner import RefinedGenerator, Refiner
-from models.slim import slim_weights
 from models.video_generator import VideoGenerator
 from pipeline import applications
 from pipeline.errors import InputError, as_input_error
-from pipeline.inference import channel_matching, provenance
-from pipeline.inference.custom_generator import CustomGenerator
+from pipeline.inference import provenance
 from pipeline.inference.custom_loading import load_custom
 from pipeline.io import outputs
-from pipeline.preprocessing.conditions.maps import ChannelName, MapKind
-from pipeline.runtime.progress import notice
-
-MATCH_BY_NAME = "set train.initial_channels to by_name"
-
+from pipeline.params.generator_kinds import CUSTOM
+from pipeline.preprocessing.conditions.maps import MapKind
 
 CLASSES: dict[str, type[FrameGenerator]] = {
     cls.__name__: cls for cls in (VideoGenerator, FrameByFrame, ReferenceGenerator, *BASELINES)
@@ -80,8 +69,8 @@ class TrainedGenerator:
     """A generator in `network`, and in `kind` the maps that it needs."""
 
     def __init__(self, folder: Path, device: str, file: Path | None = None) -> None:
-        """`file`: the code of a custom generator. Only the user may name it, never the model's folder."""
-        description = _read_description(folder)
+        """Loads the generator. `file` is a custom generator's code: only the user may name it, never the folder."""
+        description = read_description(folder)
         self.network, self.kind = _load(folder, "generator", device, file)
         self.mixtures: dict[str, Any] = description.get("mixtures", {})
         """By label id, the mixture of Gaussians of its instances' features. Empty without an encoder."""
@@ -104,7 +93,7 @@ def _load(folder: Path, name: str, device: str, code: Path | None = None) -> tup
         raise InputError(f"{folder}: no trained {readable_name} there ({description.name} is missing); {how}")
     with as_input_error(f"{folder}: the trained {readable_name} is damaged, retrain it"):
         values = json.loads(description.read_text())
-        if values["class"] == CustomGenerator.__name__:
+        if values["class"] == CUSTOM.network:
             network: FrameGenerator = load_custom(folder, values, code)
         else:
             network = _load_built_in(values, folder / f"{name}.safetensors")
@@ -127,7 +116,7 @@ def _load_built_in(description: dict[str, Any], file: Path) -> FrameGenerator:
 
 
 def is_custom(folder: Path) -> bool:
-    return _read_description(folder).get("class") == CustomGenerator.__name__
+    return read_description(folder).get("class") == CUSTOM.network
 
 
 def _build(description: dict[str, Any]) -> Any:
@@ -152,151 +141,14 @@ def _require_known(description: dict[str, Any], folder: Path) -> None:
         )
 
 
-def with_more_channels(weight: Tensor, num_frames: int, added: int) -> Tensor:
-    """Adds input channels to a first layer, after the maps of each frame that it sees.
-
-    Their weights are 0, so they have no influence at first.
-    """
-    by_frame = rearrange(weight, "out (t c) h w -> out t c h w", t=num_frames)
-    return F.pad(by_frame, (0, 0, 0, 0, 0, added)).flatten(1, 2)  # pads the axis c
-
-
 def read_kind(path: Path) -> MapKind | None:
     """Returns the maps of a model, from its folder or its file of weights. None if it has no description."""
-    description = _read_description(path)
+    description = read_description(path)
     with as_input_error(f"the description of {path} is damaged"):
         return MapKind.from_attributes(description["maps"]) if description else None
 
 
-def _read_description(path: Path) -> dict[str, Any]:
+def read_description(path: Path) -> dict[str, Any]:
     file = path / "generator.json" if path.is_dir() else path.with_suffix(".json")
     with as_input_error(f"{file} is damaged"):
         return dict(json.loads(file.read_text())) if file.is_file() else {}
-
-
-def _read_weights(path: Path, parameter: str, device: torch.device) -> dict[str, Tensor]:
-    file = path / "generator.safetensors" if path.is_dir() else path
-    with as_input_error(f"{parameter}: {file} is not a file with weights"):
-        return {name: weight.to(device) for name, weight in load_file(file).items()}
-
-
-def load_refiner_weights(refiner: Refiner, path: Path, parameter: str, *, has_coarse: bool) -> None:
-    """Initializes `refiner` with that of the model in `path`. `has_coarse`: whether a generator makes its base frames.
-
-    If it has, the generator gets its own initial weights, so the refiner may also start from random ones.
-    """
-    description, own = _read_description(path), refiner.state_dict()
-    saved = _read_weights(path, parameter, next(refiner.parameters()).device)
-    weights = {name: saved.get(f"refiner.{name}") for name in own}
-    problem = ""
-    if not description.get("refiner"):
-        problem = "has no refiner"
-    elif bool(description["coarse_side"]) != has_coarse:
-        problem = f"has train.refiner.coarse_side {json.dumps(description['coarse_side'])}"
-    elif any(weight is None or weight.shape != own[name].shape for name, weight in weights.items()):
-        problem = "has a refiner with another width or other input channels"
-    elif sum(name.startswith("refiner.") for name in saved) != len(own):
-        problem = "has a refiner with more layers"
-    if not problem:
-        refiner.load_state_dict(weights)
-    elif has_coarse:
-        notice(f"{parameter}: {path} {problem}, so the refiner starts from random weights")
-    else:
-        raise InputError(
-            f"{parameter}: {path} {problem}: choose a model with the same train.refiner, or set it to null"
-        )
-
-
-def load_generator_weights(
-    generator: VideoGenerator, path: Path, parameter: str, *, kind: MapKind | None = None, by_name: bool = False
-) -> None:
-    """Initializes `generator` with the trained weights in `path`, which is a file or the folder of a model.
-
-    `parameter` is the setting with this path, for error messages.
-    The weights may lack finer scales, which then keep their random weights.
-    They may also include the branch that predicts optical flow, even if `generator` has none.
-    `kind`: the maps of `generator`. Their channels get the weights of the same position, or `by_name`.
-    """
-    own = generator.state_dict()
-    num_frames = generator.past_frames + 1
-    path = path / "generator.safetensors" if path.is_dir() else path
-    saved = _read_weights(path, parameter, next(generator.parameters()).device)
-    weights = {name.removeprefix("coarse."): saved[name] for name in saved if not name.startswith("refiner.")}
-    if not weights:
-        raise InputError(f"{parameter}: {path} has only a refiner: choose another model, or set it to null")
-    _warn_of_other_residual(generator, path, parameter)
-    is_slim = any(".narrow." in name for name in own)
-    predicts_flow = any(".motion." in name for name in own)
-    if is_slim and not any(".narrow." in name for name in weights):
-        weights = slim_weights(weights, own)
-    if not predicts_flow:
-        weights = {name: weight for name, weight in weights.items() if ".motion." not in name}
-    if not any(name.endswith(RUNNING_STATISTICS) for name in own):  # so `norm: paper` takes NVIDIA's weights
-        weights = {name: weight for name, weight in weights.items() if not name.endswith(RUNNING_STATISTICS)}
-    if kind and (old_kind := read_kind(path)):
-        old_names, names = old_kind.channel_names(), kind.channel_names()
-        if kind.palette != old_kind.palette and any(re.fullmatch(r"part \d+", name) for name, _ in names):
-            notice(
-                f"warning: {parameter}: its classes `part N` may be other things here: name them with `vid2vid label`"
-            )
-        if by_name and old_names != names:
-            weights |= _matched_by_name(weights, own, old_names, names, num_frames=num_frames)
-            if differences := channel_matching.describe_matching(old_names, names):
-                notice(f"{parameter}: {differences}")
-        elif len(old_names) != len(names):
-            raise InputError(
-                f"{parameter}: {path} does not fit the maps of this dataset: "
-                f"it has {len(old_names)} channels, not {len(names)}, so {MATCH_BY_NAME}"
-            )
-        elif differences := channel_matching.describe_positions(old_names, names):
-            notice(f"warning: {parameter}: {differences}: {MATCH_BY_NAME}")
-    for name, weight in weights.items():
-        expected = own[name].shape if name in own else weight.shape
-        lacks_encoder_channels = len(expected) == 4 and expected[1] == weight.shape[1] + num_frames * FEATURES
-        if (generator.encoder is not None or generator.scales[0].class_colours) and lacks_encoder_channels:
-            weights[name] = with_more_channels(weight, num_frames, FEATURES)
-        elif weight.shape != expected:
-            shapes = f"{name} has the shape {tuple(weight.shape)} instead of {tuple(expected)}"
-            raise InputError(
-                f"{parameter}: {path} does not fit train.generator, or the maps of this dataset ({shapes})"
-            )
-    missing, unexpected = generator.load_state_dict(weights, strict=False)
-    # Names begin with `scales.NUMBER`. Whole scales may be missing, but not all, and not a part of one.
-    loaded_scales = {name.split(".")[1] for name in own if name not in missing}
-    wrongly_missing = [name for name in missing if name.split(".")[1] in loaded_scales or not loaded_scales]
-    if unexpected or wrongly_missing:
-        difference = f"it also has {unexpected[0]}" if unexpected else f"it lacks {wrongly_missing[0]}"
-        raise InputError(f"{parameter}: {path} does not fit train.generator ({difference})")
-
-
-def _warn_of_other_residual(generator: VideoGenerator, path: Path, parameter: str) -> None:
-    description = _read_description(path)
-    theirs = description.get("generator", {}).get("residual", False)
-    if description and theirs != generator.scales[0].residual:
-        learned = "only the difference to its input" if theirs else "whole frames, not the difference to its input"
-        setting = f"train.generator.residual: {json.dumps(theirs)}"
-        notice(f"warning: {parameter}: {path} has learned {learned}, so it starts with wrong colours: set {setting}")
-
-
-def _matched_by_name(
-    weights: dict[str, Tensor],
-    own: dict[str, Tensor],
-    old_names: list[ChannelName],
-    names: list[ChannelName],
-    *,
-    num_frames: int,
-) -> dict[str, Tensor]:
-    """Returns the first layers with the channels of `own`. Those that differ in more than that are left out."""
-    features = [("appearance", number) for number in range(FEATURES)]  # they follow the maps, if there is an encoder
-    old_counts = [len(old_names), len(old_names) + FEATURES]
-    matched = {}
-    for name in channel_matching.first_layers(own):
-        old, fresh = weights.get(name), own[name]
-        if old is None or (len(old), *old.shape[2:]) != (len(fresh), *fresh.shape[2:]):
-            continue
-        sees_body = ".foreground." in name and old.shape[1] % num_frames == 0
-        if sees_body or old.shape[1] / num_frames in old_counts:
-            matched[name] = channel_matching.matched_layer(
-                old, fresh, old_names=old_names + features, names=names + features, num_frames=num_frames
-            )
-    return matched

@@ -318,7 +318,7 @@ class MapModel(Model):
     def _generate_with_reference(
         self, clip: StoredClip, frames: range, on_warp: Callable[[Picture], None]
     ) -> Iterator[Picture]:
-        """Takes the first real frame as the reference. `on_warp` gets the warped reference before each frame."""
+        """Generates with the first real frame as the reference. `on_warp` gets its warped copy before each frame."""
         reference = arrays.reading(clip.folder / "frames.zip")["rgb"][frames.start]
 
         def read_guided() -> Iterator[FrameMaps]:

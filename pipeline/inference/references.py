@@ -72,8 +72,9 @@ GivenReference = np.ndarray | str | Path | Mapping[int, np.ndarray | str | Path]
 
 
 def by_frame(given: GivenReference, numbers: Sequence[int] | None = None) -> References:
-    """Takes an image or a file for the first frame, a folder of numbered images, or either by the frame's index.
+    """Returns the references by the index of their frame.
 
+    `given`: an image or a file for the first frame, a folder of numbered images, or either by the frame's index.
     `numbers`: those by which the files of a folder name the frames; None = they count from 0.
     """
     if isinstance(given, References):

@@ -9,7 +9,9 @@ from pipeline.params.clips import STATISTICS, Clips, Filters
 from pipeline.params.edits import Carry, Edit, PaintLimit, Thing
 from pipeline.params.entry import MAPS, OPTIONAL_SECTIONS, SECTION_NAMES, SECTIONS, SHARED_SECTIONS, Entry, section_name
 from pipeline.params.extra_maps import DEPTH_MAPS, TAKEN_NAMES, ExtraMap, checked_map_name
+from pipeline.params.losses import Weights
 from pipeline.params.networks import Discriminator, FaceDiscriminator, Generator, ImageGenerator
+from pipeline.params.phases import Phase, PhaseSettings
 from pipeline.params.preprocessing import (
     Backend,
     Dataset,
@@ -60,7 +62,7 @@ from pipeline.params.sources import (
     palette_file,
     raw_path,
 )
-from pipeline.params.training import Augmentation, Phase, PhaseSettings, Train, TrainingValidation, Weights
+from pipeline.params.training import Augmentation, Train, TrainingValidation
 
 __all__ = [
     "ALWAYS_RIGHT",

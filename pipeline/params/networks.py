@@ -6,10 +6,11 @@ from typing import Annotated, Any, Literal
 from pydantic import Field, JsonValue, model_validator
 
 from pipeline import paths
+from pipeline.params.generator_kinds import BUILT_IN, CUSTOM, CUSTOM_REFERENCE, REFERENCE, GeneratorKind
 from pipeline.params.section import Count, CountOrZero, Few, MayBeEmpty, Section
 from pipeline.runtime import user_code
 
-CUSTOM = ("file", "options", "code", "multiple")
+CUSTOM_SETTINGS = ("file", "options", "code", "multiple")
 """The settings of `Generator` that describe a custom generator."""
 
 
@@ -79,12 +80,18 @@ class Generator(Section):
         return Path(self.file).expanduser() if self.file else None
 
     @property
+    def kind(self) -> GeneratorKind:
+        if self.file:
+            return CUSTOM_REFERENCE if self.reference else CUSTOM
+        return REFERENCE if self.reference else BUILT_IN
+
+    @property
     def warps(self) -> bool:
-        return self.warping and not (self.file or self.reference)
+        return self.warping and self.kind.can_warp
 
     def built_in(self) -> "Generator":
         """Returns the settings without the custom generator."""
-        return self.model_copy(update={name: Generator.model_fields[name].default for name in CUSTOM})
+        return self.model_copy(update={name: Generator.model_fields[name].default for name in CUSTOM_SETTINGS})
 
     def own_files(self) -> dict[str, Path]:
         """Returns the file of a custom generator and those of `code`, by their paths from the folder of params.yaml."""
@@ -100,7 +107,8 @@ class Generator(Section):
     def arguments(self) -> dict[str, Any]:
         """Returns the network's arguments. Leaves out the newer ones when they are off."""
         newer = ("residual", "grey", "computed_motion")
-        return self.model_dump(exclude={*CUSTOM, "reference", *(name for name in newer if not getattr(self, name))})
+        off = [name for name in newer if not getattr(self, name)]
+        return self.model_dump(exclude={*CUSTOM_SETTINGS, "reference", *off})
 
     @model_validator(mode="after")
     def _each_alone_cannot_warp(self) -> "Generator":
@@ -110,7 +118,7 @@ class Generator(Section):
 
     @model_validator(mode="after")
     def _custom_settings_fit(self) -> "Generator":
-        if not self.file and (given := self.model_dump(include=set(CUSTOM), exclude_defaults=True)):
+        if not self.file and (given := self.model_dump(include=set(CUSTOM_SETTINGS), exclude_defaults=True)):
             raise ValueError(f"{min(given)} is for a custom generator: name its file, or remove that setting")
         for entry in self.code:
             path = Path(entry).expanduser().resolve()

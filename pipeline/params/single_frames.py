@@ -4,9 +4,11 @@ from typing import Any, Literal
 
 from pydantic import Field, PositiveFloat, model_validator
 
+from pipeline.params.losses import FACE_WEIGHTS, MOTION_WEIGHTS
 from pipeline.params.networks import ImageGenerator, VideoDiscriminator
+from pipeline.params.phases import Phase
 from pipeline.params.section import Count, Few, Fraction, Section
-from pipeline.params.training import FACE_WEIGHTS, MOTION_WEIGHTS, NO_WARPING, Phase, Train
+from pipeline.params.training import NO_WARPING, Train
 
 
 def per_frame(train: Train) -> Train:

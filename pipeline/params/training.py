@@ -1,248 +1,23 @@
-"""The training sections of params.yaml: loss weights, phases, data augmentation. The networks are in networks.py."""
+"""The section `train` of params.yaml. Its larger parts are in networks.py, losses.py and phases.py."""
 
-import json
-import re
-from collections.abc import Callable
-from math import ceil
+from collections.abc import Callable, Iterator
+from itertools import chain
 from pathlib import Path
 from typing import Annotated, Any, ClassVar, Literal
 
-from pydantic import AfterValidator, Field, NonNegativeFloat, PositiveFloat, field_validator, model_validator
+from pydantic import Field, PositiveFloat, field_validator, model_validator
 
-from pipeline.errors import did_you_mean
-from pipeline.params.networks import (
-    Appearance,
-    Discriminator,
-    FaceDiscriminator,
-    Generator,
-    VideoDiscriminator,
-)
-from pipeline.params.section import Ascending, Count, CountOrZero, Few, Fraction, MayBeEmpty, Pixels, Section, Size
+from pipeline.params.losses import LossName, OwnLoss, Weights
+from pipeline.params.networks import Appearance, Discriminator, FaceDiscriminator, Generator, VideoDiscriminator
+from pipeline.params.phases import Phase, PhaseSettings, RefinerPhase, RefinerTraining
+from pipeline.params.section import Ascending, Count, CountOrZero, Few, Fraction, MayBeEmpty, Section, Size
 from pipeline.runtime import user_code
 
 HUB_MOBILENET = "mobilenetv2_100.ra_in1k"
 TORCHVISION_MOBILENET = "mobilenet_v2-imagenet"
 """The names of two sets of weights of MobileNetV2 in weights.csv."""
 
-
-class Weights(Section):
-    """Factors of the loss terms; 0 = no effect on the training.
-
-    The terms have the same names in losses.csv. There, those of video discriminators end with the stride:
-    `video_gan/3`. The endings `_gan` and `_feature_matching` mean discriminators. Totals, norms and what
-    `diagnostics.py` measures have other endings, such as `_total`, `_gradient` and `_auc`.
-    """
-
-    image_gan: NonNegativeFloat
-    """The generator's adversarial loss from the image discriminator."""
-    image_feature_matching: NonNegativeFloat
-    """Distance between the image discriminator's features of real and generated frames. It trains the generator."""
-    image_real: NonNegativeFloat
-    """The image discriminator's loss on real frames."""
-    image_fake: NonNegativeFloat
-    """The image discriminator's loss on generated frames."""
-    video_gan: NonNegativeFloat
-    """The generator's adversarial loss from the video discriminator."""
-    video_feature_matching: NonNegativeFloat
-    """Distance between the video discriminator's features of real and generated frames. It trains the generator."""
-    video_real: NonNegativeFloat
-    """The video discriminator's loss on real frames."""
-    video_fake: NonNegativeFloat
-    """The video discriminator's loss on generated frames."""
-    face_gan: NonNegativeFloat
-    """The generator's adversarial loss from the face discriminator."""
-    face_feature_matching: NonNegativeFloat
-    """Distance between the face discriminator's features of real and generated frames. It trains the generator."""
-    face_real: NonNegativeFloat
-    """The face discriminator's loss on real frames."""
-    face_fake: NonNegativeFloat
-    """The face discriminator's loss on generated frames."""
-    perceptual: NonNegativeFloat
-    """Distance between features of a pretrained network: see `vgg_weights`."""
-    reconstruction: NonNegativeFloat
-    """L1 distance of colours; not in the paper."""
-    optical_flow: NonNegativeFloat
-    """Difference between the predicted and the stored optical flow."""
-    flow_warp: NonNegativeFloat
-    """Difference between a real frame and the previous real frame, warped by the predicted optical flow."""
-    temporal_warp: NonNegativeFloat
-    """Difference between a generated frame and the previous generated frame, warped by the stored optical flow."""
-    mask: NonNegativeFloat
-    """Share of new pixels where the previous frame could be warped instead."""
-
-
-class OwnLoss(Section):
-    """A custom loss term: see docs/guide/custom-code.md."""
-
-    file: Annotated[str, Field(pattern=r"\.py$")]
-    """A Python file with a function `build`."""
-    weight: NonNegativeFloat
-    options: Annotated[dict[str, Any], MayBeEmpty] = Field(default={})
-    """Keyword arguments of `build`."""
-
-    @property
-    def path(self) -> Path:
-        return Path(self.file).expanduser()
-
-    def key_fields(self) -> dict[str, Any]:
-        return _with_text_keys(super().key_fields())
-
-    @field_validator("options")
-    @classmethod
-    def _options_fit_a_cache_key(cls, options: dict[str, Any]) -> dict[str, Any]:
-        for name, value in _with_text_keys(options).items():
-            try:
-                json.dumps(value, sort_keys=True)
-            except TypeError:
-                raise ValueError(
-                    f"{name} has a value that JSON cannot store, such as a date: write it in quotes"
-                ) from None
-        return options
-
-
-def _with_text_keys(values: dict[Any, Any]) -> dict[str, Any]:
-    """Renames the key 3 to `<3>`. JSON would not distinguish it from "3", but a loss does."""
-    renamed = {key if isinstance(key, str) else f"<{key}>": value for key, value in values.items()}
-    return {key: _with_text_keys(value) if isinstance(value, dict) else value for key, value in renamed.items()}
-
-
-def _check_loss_name(name: str) -> str:
-    if not re.fullmatch(r"[a-z][a-z0-9_]*", name):
-        raise ValueError("the name of a loss has only lowercase letters, digits and _, and begins with a letter")
-    return name
-
-
-FACE_WEIGHTS = ("face_gan", "face_feature_matching", "face_real", "face_fake")
-MOTION_WEIGHTS = (
-    *("video_gan", "video_feature_matching", "video_real", "video_fake"),
-    *("optical_flow", "flow_warp", "temporal_warp", "mask"),
-)
-"""Weights of the terms that compare successive frames."""
 NO_WARPING = {"warping": False, "blend": "foreground_last", "mask": "soft"}
-
-
-class PhaseSettings(Section):
-    """Settings that each phase of the training has. `train` holds those of the last phase."""
-
-    steps: Count
-    learning_rate: PositiveFloat
-    decay_from: Fraction
-    """After this fraction of the steps, the learning rate decays linearly to 0."""
-    decay_stairs: Count | None = None
-    """The learning rate decays in this many equal stairs, such as one for each epoch; null = at every step."""
-    window_frames: Count
-    """Frames of each sequence that are generated in one step."""
-    sequence_frames: Count
-    """Length of a sequence, a multiple of `window_frames`.
-    Each step continues the sequences of the step before until they end.
-    Limited to the median length of the clips."""
-    double_every: Count | None
-    """Double the length of sequences every this many steps; null = never.
-    A phase of single frames needs null to stay one."""
-    batch_size: Count
-    discriminators: bool
-    """Whether to use discriminators. Without them, a step takes about half the time."""
-    norm_groups: Few = 1
-    """With `generator.norm: paper`, discriminators split a window into this many groups of frames, each with its own
-    statistics. In NVIDIA's code, it is the number of GPUs that share them."""
-
-
-class Phase(PhaseSettings):
-    """A part of the training with its own image size, learning rate and sequence length."""
-
-    scales: Few
-    """Number of the generator's scales in use, starting with the coarsest. It determines the image size."""
-    only_finest: bool
-    """Whether only the finest of these scales is trained."""
-
-    def shortened(self, share: float) -> "Phase":
-        """Returns the phase with this share of its steps."""
-        counts = {"steps": self.steps, "double_every": self.double_every}
-        # Without rounding, 100 * 0.07 is above 7.
-        return self.model_copy(
-            update={name: max(1, ceil(round(count * share, 6))) for name, count in counts.items() if count}
-        )
-
-
-class RefinerSettings(Section):
-    """The settings that both phases of the refiner share."""
-
-    width: Count = 32
-    """Channels of the U-Net before its first downsampling."""
-    downsamplings: Annotated[int, Field(ge=1, le=5)] = 2
-    """Downsamplings of the U-Net. Each one doubles its receptive field."""
-    crop: Pixels = 96
-    """Side of the square crops that it is trained on, in pixels."""
-    crops: Few = 2
-    """Crops of each sequence. A step has `batch_size` times as many."""
-    focus: Fraction = 0.0
-    """The share of crops that are placed on eyes and mouths, on bodies, or on objects and the outlines of classes.
-    The others are placed uniformly, as are all crops of edges and extra maps."""
-    base_frames: Literal["generated", "degraded"] = "generated"
-    """What it refines during training: the generator's frames, or degraded, downscaled real frames. With `generated`,
-    it learns to correct the generator, and so erases invented detail. It has no effect without `coarse_side`."""
-    max_base_clips: Count | None = None
-    """With generated base frames, it trains on at most this many evenly spaced clips, because the base frames of each
-    are generated and stored first. null = all."""
-    optimizer: Literal["adam", "muon"] = "muon"
-    weights: dict[str, NonNegativeFloat] = Field(default={})
-    """Loss weights that replace those of `train.weights`. The refiner uses `reconstruction`, `perceptual`,
-    `temporal_warp`, `image_gan`, `image_real` and `image_fake`."""
-
-    @model_validator(mode="after")
-    def _weights_are_known(self) -> "RefinerSettings":
-        if unknown := sorted(self.weights.keys() - Weights.model_fields):
-            raise ValueError(f"unknown weight {unknown[0]}{did_you_mean(unknown[0], Weights.model_fields)}")
-        return self
-
-
-class RefinerPhase(Phase, RefinerSettings):
-    """A phase that trains the refiner. It holds the refiner's settings, so changing them keeps all earlier phases."""
-
-    has_discriminator: bool
-    """Whether any phase of the refiner has one. The saved states of all its phases depend on this."""
-
-
-class RefinerTraining(RefinerSettings):
-    """A small network that adds the detail of the clips' resolution to a base frame. It is trained on crops, after all
-    other phases: first on single frames, then on sequences."""
-
-    coarse_side: Pixels | None
-    """The generator is trained on whole frames, downscaled to about this shorter side. Its upscaled output is the base
-    frame. null = the input is the base frame, and the generator and its phases are not used."""
-    input_scale: PositiveFloat | None = None
-    """For pairs: a generated video has this many times the width and height of its input.
-    null = it has the resolution of the clips. Only inference uses it."""
-    single_frame_steps: CountOrZero = 400
-    """Steps without past frames, at a constant learning rate."""
-    steps: CountOrZero = 1200
-    """Steps with past frames. If this and `single_frame_steps` are 0, the generator's frames are only upscaled."""
-    sequence_frames: Count = 8
-    batch_size: Count = 2
-    """Sequences in a step."""
-    learning_rate: PositiveFloat = 0.002
-    """It decays to 0 in the second half of `steps`."""
-    discriminators: bool = False
-    """Whether an image discriminator sees the perceptual network's features of the sequences. It sharpens them."""
-
-    @property
-    def generates_base_frames(self) -> bool:
-        return bool(self.coarse_side) and self.base_frames == "generated"
-
-    def phases(self, scales: int) -> list[Phase]:
-        """Returns its phases. `scales` are those of the generator."""
-        shared = self.model_dump(include={*RefinerSettings.model_fields, "batch_size", "learning_rate"})
-        shared |= {"window_frames": 1, "double_every": None, "scales": scales, "only_finest": False}
-        shared["has_discriminator"] = self.discriminators
-        single = {"steps": self.single_frame_steps, "decay_from": 1.0, "sequence_frames": 1, "discriminators": False}
-        sequences = {"decay_from": 0.5, **self.model_dump(include={"steps", "sequence_frames", "discriminators"})}
-        return [RefinerPhase(**shared, **own) for own in (single, sequences) if own["steps"]]
-
-    @model_validator(mode="after")
-    def _something_is_trained(self) -> "RefinerTraining":
-        if not (self.coarse_side or self.single_frame_steps or self.steps):
-            raise ValueError("nothing would be trained: set steps, or coarse_side")
-        return self
 
 
 class Augmentation(Section):
@@ -349,7 +124,7 @@ class Train(PhaseSettings):
     gan: Literal["lsgan", "hinge"]
     """The loss function for all discriminators; with `features`, it is always hinge."""
     weights: Weights
-    losses: Annotated[dict[Annotated[str, AfterValidator(_check_loss_name)], OwnLoss], MayBeEmpty] = Field(default={})
+    losses: Annotated[dict[LossName, OwnLoss], MayBeEmpty] = Field(default={})
     """Custom loss terms, by their names."""
     vgg_weights: str | None
     """Path or name of torchvision's VGG19 weights for the perceptual term; null = MobileNetV2."""
@@ -486,11 +261,11 @@ class Train(PhaseSettings):
 
     @property
     def early_stop(self) -> int | None:
-        """`stop_at`, unless it is the last step, where it has no effect."""
+        """The value of `stop_at`, unless it is the last step, where it has no effect."""
         return self.stop_at if self.last_step < self.total_steps else None
 
     def key_fields(self) -> dict[str, Any]:
-        """Also leaves out settings that have no effect."""
+        """Returns the values that count in the cache key, without settings that have no effect."""
         fields = super().key_fields()
         if not self.initial_weights:
             fields.pop("initial_channels", None)
@@ -502,7 +277,7 @@ class Train(PhaseSettings):
         return fields
 
     def own_terms(self) -> dict[str, OwnLoss]:
-        """Returns the own losses that have a weight, by their column in losses.csv."""
+        """Returns the custom losses that have a weight, by their column in losses.csv."""
         return {f"{name}_loss": loss for name, loss in self.losses.items() if loss.weight}
 
     def own_files(self) -> dict[str, Path]:
@@ -565,43 +340,36 @@ class Train(PhaseSettings):
 
     @model_validator(mode="after")
     def _settings_fit_together(self) -> "Train":
+        for problem in chain(self._problems_of_phases(), self._problems_of_options()):
+            raise ValueError(problem)
+        return self
+
+    def _problems_of_phases(self) -> Iterator[str]:
         for phase in self.phases():
+            window, length = phase.window_frames, phase.sequence_frames
             if phase.scales > self.generator.scales:
-                raise ValueError(
-                    f"a phase has {phase.scales} scales, but the generator has only {self.generator.scales}"
-                )
-            if phase.sequence_frames % phase.window_frames:
-                nearest = phase.window_frames * max(1, round(phase.sequence_frames / phase.window_frames))
-                problem = (
-                    f"sequence_frames {phase.sequence_frames} is not a multiple of window_frames {phase.window_frames}"
-                )
-                raise ValueError(f"{problem}: set it to {nearest}")
-        # If a phase does not use the finest scales of the generator, it does not use those of the discriminators
-        # either.
+                yield f"a phase has {phase.scales} scales, but the generator has only {self.generator.scales}"
+            if length % window:
+                nearest = window * max(1, round(length / window))
+                yield f"sequence_frames {length} is not a multiple of window_frames {window}: set it to {nearest}"
+        # A phase that skips the finest scales of the generator also skips those of the discriminators.
         unused = self.generator.scales - min(phase.scales for phase in self.phases())
         if min(self.image_discriminator.scales, self.video_discriminator.scales) <= unused:
-            raise ValueError(
-                f"discriminators need more than {unused} scales: a phase uses {unused} fewer than the generator has"
-            )
+            yield f"discriminators need more than {unused} scales: a phase uses {unused} fewer than the generator has"
         compared = [phase.window_frames for phase in (*self.earlier_phases, self) if phase.discriminators]
         if self.discriminators_see == "features" and self.video_discriminator.strides and max(compared, default=2) == 1:
-            raise ValueError(
+            yield (
                 "window_frames is 1, but the video discriminator compares 2 frames or more: "
                 "raise it, or set its strides to []"
             )
-        if (
-            self.validation.every is not None
-            and self.validation.measure == "perceptual"
-            and self.weights.perceptual == 0
-        ):
-            raise ValueError("validation.measure is perceptual, so weights.perceptual must be above 0")
-        if self.validation.every and self.refiner and self.refiner.weights.get(self.validation.measure) == 0:
-            measure = self.validation.measure
-            raise ValueError(f"validation.measure is {measure}, so refiner.weights.{measure} must be above 0")
+
+    def _problems_of_options(self) -> Iterator[str]:
+        measure = self.validation.measure
+        if self.validation.every and measure == "perceptual" and self.weights.perceptual == 0:
+            yield "validation.measure is perceptual, so weights.perceptual must be above 0"
+        if self.validation.every and self.refiner and self.refiner.weights.get(measure) == 0:
+            yield f"validation.measure is {measure}, so refiner.weights.{measure} must be above 0"
         if self.stop_at and self.stop_at > self.total_steps:
-            raise ValueError(f"stop_at is {self.stop_at}, but the training has {self.total_steps} steps: remove it")
+            yield f"stop_at is {self.stop_at}, but the training has {self.total_steps} steps: remove it"
         if self.checkpointing and self.generator.norm == "batch":
-            raise ValueError(
-                "checkpointing needs generator.norm instance or paper: batch would count every frame twice"
-            )
-        return self
+            yield "checkpointing needs generator.norm instance or paper: batch would count every frame twice"

@@ -5,7 +5,7 @@ from typing import Any
 
 from pipeline import params, paths
 from pipeline.params.file import load, merge
-from pipeline.params.training import RefinerTraining
+from pipeline.params.phases import RefinerTraining
 from pipeline.preprocessing.clips.sources import Footage, SourceSequence
 from pipeline.project import machine, recipes
 from pipeline.project.choices import ALL_FRAMES, Choices

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 
 from pipeline import params
-from pipeline.params.training import RefinerPhase
+from pipeline.params.phases import RefinerPhase
 from pipeline.preprocessing.clips import groups
 from pipeline.preprocessing.clips.sources import SourceSequence
 from pipeline.project.clip_length import CLIP_FRAMES, TOLERATED_EXCESS

@@ -24,7 +24,7 @@ from torch import Tensor
 from models.video_generator import Generated
 from pipeline import params
 from pipeline.errors import InputError
-from pipeline.params.training import RefinerPhase
+from pipeline.params.phases import RefinerPhase
 from pipeline.training.discriminator_scores import DiscriminatorOutput
 from pipeline.training.losses import Terms
 from pipeline.training.schedule import TrainingStep

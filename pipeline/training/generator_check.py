@@ -185,7 +185,7 @@ class GeneratorCheck:
         trained = copy(loaded)
         trained.network = training.model(step).eval()
         maps = [self.windows.maps_of(np.random.default_rng(t)) for t in range(2)]
-        if self.p.generator.reference:
+        if self.p.generator.kind.takes_reference:
             maps = [one | {GUIDANCE: without_reference(*next(iter(one.values())).shape[:2])} for one in maps]
         before, after = (np.array([*generate(generator, maps, device)], int) for generator in (trained, loaded))
         if (difference := np.abs(after - before).max()) > SAME_LEVELS:

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from pathlib import Path
 
+from models.video_generator import Generated
 from pipeline import params, paths
 from pipeline.runtime.progress import notice_all
 from pipeline.training import diagnostics, saved_steps
@@ -31,57 +32,73 @@ def fit(
 
     Only the main process has a `monitor`.
     """
-    devices, last_step = state.devices, training.schedule.steps
-    saved_anyway = {*training.schedule.ends, *decay_starts(training.p.phases()), last_step}
+    devices, schedule = state.devices, training.schedule
+    saved_anyway = {*schedule.ends, *decay_starts(training.p.phases()), schedule.steps}
     unlogged = deque[Callable[[], None]]()
     for step, batch in steps:
-        # Generate frames, and update all networks.
         part = training.part_of(step.number)
         p = part.windows.p
         step_input = StepInput(step, batch, None if step.starts_sequence else state.carried)
         fake, read_terms = part.trainer.step(step_input, p, devices)
-        state.step = step.number
-        if state.validation and training.part_of(int(state.validation[0]["step"])) is not part:
-            state.validation = []  # the generator's losses on whole frames cannot be compared with those on crops
+        _advance(training, state, step.number)
         state.carried = carry_over(fake, step_input.carried, p.group_strides) if fake else None
 
-        # Show how the training goes.
         test_terms = _test_terms(part, step, devices) if monitor else {}
         unlogged.append(partial(_log, state, monitor, step, read_terms, test_terms, training.p))
         is_stopping = devices.any(bool(signals))
         if monitor:
-            if step.number == last_step or step.number % p.preview_every == 0:
-                fake = fake or part.trainer.sample(step_input, p)
-                picture = preview(batch, fake, part.windows.kind, warping=p.generator.warps)
-                monitor.preview(picture, paths.preview(state.work, step.number), step.number)
-            has_all_scales = step.phase.scales == p.generator.scales
-            if p.validation.every and has_all_scales and step.number % p.validation.every == 0:
-                _validate(training, state, monitor)
-            if p.checkpoints.keep and step.number % p.checkpoints.every == 0:
-                _keep_checkpoint(training, state)
+            if step.number == schedule.steps or step.number % p.preview_every == 0:
+                _preview(part, step_input, fake, monitor, state.work)
+            _validate_and_checkpoint(training, state, monitor, step)
 
-        # Log and save.
         should_save = step.number in saved_anyway or is_stopping or step.number % p.save_every == 0
         # On a GPU, log each step one step later, because reading its terms waits for the GPU. Before saving, log all.
-        delay = 0 if should_save or devices.device.type == "cpu" else 1
-        while len(unlogged) > delay:
-            unlogged.popleft()()
+        _write_logs(unlogged, keep=0 if should_save or devices.device.type == "cpu" else 1)
         if should_save:
             state.save()
         if is_stopping:
-            devices.wait()  # if another process ended now, torchrun or Slurm would kill the one that still saves
-            if monitor:
-                monitor.stopped(step.number)
-            signals.append(signal.SIGTERM)  # for the processes that have not received the signal
+            _stop_together(state, monitor, signals)
             break
         del batch, step_input, fake  # the next batch needs the memory
-    for log_step in unlogged:  # the steps of a trial end without a save
-        log_step()
-
+    _write_logs(unlogged, keep=0)  # the steps of a trial end without a save
     # The last validation is not in the saved state, because a longer training would not have it.
     is_validated = any(row["step"] == state.step for row in state.validation)
     if monitor and training.p.validation.every and state.step == training.p.total_steps and not is_validated:
         _validate(training, state, monitor)
+
+
+def _advance(training: Training, state: TrainingState, step: int) -> None:
+    state.step = step
+    if state.validation and training.part_of(int(state.validation[0]["step"])) is not training.part_of(step):
+        state.validation = []  # the generator's losses on whole frames cannot be compared with those on crops
+
+
+def _preview(part: Part, step_input: StepInput, fake: Generated | None, monitor: Monitor, work: Path) -> None:
+    p, step = part.windows.p, step_input.step.number
+    frames = fake or part.trainer.sample(step_input, p)
+    image = preview(step_input.batch, frames, part.windows.kind, warping=p.generator.warps)
+    monitor.preview(image, paths.preview(work, step), step)
+
+
+def _validate_and_checkpoint(training: Training, state: TrainingState, monitor: Monitor, step: TrainingStep) -> None:
+    """Validates the generator and keeps a checkpoint, each if it is due."""
+    p = training.part_of(step.number).windows.p
+    if p.validation.every and step.phase.scales == p.generator.scales and step.number % p.validation.every == 0:
+        _validate(training, state, monitor)
+    if p.checkpoints.keep and step.number % p.checkpoints.every == 0:
+        _keep_checkpoint(training, state)
+
+
+def _write_logs(unlogged: deque[Callable[[], None]], *, keep: int) -> None:
+    while len(unlogged) > keep:
+        unlogged.popleft()()
+
+
+def _stop_together(state: TrainingState, monitor: Monitor | None, signals: list[int]) -> None:
+    state.devices.wait()  # if another process ended now, torchrun or Slurm would kill the one that still saves
+    if monitor:
+        monitor.stopped(state.step)
+    signals.append(signal.SIGTERM)  # for the processes that have not received the signal
 
 
 def _test_terms(part: Part, step: TrainingStep, devices: Devices) -> dict[str, float]:

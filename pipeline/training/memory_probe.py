@@ -15,7 +15,7 @@ from models.video_generator import VideoGenerator
 from pipeline import params
 from pipeline.errors import InputError, exceeds_cuda_index, is_out_of_memory
 from pipeline.inference.references import GUIDANCE
-from pipeline.params.training import RefinerPhase
+from pipeline.params.phases import RefinerPhase
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.preprocessing.conditions.tensors import maps_as_tensors
 from pipeline.runtime import gpu_checks
@@ -68,7 +68,7 @@ def blank_window(
             "seen": blank(past + frames, height, width, 3),
             "appearance_id": blank(past + frames, height, width, dtype=torch.int32),
         }
-    if p.generator.reference:
+    if p.generator.kind.takes_reference:
         window[GUIDANCE] = blank(frames, height, width, GUIDANCE_CHANNELS)
     for stride in strides:
         if groups := frame_groups(step, stride):

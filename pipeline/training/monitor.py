@@ -22,7 +22,7 @@ from models.video_generator import Generated
 from pipeline import params, paths
 from pipeline.inference.provenance import flat_settings
 from pipeline.io import outputs
-from pipeline.params.training import RefinerPhase
+from pipeline.params.phases import RefinerPhase
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.preprocessing.conditions.tensors import maps_to_picture, tensor_to_frames
 from pipeline.runtime import log, progress
@@ -58,7 +58,7 @@ class Monitor:
     def __init__(
         self, name: str, bar: progress.Bar, writer: Any, work_after: Callable[[int], float], status: Path | None = None
     ) -> None:
-        """`name` is the stage, for messages. `writer` is a SummaryWriter of TensorBoard.
+        """Sets up the progress display of the stage `name`. `writer` is a SummaryWriter of TensorBoard.
 
         `work_after`: what is left after a step. `status`: the file that `write_status` writes.
         """

@@ -12,7 +12,7 @@ from torch import Tensor
 from models.video_generator import Generated
 from pipeline import params
 from pipeline.errors import InputError
-from pipeline.params.training import OwnLoss
+from pipeline.params.losses import OwnLoss
 from pipeline.runtime import user_code
 from pipeline.training.batch import Batch
 from pipeline.training.losses import Losses

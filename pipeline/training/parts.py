@@ -19,7 +19,7 @@ from pipeline.io.split_table import read_index
 from pipeline.preprocessing.conditions.maps import MapKind, Maps
 from pipeline.runtime import gpu_checks
 from pipeline.runtime.progress import notice
-from pipeline.training import diagnostics, memory_probe, setup
+from pipeline.training import diagnostics, memory_probe, networks, setup
 from pipeline.training.batch import Batch, batches
 from pipeline.training.devices import Devices
 from pipeline.training.phase_cache import PhaseCache
@@ -104,7 +104,7 @@ class Training:
     def new_state(self, cache: PhaseCache | None) -> TrainingState:
         of_generator = self.generator.trainer.stateful() if self.generator else {}
         of_refiner = self.refiner.trainer.stateful() if self.refiner else {}
-        later = {setup.REFINER + name: component for name, component in of_refiner.items()}
+        later = {networks.REFINER + name: component for name, component in of_refiner.items()}
         starts = dict.fromkeys(later, self.p.generator_steps)
         return TrainingState(
             self.work, of_generator | later, self.devices, cache, starts, saves_rng=bool(self.p.own_terms())
@@ -114,7 +114,7 @@ class Training:
         """Returns the networks that have begun to train by this step. They share their weights with the parts."""
         generator = self.generator.trainer.result() if self.generator else None
         refiner = self.refiner.trainer.result() if self.refiner and step > self.p.generator_steps else None
-        return setup.whole_model(self.p, generator, refiner)
+        return networks.whole_model(self.p, generator, refiner)
 
     def save_model(self, folder: Path, step: int) -> None:
         trainer = self.parts[0].trainer
@@ -163,7 +163,7 @@ def build(
             data = data.with_at_most(p.refiner.max_base_clips)
             own_clips = list(data.training["clip"])[devices.rank :: devices.world_size]
             folder = _folder_of_base_frames(work)
-            guidance = partial(stored_guidance, data.clips, data.dataset) if p.generator.reference else None
+            guidance = partial(stored_guidance, data.clips, data.dataset) if p.generator.kind.takes_reference else None
             base_frames = BaseFrames(folder, generator.trainer, data.maps, p.refiner.coarse_side, own_clips, guidance)
         trainer = setup.refiner_trainer(p.refiner_settings(), data.kind, devices)
         refiner = _part(trainer, RefinerWindows, p.refiner_settings(), data, devices, base_frames=base_frames)

@@ -25,7 +25,7 @@ from pipeline import params, paths
 from pipeline.errors import with_unit
 from pipeline.io import outputs
 from pipeline.params import yaml_file
-from pipeline.params.training import PhaseSettings, RefinerPhase
+from pipeline.params.phases import PhaseSettings, RefinerPhase
 from pipeline.runtime.hashing import key_of
 from pipeline.runtime.progress import notice
 from pipeline.training.schedule import decay_starts, same_steps
@@ -64,7 +64,7 @@ class PhaseCache:
     """The saved states of all trainings on the same clips, as seen by the training with the settings `p`."""
 
     def __init__(self, folder: Path, p: params.Train, machine: Settings) -> None:
-        """`folder` is for one set of training clips and one version of the code."""
+        """Opens the cache in `folder`, which is for one set of training clips and one version of the code."""
         self._folder, self._p, self._phases = folder, p, p.phases()
         self._ends = list(accumulate(phase.steps for phase in self._phases))
         phase_fields = {*PhaseSettings.model_fields, "earlier_phases"}

@@ -149,7 +149,7 @@ class RefinerWindows(Windows):
     """Crops at the full resolution. Each sequence gives several, because reading a frame costs more than a crop."""
 
     def __init__(self, *arguments: Any, base_frames: BaseFrames | None = None, **named: Any) -> None:
-        """Takes the arguments of Windows, with `refiner_settings`.
+        """Sets up the refiner's windows from the arguments of Windows, with `refiner_settings`.
 
         Without `base_frames`, the base is the degraded real frame, or the input if there is no coarse generator.
         """

@@ -11,7 +11,7 @@ from typing import Any
 import torch
 
 from pipeline import params, paths
-from pipeline.params.training import RefinerPhase
+from pipeline.params.phases import RefinerPhase
 from pipeline.runtime.costs import Cost, cost_since, logging_part
 from pipeline.runtime.progress import track
 from pipeline.training.batch import Batch

@@ -193,7 +193,7 @@ class Windows(Dataset[Window]):
         edgeless = random_edgeless_classes(random, augmentation, self.kind.num_labels)
         added = random_objects(random, self._objects, augmentation.add_things, transform.size) if self._objects else []
         excerpt = Excerpt(clip["clip"], start, spacing, past_frames, past_maps, transform, dropped, edgeless, added)
-        if self.p.generator.reference and random.random() >= augmentation.drop_reference:
+        if self.p.generator.kind.takes_reference and random.random() >= augmentation.drop_reference:
             return replace(excerpt, has_reference=True, recolour=random_recolouring(random, augmentation))
         return excerpt
 
@@ -255,7 +255,7 @@ class Windows(Dataset[Window]):
         rgb = self._rgb(excerpt, excerpt.frames(range(first - before, end)))
         frames = excerpt.frames(range(first, end))
         return {
-            **({GUIDANCE: self._guidance(excerpt, frames)} if self.p.generator.reference else {}),
+            **({GUIDANCE: self._guidance(excerpt, frames)} if self.p.generator.kind.takes_reference else {}),
             "before": rgb[:before],
             "real": rgb[before:],
             "faces": self._faces(excerpt, frames),

@@ -26,7 +26,7 @@ import pandas as pd
 
 from pipeline.__main__ import main
 from pipeline.context import StageContext
-from pipeline.engine import job_kinds, stages
+from pipeline.engine import sequence_jobs, stages
 from pipeline.engine.checks import preflight
 from pipeline.engine.declaration import Need, Stage
 from pipeline.errors import BadFootage, InputError
@@ -135,7 +135,7 @@ for tiny_stage in (
 ):
     stages.STAGES[tiny_stage.name] = tiny_stage
 fingerprint.reached_modules = lambda *_: []
-job_kinds.find_sequences = lambda source, files: [
+sequence_jobs.find_sequences = lambda source, files: [
     SourceSequence(Path(file).stem, source.kind, (file,), {}) for file in files
 ]
 preflight.check = preflight.check_stages = preflight.require = nothing_is_missing

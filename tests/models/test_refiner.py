@@ -9,7 +9,7 @@ from pipeline.inference.step import step
 from pipeline.preprocessing.conditions.edges import EdgeCondition
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.preprocessing.conditions.pose import PoseCondition
-from pipeline.training.setup import initial_refiner
+from pipeline.training.networks import initial_refiner
 from tests.support.settings import changed
 
 SMALL = {"width": 4, "downsamplings": 1, "blocks": 1, "fine_blocks": 1, "scales": 1, "past_frames": 2}

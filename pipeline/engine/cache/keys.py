@@ -16,7 +16,7 @@ from pipeline import applications, params, paths, weights
 from pipeline.engine import needed_weights
 from pipeline.engine.cache import stage_outputs
 from pipeline.engine.declaration import Need, Stage
-from pipeline.engine.job_kinds import Inputs
+from pipeline.engine.job_interface import Inputs
 from pipeline.io.store import Store
 from pipeline.older_releases.keys import version_in_key
 from pipeline.params.file import Params

@@ -7,8 +7,8 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from pipeline import params, paths
-from pipeline.engine.job_kinds import SequenceJobs
 from pipeline.engine.plan import StagePlan
+from pipeline.engine.sequence_jobs import SequenceJobs
 from pipeline.engine.workers.worker import Outcome
 from pipeline.errors import InputError
 from pipeline.io import manifest

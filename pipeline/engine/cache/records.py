@@ -9,7 +9,7 @@ from pipeline import params, paths
 from pipeline.engine.cache import file_hashes, stage_outputs
 from pipeline.engine.cache.keys import StageKeys
 from pipeline.engine.declaration import Stage
-from pipeline.engine.job_kinds import Inputs
+from pipeline.engine.job_interface import Inputs
 from pipeline.engine.plan import StagePlan
 from pipeline.engine.stages import STAGES
 from pipeline.io import outputs

@@ -10,7 +10,7 @@ from pipeline.context import StageContext, TrainingContext
 from pipeline.engine import needed_weights
 from pipeline.engine.cache.keys import CodeVersion, StageKeys
 from pipeline.engine.declaration import Stage
-from pipeline.engine.job_kinds import Inputs
+from pipeline.engine.job_interface import Inputs
 from pipeline.errors import InputError
 from pipeline.io.store import Store
 from pipeline.params.file import Params

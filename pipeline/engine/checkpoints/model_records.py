@@ -13,7 +13,7 @@ from pydantic import ConfigDict, TypeAdapter
 from pipeline import params, paths
 from pipeline.engine.cache import file_hashes
 from pipeline.engine.cache.keys import StageKeys
-from pipeline.engine.job_kinds import Inputs, Upstream
+from pipeline.engine.job_interface import Inputs, Upstream
 from pipeline.engine.stages import STAGES
 from pipeline.inference import private_files, provenance
 from pipeline.preprocessing.clips import raw_files

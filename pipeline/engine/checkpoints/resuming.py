@@ -1,11 +1,11 @@
-"""Lets an unfinished training go on with another device or number of threads, and tells where it would go on."""
+"""Lets unfinished training resume with another device or number of threads, and tells where it would resume."""
 
 import shutil
 from contextlib import suppress
 
 from pipeline import params, paths
 from pipeline.engine.cache.training_keys import TrainingKeys
-from pipeline.engine.job_kinds import Inputs
+from pipeline.engine.job_interface import Inputs
 from pipeline.io.store import InUse
 from pipeline.runtime.progress import notice
 from pipeline.training.phase_cache import OTHER_MACHINE, PhaseCache, saved_step
@@ -27,7 +27,7 @@ def adopt_checkpoint(keys: TrainingKeys, inputs: Inputs, key: str) -> None:
 
 
 def steps_done(keys: TrainingKeys, inputs: Inputs) -> int:
-    """Returns the step after which a training would go on, or 0."""
+    """Returns the step after which training would resume, or 0."""
     key = keys.unfinished_key(inputs)
     own_step = saved_step(keys.store.work_path(key)) if key else 0
     p, cache = keys.sections.get("p"), _phase_cache(keys, inputs)

@@ -99,14 +99,14 @@ class SavedModels:
         """Adds what the training writes only at its end. Returns the step, which a running training may have raised."""
         from pipeline.inference.generator import update_description
         from pipeline.io.split_table import read_index  # these import pandas and torch
-        from pipeline.training import appearance, setup, validation
+        from pipeline.training import appearance, networks, validation
 
         assert self.planned
         p, folders = self.entry.train, self.planned.kind.arguments(WHOLE, self.planned.inputs[WHOLE])
         clips, _ = validation.hold_out(read_index(folders["dataset"], "train"), p.validation)
         if not saved.generator:
             kind = folders["maps"].for_clip(clips["clip"].iloc[0]).kind
-            step = setup.write_generator_of_state(paths.training_state(saved.folder), p, kind, folder)
+            step = networks.write_generator_of_state(paths.training_state(saved.folder), p, kind, folder)
         mark_unfinished(folder, p, step)
         if p.refiner:  # a reused checkpoint may have been saved with another scale
             update_description(folder, input_scale=p.refiner.input_scale)

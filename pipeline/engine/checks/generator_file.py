@@ -99,7 +99,7 @@ def check(p: params.Train, kind: MapKind | None, size: tuple[int, int], device: 
 def _advice_on_size(p: params.Train, kind: MapKind | None, size: tuple[int, int]) -> str:
     """Returns the end of an error message if the generator fails on frames of this size, but takes padded ones."""
     from pipeline.inference.size_multiple import find_multiple, takes_size  # these import torch
-    from pipeline.training.setup import custom_generator
+    from pipeline.training.networks import custom_generator
 
     with suppress(InputError):
         generator = custom_generator(p, kind or STAND_INS[0])

@@ -27,17 +27,17 @@ def problems(dataset: str, all_params: Params, stages: Collection[str]) -> Itera
 
     from models.video_generator import VideoGenerator
     from pipeline.inference.generator import read_kind
-    from pipeline.training import setup
+    from pipeline.training import networks
 
     # If the maps are not known yet, those of the initial model stand in, so that the rest is checked.
     if kind := expected_kind(dataset, all_params, stages) or read_kind(path):
         try:
             if p.generator_steps:
                 with torch.device("meta"):
-                    generator = VideoGenerator(**setup.generator_arguments(p, kind))
-                setup.load_initial_weights(generator, p, kind)
+                    generator = VideoGenerator(**networks.generator_arguments(p, kind))
+                networks.load_initial_weights(generator, p, kind)
             if p.trains_refiner:
-                setup.initial_refiner(p, kind)
+                networks.initial_refiner(p, kind)
         except InputError as error:
             yield f"datasets.{dataset}.{error}"
 

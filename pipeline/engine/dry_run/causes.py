@@ -15,8 +15,9 @@ from pipeline.engine.cache.keys import StageKeys
 from pipeline.engine.cache.records import RunRecord
 from pipeline.engine.checkpoints.model_records import count_training_videos
 from pipeline.engine.declaration import Stage
-from pipeline.engine.job_kinds import Inputs, SequenceJobs
+from pipeline.engine.job_interface import Inputs
 from pipeline.engine.plan import StagePlan
+from pipeline.engine.sequence_jobs import SequenceJobs
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target
 from pipeline.errors import format_names, with_unit

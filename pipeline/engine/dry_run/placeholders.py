@@ -6,7 +6,7 @@ from pathlib import Path
 from pipeline import params, paths
 from pipeline.engine.cache import stage_outputs
 from pipeline.engine.checks import sequence_checks
-from pipeline.engine.job_kinds import SequenceJobs
+from pipeline.engine.sequence_jobs import SequenceJobs
 from pipeline.errors import InputError
 from pipeline.io.manifest import Row
 from pipeline.io.store import Store

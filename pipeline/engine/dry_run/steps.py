@@ -14,8 +14,9 @@ from pipeline.engine.cache.keys import StageKeys
 from pipeline.engine.cache.records import RunRecord
 from pipeline.engine.cache.training_keys import keys_for
 from pipeline.engine.dry_run import causes, placeholders
-from pipeline.engine.job_kinds import Inputs, SequenceJobs, Upstream
+from pipeline.engine.job_interface import Inputs, Upstream
 from pipeline.engine.plan import StagePlan
+from pipeline.engine.sequence_jobs import SequenceJobs
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target, input_folders
 from pipeline.engine.unused_stages import is_unused

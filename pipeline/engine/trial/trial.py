@@ -11,7 +11,7 @@ from pipeline.context import TrainingContext
 from pipeline.engine.cache.publish import publish
 from pipeline.engine.cache.training_keys import keys_for
 from pipeline.engine.checks import disk_space, preflight
-from pipeline.engine.job_kinds import Upstream
+from pipeline.engine.job_interface import Upstream
 from pipeline.engine.plan import Job, StagePlan
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target, input_folders
@@ -110,7 +110,7 @@ class Trial:
         return [replace(result, note=self._use_stand_in(stage))]
 
     def _run_extra_maps(self) -> list[StageResult]:
-        """Goes on without the maps that fail."""
+        """Continues without the maps that fail."""
         if "clips" not in self.outputs:
             return [StageResult(CostEstimate("extra_maps"), note="not tried, because it needs clips")]
         tried = {name: self._try("extra_maps", name) for name in self.entry.extra_maps}

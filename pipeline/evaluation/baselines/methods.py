@@ -153,7 +153,7 @@ def run(
     taken = models or {}
     is_main = torchrun.this_process().rank == 0
     if "train" not in taken:
-        trained_method = "custom" if generator and generator.file else "vid2vid"
+        trained_method = generator.kind.method if generator else "vid2vid"
         if models is not None and (method, seed) == (trained_method, full.seed) and is_main:
             notice(TRAINED_AGAIN)
         of_method = replace(context, title=method, phases=None)

@@ -59,7 +59,7 @@ def run(
     longest_first = test_clips.sort_values("num_frames", ascending=False, kind="stable").to_dict("records")
     clip = longest_first[0]["clip"]
     kind = maps.for_clip(clip).kind
-    is_custom = bool(training.generator.file)
+    is_custom = training.generator.kind.runs_user_code
     made_by = f"the {CUSTOM_LABEL}" if is_custom else "vid2vid"
     real_caption = real_video_caption(arrays.reading(clips / clip / "frames.zip"))
     values = {
@@ -73,9 +73,8 @@ def run(
         ],
         "live": _live_input(kind),
         "has_generator": bool(training.generator_steps),
-        "can_be_played": bool(training.generator_steps)
-        and not (training.generator.file or training.generator.reference),
-        "takes_reference": training.generator.reference,
+        "can_be_played": bool(training.generator_steps) and training.generator.kind.can_be_played,
+        "takes_reference": training.generator.kind.takes_reference,
         "has_refiner": training.trains_refiner,
         "sees_real_edges": bool(kind.palette) and kind.has(EdgeCondition),
         "takes_video": not kind.palette,

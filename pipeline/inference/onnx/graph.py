@@ -15,9 +15,9 @@ class ExportedNorm(nn.Module):
     """Instance normalization for ONNX Runtime."""
 
     def __init__(self, norm: InstanceNorm | nn.BatchNorm2d, *, fast: bool) -> None:
-        """`fast`: use ONNX Runtime's own operator.
+        """Wraps `norm`. With `fast`, it uses ONNX Runtime's own operator.
 
-        It adds up all pixels in one float32 sum, which is less exact than PyTorch.
+        That operator adds up all pixels in one float32 sum, which is less exact than PyTorch.
         """
         super().__init__()
         self.fast = fast

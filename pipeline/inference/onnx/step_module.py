@@ -63,7 +63,7 @@ class StepByStep:
     """Makes the same frames as an exported model (run_model.py), but with PyTorch: more slowly, and at once."""
 
     def __init__(self, generator: TrainedGenerator, about: dict[str, Any]) -> None:
-        """`about` is the description of the model, model.json."""
+        """Wraps the generator. `about` is the description of the model, model.json."""
         self.about = about
         self.steps = [StepModule(generator, first=first) for first in (True, False)]
         self.state: dict[str, np.ndarray] = {}

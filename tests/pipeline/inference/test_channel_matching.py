@@ -6,7 +6,8 @@ import torch
 
 from models.video_generator import VideoGenerator
 from pipeline.errors import InputError
-from pipeline.inference.generator import load_generator_weights, save_generator
+from pipeline.inference.generator import save_generator
+from pipeline.inference.initial_weights import load_generator_weights
 from pipeline.io.palettes import Palette
 from pipeline.io.palettes.palette import Class
 from pipeline.preprocessing.conditions.edges import EdgeCondition
@@ -44,7 +45,7 @@ def fine_tune(request, tmp_path):
 
     def both(kind, ids, *, by_name):
         generator = VideoGenerator(**arguments(kind, request.param))
-        load_generator_weights(generator, tmp_path, "train.initial_weights", kind=kind, by_name=by_name)
+        load_generator_weights(generator, tmp_path, kind=kind, by_name=by_name)
         return frames(first, kind_of(FIRST), [0, 1, 2]), frames(generator, kind, ids)
 
     return both

@@ -5,7 +5,8 @@ from safetensors.torch import load_file, save_file
 from models.image_generator import FrameByFrame
 from models.video_generator import VideoGenerator
 from pipeline.errors import InputError
-from pipeline.inference.generator import TrainedGenerator, TrainedImageGenerator, load_generator_weights, save_generator
+from pipeline.inference.generator import TrainedGenerator, TrainedImageGenerator, save_generator
+from pipeline.inference.initial_weights import load_generator_weights
 from pipeline.io import palettes
 from pipeline.preprocessing.conditions.instances import InstanceCondition
 from pipeline.preprocessing.conditions.labels import LabelCondition
@@ -47,15 +48,15 @@ def small(architecture: str, **changes) -> VideoGenerator:
 def test_a_slim_generator_begins_with_the_weights_of_a_larger_one(tmp_path):
     save_file(small("unet").state_dict(), tmp_path / "generator.safetensors")
     slim, two_scales = small("slim"), small("slim", scales=2, width=8)
-    load_generator_weights(slim, tmp_path, "train.initial_weights")
+    load_generator_weights(slim, tmp_path)
     assert torch.equal(
         slim.state_dict()["scales.0.head.0.weight"],
         load_file(tmp_path / "generator.safetensors")["scales.0.head.0.weight"],
     )
     with pytest.raises(InputError, match="does not fit train.generator"):
-        load_generator_weights(two_scales, tmp_path, "train.initial_weights")
+        load_generator_weights(two_scales, tmp_path)
     with pytest.raises(InputError, match="it lacks scales.0.foreground"):
-        load_generator_weights(small("slim", foreground=True), tmp_path, "train.initial_weights")
+        load_generator_weights(small("slim", foreground=True), tmp_path)
 
 
 def test_missing_and_damaged_files_raise_an_error(tmp_path):

@@ -12,7 +12,7 @@ from pipeline import paths
 from pipeline.inference import generate
 from pipeline.inference.custom_generator import CustomGenerator, seeded
 from pipeline.inference.generator import TrainedGenerator, save_generator
-from pipeline.training import setup
+from pipeline.training import networks
 from tests.support.custom_generators import EXAMPLES, SCHEDULED, write_generator
 from tests.support.tiny_trainings import TINY, VALIDATION, section, terms, weights
 from tests.support.training_runs import call_in_step
@@ -37,11 +37,11 @@ def test_random_layers_resume_exactly_whatever_is_validated_in_between(folder, t
     state = paths.training_state(folder.work("custom"))
     groups = torch.load(state)["parts"]["generator_optimizer"]["param_groups"]
     assert [group["lr"] for group in groups] == pytest.approx([0.01 / 5, 0.001 / 5])  # the last of 4 decaying steps
-    untrained = setup.custom_generator(section(**settings), folder.kind).state_dict()
+    untrained = networks.custom_generator(section(**settings), folder.kind).state_dict()
     unchanged = {name for name, weight in weights(whole).items() if torch.equal(weight, untrained[name])}
     assert unchanged == {"module.frozen.weight", "module.frozen.bias"}
 
-    setup.write_generator_of_state(state, section(**settings), folder.kind, paths.networks(tmp_path))
+    networks.write_generator_of_state(state, section(**settings), folder.kind, paths.networks(tmp_path))
     torch.testing.assert_close(weights(tmp_path), weights(whole), rtol=0, atol=0)
 
 
@@ -123,7 +123,7 @@ def test_inference_on_a_gpu_has_the_precision_of_the_training(
 ):
     monkeypatch.setattr("torch.cuda.is_bf16_supported", lambda **_: has_bfloat16)
     (file := tmp_path / "mine.py").write_text(SCHEDULED)
-    generator = setup.custom_generator(section(**custom(file), precision=precision), folder.kind)
+    generator = networks.custom_generator(section(**custom(file), precision=precision), folder.kind)
     save_generator(tmp_path, generator, generator.arguments, folder.kind)
     loaded = TrainedGenerator(tmp_path, "cpu", file).network
     assert (generate._autocast_type(loaded, "cuda"), generate._autocast_type(loaded, "cpu")) == (expected, None)

@@ -19,7 +19,7 @@ from pipeline.io import arrays
 from pipeline.preprocessing.conditions.extra import ExtraMapCondition
 from pipeline.preprocessing.conditions.tensors import frames_to_tensor
 from pipeline.preprocessing.conditions.transform import Transform
-from pipeline.training import memory_probe, parts, setup
+from pipeline.training import memory_probe, networks, parts, setup
 from pipeline.training.windows import Windows
 from tests.support.tiny_trainings import TINY, VALIDATION, Folder, section, weights
 from tests.support.training_ranks import train_alone, train_in_two
@@ -180,7 +180,7 @@ def test_checkpoints_and_states_use_only_what_has_been_trained(edges, baseline, 
         assert np.array_equal(video_of(paths.networks(stopped), edges), video_of(folder, edges))
     assert not TrainedGenerator(paths.networks(baseline), "cpu").network.refiner.each_alone
     state = paths.training_state(edges.work("baseline"))
-    assert setup.write_generator_of_state(state, section(**SETTINGS), edges.kind, tmp_path) == 10
+    assert networks.write_generator_of_state(state, section(**SETTINGS), edges.kind, tmp_path) == 10
     assert np.array_equal(video_of(tmp_path, edges), video_of(paths.networks(baseline), edges))
 
 

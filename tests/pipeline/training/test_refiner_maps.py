@@ -10,7 +10,7 @@ from pipeline.inference.generator import TrainedGenerator
 from pipeline.io import arrays
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.preprocessing.conditions.tensors import coarse_input, frames_to_tensor, maps_as_tensors, network_input
-from pipeline.training import parts, setup
+from pipeline.training import networks, parts, setup
 from pipeline.training.refiner_windows import RefinerWindows, degrade
 from pipeline.training.windows import Windows
 from tests.support.mapped_clips import CAR, TRAINING
@@ -96,7 +96,7 @@ def test_the_refiner_gets_the_same_maps_in_training_and_at_inference(folder):
     if "label" in window:
         window["label"][:, 0] = 255
     for kind in (folder.kind, MapKind(folder.kind.conditions[0])):
-        refiner = setup.initial_refiner(section(**settings(folder)), kind)
+        refiner = networks.initial_refiner(section(**settings(folder)), kind)
         in_training = refiner.encode(network_input(window, kind)[None])
         torch.testing.assert_close(step._refiner_input(refiner, kind, window), in_training)
 

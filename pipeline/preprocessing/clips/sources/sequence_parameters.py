@@ -36,7 +36,7 @@ class SequenceParameters(TypedDict, total=False):
     """Its type depends on the source. Videos: the rate to convert them to, a float, or None to use all frames.
     Images and the rendered street: their rate, a str such as "30000/1001". Edits: that of a folder, a float."""
     portable_video: bool
-    """Flag: frames that are stored as video suit older readers, too. engine/job_kinds.py adds it."""
+    """Flag: frames that are stored as video suit older readers, too. engine/sequence_jobs.py adds it."""
     conversion: dict[str, Any]
     """How files are converted that an earlier release read wrongly. Nothing reads it: it only changes the key."""
 

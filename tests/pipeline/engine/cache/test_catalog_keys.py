@@ -13,7 +13,8 @@ from PIL import Image
 
 from pipeline import weights
 from pipeline.engine.cache.training_keys import keys_for
-from pipeline.engine.job_kinds import SequenceJobs, Upstream
+from pipeline.engine.job_interface import Upstream
+from pipeline.engine.sequence_jobs import SequenceJobs
 from pipeline.engine.stages import STAGES
 from pipeline.engine.unused_stages import is_unused
 from pipeline.io.store import Store
