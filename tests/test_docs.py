@@ -181,7 +181,7 @@ def test_python_examples(project):
 def test_the_example_of_a_back_end_measures_a_known_motion():
     names = {}
     exec(examples("CONTRIBUTING.md", "python")[0], names)
-    options = yaml_file.values(examples("CONTRIBUTING.md", "yaml")[1], Path())["datasets"]["smoke"]["optical_flow"][
+    options = yaml_file.values(examples("CONTRIBUTING.md", "yaml")[2], Path())["datasets"]["smoke"]["optical_flow"][
         "options"
     ]
     still = cv2.GaussianBlur(np.random.default_rng(0).integers(0, 256, (64, 96, 3)).astype(np.float32), (0, 0), 3)
