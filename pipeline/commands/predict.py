@@ -19,14 +19,14 @@ from pipeline.inference.generator import TrainedGenerator
 from pipeline.io import arrays, outputs, video
 from pipeline.io.video.writing import FORMATS, write_video
 from pipeline.params.file import load
-from pipeline.preprocessing.clips.clips import fit_to_clip
+from pipeline.preprocessing.clips.clip_writer import fit_to_clip
 from pipeline.preprocessing.clips.sources import SourceFrame
 from pipeline.preprocessing.conditions.tensors import tensor_to_frames
 
 
 @outputs.clean_up_on_signals()
 def run(*, model: str, seen: Path, num_frames: int, out: Path) -> None:
-    """Predicts how a video goes on, and writes these frames to `out`.
+    """Predicts how a video continues, and writes these frames to `out`.
 
     The arguments are the options of the command. `seen` is the video to continue.
     """

@@ -17,7 +17,7 @@ from pipeline.preprocessing import backends
 from pipeline.preprocessing.clips import clip_files, raw_files
 from pipeline.preprocessing.clips.camera_moves import animate_if_still
 from pipeline.preprocessing.clips.clip_count import PlannedSequence
-from pipeline.preprocessing.clips.clips import fit_to_clip
+from pipeline.preprocessing.clips.clip_writer import fit_to_clip
 from pipeline.preprocessing.clips.sources import Footage, SourceSequence, open_sequence
 from pipeline.runtime.costs import CostEstimate
 from pipeline.runtime.progress import notice

@@ -12,7 +12,7 @@ from jaxtyping import UInt8
 from pipeline import params, paths
 from pipeline.io.video import Video
 from pipeline.preprocessing.clips import raw_files, trimming
-from pipeline.preprocessing.clips.clips import fit_to_clip
+from pipeline.preprocessing.clips.clip_writer import fit_to_clip
 from pipeline.preprocessing.clips.sources import SourceFrame, SourceSequence, find_sequences, image_files
 from pipeline.vision.boxes import Box
 

@@ -162,36 +162,50 @@ def _open_with_transitions(
     in_parts: InParts | None,
     p: params.Clips | None,
 ) -> Footage:
-    """Finds bars, fades and transitions in one pass. A long video that allows jumps is divided into parts."""
-    values, all_frames = sequence.parameters, range(whole.num_frames)
-    pieces = parts.divide(all_frames)
+    """Finds bars, fades and transitions in one pass. A long video with frame-accurate seeking is divided into parts."""
+    values = sequence.parameters
+    is_long = len(parts.divide(range(whole.num_frames))) > 1
+    in_parts = in_parts if is_long else None  # subjobs would cost more than they save
     uses_little = p is not None and _uses_little(whole, sequence, p)
-    jumps = (len(pieces) > 1 or uses_little) and video.Video(path).allows_exact_jumps()
-    reader = VideoReader(path, values["frames_per_second"], values.get("accurate_colours", False), jumps)
+    jumps = (is_long or uses_little) and video.Video(path).allows_exact_jumps()
     if jumps:
         next(whole.pictures())  # prints the notices about the frame rate
-    search = shots.ShotSearch.of(sequence, replace(reader, accurate=False).pictures, len(all_frames))
-    may_shrink = values.get("single_pass") and sequence.kind == "videos"
-    if p and p.spread and may_shrink and p.width < properties.width and not p.crop:
-        search = replace(search, clip_size=(p.width, p.height))
-    if len(pieces) == 1:  # subjobs would cost more than they save
-        in_parts = None
+    reader = VideoReader(path, values["frames_per_second"], values.get("accurate_colours", False), jumps)
+    search = shots.ShotSearch.of(sequence, replace(reader, accurate=False).pictures, whole.num_frames)
+    search = replace(search, clip_size=_shrunk_size(sequence, properties, p))
+    keep_usable = partial(_keep_usable_frames, whole, sequence, properties)
     footage = None
-    if p and uses_little and jumps and _keeps_size(path, properties) and (sample := _sample_bars(path)):
-        usable = _keep_usable_frames(whole, sequence, properties, replace(sample, kept=np.ones(len(all_frames), bool)))
-        footage = sampled_search.find_clips(usable, sequence, replace(search, sample=sample), p=p, in_parts=in_parts)
+    if p and uses_little and jumps and _keeps_size(path, properties) and (bars := _sample_bars(path)):
+        usable = keep_usable(replace(bars, kept=np.ones(whole.num_frames, bool)))
+        footage = sampled_search.find_clips(usable, sequence, replace(search, sample=bars), p=p, in_parts=in_parts)
     if footage is None:
-        trim, found = None, list[range]()
-        if shots.is_asked_for(sequence):
-            trim, found = search.run(pieces if jumps else [all_frames], in_parts)
-            if values.get("single_pass"):  # otherwise, `vid2vid new` has said it
-                trim.say_which_bars_stay(sequence.name)
-        footage = shots.apply_transitions(_keep_usable_frames(whole, sequence, properties, trim), sequence, found)
+        trim, transitions = _search_whole_video(sequence, search, in_parts, jumps=jumps)
+        footage = shots.apply_transitions(keep_usable(trim), sequence, transitions)
     full = Box(0, 0, properties.width, properties.height)
     box = footage.picture or full
-    # Scaling would blur the bars into the picture.
-    read = partial(reader.frames, box, bool(values.get("single_pass")) and box == full)
-    return replace(footage, read_part=read, can_jump=jumps and len(pieces) > 1)
+    may_shrink = bool(values.get("single_pass")) and box == full  # scaling would blur the bars into the image
+    return replace(footage, read_part=partial(reader.frames, box, may_shrink), can_jump=jumps and is_long)
+
+
+def _shrunk_size(
+    sequence: SourceSequence, properties: video.VideoProperties, p: params.Clips | None
+) -> tuple[int, int] | None:
+    """Returns the size of the clips if they are spread over the video, and the decoder shrinks their frames."""
+    may_shrink = sequence.parameters.get("single_pass") and sequence.kind == "videos"
+    return (p.width, p.height) if p and p.spread and may_shrink and p.width < properties.width and not p.crop else None
+
+
+def _search_whole_video(
+    sequence: SourceSequence, search: shots.ShotSearch, in_parts: InParts | None, *, jumps: bool
+) -> tuple[Trim | None, list[range]]:
+    """Returns the bars and fades, and the transitions, if the settings ask for any."""
+    if not shots.is_asked_for(sequence):
+        return None, []
+    all_frames = range(search.num_frames)
+    trim, transitions = search.run(parts.divide(all_frames) if jumps else [all_frames], in_parts)
+    if sequence.parameters.get("single_pass"):  # otherwise, `vid2vid new` has said it
+        trim.say_which_bars_stay(sequence.name)
+    return trim, transitions
 
 
 def _uses_little(whole: Footage, sequence: SourceSequence, p: params.Clips) -> bool:

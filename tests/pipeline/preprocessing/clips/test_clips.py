@@ -9,7 +9,8 @@ from pipeline.errors import InputError
 from pipeline.io import arrays, manifest
 from pipeline.preprocessing.backends import _source_maps
 from pipeline.preprocessing.clips import clip_files
-from pipeline.preprocessing.clips.clips import fit_to_clip, run_sequence
+from pipeline.preprocessing.clips.clip_writer import fit_to_clip
+from pipeline.preprocessing.clips.clips import run_sequence
 from pipeline.preprocessing.clips.fit import fit
 from pipeline.preprocessing.clips.planning import plan_clips
 from pipeline.preprocessing.clips.sources import Footage, SourceFrame, SourceSequence, find_sequences
