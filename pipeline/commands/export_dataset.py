@@ -3,13 +3,13 @@
 from dataclasses import replace
 from pathlib import Path
 
-from pipeline import paths
+from pipeline import params, paths
 from pipeline.errors import InputError, format_names
 from pipeline.io import captions, outputs
-from pipeline.params.file import load
+from pipeline.params.file import Params, load
 from pipeline.params.model_types import require_ability
 from pipeline.preprocessing.dataset.export import diffusion, exact, flat_controls, nvidia
-from pipeline.preprocessing.dataset.export.clips import Export, clips_to_export
+from pipeline.preprocessing.dataset.export.clips import Export, ExportClip, clips_to_export
 from pipeline.preprocessing.dataset.finished import DatasetVersion, FinishedDataset
 from pipeline.preprocessing.dataset.page_address import quality_page_hint
 
@@ -28,34 +28,16 @@ def run(
 
     With `trainer`, the dataset may also be one that `vid2vid get-dataset` has fetched.
     """
-    if split == "test" and trainer:
-        raise InputError("--for writes a layout for training, which needs training clips: use --split test --videos")
-    if control and not trainer:
-        raise InputError("--control only works with --for")
-    if skeleton == "dwpose" and not (videos or trainer == "diffusion"):
-        raise InputError("--skeleton only works with --for diffusion or --videos: other layouts have the keypoints")
+    _check_options(videos=videos, trainer=trainer, control=control, skeleton=skeleton, split=split)
     is_fetched = any((place / paths.ORIGIN).is_file() for place in (paths.DATA / dataset, Path(dataset)))
     if trainer and is_fetched:
         finished, workers = FinishedDataset.open(dataset), None
     else:
         all_params = load(paths.PARAMS)
-        all_params.require(dataset)
-        require_ability(all_params.entry(dataset).model_type, "export_maps", dataset)
-        finished, workers = FinishedDataset(paths.DATA / dataset), all_params.machine.workers
-        finished.warn_if_other_version()
+        finished, workers = _open_in_project(dataset, all_params), all_params.machine.workers
     outputs.require_new_folder("FOLDER", folder)
     version = DatasetVersion(finished.folder)
-    clips = [
-        replace(clip, skeleton=skeleton or clip.usual_skeleton, for_diffusion=trainer == "diffusion")
-        for clip in clips_to_export(finished, whole=not trainer)
-        if split in (None, clip.row["split"])
-    ]
-    if not clips:
-        raise InputError(f"--split {split}: {dataset} has no such clips: see source.test_frames")
-    if skeleton == "dwpose" and "keypoints" not in clips[0].views():
-        raise InputError(
-            f"--skeleton dwpose: {dataset} has no keypoints: set pose.backend to mediapipe, and run it again"
-        )
+    clips = _select_clips(dataset, finished, trainer=trainer, skeleton=skeleton, split=split)
     with outputs.writing_folder(folder) as out:
         out.mkdir()
         export = Export(dataset, clips, out, folder, workers)
@@ -73,14 +55,53 @@ def run(
         outputs.require_new_folder("FOLDER", folder)  # it may have been made since
     print(*lines, sep="\n")
     if not is_fetched:
-        excluded = set(all_params.entry(dataset).dataset.exclude)
-        command = f"vid2vid run {dataset} --stage dataset"
-        if captions.is_outdated(finished.folder, all_params.entry(dataset).captions):
-            print(f"warning: the section captions has changed, but the export has the old ones: run `{command}` first.")
-        if stale := [clip.name for clip in clips if clip.name in excluded]:
-            print(f"warning: dataset.exclude has {format_names(stale)}, but they were exported: run `{command}` first.")
-        test = next((clip.name for clip in clips if clip.row["split"] == "test"), None)
-        if test and not all_params.entry(dataset).application:
-            print(f"To compare another method, save its video of each test clip like RESULTS/{test}.mp4, then run:")
-            print(f"  vid2vid compare {dataset} other=RESULTS")
-        print(quality_page_hint(dataset))
+        _print_advice(dataset, all_params.entry(dataset), finished.folder, clips)
+
+
+def _check_options(
+    *, videos: bool, trainer: str | None, control: str | None, skeleton: str | None, split: str | None
+) -> None:
+    if split == "test" and trainer:
+        raise InputError("--for writes a layout for training, which needs training clips: use --split test --videos")
+    if control and not trainer:
+        raise InputError("--control only works with --for")
+    if skeleton == "dwpose" and not (videos or trainer == "diffusion"):
+        raise InputError("--skeleton only works with --for diffusion or --videos: other layouts have the keypoints")
+
+
+def _open_in_project(dataset: str, all_params: Params) -> FinishedDataset:
+    all_params.require(dataset)
+    require_ability(all_params.entry(dataset).model_type, "export_maps", dataset)
+    finished = FinishedDataset(paths.DATA / dataset)
+    finished.warn_if_other_version()
+    return finished
+
+
+def _select_clips(
+    dataset: str, finished: FinishedDataset, *, trainer: str | None, skeleton: str | None, split: str | None
+) -> list[ExportClip]:
+    clips = [clip for clip in clips_to_export(finished, whole=not trainer) if split in (None, clip.row["split"])]
+    if not clips:
+        raise InputError(f"--split {split}: {dataset} has no such clips: see source.test_frames")
+    for_diffusion = trainer == "diffusion"
+    clips = [replace(clip, skeleton=skeleton or clip.usual_skeleton, for_diffusion=for_diffusion) for clip in clips]
+    if skeleton == "dwpose" and "keypoints" not in clips[0].views():
+        raise InputError(
+            f"--skeleton dwpose: {dataset} has no keypoints: set pose.backend to mediapipe, and run it again"
+        )
+    return clips
+
+
+def _print_advice(dataset: str, entry: params.Entry, folder: Path, clips: list[ExportClip]) -> None:
+    """Warns if the dataset in `folder` is older than its settings, and suggests the next commands."""
+    command = f"vid2vid run {dataset} --stage dataset"
+    if captions.is_outdated(folder, entry.captions):
+        print(f"warning: the section captions has changed, but the export has the old ones: run `{command}` first.")
+    excluded = set(entry.dataset.exclude)
+    if stale := [clip.name for clip in clips if clip.name in excluded]:
+        print(f"warning: dataset.exclude has {format_names(stale)}, but they were exported: run `{command}` first.")
+    test = next((clip.name for clip in clips if clip.row["split"] == "test"), None)
+    if test and not entry.application:
+        print(f"To compare another method, save its video of each test clip like RESULTS/{test}.mp4, then run:")
+        print(f"  vid2vid compare {dataset} other=RESULTS")
+    print(quality_page_hint(dataset))

@@ -1,6 +1,6 @@
 """Computes the scores of pipeline/params/metrics.py, for the stages evaluate and tables, and for `vid2vid score`."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from itertools import chain, product
@@ -41,11 +41,7 @@ def score(
     The video FID is computed if `with_fid` is true or the settings name a network for it.
     With `only`, just the scores with these keys are computed.
     """
-    is_on = {"always": True, "with labels": labels, "with a video network": with_fid or p.video_network}
-    if only:
-        chosen = [metric for metric in METRICS if metric.key in only]
-    else:
-        chosen = [metric for metric in METRICS if metric.key in p.metrics or is_on.get(metric.when)]
+    chosen = _choose_metrics(p, only, with_fid=with_fid, with_labels=bool(labels))
     for metric in chosen:
         _require_suitable(metric, clips, p)
     comparisons = {clip.name: Comparison(clip, videos, p, device, labels, only) for clip in clips}
@@ -66,17 +62,28 @@ def score(
     for metric in chosen:
         count = test["frames"]
         if metric.pool:
-            results = map_clips(metric.key, _import_function(metric.function))
-            samples = {
-                method: np.array([sample for result in results for sample in result[method]]) for method in methods
-            }
+            samples = _join_samples(map_clips(metric.key, _import_function(metric.function)), methods)
             for method in methods:
-                scores[method] |= round_scores(
-                    {metric.key: _import_function(metric.pool)(samples[method], samples[REAL])}
-                )
+                scores[method] |= _pooled_score(metric, samples, method)
             count = len(samples[REAL])
         test |= {f"{metric.key}_{name}": value for name, value in _score_details(metric, count, clips, p).items()}
     return {**scores, "test": test, "clips": rows}
+
+
+def _choose_metrics(p: params.Evaluate, only: Sequence[str], *, with_fid: bool, with_labels: bool) -> list[Metric]:
+    if only:
+        return [metric for metric in METRICS if metric.key in only]
+    is_on = {"always": True, "with labels": with_labels, "with a video network": with_fid or p.video_network}
+    return [metric for metric in METRICS if metric.key in p.metrics or is_on.get(metric.when)]
+
+
+def _join_samples(of_clips: list[dict[str, Any]], methods: Iterable[str]) -> dict[str, np.ndarray]:
+    return {method: np.array([sample for clip in of_clips for sample in clip[method]]) for method in methods}
+
+
+def _pooled_score(metric: Metric, samples: dict[str, np.ndarray], method: str) -> dict[str, Any]:
+    """Compares all samples of a method with the real ones, as FID does."""
+    return round_scores({metric.key: _import_function(metric.pool)(samples[method], samples[REAL])})
 
 
 def score_sets(
@@ -91,7 +98,7 @@ def score_sets(
     for metric in chosen:
         samples = {method: _own_samples(metric, clips, p, device) for method, clips in sets.items()}
         for method in sets:
-            scores[method] |= round_scores({metric.key: _import_function(metric.pool)(samples[method], samples[REAL])})
+            scores[method] |= _pooled_score(metric, samples, method)
         record = _score_details(metric, min(map(len, samples.values())), list(chain.from_iterable(sets.values())), p)
         record |= {f"{method}_samples": len(of_method) for method, of_method in samples.items()}
         test |= {f"{metric.key}_{name}": value for name, value in record.items()}

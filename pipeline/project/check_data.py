@@ -1,8 +1,9 @@
 """The command `vid2vid check DATASET`: looks for files and settings that the stages would refuse."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from itertools import product
 from pathlib import Path
+from typing import NamedTuple
 
 from pipeline import params, paths
 from pipeline.engine import absent_footage, extra_maps, raw_scan
@@ -14,12 +15,18 @@ from pipeline.errors import BadFootage, InputError, prefix_name, with_unit
 from pipeline.params.extra_maps import INPUT
 from pipeline.params.file import load
 from pipeline.preprocessing.clips import raw_files
-from pipeline.preprocessing.clips.clip_count import plan_sequences
+from pipeline.preprocessing.clips.clip_count import PlannedSequence, plan_sequences
 from pipeline.preprocessing.clips.sources import SourceSequence, cityscapes, find_sequences
 from pipeline.project import pair_checks
 
 SHOWN = 10
 """The number of problems that are listed."""
+
+
+class _Findings(NamedTuple):
+    usable: list[PlannedSequence]
+    problems: list[str]
+    can_be_left_out: bool
 
 
 def run(dataset: str, backends: bool = False) -> int:
@@ -36,38 +43,45 @@ def run(dataset: str, backends: bool = False) -> int:
     hashes = {row["path"]: row["sha256"] for row in scanned}
     with_copies = find_sequences(entry.source, sorted(sizes))
     sequences = duplicates.find(dataset, entry.source, with_copies, hashes).used
-    root = raw_files.root(params.raw_path(entry.source) or Path())
     given = extra_maps.find_given_maps(entry, list(sizes))
     used = _used_files(sequences, given)
-    empty = {file for file in used if sizes[file] == 0}
+    found = _find_problems(entry, sequences, given, empty={file for file in used if sizes[file] == 0})
+    _print_lines(_first_problems(found.problems))
+    file_roles.show(entry, sequences, sorted(sizes))
+    count = with_unit(len(sequences), "sequence")
+    print(f"{count}, from {len(used)} of {len(sizes)} files" if sizes else count)
+    if found.problems and found.can_be_left_out:
+        print("A run continues without the sequences with these problems: see clips.max_left_out")
+    sequence_checks.check_sequences(sequences, dataset, all_params)
+    _print_lines(split_warnings(dataset, entry, sequences, list(sizes)))
+    _print_lines(size_changes.warnings(dataset, entry))
+    _print_lines(split_leaks.warnings(dataset, entry.source, with_copies, hashes))
+    _print_lines(pair_checks.alignment_warnings([files for (name, _), files in given.items() if name == INPUT]))
+    if backends and found.usable and check_backends.run(dataset, all_params, list(sizes), found.usable).show():
+        return 1
+    is_only_data = entry.model_type == "maps" and not entry.optical_flow.backend
+    preflight.check(STAGES["clips"], dataset, all_params, ["dataset"] if is_only_data else all_up_to("report"))
+    return 1 if found.problems else 0
+
+
+def _find_problems(
+    entry: params.Entry, sequences: list[SourceSequence], given: extra_maps.GivenMaps, *, empty: set[str]
+) -> _Findings:
+    """Opens the sequences that have no `empty` file, and pairs them with their given maps."""
+    root = raw_files.root(params.raw_path(entry.source) or Path())
     readable = [sequence for sequence in sequences if empty.isdisjoint(sequence.files)]
     usable, errors = plan_sequences(readable, root, entry)
     map_problems = list(_problems_of_maps([plan.sequence for plan in usable], entry, given))
     problems = [f"{file}: is empty" for file in sorted(empty)]
     problems += [prefix_name(name, str(error)) for name, error in errors.items()]
-    problems += map_problems
-    for problem in _first_problems(problems):
-        print(problem)
-    file_roles.show(entry, sequences, sorted(sizes))
-    count = with_unit(len(sequences), "sequence")
-    print(f"{count}, from {len(used)} of {len(sizes)} files" if sizes else count)
     only_bad_footage = not map_problems and all(isinstance(error, BadFootage) for error in errors.values())
-    if problems and only_bad_footage and entry.clips.may_leave_out(len(sequences) - len(usable), len(sequences)):
-        print("A run continues without the sequences with these problems: see clips.max_left_out")
-    sequence_checks.check_sequences(sequences, dataset, all_params)
-    for warning in split_warnings(dataset, entry, sequences, list(sizes)):
-        print(warning)
-    for warning in size_changes.warnings(dataset, entry):
-        print(warning)
-    for warning in split_leaks.warnings(dataset, entry.source, with_copies, hashes):
-        print(warning)
-    for warning in pair_checks.alignment_warnings([files for (name, _), files in given.items() if name == INPUT]):
-        print(warning)
-    if backends and usable and check_backends.run(dataset, all_params, list(sizes), usable).show():
-        return 1
-    is_only_data = entry.model_type == "maps" and not entry.optical_flow.backend
-    preflight.check(STAGES["clips"], dataset, all_params, ["dataset"] if is_only_data else all_up_to("report"))
-    return 1 if problems else 0
+    can_be_left_out = only_bad_footage and entry.clips.may_leave_out(len(sequences) - len(usable), len(sequences))
+    return _Findings(usable, problems + map_problems, can_be_left_out)
+
+
+def _print_lines(lines: Iterable[str]) -> None:
+    for line in lines:
+        print(line)
 
 
 def file_warnings(entry: params.Entry, sequences: list[SourceSequence], sizes: dict[str, int]) -> list[str]:

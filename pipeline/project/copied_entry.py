@@ -142,41 +142,57 @@ def split_settings(name: str, source: params.Frames | params.VideoFiles, clip_fr
 
     The table of the entry is for other files.
     """
-    path = Path(source.path)
-    root, files = raw_files.root(path), raw_files.names(path)
-    if isinstance(source, params.Frames):
-        frames, labels = group_by_sequence(source, files)
-        own = {sequence: [*group, *labels.get(sequence, [])] for sequence, group in frames.items()}
-        unlabelled = frames.keys() - labels.keys() if labels and source.labels_cover == "all" else set()
-    else:
-        own = {file: [file] for file in footage_files(source, files)}
-        unlabelled = set()
-    rows = [
-        SequenceRow(sequence, published, len(own[sequence]) if isinstance(source, params.Frames) else None)
-        for sequence, published in published_splits.splits_of_sequences(root, files, own).items()
-    ]
-    for row in (row for row in rows if row.sequence in unlabelled):
-        row.leave_out("without labels")
-    if isinstance(source, params.FaceForensics) and any(row.sequence.startswith("val/original/") for row in rows):
-        for row in (row for row in rows if row.published == "test"):
-            row.leave_out("because the paper tests on val")
-    choice = _groups(source, [*own])
+    rows = _published_rows(source)
+    choice = _groups(source, [row.sequence for row in rows])
     split: dict[str, Any] = {}
     if not source.splits:
-        split = sequence_table.choose(
-            name, rows, path, is_chosen=True, groups=choice, max_ends=_max_ends(source, choice)
-        )
+        max_ends = _max_ends(source, choice)
+        split = sequence_table.choose(name, rows, Path(source.path), is_chosen=True, groups=choice, max_ends=max_ends)
     table = split.pop("sequences", None)
     # The groups of the entry are those of other files.
     grouping = {"group_by": None, "test_groups": []} | split if source.group_by or split.get("group_by") else {}
     if table:
         log.say("\n  ".join(["Sequences:", *sequence_table.describe(table)]))
-    if any(row.split == "test" for row in rows):
+    has_test = any(row.split == "test" for row in rows)
+    return _test_settings(source, table, clip_frames, has_test_sequences=has_test) | grouping
+
+
+def _published_rows(source: params.Frames | params.VideoFiles) -> list[SequenceRow]:
+    """Returns a row for each sequence, with the split that it was published in."""
+    path = Path(source.path)
+    root, files = raw_files.root(path), raw_files.names(path)
+    if isinstance(source, params.Frames):
+        return _rows_of_image_folders(source, root, files)
+    videos = {file: [file] for file in footage_files(source, files)}
+    splits = published_splits.splits_of_sequences(root, files, videos)
+    rows = [SequenceRow(video, published, None) for video, published in splits.items()]
+    if isinstance(source, params.FaceForensics) and any(video.startswith("val/original/") for video in splits):
+        for row in (row for row in rows if row.published == "test"):
+            row.leave_out("because the paper tests on val")
+    return rows
+
+
+def _rows_of_image_folders(source: params.Frames, root: Path, files: list[str]) -> list[SequenceRow]:
+    frames, labels = group_by_sequence(source, files)
+    own = {sequence: [*images, *labels.get(sequence, [])] for sequence, images in frames.items()}
+    splits = published_splits.splits_of_sequences(root, files, own)
+    rows = [SequenceRow(sequence, published, len(own[sequence])) for sequence, published in splits.items()]
+    if labels and source.labels_cover == "all":
+        for row in (row for row in rows if row.sequence not in labels):
+            row.leave_out("without labels")
+    return rows
+
+
+def _test_settings(
+    source: params.Frames | params.VideoFiles, table: str | None, clip_frames: int, *, has_test_sequences: bool
+) -> dict[str, Any]:
+    """Returns the settings that say what is tested: whole sequences of the `table`, or else the end of each."""
+    if has_test_sequences:
         no_test_share = {"test_share": 0.0} if isinstance(source, params.FaceForensics) else {}
-        return {"sequences": table, "test_frames": 0} | no_test_share | grouping
+        return {"sequences": table, "test_frames": 0} | no_test_share
     if source.sequences or source.test_groups:
-        return {"sequences": table, "test_frames": source.test_frames or clip_frames} | grouping
-    return ({"sequences": table} if table else {}) | grouping
+        return {"sequences": table, "test_frames": source.test_frames or clip_frames}
+    return {"sequences": table} if table else {}
 
 
 def _groups(source: params.Frames | params.VideoFiles, paths: list[str]) -> GroupChoice | None:

@@ -42,54 +42,64 @@ def run(
     names = manifest.keys(methods)  # METHOD-SEED
     predictors = [name for name in names if _method(name).predicts]
     trained = {name: methods / name for name in names if name not in predictors}  # folders with videos
-    test = real_clips(clips, optical_flow, dataset, methods / f"vid2vid-{settings.seeds[0]}")
-    lengths = {
-        "short": [clip for clip in test if len(clip.times) < settings.long_frames],
-        "long": [clip for clip in test if len(clip.times) >= settings.long_frames],
-    }
-    videos = partial(_videos, trained)
+    first_seed = {name: folder for name, folder in trained.items() if name.endswith(f"-{settings.seeds[0]}")}
+    vid2vid, media = methods / f"vid2vid-{settings.seeds[0]}", context.out / "media"
+    test = real_clips(clips, optical_flow, dataset, vid2vid)
+    groups = _group_by_length(test, settings.long_frames)
     labels = true_labels(maps.folders.get("segmentation"), segmentation_model, test[0].name)
-    scores_by_length = {
-        length: score(
-            videos, group, drop_unsuitable_metrics(p, group), context.device, labels=labels, for_clips=context.for_clips
-        )
-        for length, group in lengths.items()
+    score_clips = partial(score, partial(_videos, trained), labels=labels, for_clips=context.for_clips)
+    scores = {
+        length: score_clips(group, drop_unsuitable_metrics(p, group), context.device)
+        for length, group in groups.items()
         if group
     }
-    table = pd.concat(
-        [
-            as_table(scores, list(trained)).assign(sequences=length, **_records(scores, p))
-            for length, scores in scores_by_length.items()
-        ]
-    )
+    table = _join_lengths(scores, list(trained), p)
     table.to_csv(context.out / "tables.csv", index=False)
-    first_seed = {name: folder for name, folder in trained.items() if name.endswith(f"-{settings.seeds[0]}")}
-    longest_first = sorted(test, key=lambda clip: -len(clip.times))[: shown.clips]
     predictions = pd.DataFrame()
     if predictors:
-        scores = prediction_scores.score(methods, predictors, test, maps, context.device, context.out / "media")
-        predictions = as_table(scores, list(scores))
+        predicted = prediction_scores.score(methods, predictors, test, maps, context.device, media)
+        predictions = as_table(predicted, list(predicted))
         predictions.to_csv(context.out / "predictions.csv", index=False)
-    tests = [scores["test"] for scores in scores_by_length.values()]
+    longest = sorted(test, key=lambda clip: -len(clip.times))[: shown.clips]
     values = {
         "name": dataset_name,
         "key": context.made_by["key"],
-        "clips": [
-            _write_videos(clip, first_seed, maps.for_clip(clip.name), context.out / "media", shown.crf)
-            for clip in longest_first
-        ],
+        "clips": [_write_videos(clip, first_seed, maps.for_clip(clip.name), media, shown.crf) for clip in longest],
+        "lengths": {length: [len(clip.times) for clip in group] for length, group in groups.items()},
+        "test": _join_records([of_length["test"] for of_length in scores.values()]),
+        "seeds": settings.seeds,
+        "coarse_side": _coarse_side(vid2vid),
+    }
+    page.write(context.out, "tables.html.j2", values | _page_tables(table, predictions))
+
+
+def _group_by_length(clips: list[RealClip], long_frames: int) -> dict[str, list[RealClip]]:
+    return {
+        "short": [clip for clip in clips if len(clip.times) < long_frames],
+        "long": [clip for clip in clips if len(clip.times) >= long_frames],
+    }
+
+
+def _join_lengths(scores: dict[str, dict[str, Any]], names: list[str], p: params.Evaluate) -> pd.DataFrame:
+    """Returns one table with the scores of the short clips and of the long ones."""
+    tables = [as_table(own, names).assign(sequences=length, **_records(own, p)) for length, own in scores.items()]
+    return pd.concat(tables)
+
+
+def _join_records(records: list[dict[str, Any]]) -> dict[str, str]:
+    return {name: " and ".join(str(own[name]) for own in records if name in own) for name in chain(*records)}
+
+
+def _page_tables(table: pd.DataFrame, predictions: pd.DataFrame) -> dict[str, Any]:
+    """Returns what the page needs to show both tables."""
+    return {
         "tables": {length: _rows(own) for length, own in table.groupby("sequences", sort=False)},
         "compared": [METHODS[name] for name in dict.fromkeys(table["method"])],
-        "lengths": {length: [len(clip.times) for clip in group] for length, group in lengths.items()},
-        "predictions": predictions.to_dict("records"),
-        "predicted_frames": [n for n in prediction_scores.FRAMES if f"psnr_{n}" in predictions],
         "methods": METHODS,
         "metrics": [metric for metric in METRICS if metric.key in table],
-        "test": {name: " and ".join(str(record[name]) for record in tests if name in record) for name in chain(*tests)},
-        "seeds": settings.seeds,
-        "coarse_side": _coarse_side(methods / f"vid2vid-{settings.seeds[0]}"),
+        "predictions": predictions.to_dict("records"),
+        "predicted_frames": [n for n in prediction_scores.FRAMES if f"psnr_{n}" in predictions],
     }
-    page.write(context.out, "tables.html.j2", values)
 
 
 def _rows(table: pd.DataFrame) -> list[TableRow]:

@@ -1,6 +1,7 @@
 """Reads a table with the name, the colour and perhaps the id of each class. Its header gives the column order."""
 
 import re
+from collections.abc import Sequence
 from contextlib import suppress
 from itertools import pairwise
 from pathlib import Path
@@ -107,7 +108,7 @@ def _without_comments(rows: list[list[str]]) -> list[list[str]]:
     return [row for row in rows if not row[0].startswith(("#", "sep="))]
 
 
-def _count_numbers(cells: list[str]) -> int:
+def _count_numbers(cells: Sequence[str]) -> int:
     return sum(bool(NUMBER.fullmatch(cell)) for cell in cells)
 
 
@@ -139,23 +140,33 @@ def _lacks_names(header: list[str], rows: list[list[str]]) -> bool:
 
 def _complete_header(header: list[str], rows: list[list[str]], path: Path) -> list[str]:
     """Finds the name and the id among columns with other titles."""
-    header = header.copy()
-    others = {n: [*cells] for n, cells in enumerate(zip(*rows, strict=False)) if n < len(header)}
-    others = {n: cells for n, cells in others.items() if header[n] not in COLUMNS and any(cells)}
-    texts = [n for n, cells in others.items() if _count_numbers(cells) < len(cells)]
+    columns = zip(header, zip(*rows, strict=False), strict=False)
+    unknown = {n: cells for n, (title, cells) in enumerate(columns) if title not in COLUMNS and any(cells)}
+    texts = {n: cells for n, cells in unknown.items() if _count_numbers(cells) < len(cells)}
+    possible_ids = [n for n, cells in unknown.items() if n not in texts and len(set(cells)) == len(cells)]
+    completed = header.copy()
     if texts and "name" not in header:
-        is_aligned = not any(any(row[len(header) :]) for row in rows)  # a name with spaces shifts later columns
-        titled = [n for title in NAME_TITLES for n in texts if is_aligned and header[n] == title]
-        header[max([*titled, texts[0]], key=lambda n: len({*others[n]}))] = "name"
-    distinct = [n for n, cells in others.items() if n not in texts and len({*cells}) == len(cells)]
-    if 0 in distinct and "id" not in header:
-        is_row_index = not header[0]  # as pandas writes it
-        header[next((n for n in distinct if is_row_index and header[n] == "value"), 0)] = "id"
-    for title in (header[n] for n in distinct if header[n] not in ("", "id")):
+        completed[_name_column(header, rows, texts)] = "name"
+    if 0 in possible_ids and "id" not in header:
+        completed[_id_column(header, possible_ids)] = "id"
+    for title in (completed[n] for n in possible_ids if completed[n] not in ("", "id")):
         notice(f"{path}: the column {title} is ignored; if it has the class ids, make it the only one named id")
-    if "name" not in header or any(header.count(column) > 1 for column in COLUMNS):
+    if "name" not in completed or any(completed.count(column) > 1 for column in COLUMNS):
         raise InputError(f"{path}: a class table needs the columns name, r, g and b once each, and at most one id")
-    return header
+    return completed
+
+
+def _name_column(header: list[str], rows: list[list[str]], texts: dict[int, tuple[str, ...]]) -> int:
+    """Chooses the column with the most distinct values, among the first of `texts` and those with NAME_TITLES."""
+    is_aligned = not any(any(row[len(header) :]) for row in rows)  # a name with spaces shifts later columns
+    with_name_titles = [n for title in NAME_TITLES for n in texts if header[n] == title] if is_aligned else []
+    candidates = [*with_name_titles, min(texts)]
+    return max(candidates, key=lambda n: len(set(texts[n])))
+
+
+def _id_column(header: list[str], candidates: list[int]) -> int:
+    """Chooses the first column, unless it is the untitled row index of pandas and a column `value` exists."""
+    return next((n for n in candidates if not header[0] and header[n] == "value"), 0)
 
 
 def _parse_without_header(rows: list[list[str]], delimiter: str, path: Path) -> list[ClassRow]:

@@ -1,6 +1,7 @@
 """Reads when each frame of a video is shown, and notices truncated files."""
 
 import re
+from bisect import bisect_left
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from fractions import Fraction
@@ -71,29 +72,42 @@ def read(path: Path, container: Any, stream: Any, decode: Callable[[Any, Any], I
 
 def _times_of_packets(path: Path, container: Any, stream: Any) -> Times:
     """Reads the times without decoding any frame. Raises BadFootage if the file is truncated."""
-    unit = float(stream.time_base)
-    rates = [rate for rate in (stream.average_rate, stream.guessed_rate) if rate]
+    rates = _stated_rates(stream)
     rate = float(rates[0]) if rates else 1.0
     packets = _read_packets(container, stream)
+    _require_complete(path, container, stream, packets, rate)
+    keyframe = next((packet.time for packet in packets if packet.is_keyframe), None)
+    times = [packet.time for packet in packets if packet.is_shown]
+    if keyframe is not None and "matroska" in container.format.name:  # it cannot store times before the start
+        times = [keyframe - 1 if time is None else time for time in times]
+    known = sorted(time for time in times if time is not None)
+    if len(known) < len(times):
+        return Times([t / rate for t in range(len(times))], 0, rates)
+    unit = float(stream.time_base)
+    seconds = [time * unit for time in known]
+    before_keyframe = 0 if keyframe is None else bisect_left(known, keyframe)
+    return Times(seconds, before_keyframe, rates, longest_group=_longest_group(packets))
+
+
+def _stated_rates(stream: Any) -> list[Fraction]:
+    return [rate for rate in (stream.average_rate, stream.guessed_rate) if rate]
+
+
+def _require_complete(path: Path, container: Any, stream: Any, packets: list[_Packet], rate: float) -> None:
+    """Raises BadFootage if the file has fewer frames or seconds than its header says."""
     whole = sum(packet.is_whole for packet in packets)
     promised = max(_expected_frames(path, container, stream), len(packets))
     if whole < promised:
         raise BadFootage(f"{path}: is truncated: only {whole} of {promised} frames are there")
-    end = max((packet.time + packet.duration for packet in packets if packet.time is not None), default=0) * unit
+    ends = [packet.time + packet.duration for packet in packets if packet.time is not None]
+    end = max(ends, default=0) * float(stream.time_base)
     if _duration(stream) > end + 2 / rate:
         raise BadFootage(f"{path}: is truncated: the last {_duration(stream) - end:.2f} s are missing")
 
-    times = [packet.time for packet in packets if packet.is_shown]
-    keyframe = next((packet.time for packet in packets if packet.is_keyframe), None)
-    if keyframe is not None and "matroska" in container.format.name:  # it cannot store times before the start
-        times = [keyframe - 1 if time is None else time for time in times]
-    known = [time for time in times if time is not None]
-    if len(known) < len(times):
-        return Times([t / rate for t in range(len(times))], 0, rates)
-    before_keyframe = 0 if keyframe is None else sum(time < keyframe for time in known)
+
+def _longest_group(packets: list[_Packet]) -> int:
     keyframes = [number for number, packet in enumerate(packets) if packet.is_keyframe]
-    longest_group = max(stop - start for start, stop in pairwise([0, *keyframes, len(packets)]))
-    return Times(sorted(time * unit for time in known), before_keyframe, rates, longest_group=longest_group)
+    return max(stop - start for start, stop in pairwise([0, *keyframes, len(packets)]))
 
 
 def _read_packets(container: Any, stream: Any) -> list[_Packet]:
@@ -125,7 +139,7 @@ def _stores_fields(container: Any, stream: Any, decode: Callable[[Any, Any], Ite
 
 def _times_by_decoding(container: Any, stream: Any, decode: Callable[[Any, Any], Iterator[Any]]) -> Times:
     """Decodes the whole video. Raises an error of PyAV if it is damaged before its end."""
-    rates = [rate for rate in (stream.average_rate, stream.guessed_rate) if rate] or [Fraction(25)]
+    rates = _stated_rates(stream) or [Fraction(25)]
     if container.format.name in ("h264", "hevc", "mpegvideo"):  # their average is always 25
         rates.reverse()
     times: list[float | None] = []

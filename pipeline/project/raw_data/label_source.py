@@ -138,27 +138,52 @@ def _choose_reading(
     is_mask = label_values.guess_packing(survey) == params.Packing(classes="mask")
     if known and known.palette == "object" and named and not is_mask:  # its folders are also used for classes
         known = None
-    if known and known.packing:
-        # Some of VSPW's grey masks have a colour table.
-        has_tables = known.packing == params.Packing(classes="grey") and survey.greys and survey.colours
-        published = None if has_tables else known.packing
-        try:
-            return _reading_of_named_palette(survey, named or known.palette, packing or published, known.void), known
-        except InputError as problem:
-            notice(f"The folders are those of {known.name}, but the labels are not: {problem}")
-    for row in known_datasets.table():
-        if named or row.telling_value not in survey.greys:
-            continue
-        with suppress(InputError):
-            reading = label_classes.reading_with_palette(palettes.load(row.palette), survey, packing or row.packing)
-            notice(f"The labels have the values of {row.name}, so the classes get its names.")
-            return reading, row
+    if known and (reading := _reading_of_known_dataset(survey, named, packing, known)):
+        return reading, known
+    if not named and (recognized := _recognize_by_values(survey, packing)):
+        return recognized
     if not named and (packing.classes == "mask" if packing else is_mask):
         named = "object"
     street = None if named else label_classes.find_street_reading(survey, packing)
     reading = street or _reading_of_named_palette(survey, named, packing)
-    for row in (row for row in known_datasets.table() if not row.layouts and row.palette == reading.palette.name):
-        if not packing and row.packing and row.packing.classes == reading.packing.classes and reading.packing.objects:
+    return (reading, None) if packing else _with_published_packing(reading)
+
+
+def _reading_of_known_dataset(
+    survey: LabelSurvey, named: str, packing: params.Packing | None, known: KnownDataset
+) -> LabelReading | None:
+    """Reads the labels as those of the dataset that the folders look like. Returns None if they do not fit."""
+    if not known.packing:
+        return None
+    # Some of VSPW's grey masks have a colour table.
+    has_tables = known.packing == params.Packing(classes="grey") and survey.greys and survey.colours
+    published = None if has_tables else known.packing
+    try:
+        return _reading_of_named_palette(survey, named or known.palette, packing or published, known.void)
+    except InputError as problem:
+        notice(f"The folders are those of {known.name}, but the labels are not: {problem}")
+        return None
+
+
+def _recognize_by_values(
+    survey: LabelSurvey, packing: params.Packing | None
+) -> tuple[LabelReading, KnownDataset] | None:
+    """Finds a published dataset by a grey value that is typical of its labels."""
+    for row in known_datasets.table():
+        if row.telling_value in survey.greys:
+            with suppress(InputError):
+                palette = palettes.load(row.palette)
+                reading = label_classes.reading_with_palette(palette, survey, packing or row.packing)
+                notice(f"The labels have the values of {row.name}, so the classes get its names.")
+                return reading, row
+    return None
+
+
+def _with_published_packing(reading: LabelReading) -> tuple[LabelReading, KnownDataset | None]:
+    """Replaces a guessed packing of objects by that of a dataset with the same palette and class channel."""
+    for row in known_datasets.table():
+        has_palette = not row.layouts and row.palette == reading.palette.name
+        if has_palette and reading.packing.objects and row.packing and row.packing.classes == reading.packing.classes:
             return replace(reading, packing=row.packing), row
     return reading, None
 

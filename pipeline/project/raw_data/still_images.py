@@ -75,18 +75,24 @@ def video_folders(root: Path, sequences: Mapping[str, LabelledSequence], rows: S
     long = [name for name, sequence in sequences.items() if len(sequence.frames) >= STILL_FRAMES]
     shown = track(long, "looking for videos" if len(long) > SAMPLED_FOLDERS else "", len(long))
     videos = {name for name in shown if is_video(root, sequences[name].frames)}
-    labelled = {name for name, sequence in sequences.items() if sequence.labels}
-    if not labelled - videos:
-        return sorted(videos - labelled)
-    held_out = videos & labelled & {row.sequence for row in rows if not row.published}
-    remaining = labelled - held_out - {row.sequence for row in rows if row.published in HELD_OUT}
-    if sum(len(sequences[name].labels) for name in held_out) > sum(len(sequences[name].labels) for name in remaining):
-        notice(
-            f"The images in {format_names(sorted(held_out))} look like video, but are used as stills, "
-            "because they hold most of the labels"
-        )
-        videos -= held_out
-    return sorted(videos)
+    label_counts = {name: len(sequence.labels) for name, sequence in sequences.items() if sequence.labels}
+    return sorted(videos - _needed_as_stills(videos, label_counts, rows))
+
+
+def _needed_as_stills(videos: set[str], label_counts: dict[str, int], rows: Sequence[SequenceRow]) -> set[str]:
+    """Returns the labelled videos that cannot be held out for testing, because training would lose most labels."""
+    labelled = set(label_counts)
+    if labelled <= videos:
+        return labelled
+    tested = videos & labelled & {row.sequence for row in rows if not row.published}
+    trained = labelled - tested - {row.sequence for row in rows if row.published in HELD_OUT}
+    if sum(label_counts[name] for name in tested) <= sum(label_counts[name] for name in trained):
+        return set()
+    notice(
+        f"The images in {format_names(sorted(tested))} look like video, but are used as stills, "
+        "because they hold most of the labels"
+    )
+    return tested
 
 
 def choose_splits(rows: Sequence[SequenceRow], videos: list[str]) -> None:
