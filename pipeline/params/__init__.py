@@ -9,8 +9,10 @@ from pipeline.params.clips import STATISTICS, Clips, Filters
 from pipeline.params.edits import Carry, Edit, PaintLimit, Thing
 from pipeline.params.entry import MAPS, OPTIONAL_SECTIONS, SECTION_NAMES, SECTIONS, SHARED_SECTIONS, Entry, section_name
 from pipeline.params.extra_maps import DEPTH_MAPS, TAKEN_NAMES, ExtraMap, checked_map_name
+from pipeline.params.image_sources import Frames, Packing, Stills
 from pipeline.params.losses import Weights
 from pipeline.params.networks import Discriminator, FaceDiscriminator, Generator, ImageGenerator
+from pipeline.params.own_files import ALWAYS_RIGHT, READING, OwnFiles, checked_pattern
 from pipeline.params.phases import Phase, PhaseSettings
 from pipeline.params.preprocessing import (
     Backend,
@@ -39,23 +41,13 @@ from pipeline.params.results import (
 from pipeline.params.section import CountOrZero, Few, Fraction, FrameRange, Machine, Pixels, Section
 from pipeline.params.single_frames import TrainImageGenerator, per_frame
 from pipeline.params.sources import (
-    ALWAYS_RIGHT,
     KINDS_WITH_READING,
-    READING,
     SOURCE_KINDS,
     Apolloscape,
     Cityscapes,
-    FaceForensics,
-    Frames,
-    OwnFiles,
-    Packing,
     Paired,
     SampleStreet,
     Source,
-    Stills,
-    VideoFiles,
-    Videos,
-    checked_pattern,
     has_labels,
     has_objects,
     other_paths,
@@ -63,6 +55,7 @@ from pipeline.params.sources import (
     raw_path,
 )
 from pipeline.params.training import Augmentation, Train, TrainingValidation
+from pipeline.params.video_sources import FaceForensics, VideoFiles, Videos
 
 __all__ = [
     "ALWAYS_RIGHT",

@@ -10,9 +10,10 @@ from pipeline.params.clips import Clips
 from pipeline.params.edits import Edit
 from pipeline.params.extra_maps import ExtraMap, MapName
 from pipeline.params.model_types import Application, ModelType, application_of
+from pipeline.params.own_files import OwnFiles
 from pipeline.params.section import MayBeEmpty, Section
 from pipeline.params.single_frames import TrainImageGenerator
-from pipeline.params.sources import OwnFiles, Source, cuts_out
+from pipeline.params.sources import Source, cuts_out
 from pipeline.params.training import Train
 
 

@@ -5,6 +5,7 @@ from math import ceil
 
 from pipeline.params import sources
 from pipeline.params.entry import MAPS, SECTION_NAMES, Entry
+from pipeline.params.video_sources import FaceForensics, Videos
 
 
 def find_problems(e: Entry) -> Iterator[str]:
@@ -53,7 +54,7 @@ def _problems_of_extra_maps(e: Entry) -> Iterator[str]:
 
 def _problems_of_footage(e: Entry) -> Iterator[str]:
     """Checks that the source's labels and the way in which clips are cut suit the model."""
-    if isinstance(e.source, sources.FaceForensics) and e.clips.crop:
+    if isinstance(e.source, FaceForensics) and e.clips.crop:
         yield "clips.crop must be null: faceforensics crops each clip around its face"
     if e.segmentation.backend == "given" and (
         not sources.has_labels(e.source) or isinstance(e.source, sources.Cityscapes)
@@ -62,7 +63,7 @@ def _problems_of_footage(e: Entry) -> Iterator[str]:
     if e.segmentation_model.pretrained_weights and sources.has_labels(e.source):
         yield "segmentation_model.pretrained_weights is for footage without label images, which can have other classes"
     if e.clips.full_size and (
-        not e.segmentation.backend or e.model_type != "maps" or isinstance(e.source, sources.FaceForensics)
+        not e.segmentation.backend or e.model_type != "maps" or isinstance(e.source, FaceForensics)
     ):
         yield "clips.full_size is for models of label maps that show the whole frame, such as streets: set it to null"
     if e.edges.missing == "keep" or (e.pose.missing == "keep" and sources.cuts_out(e.source)):
@@ -129,7 +130,7 @@ def _problems_of_people(e: Entry) -> Iterator[str]:
         yield "source.cut_out extracts the poses itself: set pose.backend to given"
     if sources.has_real_person(e.source) and not sources.cuts_out(e.source):
         yield "source.real_pixels is for a person who is cut out: set it to false, or source.cut_out to true"
-    if isinstance(e.source, sources.Videos) and e.source.mask and not e.source.real_pixels:
+    if isinstance(e.source, Videos) and e.source.mask and not e.source.real_pixels:
         yield "source.mask is only used with source.real_pixels: set that to true, or remove the mask"
     if e.clips.large_test_frames and _shows_people(e):
         yield (
@@ -154,7 +155,7 @@ def _problems_of_stills(e: Entry) -> Iterator[str]:
 def _problems_of_portrait(e: Entry) -> Iterator[str]:
     others = [name for name in MAPS if name != "edges"]
     yield from _problems_of_single_frames(e, "a portrait", (*others, "optical_flow"))
-    if not (isinstance(e.source, sources.FaceForensics) and e.source.one_crop) or e.clips.width != e.clips.height:
+    if not (isinstance(e.source, FaceForensics) and e.source.one_crop) or e.clips.width != e.clips.height:
         yield (
             "edges.backend is face_landmarks, which needs square clips of the source faceforensics with one_crop true"
         )

@@ -9,7 +9,7 @@ from pydantic import ValidationError
 
 from pipeline import params
 from pipeline.errors import InputError
-from pipeline.params.sources import checked_group_pattern
+from pipeline.params.own_files import checked_group_pattern
 from pipeline.preprocessing.clips.planning import FEWEST
 from pipeline.project.generator_choice import GeneratorChoice
 from pipeline.project.raw_data.held_out_groups import GroupChoice

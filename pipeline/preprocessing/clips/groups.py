@@ -11,7 +11,7 @@ from os.path import commonprefix
 
 from pipeline.io.patterns import normalize
 from pipeline.io.video.files import VIDEOS
-from pipeline.params.sources import GROUP
+from pipeline.params.own_files import GROUP
 
 
 def group_of(path: str, pattern: str) -> str:
