@@ -23,7 +23,7 @@ SHOWN = 10
 """The number of problems that are listed."""
 
 
-class _Findings(NamedTuple):
+class _FileCheck(NamedTuple):
     usable: list[PlannedSequence]
     problems: list[str]
     can_be_left_out: bool
@@ -66,7 +66,7 @@ def run(dataset: str, backends: bool = False) -> int:
 
 def _find_problems(
     entry: params.Entry, sequences: list[SourceSequence], given: extra_maps.GivenMaps, *, empty: set[str]
-) -> _Findings:
+) -> _FileCheck:
     """Opens the sequences that have no `empty` file, and pairs them with their given maps."""
     root = raw_files.root(params.raw_path(entry.source) or Path())
     readable = [sequence for sequence in sequences if empty.isdisjoint(sequence.files)]
@@ -76,7 +76,7 @@ def _find_problems(
     problems += [prefix_name(name, str(error)) for name, error in errors.items()]
     only_bad_footage = not map_problems and all(isinstance(error, BadFootage) for error in errors.values())
     can_be_left_out = only_bad_footage and entry.clips.may_leave_out(len(sequences) - len(usable), len(sequences))
-    return _Findings(usable, problems + map_problems, can_be_left_out)
+    return _FileCheck(usable, problems + map_problems, can_be_left_out)
 
 
 def _print_lines(lines: Iterable[str]) -> None:

@@ -27,7 +27,7 @@ Tap = Callable[[int, Iterator[SourceFrame], Path], Iterator[SourceFrame]]
 
 
 @dataclass(frozen=True)
-class ClipWriter:
+class FootageWriter:
     """Writes each clip of the footage to a folder in `out`."""
 
     sequence: SourceSequence

@@ -17,7 +17,7 @@ from pipeline.io.manifest import Row
 from pipeline.io.outputs import link_or_copy
 from pipeline.params.clips import is_turned
 from pipeline.preprocessing.clips import camera_moves, repeats, telecine
-from pipeline.preprocessing.clips.clip_writer import ClipWriter, Tap, clip_row
+from pipeline.preprocessing.clips.clip_writer import FootageWriter, Tap, clip_row
 from pipeline.preprocessing.clips.overlaps import NumberedFrames
 from pipeline.preprocessing.clips.parts import PART_FRAMES, divide
 from pipeline.preprocessing.clips.planning import Planned, clip_length, clips_of_sequence, shots_by_split
@@ -76,7 +76,7 @@ def write_clips(
     """
     title = WRITING if sum(len(clip) for _, clip in planned) > PART_FRAMES else ""
     frames = frames or enumerate(footage.frames)
-    rows, left_out = ClipWriter(sequence, footage, p, made_by, out, tap).write(planned, frames, title)
+    rows, left_out = FootageWriter(sequence, footage, p, made_by, out, tap).write(planned, frames, title)
     _write_tables(out, rows, _unused_rows(sequence, footage, planned, p) + left_out)
     return rows
 
@@ -118,7 +118,7 @@ def _write_part(
     out: Path,
 ) -> None:
     footage = Footage(iter(()), **fields)
-    rows = ClipWriter(sequence, footage, p, made_by, out).write(planned, _read_planned(footage, planned, p))
+    rows = FootageWriter(sequence, footage, p, made_by, out).write(planned, _read_planned(footage, planned, p))
     (out / PART_ROWS).write_text(json.dumps(rows))
 
 

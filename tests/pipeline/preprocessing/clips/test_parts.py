@@ -120,7 +120,7 @@ def test_only_unfinished_parts_are_repeated(project, monkeypatch, short_parts):
     write_film()
     add_film()
     short_parts()
-    write, calls = clips.ClipWriter.write, []
+    write, calls = clips.FootageWriter.write, []
 
     def killed_in_second_part(*arguments):
         calls.append(None)
@@ -128,7 +128,7 @@ def test_only_unfinished_parts_are_repeated(project, monkeypatch, short_parts):
             raise KeyboardInterrupt
         return write(*arguments)
 
-    monkeypatch.setattr(clips.ClipWriter, "write", killed_in_second_part)
+    monkeypatch.setattr(clips.FootageWriter, "write", killed_in_second_part)
     with pytest.raises(KeyboardInterrupt):
         compute_clips()
     repeated, _ = compute_clips()
