@@ -29,8 +29,10 @@ FAINT, BLANK = 0.7, 0.25
 """An outline is faint or blank below these shares of the usual contrast. Two scenes rarely differ as much."""
 CONTRAST_DECAY = 0.98
 """The usual contrast falls by at most this factor per frame, which is slower than a fade."""
+STEADY = 0.05
+"""In a fade, the contrast changes by more than this share per frame, unless it is 0."""
 MAX_GAP, MAX_ODD_FRAMES = 50, 2
-"""A reference outlasts this many frames that do not match it, of which this many need not be faint."""
+"""A reference outlasts this many frames that do not match it, of which this many need not be fading."""
 MIN_ALIGNMENT = 0.06
 """The `alignment` is about 0.7 for a frame and its edges, 0.3 for its labels, and below 0.05 for another scene."""
 
@@ -45,6 +47,8 @@ class ActiveReference:
     """The usual standard deviation of the outlines."""
     gap: int = 0
     """The number of further frames that get `clear` motion, because their own cannot be measured."""
+    is_held: bool = False
+    """Whether the last frame was such a one."""
 
     @classmethod
     def begin(cls, image: Picture, first: Outline, kind: MapKind) -> "ActiveReference":
@@ -63,13 +67,14 @@ class ActiveReference:
         if not self.gap:
             before = self.tracker.previous
             motion = self.tracker.advance(now)
-            if before is None or not (follows_cut or self.tracker.is_after_cut):
+            if before is None or not (follows_cut or self.is_held or self.tracker.is_after_cut):
                 return self._accept(now, motion)
-            if follows_cut and not (self._is_blank(now) or self._is_blank(before)):
+            may_be_fade = self.is_held or self._is_blank(now) or self._is_blank(before)
+            if follows_cut and not may_be_fade:
                 return None
             if (gap := self._frames_until_return(chain([now], later))) is None:
                 return None
-            self.tracker, self.gap = replace(self.clear), gap
+            self.tracker, self.gap, self.is_held = replace(self.clear), gap, gap > 0
             if not gap:
                 return self._accept(now, self.tracker.advance(now))
         self.gap -= 1
@@ -89,16 +94,17 @@ class ActiveReference:
 
     def _frames_until_return(self, outlines: Iterator[Outline]) -> int | None:
         """Returns how many frames precede one that continues the shot, or None if none does."""
-        num_frames = num_odd = num_blank = 0
+        num_frames = num_odd = 0
+        contrast_before = 0.0
         for lines in islice(outlines, MAX_GAP):
             if not self._is_blank(lines) and self.clear.is_continued_by(lines):
                 return num_frames
-            num_odd += not self._is_faint(lines)
+            is_steady = abs(lines.std() - contrast_before) < STEADY * contrast_before  # a scene with few lines
+            num_odd += bool(is_steady or not self._is_faint(lines))
             if num_odd > MAX_ODD_FRAMES:
                 return None
-            num_frames += 1
-            num_blank += self._is_blank(lines)
-        may_return_in_next_segment = num_blank and not num_odd and num_frames < MAX_GAP
+            num_frames, contrast_before = num_frames + 1, float(lines.std())
+        may_return_in_next_segment = not num_odd and num_frames < MAX_GAP
         return num_frames if may_return_in_next_segment else None
 
 

@@ -95,17 +95,24 @@ def test_a_reference_ends_at_a_cut_in_the_edges(held, black, capsys):
     assert f"the shot from frame {101 + 5 * held} begins without a reference" in capsys.readouterr().err
 
 
-@pytest.mark.parametrize("fault", ["blur", "fade-in", "dip"])
+@pytest.mark.parametrize("fault", ["blur", "fade-in", "dip", "black"])
 def test_a_reference_outlasts_frames_without_edges(fault, capsys):
     real = textured_pan(12, speed=1)
     frames, cuts = {
         "blur": (np.array([cv2.blur(rgb, (15, 15)) if t == 4 else rgb for t, rgb in enumerate(real)]), ()),
         "fade-in": (faded(real, 0, 0.1, 0.2, 0.4, 0.7), [1]),
         "dip": (faded(real, 1, 1, 1, 0.5, 0.1, 0, 0.1, 0.5), [5, 6]),
+        "black": (faded(real, 1, 1, 1, 0, 0, 0), [3, 6]),
     }[fault]
     guided = guide(frames, real[0], cuts)
     assert guided[..., 3].any(axis=(1, 2)).all() and not capsys.readouterr().err
     assert np.abs(guided[-1, :, :80, :3].astype(int) - real[-1, :, :80]).mean() < 4
+
+
+def test_a_reference_ends_at_a_cut_to_a_scene_with_few_edges():
+    sparse = cv2.circle(np.zeros((64, 96, 3), np.uint8), (40, 30), 2, (255, 255, 255), -1)
+    frames = np.array([*textured_pan(5), *[sparse] * 6])
+    assert guide(frames, frames[0], cuts=[5])[..., 3].any(axis=(1, 2)).tolist() == [True] * 5 + [False] * 6
 
 
 @pytest.mark.parametrize(
