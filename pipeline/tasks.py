@@ -20,11 +20,13 @@ OF_BUDGET = "budget"
 class Task:
     name: str
     options: tuple[OptionGroup, ...] = ("footage", "maps")
+    """The groups of options that it takes. `labels`, `pairs` and `estimate_depth` also say what it learns from."""
     resolution: str = LOW
     """The default of --resolution."""
     input_map: str = ""
     """The extra map that the generator learns from. Its files lie beside the footage, or are named with --map."""
     crops_face: bool = False
+    """Whether the clips show a square around the face."""
     application: str | None = None
     """It takes over `new`, unless an option asks for a plain model."""
     max_application_videos: int | None = None
@@ -49,8 +51,8 @@ class Task:
         return self.takes("estimate_depth")
 
     def is_input(self, word: str) -> bool:
-        """Returns whether files that are named with this word, in the singular or plural, hold the `input_map`."""
-        return bool(self.input_map) and word.startswith(self.input_map.removesuffix("s"))
+        """Returns whether files that are named with this word hold the `input_map`: `normal`, or `depth_est`."""
+        return bool(self.input_map) and (word.startswith(self.input_map) or f"{word}s" == self.input_map)
 
 
 TASKS = {

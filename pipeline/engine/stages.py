@@ -36,7 +36,7 @@ def _has_image_generator(entry: params.Entry, dataset: str) -> bool:
     return entry.train_image_generator.enabled
 
 
-def _model_if_labels_are_given(entry: params.Entry, clip: Row) -> list[str]:
+def _ignore_model_if_labelled(entry: params.Entry, clip: Row) -> list[str]:
     p = entry.segmentation
     keeps_labels = p.prefer_given and clip["split"] != TEST_IMAGE and clip["labelled"] == clip.get("num_frames")
     return ["segmentation_model"] if p.backend == "given" or keeps_labels else []
@@ -82,7 +82,7 @@ STAGES = {
             per="clip",
             inputs=("clips", "segmentation_model"),
             settings={"p": params.Segmentation},
-            ignored_inputs=_model_if_labels_are_given,
+            ignored_inputs=_ignore_model_if_labelled,
             splits=LABELLED_SPLITS,
             uses_device=True,
         ),
@@ -210,7 +210,7 @@ STAGES = {
             settings={"p": params.Synthesize},
             needs=(Need.ROOT, Need.MODEL_TYPE, Need.GENERATOR),
             version=3,
-            only_for=((2, "edit"), (3, "place")),
+            only_for=((2, "edit"), (3, "place")),  # these versions changed only the results of one application
             splits=("test",),
             needs_tests=True,
             uses_device=True,

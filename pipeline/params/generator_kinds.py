@@ -8,14 +8,19 @@ class GeneratorKind:
     network: str
     """The name of its class, which saved models store."""
     unsupported: dict[str, str]
-    """The error message for each of `entry_checks.optional_features` that it refuses. `e` is the dataset's entry."""
+    """The error message for each of `entry_checks.optional_features` that it refuses. It supports all others.
+
+    `e` is the dataset's entry. A test checks the keys.
+    """
     runs_user_code: bool = False
     """Whether the user's file builds the network. Its method `loss`, if it has one, replaces our objective."""
     method: str = "vid2vid"
     """Its name in the tables."""
     takes_reference: bool = False
     can_warp: bool = False
+    """Whether it can blend in its previous frame, warped by optical flow."""
     can_be_played: bool = False
+    """Whether `vid2vid play` and the ONNX export can run it."""
 
 
 _WITHOUT_OWN_LOSS = {
@@ -47,7 +52,5 @@ _WITH_REFERENCE = {
 BUILT_IN = GeneratorKind("VideoGenerator", _WITHOUT_OWN_LOSS, can_warp=True, can_be_played=True)
 REFERENCE = GeneratorKind("ReferenceGenerator", _WITHOUT_OWN_LOSS | _WITH_REFERENCE, takes_reference=True)
 CUSTOM = GeneratorKind("CustomGenerator", _WITH_USER_CODE, runs_user_code=True, method="custom")
-# If both refuse a feature, the position and the message are those of the custom generator.
-CUSTOM_REFERENCE = replace(
-    CUSTOM, unsupported=_WITH_USER_CODE | _WITH_REFERENCE | _WITH_USER_CODE, takes_reference=True
-)
+_ONLY_WITH_REFERENCE = {feature: text for feature, text in _WITH_REFERENCE.items() if feature not in _WITH_USER_CODE}
+CUSTOM_REFERENCE = replace(CUSTOM, unsupported=_WITH_USER_CODE | _ONLY_WITH_REFERENCE, takes_reference=True)

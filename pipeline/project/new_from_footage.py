@@ -84,8 +84,11 @@ def _is_estimated(draft: Draft) -> bool:
 def _plan_clips(draft: Draft) -> ClipPlan:
     """Cuts all sequences. Raises InputError if that gives no training clip."""
     clips, test_frames = clip_settings.choose(draft)
-    if _is_estimated(draft):
-        clips = clips.model_copy(update={"skip_short" if draft.choices.keeps_all else "fit_to_shots": True})
+    # A shot may turn out shorter than a clip. Other trainers need clips of one length, but our training does not.
+    if _is_estimated(draft) and draft.choices.keeps_all:
+        clips = clips.model_copy(update={"skip_short": True})
+    elif _is_estimated(draft):
+        clips = clips.model_copy(update={"fit_to_shots": True})
     planned, left_out = {}, dict(draft.left_out)
     for name, footage in draft.footage.items():
         try:
@@ -93,7 +96,8 @@ def _plan_clips(draft: Draft) -> ClipPlan:
         except BadFootage:
             left_out[name] = why_no_room(name, footage, clips.frames, test_frames)
     has_training_clip = any(map(_count_training_frames, planned.values()))
-    if not planned.keys() - draft.tested or (_is_estimated(draft) and not has_training_clip):
+    has_only_test_sequences = planned.keys() <= draft.tested
+    if has_only_test_sequences or (_is_estimated(draft) and not has_training_clip):
         raise _too_short_error(draft, [*left_out.values()])
     return ClipPlan(draft.source, clips, test_frames, planned, left_out)
 

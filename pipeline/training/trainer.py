@@ -177,7 +177,8 @@ def _should_reset(optimizer: str, step: TrainingStep, p: params.Train) -> bool:
     Adam scales gradients by their recent size, so its steps would be too large when a phase adds loss terms.
     """
     before = step.phase_before
-    if step.done > 0:
+    is_first_of_phase = step.done == 0
+    if not is_first_of_phase:
         return False
     if before is None or p.reset_optimizers == "each_phase" or before.scales != step.phase.scales:
         return True

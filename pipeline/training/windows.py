@@ -181,7 +181,8 @@ class Windows(Dataset[Window]):
         needed, augmentation = self.past_frames + step.sequence_frames, self.p.augmentation
         spacing = random_spacing(random, augmentation, self.median_frames, needed)
         is_blink = augmentation.blinks and random.random() < augmentation.blinks
-        choose = self._random_blink if is_blink and FaceCondition(irises=True) in self.kind else self._random_start
+        can_show_blinks = FaceCondition(irises=True) in self.kind
+        choose = self._random_blink if is_blink and can_show_blinks else self._random_start
         clip, start = choose(random, step.sequence_frames, spacing)
         transform = random_transform(random, augmentation, int(clip["height"]), int(clip["width"]))
         dropped = random_dropped_parts(random, augmentation)

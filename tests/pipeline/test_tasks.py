@@ -28,7 +28,7 @@ def normals(monkeypatch):
 def test_a_row_and_an_overlay_give_a_model_of_normals():
     save("walk.mp4", colour(0))
     save("walk_normal.mp4", colour(1))
-    assert new("--task normals --quick").train.augmentation.flip == 0
+    assert new("--task normals --quick").synthesize.save_input
     run("synthesize", earlier_phases=[], steps=1)
     (file,) = paths.stage("mine", "synthesize").glob("*/frames.zip")
     assert [condition.name for condition in Maps.of_clip("mine", file.parent.name).kind] == ["normals"]

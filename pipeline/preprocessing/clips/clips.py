@@ -45,17 +45,29 @@ def run_sequence(sequence: SourceSequence, root: Path, p: params.Clips, context:
         return
     planned = clips_of_sequence(sequence, footage, p)
     if context.in_parts and footage.can_jump and not footage.crop:  # workers share a long video
-        parts = _divide_into_parts(footage, planned)
-        calls = [partial(_write_part, sequence, fields, clips, p, context.made_by) for fields, clips in parts]
-        rows, left_out = _join_parts(context.in_parts(WRITING, calls), context.out)
+        rows, left_out = _write_in_parts(sequence, footage, planned, p, context)
         _write_tables(context.out, rows, _unused_rows(sequence, footage, planned, p) + left_out)
     else:
         frames = _read_planned(footage, planned, p)
         rows = write_clips(sequence, footage, planned, out=context.out, p=p, made_by=context.made_by, frames=frames)
     if sequence.kind in ("videos", "faceforensics") and sequence.files:
-        has_pulldown = telecine.warn_of_pulldown(root, sequence.files[0])
-        if not has_pulldown and sequence.kind == "videos" and any(row["has_repeats"] for row in rows):
-            repeats.warn_of_padding(root / sequence.files[0], footage.frames_per_second)
+        _warn_of_repeated_frames(sequence, root, footage, rows)
+
+
+def _write_in_parts(
+    sequence: SourceSequence, footage: Footage, planned: Planned, p: params.Clips, context: StageContext
+) -> tuple[list[Row], list[Row]]:
+    """Returns the rows of the written clips, and of those that are left out."""
+    assert context.in_parts
+    parts = _divide_into_parts(footage, planned)
+    calls = [partial(_write_part, sequence, fields, clips, p, context.made_by) for fields, clips in parts]
+    return _join_parts(context.in_parts(WRITING, calls), context.out)
+
+
+def _warn_of_repeated_frames(sequence: SourceSequence, root: Path, footage: Footage, rows: list[Row]) -> None:
+    has_pulldown = telecine.warn_of_pulldown(root, sequence.files[0])
+    if not has_pulldown and sequence.kind == "videos" and any(row["has_repeats"] for row in rows):
+        repeats.warn_of_padding(root / sequence.files[0], footage.frames_per_second)
 
 
 def write_clips(
@@ -105,6 +117,7 @@ def _divide_into_parts(footage: Footage, planned: Planned) -> Iterator[tuple[dic
     for _, of_part in groupby(planned, lambda clip: bisect(starts, clip[1].start)):
         clips = list(of_part)
         used = _used_frames(clips)
+        # In the part, a frame's index is its position among the used frames.
         renumbered = [(split, range(bisect_left(used, clip.start), bisect(used, clip[-1]))) for split, clip in clips]
         yield shared | {"num_frames": len(used), "numbers": [numbers[t] for t in used]}, renumbered
 
