@@ -1,6 +1,7 @@
 """Accuracy of the backends where the truth is known: the tables of docs/results.md.
 
 edges          68 landmarks found by `face_sketch`, compared with those that people marked in COCO-WholeBody
+hands          how many raised hands are found in `signers`, without and with `track_hands` and `skip_confirmed`
 optical_flow   mean end-point error in pixels, compared with assuming no motion
 pose           people whom the pose backends find, in footage that also shows animals and things
 segmentation   mean IoU, flicker and time of the segmentation models on CamVid
@@ -22,7 +23,7 @@ import cv2
 import numpy as np
 from jaxtyping import Bool, Float32, UInt8
 
-from benchmarks import label_models, poses
+from benchmarks import hands, label_models, poses
 from benchmarks.measure import print_table
 from pipeline.io.images import read_frames
 from pipeline.preprocessing.backends.optical_flow import Measure, opencv_dis, torchvision_raft
@@ -37,7 +38,7 @@ FRAMES = 12
 
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m benchmarks.extraction", description=__doc__)
-    parser.add_argument("modality", choices=["edges", "optical_flow", "pose", "segmentation"])
+    parser.add_argument("modality", choices=["edges", "hands", "optical_flow", "pose", "segmentation"])
     shared = os.environ.get("SHARED_DIR")
     parser.add_argument(
         "--data", metavar="FOLDER", type=Path, default=shared and Path(shared, "data"), required=not shared
@@ -46,6 +47,8 @@ def main() -> None:
     arguments = parser.parse_args()
     if arguments.modality == "edges":
         print_table(["photo", "distance of the eyes", "mean error / distance of the eyes"], edges(arguments.data))
+    elif arguments.modality == "hands":
+        print_table(["", *hands.OPTIONS], hands.rows(arguments.data))
     elif arguments.modality == "pose":
         print_table(["", *poses.BACKENDS], poses.rows(arguments.data))
     elif arguments.modality == "segmentation":

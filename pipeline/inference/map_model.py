@@ -220,7 +220,9 @@ class MapModel(Model):
         preprocessing = self.require_preprocessing()
         self.folder.training_statistics(self.kind)  # report a damaged file before the work
         video = video_maps.ScaledVideo(frames, self.kind, preprocessing, out, face=face, full_size=self.full_size)
-        video_maps.write_frames(track(video.read(0), "reading the video", video.num_frames), out)
+        video_maps.write_frames(
+            track(video.read(0), "reading the video", video.num_frames), out, video.frames_per_second
+        )
         maps = video_maps.find_maps(out, preprocessing, self.folder.labeller, self.device)
         is_found = len(maps.missing()) < len(maps)
         return self._fit(maps, preprocessing, out) if is_found else maps

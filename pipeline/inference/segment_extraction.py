@@ -138,7 +138,7 @@ class SegmentExtractor:
         for first in count(start, length):
             before = min(first, overlap)
             folder = self.work.empty_folder("clip")
-            write_frames(islice(chain(shared, frames), before + length + overlap), folder)
+            write_frames(islice(chain(shared, frames), before + length + overlap), folder, self.video.frames_per_second)
             rgb, cuts = arrays.reading(folder / "frames.zip")["rgb"], read_cuts(folder)
             own = range(before, min(before + length, len(rgb)))
             yield SegmentClip(folder, own, range(first, first + len(own)))

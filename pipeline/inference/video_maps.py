@@ -3,6 +3,7 @@
 import importlib
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence, Sized
+from fractions import Fraction
 from functools import partial
 from itertools import count, islice
 from pathlib import Path
@@ -15,7 +16,7 @@ from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
-from pipeline.io.recording import Recording
+from pipeline.io.recording import DEFAULT_RATE, Recording
 from pipeline.io.video import Video
 from pipeline.io.video.writing import checked_frames
 from pipeline.preprocessing import backends
@@ -66,6 +67,7 @@ class ScaledVideo:
 
         `face`: see `Model.translate`. `full_size`: see `clips.full_size`.
         """
+        self.frames_per_second = Fraction(frames.frames_per_second if isinstance(frames, Recording) else DEFAULT_RATE)
         if preprocessing.face_crop or preprocessing.cut_bars or kind.shows_person:
             frames = rereadable(frames, folder)
         self._frames, self._kind, self._preprocessing, self._full_size = frames, kind, preprocessing, full_size
@@ -127,10 +129,10 @@ class ScaledVideo:
         return p.width, p.height
 
 
-def write_frames(frames: Iterable[tuple[Picture, bool]], out: Path) -> None:
+def write_frames(frames: Iterable[tuple[Picture, bool]], out: Path, frames_per_second: Fraction) -> None:
     """Writes frames.zip with the attribute `cuts`. `frames` are those of `ScaledVideo.read`."""
     cuts: list[int] = []
-    with arrays.writing(out / "frames.zip", {"cuts": cuts}) as writer:
+    with arrays.writing(out / "frames.zip", {"cuts": cuts, "frames_per_second": str(frames_per_second)}) as writer:
         for t, (rgb, is_cut) in enumerate(frames):
             writer.append("rgb", rgb)
             if is_cut and t:

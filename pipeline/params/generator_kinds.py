@@ -20,7 +20,7 @@ class GeneratorKind:
     can_warp: bool = False
     """Whether it can blend in its previous frame, warped by optical flow."""
     can_be_played: bool = False
-    """Whether `vid2vid play` and the ONNX export can run it."""
+    """Whether the report suggests `vid2vid play`."""
 
 
 _WITHOUT_OWN_LOSS = {

@@ -182,6 +182,11 @@ class Pose(Gaps):
     `all`: also everybody else who is found in 4 successive frames, up to 255 in a clip."""
     skeleton: Literal["openpose", "dwpose"] = "openpose"
     """How exported videos draw poses. It is stored with the poses; `export-dataset --skeleton` chooses another."""
+    track_hands: bool = False
+    """For both MediaPipe backends: search for a lost hand where it was in the neighbouring frames, and bridge
+    remaining gaps of up to 0.2 s, with the score 0.4."""
+    skip_confirmed: bool = False
+    """For `detr_mediapipe`: run DETR only every 0.8 s while it only confirms the tracked people."""
     batch_size: Count
     """Frames per batch."""
 

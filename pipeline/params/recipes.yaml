@@ -71,7 +71,7 @@ overlays:
       generator: {warping: false, flow_from_maps: false}  # the background does not move
     tables: {methods: [vid2vid, pix2pix_hd, covst]}
   person, not application:
-    pose: {backend: detr_mediapipe}
+    pose: {backend: detr_mediapipe, track_hands: true, skip_confirmed: true}
     train:
       generator: {foreground: true}
     evaluate: {pck_backend: detr_mediapipe}

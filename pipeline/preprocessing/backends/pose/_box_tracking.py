@@ -8,7 +8,7 @@ Other tracks end. New people are also followed backwards, as far as the keyframe
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
 from itertools import islice
-from math import hypot, pi
+from math import ceil, hypot, pi
 
 import numpy as np
 from jaxtyping import Bool, Float, Float32, UInt8
@@ -30,6 +30,8 @@ VISIBLE, IN_FRAME = 3, 4
 
 KEYFRAME_EVERY = 8
 """In frames. The detector then takes about as long as MediaPipe needs for one person."""
+MAX_STRIDE = 32
+"""In frames. A longer interval would hold more frames, and save little time."""
 START_SCORE = 0.9
 """A box with at least this score starts a track."""
 CONFIRM_SCORE = 0.5
@@ -128,6 +130,9 @@ class BoxTrack:
                 break
             self.bodies[t] = last = body
 
+    def continues_into(self, ahead: list[Frame], t: int) -> bool:
+        return any(Body.find(rgb, self.bodies[t].region).continues(self.bodies[t]) for rgb in ahead)
+
     def person(self, rgb: Frame, t: int) -> Person:
         """Returns the pose without the points that are outside the box of the nearest keyframe."""
         nearest = min(self.outside, key=lambda keyframe: abs(keyframe - t))
@@ -136,27 +141,80 @@ class BoxTrack:
         return Person(all_keypoints(rgb, points, 0.0), None, self.bodies[t].score)
 
 
-def follow_people(frames: Iterable[Frame], detect: Detect) -> Iterator[list[Person]]:
-    """Yields the people in each frame of a shot. Holds only the frames between two keyframes."""
-    frames = iter(frames)
-    tracks: list[BoxTrack] = []
-    window = list(islice(frames, 1))
-    while window:
-        last = len(window) - 1
+@dataclass(frozen=True)
+class Interval:
+    """The tracks in the frames after a keyframe, up to and including the next."""
+
+    frames: list[Frame]
+    confirmed: list[BoxTrack]
+    """Those that agree with a box of the last frame."""
+    ending: list[BoxTrack]
+    has_new: bool
+
+    @classmethod
+    def follow(
+        cls, earlier: list[BoxTrack], frames: list[Frame], boxes: Float32[np.ndarray, "n 5"], ahead: list[Frame]
+    ) -> "Interval":
+        """`earlier`: the tracks at the keyframe before. `boxes`: those of the last frame. `ahead`: the next, if any."""
+        tracks, last = [BoxTrack(dict(track.bodies), dict(track.outside)) for track in earlier], len(frames) - 1
         for track in tracks:
-            track.follow(window, -1, range(len(window)))
-        new = _match_boxes(tracks, window[last], last, detect(window[last]))
+            track.follow(frames, -1, range(len(frames)))
+        new = _match_boxes(tracks, frames[last], last, boxes)
         for track in new:
-            track.follow(window, last, reversed(range(last)))
-        new = [track for track in new if len(track.bodies) > 1 or last == 0]  # a false body cannot be followed
-        confirmed = [track for track in tracks + new if last in track.outside]
+            track.follow(frames, last, reversed(range(last)))
+        # A false body cannot be followed.
+        new = [track for track in new if len(track.bodies) > 1 or last == 0 or track.continues_into(ahead, last)]
+        known = [track for track in tracks if last in track.outside]
         ending = [track for track in tracks if last not in track.outside]
-        for t, rgb in enumerate(window):
-            yield [track.person(rgb, t) for track in _distinct_tracks(confirmed + ending, t)]
-        tracks = [
-            BoxTrack({-1: track.bodies[last]}, {-1: track.outside[last]}) for track in _distinct_tracks(confirmed, last)
-        ]
-        window = list(islice(frames, KEYFRAME_EVERY))
+        has_new = len(_distinct_tracks(known + new, last)) > len(_distinct_tracks(known, last))
+        return cls(frames, known + new, ending, has_new)
+
+    @property
+    def only_confirms(self) -> bool:
+        return not (self.has_new or self.ending)
+
+    def people(self) -> Iterator[list[Person]]:
+        for t, rgb in enumerate(self.frames):
+            yield [track.person(rgb, t) for track in _distinct_tracks(self.confirmed + self.ending, t)]
+
+    def next_tracks(self) -> list[BoxTrack]:
+        last = len(self.frames) - 1
+        tracks = _distinct_tracks(self.confirmed, last)
+        return [BoxTrack({-1: track.bodies[last]}, {-1: track.outside[last]}) for track in tracks]
+
+
+def follow_people(frames: Iterable[Frame], detect: Detect, confirmed_stride: int = 0) -> Iterator[list[Person]]:
+    """Yields the people in each frame of a shot. Holds only the frames between two keyframes.
+
+    `confirmed_stride`: keyframes are up to this many frames apart, as long as they only confirm the tracks.
+    """
+    frames = iter(frames)
+    long_stride = int(np.clip(confirmed_stride, KEYFRAME_EVERY, MAX_STRIDE))
+    tracks: list[BoxTrack] = []
+    window, is_first = list(islice(frames, 1)), True
+    while window:
+        ahead = list(islice(frames, 1 if confirmed_stride else 0))  # somebody may arrive at the keyframe itself
+        for interval in _intervals(tracks, window, ahead, detect):
+            yield from interval.people()
+        tracks = interval.next_tracks()
+        is_steady = tracks and (is_first or interval.only_confirms)
+        stride = long_stride if is_steady else KEYFRAME_EVERY
+        window, is_first = [*ahead, *islice(frames, stride - len(ahead))], False
+
+
+def _intervals(tracks: list[BoxTrack], window: list[Frame], ahead: list[Frame], detect: Detect) -> Iterator[Interval]:
+    """Yields the window as one interval. If somebody comes or goes in it, it gets the usual keyframes instead."""
+    last_boxes = detect(window[-1])
+    whole = Interval.follow(tracks, window, last_boxes, ahead)
+    if whole.only_confirms or len(window) <= KEYFRAME_EVERY:
+        yield whole
+        return
+    for part in np.array_split(range(len(window)), ceil(len(window) / KEYFRAME_EVERY)):
+        frames, later = window[part[0] : part[-1] + 1], window[part[-1] + 1 :]
+        boxes = detect(frames[-1]) if later else last_boxes
+        interval = Interval.follow(tracks, frames, boxes, later[:1] or ahead)
+        yield interval
+        tracks = interval.next_tracks()
 
 
 def _match_boxes(tracks: list[BoxTrack], rgb: Frame, t: int, detected: Float32[np.ndarray, "n 5"]) -> list[BoxTrack]:

@@ -2,7 +2,6 @@
 
 from collections.abc import Iterable, Iterator
 from functools import partial
-from itertools import chain
 from math import sqrt
 from pathlib import Path
 
@@ -12,10 +11,9 @@ from jaxtyping import Float32, UInt8
 from torch.nn import functional as F
 from torchvision.ops import box_convert
 
-from pipeline.io import arrays
-from pipeline.preprocessing.backends.pose import Person, Poses, mediapipe
+from pipeline.io.recording import DEFAULT_RATE
+from pipeline.preprocessing.backends.pose import Person, Poses, _hand_tracking, mediapipe
 from pipeline.preprocessing.backends.pose._box_tracking import follow_people
-from pipeline.preprocessing.clips import scene_cuts
 from pipeline.preprocessing.segmenter import outlines
 from pipeline.preprocessing.segmenter.network import normalise_frames
 from pipeline.weights import cached_network
@@ -25,23 +23,32 @@ WEIGHTS = ("mediapipe-*", "detr-resnet-50")
 
 DETR_PIXELS = 400 * 712
 """DETR sees frames of this area. Its time grows with the area, and with less it misses distant people."""
+CONFIRM_SECONDS = 0.8
+"""With `pose.skip_confirmed`. A person who stays for a second is then also seen when they are well in view."""
 
 _detr = cached_network(outlines.load_detr)
 
 
-def build(device: str, clips: Path | None = None) -> Poses:
+def build(device: str, clips: Path | None = None, track_hands: bool = False, skip_confirmed: bool = False) -> Poses:
     """Returns the poses of a clip, which it reads ahead. A camera has no `clips`, and gets MediaPipe alone."""
     if clips is None:
         return mediapipe.build()
-    frames = arrays.reading(clips / "frames.zip")
-    rgb = frames["rgb"]
-    people = chain.from_iterable(in_shot((rgb[t] for t in shot), device) for shot in scene_cuts.shots_of_clip(frames))
-    return Poses(lambda batch: [next(people) for _ in batch], keypoints=True, surface=False)
+    find = partial(in_shot, device=device, track_hands=track_hands, skip_confirmed=skip_confirmed)
+    return mediapipe.read_ahead(clips, find)
 
 
-def in_shot(frames: Iterable[UInt8[np.ndarray, "h w 3"]], device: str) -> Iterator[list[Person]]:
+def in_shot(
+    frames: Iterable[UInt8[np.ndarray, "h w 3"]],
+    device: str,
+    *,
+    frames_per_second: float = DEFAULT_RATE,
+    track_hands: bool = False,
+    skip_confirmed: bool = False,
+) -> Iterator[list[Person]]:
     """Yields the people in each frame of a shot."""
-    return follow_people(frames, partial(person_boxes, device=device))
+    stride = int(CONFIRM_SECONDS * frames_per_second) if skip_confirmed else 0
+    find = partial(follow_people, detect=partial(person_boxes, device=device), confirmed_stride=stride)
+    return _hand_tracking.track_hands(frames, find, frames_per_second) if track_hands else find(frames)
 
 
 def person_boxes(rgb: UInt8[np.ndarray, "h w 3"], device: str) -> Float32[np.ndarray, "n 5"]:

@@ -1,27 +1,46 @@
 """Keypoints of body, hands and face by MediaPipe's networks."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
+from fractions import Fraction
+from functools import partial
+from itertools import chain
+from pathlib import Path
 
-import numpy as np
-from jaxtyping import UInt8
-
-from pipeline.preprocessing.backends.pose import Person, Poses
+from pipeline.io import arrays
+from pipeline.io.images.pixels import Picture
+from pipeline.io.recording import DEFAULT_RATE
+from pipeline.preprocessing.backends.pose import Person, Poses, _hand_tracking
+from pipeline.preprocessing.clips import scene_cuts
 from pipeline.vision.body_tracking import People
 
 WEIGHTS = ("mediapipe-*",)
 
 
-def build() -> Poses:
+def build(clips: Path | None = None, track_hands: bool = False) -> Poses:
+    """Returns the poses of a clip. A camera has no `clips`, so its hands cannot be tracked backwards."""
+    if track_hands and clips:
+        return read_ahead(clips, partial(in_shot, track_hands=True))
     people = People()
-
-    def find(rgb: UInt8[np.ndarray, "b h w 3"]) -> list[list[Person]]:
-        return [[Person(points, None, score) for points, score in people.find(frame)] for frame in rgb]
-
-    return Poses(find, keypoints=True, surface=False)
+    return Poses(lambda batch: [_find(people, rgb) for rgb in batch], keypoints=True, surface=False)
 
 
-def in_shot(frames: Iterable[UInt8[np.ndarray, "h w 3"]]) -> Iterator[list[Person]]:
+def in_shot(
+    frames: Iterable[Picture], *, frames_per_second: float = DEFAULT_RATE, track_hands: bool = False
+) -> Iterator[list[Person]]:
     """Yields the people in each frame of a shot."""
-    poses = build()
-    for rgb in frames:
-        yield from poses.find(rgb[None])
+    if track_hands:
+        return _hand_tracking.track_hands(frames, in_shot, frames_per_second)
+    return map(partial(_find, People()), frames)
+
+
+def _find(people: People, rgb: Picture) -> list[Person]:
+    return [Person(points, None, score) for points, score in people.find(rgb)]
+
+
+def read_ahead(clips: Path, find_in_shot: Callable[..., Iterator[list[Person]]]) -> Poses:
+    """Returns poses that are found in whole shots of the clip, and not in the batches that they are asked for."""
+    frames = arrays.reading(clips / "frames.zip")
+    rgb, rate = frames["rgb"], float(Fraction(frames.attributes.get("frames_per_second", DEFAULT_RATE)))
+    shots = scene_cuts.shots_of_clip(frames)
+    people = chain.from_iterable(find_in_shot((rgb[t] for t in shot), frames_per_second=rate) for shot in shots)
+    return Poses(lambda batch: [next(people) for _ in batch], keypoints=True, surface=False)

@@ -49,12 +49,31 @@ def box(x, score=1.0, bottom=BOTTOM):
     return [x - 6, TOP, x + 6, bottom, score]
 
 
-def followed(frames, boxes_at):
-    return follow_people(frames, lambda rgb: np.float32(boxes_at(int(rgb[0, 0, 0]))).reshape(-1, 5))
+def followed(frames, boxes_at, stride=0):
+    return follow_people(frames, lambda rgb: np.float32(boxes_at(int(rgb[0, 0, 0]))).reshape(-1, 5), stride)
 
 
-def places(frames, boxes_at):
-    return [[round(person.keypoints[:HIPS, 0].mean()) for person in people] for people in followed(frames, boxes_at)]
+def places(frames, boxes_at, stride=0):
+    found = followed(frames, boxes_at, stride)
+    return [[round(person.keypoints[:HIPS, 0].mean()) for person in people] for people in found]
+
+
+@pytest.mark.parametrize(("boxes", "expected"), [(box(50), [0, 30, 60, 69]), ([], [*range(0, 69, 8), 69])])
+def test_the_detector_looks_less_often_while_it_only_confirms(boxes, expected):
+    looks = []
+    places([frame(t, 50) for t in range(70)], lambda t: looks.append(t) or boxes, stride=30)
+    assert looks == expected
+
+
+@pytest.mark.parametrize("first", [1, 7, 8, 16, 29, 30, 31, 45])
+def test_a_person_who_stays_for_a_second_is_found_in_all_their_frames(first):
+    columns = [[50, 200] if first <= t < first + 30 else [50] for t in range(75)]
+    frames = [frame(t, *own) for t, own in enumerate(columns)]
+    assert places(frames, lambda t: [box(x) for x in columns[t]], stride=30) == columns
+
+
+def test_a_thing_that_has_taken_over_a_track_ends_at_one_of_the_usual_keyframes():
+    assert places([frame(t, 50) for t in range(31)], lambda t: box(50) if t < 5 else [], 30) == [[50]] * 9 + [[]] * 22
 
 
 def test_only_what_has_a_box_is_followed_and_the_last_frame_is_a_keyframe():
