@@ -129,7 +129,9 @@ class ScaledVideo:
         return p.width, p.height
 
 
-def write_frames(frames: Iterable[tuple[Picture, bool]], out: Path, frames_per_second: Fraction) -> None:
+def write_frames(
+    frames: Iterable[tuple[Picture, bool]], out: Path, frames_per_second: Fraction | int = DEFAULT_RATE
+) -> None:
     """Writes frames.zip with the attribute `cuts`. `frames` are those of `ScaledVideo.read`."""
     cuts: list[int] = []
     with arrays.writing(out / "frames.zip", {"cuts": cuts, "frames_per_second": str(frames_per_second)}) as writer:

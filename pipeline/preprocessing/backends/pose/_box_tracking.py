@@ -142,7 +142,7 @@ class BoxTrack:
 
 
 @dataclass(frozen=True)
-class Interval:
+class KeyframeInterval:
     """The tracks in the frames after a keyframe, up to and including the next."""
 
     frames: list[Frame]
@@ -154,7 +154,7 @@ class Interval:
     @classmethod
     def follow(
         cls, earlier: list[BoxTrack], frames: list[Frame], boxes: Float32[np.ndarray, "n 5"], ahead: list[Frame]
-    ) -> "Interval":
+    ) -> "KeyframeInterval":
         """`earlier`: the tracks at the keyframe before. `boxes`: those of the last frame. `ahead`: the next, if any."""
         tracks, last = [BoxTrack(dict(track.bodies), dict(track.outside)) for track in earlier], len(frames) - 1
         for track in tracks:
@@ -202,17 +202,19 @@ def follow_people(frames: Iterable[Frame], detect: Detect, confirmed_stride: int
         window, is_first = [*ahead, *islice(frames, stride - len(ahead))], False
 
 
-def _intervals(tracks: list[BoxTrack], window: list[Frame], ahead: list[Frame], detect: Detect) -> Iterator[Interval]:
+def _intervals(
+    tracks: list[BoxTrack], window: list[Frame], ahead: list[Frame], detect: Detect
+) -> Iterator[KeyframeInterval]:
     """Yields the window as one interval. If somebody comes or goes in it, it gets the usual keyframes instead."""
     last_boxes = detect(window[-1])
-    whole = Interval.follow(tracks, window, last_boxes, ahead)
+    whole = KeyframeInterval.follow(tracks, window, last_boxes, ahead)
     if whole.only_confirms or len(window) <= KEYFRAME_EVERY:
         yield whole
         return
     for part in np.array_split(range(len(window)), ceil(len(window) / KEYFRAME_EVERY)):
         frames, later = window[part[0] : part[-1] + 1], window[part[-1] + 1 :]
         boxes = detect(frames[-1]) if later else last_boxes
-        interval = Interval.follow(tracks, frames, boxes, later[:1] or ahead)
+        interval = KeyframeInterval.follow(tracks, frames, boxes, later[:1] or ahead)
         yield interval
         tracks = interval.next_tracks()
 

@@ -30,14 +30,14 @@ SAME_BODY = 0.15
 
 
 @dataclass
-class Sighting:
+class FramePose:
     """A person in one frame. Their keypoints are completed in place."""
 
     rgb: Picture
     keypoints: Float32[np.ndarray, "137 3"]
     others: list[Float32[np.ndarray, "137 3"]] = field(default_factory=list)
     """The keypoints of the other people in the frame."""
-    before: "Sighting | None" = None
+    before: "FramePose | None" = None
 
     def hand(self, side: int) -> Hand:
         return self.keypoints[HANDS[side]]
@@ -62,7 +62,7 @@ def track_hands(
     frames: Iterable[Picture], find: Callable[[Iterable[Picture]], Iterator[list[Person]]], frames_per_second: float
 ) -> Iterator[list[Person]]:
     """Yields the people that `find` gives for the frames of a shot, with more of their hands."""
-    unread, held = deque[Picture](), deque[tuple[list[Person], list[Sighting]]]()
+    unread, held = deque[Picture](), deque[tuple[list[Person], list[FramePose]]]()
     max_gap = int(MAX_GAP_SECONDS * frames_per_second + 0.01)  # 29.97 counts as 30
 
     def remember(rgb: Picture) -> Picture:
@@ -72,11 +72,11 @@ def track_hands(
     for people in find(map(remember, frames)):
         rgb, earlier = unread.popleft(), held[-1][1] if held else []
         everybody = [person.keypoints for person in people if person.keypoints is not None]
-        sightings = [Sighting(rgb, own, [other for other in everybody if other is not own]) for own in everybody]
-        for now in sightings:
+        poses = [FramePose(rgb, own, [other for other in everybody if other is not own]) for own in everybody]
+        for now in poses:
             now.before = _same_person(now, earlier)
             _complete(now, max_gap)
-        held.append((people, sightings))
+        held.append((people, poses))
         if len(held) > max(HELD_FRAMES, max_gap + 1):
             finished, _ = held.popleft()
             for oldest in held[0][1]:
@@ -85,8 +85,8 @@ def track_hands(
     yield from (people for people, _ in held)
 
 
-def _same_person(now: Sighting, earlier: list[Sighting]) -> Sighting | None:
-    def movement(before: Sighting) -> float:
+def _same_person(now: FramePose, earlier: list[FramePose]) -> FramePose | None:
+    def movement(before: FramePose) -> float:
         first, second = before.keypoints[BODY], now.keypoints[BODY]
         shared = (first[:, 2] > 0) & (second[:, 2] > 0)
         if shared.sum() < 2:
@@ -98,7 +98,7 @@ def _same_person(now: Sighting, earlier: list[Sighting]) -> Sighting | None:
     return nearest if nearest and movement(nearest) < SAME_BODY else None
 
 
-def _complete(now: Sighting, max_gap: int) -> None:
+def _complete(now: FramePose, max_gap: int) -> None:
     """Searches the hands of the newest frame, and then those of the gap before it."""
     _drop_duplicate(now)
     for side in range(len(HANDS)):
@@ -111,14 +111,14 @@ def _complete(now: Sighting, max_gap: int) -> None:
             _bridge(later, side, max_gap)
 
 
-def _drop_duplicate(now: Sighting) -> None:
+def _drop_duplicate(now: FramePose) -> None:
     """If both arms have found one hand, leaves it to the arm whose wrist is nearer."""
     if now.has_hand(0) and _is_same_hand(now.hand(1), now.hand(0)[:, :2]):
         distances = [np.linalg.norm(now.hand(side)[0, :2] - now.wrist(side)) for side in range(len(HANDS))]
         now.hand(int(np.argmax(distances)))[:] = 0
 
 
-def _search(lost: Sighting, neighbour: Sighting, side: int) -> bool:
+def _search(lost: FramePose, neighbour: FramePose, side: int) -> bool:
     """Looks for the neighbour's hand, moved with its wrist. Returns whether it was found."""
     if not (lost.has_wrist(side) and neighbour.has_wrist(side)):
         return False
@@ -131,9 +131,9 @@ def _search(lost: Sighting, neighbour: Sighting, side: int) -> bool:
     return True
 
 
-def _bridge(end: Sighting, side: int, max_gap: int) -> None:
+def _bridge(end: FramePose, side: int, max_gap: int) -> None:
     """Interpolates the hand relative to its wrist, if the gap before `end` is short and the wrist stays in view."""
-    gap, start = list[Sighting](), end.before
+    gap, start = list[FramePose](), end.before
     while start and not start.has_hand(side) and len(gap) < max_gap:
         gap.insert(0, start)
         start = start.before
