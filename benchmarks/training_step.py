@@ -36,7 +36,7 @@ from pipeline.preprocessing.conditions.instances import InstanceCondition
 from pipeline.preprocessing.conditions.labels import LabelCondition
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.runtime import determinism
-from pipeline.training import memory_probe, setup
+from pipeline.training import memory_probe, networks
 from pipeline.training.batch import StepInput, flatten_time, generated_frames
 from pipeline.training.devices import Devices
 from pipeline.training.discriminator_scores import patch_input
@@ -110,7 +110,7 @@ def training_step(
 
     `options`: those of `memory_probe.repeated_step`.
     """
-    with mock.patch.multiple(setup, path_of=mock.DEFAULT, load_weights=mock.DEFAULT):
+    with mock.patch.multiple(networks, path_of=mock.DEFAULT, load_weights=mock.DEFAULT):
         return memory_probe.repeated_step(
             p.model_copy(update={"initial_weights": None}), maps, size, device, phase=phase, **options
         )

@@ -162,7 +162,7 @@ def _synthesize(entry: params.Entry) -> None:
     if entry.train.generator.reference:
         maps[GUIDANCE] = without_reference(entry.clips.height, entry.clips.width)
     first_frames = None
-    with mock.patch.multiple(setup, path_of=mock.DEFAULT, load_weights=mock.DEFAULT):
+    with mock.patch.multiple(networks, path_of=mock.DEFAULT, load_weights=mock.DEFAULT):
         p = entry.train
         refiner = setup.refiner_trainer(p.refiner_settings(), kind, devices).generator if p.refiner else None
         video = SimpleNamespace(

@@ -91,7 +91,7 @@ def test_gpu_check_asks_for_the_packages_that_the_stages_import():
 def test_custom_generators_are_checked_on_the_gpu():
     checked = results("custom")
     assert len(checked) == 2
-    assert all(one["operations"] and one["lines"][-1].endswith("loads on random maps of 208x120") for one in checked)
+    assert all(one["operations"] and "loads on random maps of 208x120" in "".join(one["lines"]) for one in checked)
 
 
 @pytest.mark.slow

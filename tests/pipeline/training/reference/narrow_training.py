@@ -14,7 +14,7 @@ from torchvision.models import vgg
 from models.perceptual import vgg19
 from pipeline import params
 from pipeline.io import palettes
-from pipeline.training import setup
+from pipeline.training import networks, setup
 from pipeline.training.batch import StepInput, batches, carry_over
 from pipeline.training.devices import Devices
 from pipeline.training.windows import Windows
@@ -115,7 +115,7 @@ def steps(windows: Windows) -> Iterator[tuple[dict[str, float], dict[str, torch.
     """Yields the weighted loss terms of each step, and all weights after it."""
     p, devices, carried = windows.p, Devices("cpu"), None
     perceptual = vgg19(narrow_vgg19(), imagenet_norm=p.vgg_imagenet_norm, checkpointing=p.checkpointing)
-    with mock.patch.object(setup, "_perceptual", return_value=perceptual):
+    with mock.patch.object(networks, "load_perceptual", return_value=perceptual):
         trainer = setup.vid2vid_trainer(p, windows.kind, devices)
     weights = trainer.generator.state_dict() | trainer.discriminators.state_dict()
     for name, weight in weights.items():
