@@ -91,6 +91,7 @@ def test_gpu_check_asks_for_the_packages_that_the_stages_import():
 def test_custom_generators_are_checked_on_the_gpu():
     checked = results("custom")
     assert len(checked) == 2
+    assert [line for one in checked for line in one["lines"] if "warning" in line] == []
     assert all(one["operations"] and "loads on random maps of 208x120" in "".join(one["lines"]) for one in checked)
 
 

@@ -9,11 +9,13 @@ from pipeline.__main__ import main
 from pipeline.cli.main import build_parser
 from pipeline.cli.new import OPTIONS
 from pipeline.cli.new_command import format_command
+from pipeline.tasks import TASKS
 
 
-def test_the_table_names_only_known_options_and_parsers():
+def test_the_table_names_only_known_groups_options_and_parsers():
     flags = {option.flag for option in OPTIONS}
     for option in OPTIONS:
+        assert any(task.takes(option.group) for task in TASKS.values())
         assert {flag for conflict in option.conflicts for flag in conflict.flags + conflict.unless} <= flags
         assert not option.parse or callable(resolve_name(f"pipeline.project.{option.parse}"))
 
