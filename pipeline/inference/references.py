@@ -47,11 +47,10 @@ class References:
         return np.ascontiguousarray(fit_picture(rgb, *size))
 
     def warn_of_misfit(self, t: int) -> None:
-        if not self.are_real:
-            notice(
-                f"warning: {self._name(t)} does not fit frame {self._number(t)}, so it will be torn apart: "
-                "use an image with everything in place, or `vid2vid new --task edit` if you have the real video"
-            )
+        notice(
+            f"warning: {self._name(t)} does not fit frame {self._number(t)}, so the result will be distorted: "
+            "use an image that matches that frame, or `vid2vid new --task edit` if you have the real video"
+        )
 
     def warn_of_shot_without(self, t: int) -> None:
         number = self._number(t)

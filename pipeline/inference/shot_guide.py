@@ -120,15 +120,15 @@ class ShotGuide:
         """Adds GUIDANCE to the maps, and drops the cuts that a reference outlasts. `start`: the first frame's index."""
         for t, ((maps, follows_cut), later) in enumerate(_with_later(frames), start):
             height, width = maps[kind.conditions[0].name].shape[:2]
-            now = outline(maps, kind)
             if t in references.images:
-                self.active = ActiveReference.begin(references.fitted(t, (width, height)), now, kind)
-                if not self.active.fits(now, kind):
+                first = outline(maps, kind)
+                self.active = ActiveReference.begin(references.fitted(t, (width, height)), first, kind)
+                if not (references.are_real or self.active.fits(first, kind)):
                     references.warn_of_misfit(t)
             motion = None
             if self.active:
                 outlines = (outline(later_maps, kind) for later_maps, _ in later)
-                motion = self.active.follow(now, outlines, follows_cut=follows_cut)
+                motion = self.active.follow(outline(maps, kind), outlines, follows_cut=follows_cut)
             if self.active and motion:
                 yield maps | {GUIDANCE: guidance(self.active.image, motion)}, follows_cut and t in references.images
                 continue

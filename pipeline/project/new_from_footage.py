@@ -73,7 +73,7 @@ def _with_custom_generator(draft: Draft) -> Draft:
     if not (custom := draft.choices.generator):
         return draft
     tag, generator = custom.recipe(draft.name, draft.settings() | {"source": draft.source.as_settings()})
-    return replace(draft, tags=draft.tags | {tag}).changed(train={"generator": generator})
+    return replace(draft, tags=draft.tags | {tag}).with_sections(train={"generator": generator})
 
 
 def _is_estimated(draft: Draft) -> bool:
@@ -128,15 +128,15 @@ def _with_plain_model_settings(draft: Draft, plan: ClipPlan) -> Draft:
     """Adds the settings that an application does not get."""
     may_be_grey = not (draft.choices.keeps_all or draft.choices.generator or cuts_out(draft.source))
     if may_be_grey and _is_grey(draft):
-        draft = draft.changed(train={"generator": {"grey": True}})
+        draft = draft.with_sections(train={"generator": {"grey": True}})
         if _is_estimated(draft):
             notice("The sampled frames are grey. If others have colour, set train.generator.grey to false.")
     if _needs_footage_size(draft):
-        draft = draft.changed(synthesize={"footage_size": [*draft.size]})
+        draft = draft.with_sections(synthesize={"footage_size": [*draft.size]})
     if limits := default_filters.choose(draft, plan.by_sequence):
-        draft = draft.changed(clips={"filters": limits})
+        draft = draft.with_sections(clips={"filters": limits})
     num_frames = sum(len(frames) for own in plan.by_sequence.values() for _, frames in own)
-    return draft.changed(**storage.choose(draft.settings(), draft.source, draft.task, draft.choices, num_frames))
+    return draft.with_sections(**storage.choose(draft.settings(), draft.source, draft.task, draft.choices, num_frames))
 
 
 def _entry(draft: Draft, plan: ClipPlan) -> Sections:
