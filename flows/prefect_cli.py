@@ -22,7 +22,10 @@ def _begin_immediate(self: Any, session: Any, with_for_update: bool = False) -> 
 
 
 def has_no_password(record: logging.LogRecord) -> bool:
-    """A client that reconnects may send its password twice. Prefect takes the second for a bad event, and quotes it."""
+    """Returns False for a log record that quotes the password.
+
+    A client that reconnects may log in twice. Prefect then logs the second message as an invalid event.
+    """
     return not (record.exc_info and "'type': 'auth'" in str(record.exc_info[1]))
 
 

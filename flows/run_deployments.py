@@ -86,7 +86,7 @@ async def serve(names: DeploymentNaming, command: str) -> None:
     """
     await _add_crash_detection()
     runner = Runner(pause_on_shutdown=False, query_seconds=POLL_SECONDS, limit=None)  # waiting runs would count
-    # Prefect's own choice lies in a folder that only its first user on this host may write to. Prefect removes it.
+    # Prefect's default folder is writable only by the first user of this host. Prefect removes ours at exit.
     runner._tmp_dir = Path(tempfile.mkdtemp(prefix="vid2vid-runner-"))
     # SIGTERM has the effect of Ctrl-C, so that the flow runs are cancelled: see below.
     runner.handle_sigterm = lambda *_: signal.raise_signal(signal.SIGINT)  # type: ignore[method-assign]
@@ -107,7 +107,7 @@ async def serve(names: DeploymentNaming, command: str) -> None:
 
 
 def flush_logs_and_events() -> None:
-    """Prefect would send them at exit, when its server has stopped, and retry for over a minute."""
+    """Sends pending logs and events. At exit, the server has stopped, so Prefect would retry for over a minute."""
     APILogWorker.drain_all(timeout=FLUSH_SECONDS)
     EventsWorker.drain_all(timeout=FLUSH_SECONDS)
 

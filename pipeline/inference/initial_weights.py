@@ -26,7 +26,7 @@ StateDict = dict[str, Tensor]
 SETTING = "train.initial_weights"
 MATCH_BY_NAME = "set train.initial_channels to by_name"
 SLIM_LAYER, FLOW_BRANCH = ".narrow.", ".motion."
-"""Parts of the names of weights, which only the slim architecture, and only a generator that warps, has."""
+"""Parts of weight names that identify the slim architecture, and a generator that warps."""
 
 
 def _read_weights(path: Path, network: torch.nn.Module) -> StateDict:

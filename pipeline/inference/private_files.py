@@ -17,7 +17,7 @@ from pipeline.inference import provenance
 from pipeline.runtime import user_code
 
 READ_NATIVELY = (".safetensors", ".onnx", ".h5", ".pt", ".so", ".cpp", ".cu", ".png", ".jpg")
-"""Python does not see compiled libraries open such a file, so it counts as read if the generator's code names it."""
+"""Compiled libraries open these files unseen by Python. Such a file counts as read if the code names it."""
 
 
 def unneeded(networks: Path, generator: Path, files: Mapping[str, Path], code: Collection[str]) -> list[str]:

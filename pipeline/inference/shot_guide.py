@@ -31,8 +31,10 @@ CONTRAST_DECAY = 0.98
 """The usual contrast falls by at most this factor per frame, which is slower than a fade."""
 STEADY = 0.05
 """In a fade, the contrast changes by more than this share per frame, unless it is 0."""
-MAX_GAP, MAX_ODD_FRAMES = 50, 2
-"""A reference outlasts this many frames that do not match it, of which this many need not be fading."""
+MAX_GAP = 50
+"""In frames. A reference ends if its scene does not return within this time."""
+MAX_MISMATCHES = 2
+"""A reference ends sooner if more frames than this show another scene, and are not fading."""
 MIN_ALIGNMENT = 0.06
 """The `alignment` is about 0.7 for a frame and its edges, 0.3 for its labels, and below 0.05 for another scene."""
 
@@ -48,18 +50,18 @@ class ActiveReference:
     gap: int = 0
     """The number of further frames that get `clear` motion, because their own cannot be measured."""
     is_held: bool = False
-    """Whether the last frame was such a one."""
+    """Whether the last frame got the `clear` motion."""
 
     @classmethod
     def begin(cls, image: Picture, first: Outline, kind: MapKind) -> "ActiveReference":
-        """In a fade-in, the first frame has few edges. Those of the reference then stand in for them."""
+        """Starts tracking. If the first frame is faint, as in a fade-in, the reference's own edges are used."""
         own = outline({"edge": canny.build()(image)}, kind) if kind.has(EdgeCondition) else first
         clear = MapTracker()
         clear.advance(own if first.std() < FAINT * own.std() else first)
         return cls(image, MapTracker(), clear, float(max(own.std(), first.std())))
 
     def fits(self, first: Outline, kind: MapKind) -> bool:
-        """Returns False if the image shows something else than its frame. A blank frame cannot tell."""
+        """Returns False if the image shows something other than its frame. A blank frame is not checked."""
         return self._is_blank(first) or alignment(self.image, first, kind) >= MIN_ALIGNMENT
 
     def follow(self, now: Outline, later: Iterator[Outline], *, follows_cut: bool) -> MapMotion | None:
@@ -94,17 +96,17 @@ class ActiveReference:
 
     def _frames_until_return(self, outlines: Iterator[Outline]) -> int | None:
         """Returns how many frames precede one that continues the shot, or None if none does."""
-        num_frames = num_odd = 0
+        num_frames = num_mismatches = 0
         contrast_before = 0.0
         for lines in islice(outlines, MAX_GAP):
             if not self._is_blank(lines) and self.clear.is_continued_by(lines):
                 return num_frames
             is_steady = abs(lines.std() - contrast_before) < STEADY * contrast_before  # a scene with few lines
-            num_odd += bool(is_steady or not self._is_faint(lines))
-            if num_odd > MAX_ODD_FRAMES:
+            num_mismatches += bool(is_steady or not self._is_faint(lines))
+            if num_mismatches > MAX_MISMATCHES:
                 return None
             num_frames, contrast_before = num_frames + 1, float(lines.std())
-        may_return_in_next_segment = not num_odd and num_frames < MAX_GAP
+        may_return_in_next_segment = not num_mismatches and num_frames < MAX_GAP
         return num_frames if may_return_in_next_segment else None
 
 

@@ -104,7 +104,7 @@ class GeneratorCheck:
     devices: Devices
     work: Path
     notes: list[str] = field(default_factory=list)
-    """The lines that `run` has to print besides its warnings."""
+    """Messages for the user that are not warnings."""
 
     def run(self) -> Iterator[str]:
         """Yields warnings."""

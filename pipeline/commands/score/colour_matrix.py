@@ -1,7 +1,7 @@
-"""Finds out from their partners which colour matrix scored videos were saved with.
+"""Detects the colour matrix of a scored video by comparing it with the real one.
 
 FFmpeg writes RGB frames as BT.601 without a tag, but players read untagged HD video as BT.709.
-Training footage has no partners, and is always read as a player reads it.
+Training footage has nothing to be compared with, so it is always read as a player reads it.
 """
 
 from collections import defaultdict
@@ -22,7 +22,7 @@ Side = Literal["real", "fake"]
 
 NAMES = {BT601: "BT.601", BT709: "BT.709"}
 CORRECTED, SUSPECTED = 0.5, 0.9
-"""The other matrix is used, or only named, if it leaves less than this share of the squared error.
+"""The other matrix is used if it leaves less than CORRECTED of the squared error. Below SUSPECTED, it gets a warning.
 A model's own colour errors can favour it a little."""
 SAMPLED_VIDEOS = 5
 SAMPLED_FRAMES = slice(0, FIRST_FRAMES, 8)

@@ -38,7 +38,7 @@ class PairedClip:
 
     @property
     def covered(self) -> range:
-        """The frames of the test clip from the first to the last one that has a partner."""
+        """The frames of the test clip that the method's video covers."""
         real = self.pair.numbers(self.pairing)[0] - self.first
         return range(real[0], real[-1] + 1)
 
@@ -47,7 +47,7 @@ class PairedClip:
         return self.pair.real_size(self.pairing.fit) != self.pair.real.size
 
     def open_video(self) -> ReadFrame:
-        """Opens the video by the frame numbers of the test clip. For the page, its ends are held."""
+        """Opens the video by the frame numbers of the test clip. Beyond its ends, the nearest frame is repeated."""
         read, covered = frame_reader(partial(self.pair.fake_frames, self.pairing)), self.covered
         return lambda t: read(min(max(t - covered.start, 0), len(covered) - 1))
 

@@ -117,7 +117,7 @@ def checked_pairing(pair: Pair, chosen: PairingOptions, default: Pairing | None 
 
 
 def usual_copies(paired: Paired) -> int:
-    """Returns with how many real frames the compared ones usually begin."""
+    """Returns the usual number of copied real frames at the start of the fake videos."""
     sample = paired[:: ceil(len(paired) / SEARCHED_FOR_COPIES)]
     return median_high(count_copies(pair, pairing) for pair, pairing in sample)
 

@@ -50,9 +50,9 @@ class ScoredVideo:
     matrix: int | None = None
     """The colour matrix that a YUV video is read with."""
     is_tagged: bool = True
-    """False if the file leaves its matrix open."""
+    """Whether the file states its colour matrix."""
     lossy_format: str = ""
-    """The format, unless it is known to keep all values."""
+    """The name of the format if it can be lossy, or else an empty string."""
 
     @classmethod
     def open(cls, files: list[Path]) -> "ScoredVideo":

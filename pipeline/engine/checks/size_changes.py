@@ -1,4 +1,4 @@
-"""Finds stored clips from after a change of a video's frame size. Earlier releases stretched or cropped them."""
+"""Finds stored clips that are stretched or cropped, because the frame size of their video changes."""
 
 from collections.abc import Iterator
 from contextlib import suppress

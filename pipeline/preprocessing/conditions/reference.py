@@ -36,7 +36,7 @@ CUT_CORRELATION, CUT_DROP, RECENT_FRAMES = 0.6, 0.68, 4
 """A cut is detected if the correlation is below both CUT_CORRELATION and CUT_DROP times its recent minimum.
 The minimum is used because the held frames of an animation correlate perfectly."""
 DETAIL_BLUR = 3
-"""Structures that a blur of this many pixels keeps are no detail."""
+"""The detail of an image is what a blur of this many pixels removes."""
 SAME_DETAIL = 0.14
 """The detail of two outlines correlates less than this across a cut, and about 0.6 between successive frames."""
 DISTORTIONS = 1.5, 3.0

@@ -60,7 +60,7 @@ def _check_choices(words: Set[str], task: Task, choices: Choices) -> None:
 
 
 def _is_replaced(word: str, task: Task, choices: Choices) -> bool:
-    """Returns whether other code adds this map: new_from_pairs.py the input of pairs, or the recipe a depth model."""
+    """Returns whether this map is added elsewhere. That holds for the input of pairs, and for estimated depth."""
     return (task.learns_from_pairs and word == INPUT) or (choices.estimate_depth and task.is_input(word))
 
 

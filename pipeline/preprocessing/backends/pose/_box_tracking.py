@@ -155,7 +155,10 @@ class KeyframeInterval:
     def follow(
         cls, earlier: list[BoxTrack], frames: list[Frame], boxes: Float32[np.ndarray, "n 5"], ahead: list[Frame]
     ) -> "KeyframeInterval":
-        """`earlier`: the tracks at the keyframe before. `boxes`: those of the last frame. `ahead`: the next, if any."""
+        """Follows the `earlier` tracks through the frames, and matches them with the `boxes` of the last one.
+
+        `ahead` has the next frame, or is empty.
+        """
         tracks, last = [BoxTrack(dict(track.bodies), dict(track.outside)) for track in earlier], len(frames) - 1
         for track in tracks:
             track.follow(frames, -1, range(len(frames)))

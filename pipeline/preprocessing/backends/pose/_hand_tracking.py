@@ -23,8 +23,10 @@ BRIDGED = 0.4
 """The score of a bridged hand. It is below that of any measured one, but high enough to be drawn and exported."""
 HELD_FRAMES = 16
 """A hand is tracked backwards through this many frames."""
-SAME_HAND, NEAR_WRIST = 0.08, 0.5
-"""Relative to a hand's region: the mean distance of two results for one hand, and the reach of the body's wrist."""
+SAME_HAND = 0.08
+"""Two detections show one hand if their mean distance is below this share of the hand's region."""
+NEAR_WRIST = 0.5
+"""A hand belongs to an arm if their wrists are closer than this share of the hand's region."""
 SAME_BODY = 0.15
 """From frame to frame, the points of a body move by less than this share of its size."""
 

@@ -24,7 +24,7 @@ WEIGHTS = ("mediapipe-*", "detr-resnet-50")
 DETR_PIXELS = 400 * 712
 """DETR sees frames of this area. Its time grows with the area, and with less it misses distant people."""
 CONFIRM_SECONDS = 0.8
-"""With `pose.skip_confirmed`. A person who stays for a second is then also seen when they are well in view."""
+"""DETR's interval with `pose.skip_confirmed`. It is under a second, because DETR may miss a person who enters."""
 
 _detr = cached_network(outlines.load_detr)
 

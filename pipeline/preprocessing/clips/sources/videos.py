@@ -51,7 +51,7 @@ from pipeline.vision.boxes import Box
 SAMPLED_FRAMES = 12
 """If a video is not searched whole, its black bars are measured in this many frames."""
 SIZE_CHECK_FRAMES, MAX_SIZE_CHECKS = 100, 200
-"""Its frame size is checked once in this many frames, but at most this often, which takes a few seconds."""
+"""The number of frames between two checks of the frame size, and the maximum number of checks."""
 
 
 def find_sequences(source: params.Videos, files: list[str]) -> list[SourceSequence]:
