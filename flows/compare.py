@@ -184,7 +184,7 @@ def _score_on_same_frames(
     with_scores = partial(other_methods.with_scores, clips=common, dataset=own.dataset, entry=entry, device=device)
     scored = {}
     for label, (method, videos) in opened.items():
-        if any(video.is_cropped for video in videos.values()):
+        if method.is_cropped:
             (scored[label],) = with_scores([method], cropped=videos)
         else:
             methods[label] = method

@@ -79,7 +79,7 @@ def test_late_and_cropped_results_are_named_and_then_get_their_true_scores(capsy
         assert clip_scores(method)["psnr"].to_numpy() == pytest.approx(20 * np.log10(255 / 4), abs=1e-3)
     assert all(clip_scores(method)["frames"].tolist() == expected for method in ("base", "late", "cut"))
     caption = Path("reports/base.compare/comparison.tex").read_text()
-    assert "late is paired with real frame -1" in caption and "are scored for cut, without" in caption
+    assert "A 1-frame delay in the videos of late is corrected" in caption and "are scored for cut, without" in caption
 
 
 @pytest.mark.parametrize("option", ["--offset 1", "--offset base=1", "--offset other=nan", "--fit other=zoom"])

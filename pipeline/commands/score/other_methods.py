@@ -90,7 +90,9 @@ def open_folder(
     if copies := warn_of_copies(scored, subject) if chosen.given is None else usual_copies(scored):
         notes.append(f"The scores of {label} include {with_unit(copies, 'copied real frame')} of each clip.")
     notes += _unequal_conditions(label, paired, chosen)
-    return ComparedMethod(label, lambda clip: videos[clip].open_video(), note=" ".join(notes)), videos
+    is_cropped = any(video.is_cropped for video in videos.values())
+    method = ComparedMethod(label, lambda clip: videos[clip].open_video(), note=" ".join(notes), is_cropped=is_cropped)
+    return method, videos
 
 
 def _unequal_conditions(label: str, paired: Paired, chosen: PairingOptions) -> list[str]:
@@ -105,14 +107,15 @@ def _unequal_conditions(label: str, paired: Paired, chosen: PairingOptions) -> l
         notice(f"{label}: {lossy} files can be lossy, which affects the scores: prefer PNG images")
         notes.append(f"The videos of {label} are {lossy} files, which can be lossy.")
     if chosen.offset:
-        notes.append(f"Frame 0 of {label} is paired with real frame {chosen.offset:g}.")
+        frames, direction = f"{abs(chosen.offset):g}-frame", "delay" if chosen.offset < 0 else "lead"
+        notes.append(f"A {frames} {direction} in the videos of {label} is corrected.")
     regions = {(pair.fake.size, pair.real_size(pairing.fit), pair.real.size) for pair, pairing in paired}
     for fake, region, real in sorted(regions):
         if fake != region:
             notes.append("The videos of {} are scaled from {}x{} to {}x{}.".format(label, *fake, *region))
         if region != real:
             part = "{}x{} of the {}x{} pixels".format(*region, *real)
-            notes.append(f"Only {part} are scored for {label}, without warping error and mIoU.")
+            notes.append(f"Only {part} are scored for {label}, without flow or labels, so it is not ranked.")
         if not chosen.fit and abs(fake[0] / fake[1] * real[1] / real[0] - 1) > SAME_ASPECT:
             notice(f"{label}: the videos count as squeezed; if they are cropped, add --fit {chosen.prefix}crop")
     return notes

@@ -51,6 +51,8 @@ class ComparedMethod:
     """The result of `scoring_settings`."""
     is_baseline: bool = False
     """The page plays no video of a baseline."""
+    is_cropped: bool = False
+    """A cropped method is scored on other pixels, so it is never marked as the best."""
 
     def baselines(self) -> list["ComparedMethod"]:
         """Returns the trivial methods that were scored together with this one."""
@@ -80,7 +82,8 @@ def write(
     """
     labels = [method.label for method in methods]
     clip_scores = [method.clip_scores(groups) for method in methods]
-    scores = score_rows([method.scores[method.key] for method in methods], ranked=True)
+    cropped = [number for number, method in enumerate(methods) if method.is_cropped]
+    scores = score_rows([method.scores[method.key] for method in methods], ranked=True, unranked=cropped)
     settings = _differing([method.settings for method in methods])
     unrounded = [_with_intervals(_unrounded(row, methods), clip_scores) for row in scores]
     scores = [_with_intervals(row, clip_scores) for row in scores]

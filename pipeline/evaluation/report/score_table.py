@@ -59,20 +59,24 @@ class TableRow:
 
 
 def score_rows(
-    columns: Sequence[Mapping[Any, Any]], metrics: Sequence[Metric] = METRICS, *, ranked: bool = False
+    columns: Sequence[Mapping[Any, Any]],
+    metrics: Sequence[Metric] = METRICS,
+    *,
+    ranked: bool = False,
+    unranked: Sequence[int] = (),
 ) -> list[TableRow]:
     """Returns a row for each metric that has a value. `columns`: the scores of each method, by their keys.
 
     `ranked`: mark the best values, and use the same decimals in a row. Its largest value then has at least four
-    significant digits, and its smallest at least two.
+    significant digits, and its smallest at least two. The columns `unranked` are never marked.
     """
     rows = []
     for metric in metrics:
         values = [column.get(metric.key) for column in columns]
         known = [value for value in values if value is not None and isfinite(value)]
         if known and ranked:
-            best = {"lower": min(known), "higher": max(known), "near 1": min(known, key=lambda value: abs(value - 1))}
-            winners = [number for number, value in enumerate(values) if value == best[metric.better]]
+            rivals = {number: value for number, value in enumerate(values) if value in known and number not in unranked}
+            winners = _winners(rivals, metric) if rivals else []
             exponents = [floor(log10(abs(value))) for value in known if value] or [0]
             decimals = max(0, 3 - max(exponents), min(1 - min(exponents), MAX_DECIMALS))
             cells = [f"{value:.{decimals}f}" if value in known else "–" for value in values]
@@ -80,6 +84,12 @@ def score_rows(
         elif known:
             rows.append(TableRow(metric.label_and_arrow, [*map(format_score, values)], metric=metric))
     return rows
+
+
+def _winners(by_column: Mapping[int, Any], metric: Metric) -> list[int]:
+    values = by_column.values()
+    best = {"lower": min(values), "higher": max(values), "near 1": min(values, key=lambda value: abs(value - 1))}
+    return [number for number, value in by_column.items() if value == best[metric.better]]
 
 
 def as_lines(labels: Sequence[str], rows: Sequence[TableRow]) -> list[str]:

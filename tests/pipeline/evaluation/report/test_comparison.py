@@ -75,3 +75,8 @@ def test_the_latex_compiles(tmp_path):
     subprocess.run(["pdflatex", "-halt-on-error", "-jobname", "paper", paper], cwd=out, check=True)
     text = subprocess.check_output(["pdftotext", "paper.pdf", "-"], cwd=out, text=True)
     assert all(part in text for part in ("[1] 50%", r"& \input{x} #$", "<b>--", "+0.67]"))
+
+
+def test_a_column_that_is_not_ranked_is_never_the_best():
+    (row,) = score_rows([{"psnr": 20.0}, {"psnr": 40.0}, {"psnr": 30.0}], ranked=True, unranked=[1])
+    assert row.best == [2]
