@@ -27,6 +27,8 @@ class FrameGenerator(nn.Module):
     """Whether it needs the optical flow of the real video."""
     takes_reference = False
     """Whether `forward` and `step` need the keyword `guidance`: see reference_generator.py."""
+    takes_unwarped = False
+    """Whether they also take the keyword `reference`: the channels of the unwarped reference and of its maps."""
     multiple = 1
     """It pads frames so that height and width are multiples of this number."""
     has_static_graph = True

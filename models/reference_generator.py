@@ -1,10 +1,10 @@
-"""A generator that corrects and completes a reference frame, which was warped along the motion of the maps.
+"""A generator that corrects and completes a reference frame, which was warped to the maps of another frame.
 
 Its `guidance` has five channels from 0 to 1:
 
 0 to 2   the warped reference, in RGB. Its border is repeated where the frame shows more
 3        its coverage: 0 outside of the reference, where the warp distorts it, and everywhere without a reference
-4        0.5 where the maps match the warped maps of the reference
+4        0.5 where the maps match the warped maps of the reference. For people: 0.5, and 1 on drawn hands and teeth
 """
 
 from typing import Any
@@ -43,12 +43,21 @@ class ReferenceGenerator(FrameGenerator):
     takes_reference = True
 
     def __init__(
-        self, *, map_channels: int, width: int, downsamplings: int, blocks: int, grey: bool = False, **_unused: Any
+        self,
+        *,
+        map_channels: int,
+        width: int,
+        downsamplings: int,
+        blocks: int,
+        grey: bool = False,
+        pose_channels: int = 0,
+        **_unused: Any,
     ) -> None:
         """Builds the network from the arguments of VideoGenerator, and ignores those that are not listed."""
         super().__init__()
         self.grey, self.multiple = grey, PATCH * 2**downsamplings
-        inputs = map_channels + GUIDANCE_CHANNELS + 1  # the last is the size of the mismatch nearby
+        self.map_channels = pose_channels or map_channels  # with the positions of a pose, it would learn backgrounds
+        inputs = self.map_channels + GUIDANCE_CHANNELS + 1  # the last is the size of the mismatch nearby
         outputs = 3 + 2 + 1  # the residual, the shift and the mask
         self.network = UNet(
             inputs * PATCH**2, outputs * PATCH**2, width=width, downsamplings=downsamplings, blocks=blocks
@@ -70,7 +79,7 @@ class ReferenceGenerator(FrameGenerator):
         height, width = maps.shape[-2:]
         centred = 2 * guidance - 1
         reference, mismatch = centred[:, :3], centred[:, 4:]
-        inputs = torch.cat([maps, centred, 4 * _blur(mismatch.abs(), 5)], dim=1)
+        inputs = torch.cat([maps[:, : self.map_channels], centred, 4 * _blur(mismatch.abs(), 5)], dim=1)
         inputs = F.pad(inputs, (0, -width % self.multiple, 0, -height % self.multiple), mode="replicate")
         outputs = F.pixel_shuffle(self.network(F.pixel_unshuffle(inputs, PATCH)), PATCH)
         residual, shift, mask = outputs[..., :height, :width].float().tensor_split([3, 5], dim=1)

@@ -14,6 +14,7 @@ SOURCE = "source"
 """The values of --resolution, besides a shorter side such as 720p."""
 OF_BUDGET = "budget"
 """A default resolution that grows with the budget: see `Budget.resolution`."""
+KEYPOINT_RESOLUTION = "480p"
 
 
 @dataclass(frozen=True)
@@ -25,6 +26,8 @@ class Task:
     """The default of --resolution."""
     input_map: str = ""
     """The extra map that the generator learns from. Its files lie beside the footage, or are named with --map."""
+    has_keypoints: bool = False
+    """Whether keypoints warp a reference. The model then needs no refiner, and defaults to KEYPOINT_RESOLUTION."""
     crops_face: bool = False
     """Whether the clips show a square around the face."""
     application: str | None = None
@@ -61,10 +64,18 @@ TASKS = {
         Task("edit", ("edit", "cut_out"), application="edit"),
         Task("portrait", (), crops_face=True, application="portrait"),
         Task("street", ("footage", "maps", "labels", "reference"), application="place"),
-        Task("person", ("footage", "maps", "cut_out"), application="person", max_application_videos=1),
+        Task(
+            "person",
+            ("footage", "maps", "cut_out", "reference"),
+            has_keypoints=True,
+            application="person",
+            max_application_videos=1,
+        ),
         Task(
             "face",
+            ("footage", "maps", "reference"),
             resolution="480p",
+            has_keypoints=True,
             crops_face=True,
             advice="For the video of one person, --task portrait is faster, and has the size of the footage.",
         ),

@@ -24,7 +24,7 @@ from pipeline.params import yaml_file
 from pipeline.params.metrics import BY_KEY
 from pipeline.project.recipes import OVERLAYS
 from pipeline.vision import visualize
-from tests.support.custom_generators import EXAMPLES
+from tests.support.custom_generators import EXAMPLES, WITH_REFERENCE
 from tests.support.stand_ins import maskrcnn_of_cars
 from tests.support.tiny_transformers import save_tiny_captioner, save_tiny_model
 from tests.support.video_frames import pan
@@ -227,6 +227,15 @@ CASES = {
                 "refiner": {"coarse_side": 16, "crop": 16, "width": 4, "single_frame_steps": 0, "steps": 2},
             },
         },
+    ),
+    "unwarped_reference": Case(
+        ["train", "synthesize"],
+        {
+            **GIVEN,
+            "dataset": {"map_motion": True},
+            "train": {**SHORT, "steps": 1, "generator": {"reference": True, "file": "unwarped.py"}},
+        },
+        prepare=lambda: Path("unwarped.py").write_text(WITH_REFERENCE),
     ),
     "spade": custom_generator("recurrent_spade.py", levels=1),
     "flow_matching": custom_generator("flow_matching.py", levels=1, steps=1),

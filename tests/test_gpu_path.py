@@ -38,6 +38,7 @@ REFINED = (
     "recipe edges --reference",
     "recipe face",
     "recipe person",
+    "recipe person --reference",
     "large cityscapes-fast segmentation_model segmentation 2 4 synthesize",
 )
 PROCESSES = (WITH_VALUES, ("limits", "small", "recipe", *REFINED), tuple(LARGE))

@@ -164,10 +164,10 @@ GENERAL_OPTIONS = (
     Option(
         "--reference",
         "reference",
-        "train a model that also takes one real frame, and so can generate scenes that it was not trained on: "
-        "see docs/guide/reference-frame.md",
+        "train a model that also takes one real frame, and so can generate scenes and people that it was not trained "
+        "on: see docs/guide/reference-frame.md",
         SWITCH,
-        remedy="it warps a frame along the motion of edges, depth or labels",
+        remedy="it warps a frame to the edges, depth, labels or keypoints of another",
         conflicts=(TRAINS_HERE, NEEDS_RESOLUTION),
     ),
     Option(

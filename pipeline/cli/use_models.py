@@ -67,7 +67,8 @@ def _add_synthesize(commands: Commands) -> None:
         action=_OneReference,
         type=Path,
         metavar="IMAGE",
-        help="for a model of `new --reference`: how the first frame looks; or a folder of images, numbered by frame",
+        help="for a model of `new --reference`: a photograph of the person; or how the first frame looks; "
+        "or a folder of images, numbered by frame",
     )
     video.add_argument(
         "--frames-per-second",

@@ -19,6 +19,7 @@ from pipeline.inference import examples, provenance
 from pipeline.inference.folder import CARD, CARD_PICTURE, ModelFolder
 from pipeline.inference.loading import open_folder
 from pipeline.inference.model import Model
+from pipeline.inference.photograph_model import PhotographModel
 from pipeline.io import arrays, manifest
 from pipeline.io.images.pixels import fitting_size, resized
 from pipeline.io.split_table import read_index
@@ -50,7 +51,9 @@ def write(dataset: str, folder: Path, licence: str | None, *, has_results: bool 
     generated = paths.stage(dataset, "synthesize")
     has_results = has_results and generated.is_dir()
     shows_real = example.still is not None
-    if has_results:
+    takes_photograph = isinstance(model, PhotographModel)
+    has_picture = has_results and not takes_photograph  # its frames are a warped photograph of a test person
+    if has_picture:
         picture = _picture(dataset, generated, model, shows_real=shows_real)
         Image.fromarray(picture).save(folder / CARD_PICTURE, quality=90)
     metrics = paths.stage(dataset, "evaluate") / "metrics.json"
@@ -61,7 +64,7 @@ def write(dataset: str, folder: Path, licence: str | None, *, has_results: bool 
         "name": dataset,
         "licence": licence,
         "licence_id": licence_id(licence) if licence else licence,
-        "picture": CARD_PICTURE if has_results else None,
+        "picture": CARD_PICTURE if has_picture else None,
         "shows_real": shows_real,
         "maps": " and ".join(kind.names()),
         "frames": sum(row["num_frames"] for row in seen),
@@ -69,6 +72,7 @@ def write(dataset: str, folder: Path, licence: str | None, *, has_results: bool 
         "has_generator": train.generator_steps > 0,
         "custom_file": getattr(model.generator.network, "file", Path()).name,
         "takes_reference": model.generator.network.takes_reference,
+        "takes_photograph": takes_photograph,
         "width": width,
         "height": height,
         "classes": list(kind.palette.names().values()) if kind.palette else [],

@@ -61,6 +61,8 @@ def _unnamed_weights(dataset: str, all_params: Params, stages: set[str]) -> Iter
     for section in backends.chosen(entry):
         if params.section_name(type(section)) in stages:
             patterns += read_constant(backends.backend_module(section), "WEIGHTS", ())
+    if train.generator.reference and entry.pose.backend and stages & {"train", "synthesize"}:
+        patterns.append("mediapipe-person_points")  # it finds the outline of a reference
     if params.Evaluate in used:
         patterns += [metric.weights for metric in entry.evaluate.asked_metrics()]
         if "pck" in entry.evaluate.metrics:

@@ -3,6 +3,7 @@
 docs/guide/custom-code.md states the contract that this module checks.
 """
 
+import inspect
 import random
 import re
 from collections.abc import Callable, Iterator
@@ -48,7 +49,8 @@ class CustomGenerator(FrameGenerator):
     ) -> None:
         """Builds the module. The same `seed` gives the same one, with any random tensors that its `state_dict` lacks.
 
-        With `reference`, the module's maps end with the channels of the guidance.
+        With `reference`, the module's maps end with the channels of the guidance. Its methods may then also declare the
+        argument `reference`.
         """
         super().__init__()
         self.file, self.multiple, self.takes_reference = file, multiple, reference
@@ -57,6 +59,8 @@ class CustomGenerator(FrameGenerator):
         self.arguments |= {"multiple": multiple, "seed": seed, "precision": precision, "reference": reference}
         self.module: Any = _build(file, map_channels + reference * GUIDANCE_CHANNELS, options, seed)
         self.has_objective = hasattr(self.module, "loss")
+        self._with_reference = {name for name in ("forward", "loss") if _declares_reference(self, name)}
+        self.takes_unwarped = bool(self._with_reference)
         self._call_loss: Callable[..., Any] = _call_loss
         self.register_state_dict_post_hook(extra_state.encode)  # type: ignore[no-untyped-call]
         self.register_load_state_dict_pre_hook(extra_state.decode)  # type: ignore[no-untyped-call]
@@ -84,29 +88,41 @@ class CustomGenerator(FrameGenerator):
         past: State | None,
         *,
         guidance: Tensor | None = None,
+        reference: Tensor | None = None,
         **unused: object,
     ) -> Generated:
         """Generates a video. Gradients pass through all of its frames."""
         frames, state = [], past or State(None)
         with self._mode():
             for now in self._with_guidance(maps, guidance).unbind(dim=1):
-                frame, state = self._next(now, state)
+                frame, state = self._next(now, state, reference)
                 frames.append(frame)
         self._require_gradient([frame.image for frame in frames], "forward")
         return Generated.from_frames(frames, state)
 
     def step(
-        self, maps: Float[Tensor, "b 1 c h w"], foreground: None, state: State, *, guidance: Tensor | None = None
+        self,
+        maps: Float[Tensor, "b 1 c h w"],
+        foreground: None,
+        state: State,
+        *,
+        guidance: Tensor | None = None,
+        reference: Tensor | None = None,
     ) -> tuple[GeneratedFrame, State]:
         """Generates only the next frame. The caller chooses the random numbers: see `running`."""
-        return self._next(self._with_guidance(maps[:, -1], guidance), state)
+        return self._next(self._with_guidance(maps[:, -1], guidance), state, reference)
 
     def loss(
-        self, maps: Float[Tensor, "b t c h w"], real: Float[Tensor, "b t 3 h w"], guidance: Tensor | None = None
+        self,
+        maps: Float[Tensor, "b t c h w"],
+        real: Float[Tensor, "b t 3 h w"],
+        guidance: Tensor | None = None,
+        reference: Tensor | None = None,
     ) -> dict[str, Tensor]:
         """Returns the terms of the module's own objective, by their columns in losses.csv."""
+        videos = self._padded(self._with_guidance(maps, guidance)), self._padded(real)
         with self._mode(), user_code.naming_the_line(self.file):
-            terms = self._call_loss(self.module, self._padded(self._with_guidance(maps, guidance)), self._padded(real))
+            terms = self._call_loss(self.module, *videos, **self._keywords("loss", reference, maps))
         if not (isinstance(terms, dict) and terms):
             raise InputError(f'{self.file}: loss must return named terms, as in {{"l1": x}}, not {_describe(terms)}')
         for name, term in terms.items():
@@ -165,16 +181,27 @@ class CustomGenerator(FrameGenerator):
             guidance = torch.rand(*maps.shape[:-3], GUIDANCE_CHANNELS, *maps.shape[-2:], device=maps.device)
         return maps if guidance is None else torch.cat([maps, guidance], dim=-3)
 
+    def _keywords(self, method: str, reference: Tensor | None, maps: Tensor) -> dict[str, tuple[Tensor, Tensor]]:
+        """Returns the reference's image and maps, if the method declares them. Probes with random maps get noise."""
+        if method not in self._with_reference:
+            return {}
+        if reference is None:
+            reference = torch.rand(len(maps), 3 + self.arguments["map_channels"], *maps.shape[-2:], device=maps.device)
+        padded = self._padded(reference[:, None])[:, 0]
+        return {"reference": (padded[:, :3].contiguous(), padded[:, 3:].contiguous())}
+
     def _padded(self, video: Float[Tensor, "b t c h w"]) -> Float[Tensor, "b t c _ _"]:
         """Repeats the last row and column, up to the next multiple."""
         height, width = video.shape[-2:]
         padding = 0, -width % self.multiple, 0, -height % self.multiple, 0, 0
         return (F.pad(video, padding, mode="replicate") if any(padding) else video).contiguous()
 
-    def _next(self, maps: Float[Tensor, "b c h w"], state: State) -> tuple[GeneratedFrame, State]:
+    def _next(
+        self, maps: Float[Tensor, "b c h w"], state: State, reference: Tensor | None
+    ) -> tuple[GeneratedFrame, State]:
         padded = self._padded(maps[:, None])[:, 0]
         with user_code.naming_the_line(self.file):
-            result = self.module(padded, state.past)
+            result = self.module(padded, state.past, **self._keywords("forward", reference, maps))
         if not (isinstance(result, tuple) and len(result) == 2):
             raise InputError(f"{self.file}: forward must return (frame, state), not {_describe(result)}")
         frame, past = result
@@ -247,9 +274,23 @@ def _build(file: Path, map_channels: int, options: dict[str, Any], seed: int) ->
     return module
 
 
-def _call_loss(module: Any, maps: Tensor, real: Tensor) -> Any:
+def _declares_reference(generator: CustomGenerator, method: str) -> bool:
+    """Returns whether a method gets the argument `reference`. Raises InputError if it is required but missing."""
+    try:
+        parameter = inspect.signature(getattr(generator.module, method)).parameters["reference"]
+    except (AttributeError, KeyError, ValueError):  # a TorchScript module has no signature
+        return False
+    if not generator.takes_reference and parameter.default is parameter.empty:
+        raise InputError(
+            f"{generator.file}: {method} takes `reference`, but the dataset has none: "
+            "create it with `vid2vid new --reference`, or give the argument a default"
+        )
+    return generator.takes_reference
+
+
+def _call_loss(module: Any, maps: Tensor, real: Tensor, **keywords: object) -> Any:
     """A compiled method would stay bound to its module, also in the copy with the averaged weights."""
-    return module.loss(maps, real)
+    return module.loss(maps, real, **keywords)
 
 
 def _describe(value: object) -> str:

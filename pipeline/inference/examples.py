@@ -73,6 +73,7 @@ def from_dataset(dataset: str, kind: MapKind) -> ExampleMaps:
     """Returns the maps of the first test clip, with a frame of the first training clip.
 
     Models of labels, faces and poses with a refiner get no frame, so that their exports hold no photographs.
+    Nor do those of faces and poses with a reference.
     """
     clips = paths.stage(dataset, "clips")
     test, train = ((manifest.clips(clips, split) or manifest.clips(clips))[0]["clip"] for split in ("test", "train"))
@@ -92,7 +93,7 @@ def from_dataset(dataset: str, kind: MapKind) -> ExampleMaps:
     added.pop("rgb", None)
     return ExampleMaps(
         {condition.name: read[condition.name] for condition in kind},
-        None if p.refiner and not kind.is_averaged else still,
+        None if (p.refiner or (p.generator.reference and kind.shows_person)) and not kind.is_averaged else still,
         float(Fraction(real.attributes["frames_per_second"])),
         added,
     )

@@ -174,6 +174,8 @@ class ModelFolder:
         )
 
     def training_statistics(self, kind: MapKind) -> TrainingStatistics:
+        if self.entry and self.entry.train.generator.reference:  # new videos are fitted to the reference
+            return {}
         if self.entry:
             finders = (
                 kind.only.training_statistics if kind.only else None,

@@ -14,8 +14,8 @@ from models.video_generator import Generated, State
 from pipeline.errors import InputError
 from pipeline.inference.appearances import Appearances
 from pipeline.inference.generator import TrainedGenerator, TrainedImageGenerator
-from pipeline.inference.references import GUIDANCE
-from pipeline.inference.step import Window, forward_input, next_window, step
+from pipeline.inference.references import GUIDANCE, PREFIX, UNWARPED
+from pipeline.inference.step import Window, forward_input, next_window, step, unwarped_input
 from pipeline.params.extra_maps import INPUT
 from pipeline.preprocessing.conditions.extra import ExtraMapCondition
 from pipeline.preprocessing.conditions.maps import Maps
@@ -151,7 +151,10 @@ def generate(
     motions = repeat(None) if optical_flow is None else optical_flow
     for stored, motion in zip(read_ahead(maps), motions, strict=False):
         guidance = {"guidance": guidance_to_tensor(stored[GUIDANCE], device)} if network.takes_reference else {}
-        tensors = {name: values.to(device) for name, values in maps_as_tensors(stored).items() if name != GUIDANCE}
+        given = maps_as_tensors(stored)
+        if network.takes_unwarped and UNWARPED in given:
+            guidance["reference"] = unwarped_input(given, generator.kind)[None].to(device)
+        tensors = {name: values.to(device) for name, values in given.items() if not name.startswith(PREFIX)}
         shot.window = next_window(network, tensors, shot.window)
         shot.num_frames += 1
         if shot.num_frames <= len(shot.first_frames):

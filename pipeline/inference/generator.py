@@ -119,6 +119,14 @@ def is_custom(folder: Path) -> bool:
     return read_description(folder).get("class") == CUSTOM.network
 
 
+def animates_photograph(folder: Path) -> bool:
+    """Returns whether the model has learned from poses or face sketches, with a reference."""
+    description = read_description(folder)
+    is_built_in = description.get("class") == ReferenceGenerator.__name__
+    kind = read_kind(folder) if is_built_in or description.get("generator", {}).get("reference") else None
+    return bool(kind and kind.shows_person)
+
+
 def _build(description: dict[str, Any]) -> Any:
     """Returns the network of a description, with random weights."""
     name, arguments = description["class"], description["generator"]

@@ -29,6 +29,11 @@ def open_networks(networks: Path, model_type: ModelType, device: str, generator_
 def _create_model(folder: ModelFolder, model_type: ModelType, device: str) -> Model:
     if own := applications.load_hook(folder.application(model_type), "model"):
         return own(folder, model_type, device)
-    from pipeline.inference.map_model import MapModel  # imports torch, which takes seconds
+    from pipeline.inference.generator import animates_photograph  # these import torch, which takes seconds
+    from pipeline.inference.map_model import MapModel
 
+    if animates_photograph(folder.networks):
+        from pipeline.inference.photograph_model import PhotographModel
+
+        return PhotographModel(folder, model_type, device)
     return MapModel(folder, model_type, device)

@@ -201,14 +201,17 @@ class MapModel(Model):
     def _generate_segment(
         self, frames: Iterator[MappedFrame], state: InferenceState, first_frames: np.ndarray | None
     ) -> Iterator[Picture]:
-        if self.generator.network.takes_reference:
-            frames = state.guide.add_guidance(frames, self.kind, self.reference_frames, state.num_frames)
-        for follows_cut, maps in split_at_cuts(frames):
+        for follows_cut, maps in split_at_cuts(self._with_guidance(frames, state)):
             if follows_cut:
                 state.shot = ShotState()
             for rgb in self._generate(maps, None if follows_cut else first_frames, state.seed, state.shot):
                 state.num_frames += 1
                 yield rgb
+
+    def _with_guidance(self, frames: Iterator[MappedFrame], state: InferenceState) -> Iterator[MappedFrame]:
+        if not self.generator.network.takes_reference:
+            return frames
+        return state.guide.add_guidance(frames, self.kind, self.reference_frames, state.num_frames)
 
     # Stored maps
 
@@ -324,11 +327,14 @@ class MapModel(Model):
         reference = arrays.reading(clip.folder / "frames.zip")["rgb"][frames.start]
 
         def read_guided() -> Iterator[FrameMaps]:
-            for maps in guide_clip(clip.maps.read_each_frame(frames), self.kind, reference):
-                on_warp(np.ascontiguousarray(maps[GUIDANCE][..., :3]))
+            for t, maps in enumerate(self._guided_clip(clip, frames, reference)):
+                on_warp(np.ascontiguousarray(maps[GUIDANCE][..., :3]) if t else reference)  # the frozen baseline
                 yield maps
 
         return generate(self.generator, read_guided(), self.device)
+
+    def _guided_clip(self, clip: StoredClip, frames: range, reference: Picture) -> Iterator[FrameMaps]:
+        return guide_clip(clip.maps.read_each_frame(frames), self.kind, reference)
 
     def _shown(self, clip: StoredClip, frames: range, made: Iterator[Picture], out: Path) -> Iterator[Picture]:
         """Turns these generated frames of the clip into what video.mp4 shows. `out` is the folder of the result."""

@@ -15,10 +15,13 @@ from pipeline.io.images.files import filter_images
 from pipeline.io.images.pixels import Picture
 from pipeline.params.clips import has_similar_shape
 from pipeline.preprocessing.clips.fit import fit_picture
+from pipeline.preprocessing.conditions.maps import MapKind
+from pipeline.preprocessing.conditions.reference import NEUTRAL
 from pipeline.runtime.progress import notice
 
-GUIDANCE = "reference/guidance"
-"""The key of the guidance among the maps of a frame. No map can have this name."""
+PREFIX = "reference/"
+"""Among the maps of a frame, the keys of the reference begin with this. No map can have such a name."""
+GUIDANCE, UNWARPED, UNWARPED_MAPS = (PREFIX + name for name in ("guidance", "image", "maps/"))
 DARK_LINE = 48
 """In levels. A darker line is hard to see on black."""
 
@@ -32,23 +35,26 @@ class References:
     are_real: bool = False
     """Whether the images are the real frames, which need no check."""
 
+    def read(self, t: int) -> Picture:
+        if not isinstance(given := self.images[t], Path):
+            return given
+        rgb, alpha = images.read_layer(given)
+        return rgb if alpha is None else _opaque(rgb, alpha)
+
     def fitted(self, t: int, size: tuple[int, int]) -> Picture:
         """Returns the reference of a frame, scaled and cropped as the frames of a video are."""
-        rgb = self.images[t]
-        if isinstance(rgb, Path):
-            rgb, alpha = images.read_layer(rgb)
-            rgb = rgb if alpha is None else _opaque(rgb, alpha)
+        rgb = self.read(t)
         height, width = rgb.shape[:2]
         if not has_similar_shape((width, height), size):
             notice(
-                f"warning: {self._name(t)} is {width}x{height}, but the maps are {size[0]}x{size[1]}, "
+                f"warning: {self.name(t)} is {width}x{height}, but the maps are {size[0]}x{size[1]}, "
                 f"so it is cropped: if it is stretched or has bars, scale or crop it to {size[0]}x{size[1]}"
             )
         return np.ascontiguousarray(fit_picture(rgb, *size))
 
     def warn_of_misfit(self, t: int) -> None:
         notice(
-            f"warning: {self._name(t)} does not fit frame {self._number(t)}, so the result will be distorted: "
+            f"warning: {self.name(t)} does not fit frame {self._number(t)}, so the result will be distorted: "
             "use an image that matches that frame, or `vid2vid new --task edit` if you have the real video"
         )
 
@@ -57,17 +63,27 @@ class References:
         problem = f"the shot from frame {number} begins without a reference" if self.images else "there is no reference"
         remedy = f"add frame_{number:04d}.png to a folder of references" if self.images else "add --reference IMAGE"
         if number == 0 and 1 in self.images:
-            remedy = f"frames count from 0, so if {self._name(1)} shows the first frame, subtract 1 from each number"
+            remedy = f"frames count from 0, so if {self.name(1)} shows the first frame, subtract 1 from each number"
         notice(f"warning: {problem}, so the result will be mostly grey: {remedy}")
 
     def _number(self, t: int) -> int:
         return self.numbers[t] if self.numbers else t
 
-    def _name(self, t: int) -> str:
+    def name(self, t: int) -> str:
         return str(self.images[t]) if isinstance(self.images[t], Path) else f"the reference of frame {t}"
 
 
 GivenReference = np.ndarray | str | Path | Mapping[int, np.ndarray | str | Path] | References
+
+
+def unwarped(image: Picture, maps: Mapping[str, np.ndarray]) -> dict[str, np.ndarray]:
+    """Returns the reference and its own maps, by their keys among the maps of a frame."""
+    return {UNWARPED: image} | {UNWARPED_MAPS + name: values for name, values in maps.items()}
+
+
+def blank_unwarped(kind: MapKind, height: int, width: int) -> dict[str, np.ndarray]:
+    """Returns a grey image with empty maps, for frames without a reference."""
+    return unwarped(np.full((height, width, 3), NEUTRAL, np.uint8), kind.blank(height, width))
 
 
 def by_frame(given: GivenReference, numbers: Sequence[int] | None = None) -> References:

@@ -2,12 +2,12 @@
 
 from collections import deque
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from itertools import chain, islice
 
 import numpy as np
 
-from pipeline.inference.references import GUIDANCE, References
+from pipeline.inference.references import GUIDANCE, References, blank_unwarped, unwarped
 from pipeline.io.images.pixels import Picture
 from pipeline.preprocessing.backends.edges import canny
 from pipeline.preprocessing.conditions.edges import EdgeCondition
@@ -115,16 +115,19 @@ class ShotGuide:
     """The reference of a shot, from the frame that has one until the next reference or cut."""
 
     active: ActiveReference | None = None
+    unwarped: dict[str, np.ndarray] = field(default_factory=dict)
+    """The active reference and the maps of its frame."""
 
     def add_guidance(
         self, frames: Iterable[MappedFrame], kind: MapKind, references: References, start: int
     ) -> Iterator[MappedFrame]:
-        """Adds GUIDANCE to the maps, and drops the cuts that a reference outlasts. `start`: the first frame's index."""
+        """Adds the reference to the maps, and drops the cuts that it outlasts. `start`: the first frame's index."""
         for t, ((maps, follows_cut), later) in enumerate(_with_later(frames), start):
             height, width = maps[kind.conditions[0].name].shape[:2]
             if t in references.images:
                 first = outline(maps, kind)
                 self.active = ActiveReference.begin(references.fitted(t, (width, height)), first, kind)
+                self.unwarped = unwarped(self.active.image, maps)
                 if not (references.are_real or self.active.fits(first, kind)):
                     references.warn_of_misfit(t)
             motion = None
@@ -132,12 +135,13 @@ class ShotGuide:
                 outlines = (outline(later_maps, kind) for later_maps, _ in later)
                 motion = self.active.follow(outline(maps, kind), outlines, follows_cut=follows_cut)
             if self.active and motion:
-                yield maps | {GUIDANCE: guidance(self.active.image, motion)}, follows_cut and t in references.images
+                guided = maps | {GUIDANCE: guidance(self.active.image, motion)} | self.unwarped
+                yield guided, follows_cut and t in references.images
                 continue
             if self.active or follows_cut or t == 0:
                 references.warn_of_shot_without(t)
             self.active = None
-            yield maps | {GUIDANCE: without_reference(height, width)}, follows_cut
+            yield maps | {GUIDANCE: without_reference(height, width)} | blank_unwarped(kind, height, width), follows_cut
 
 
 def guide_clip(

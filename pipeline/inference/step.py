@@ -13,6 +13,7 @@ from torch import Tensor
 
 from models.refiner import RefinedGenerator, Refiner, TwoScaleMaps
 from models.video_generator import State
+from pipeline.inference.references import UNWARPED, UNWARPED_MAPS
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.preprocessing.conditions.tensors import coarse_input, foreground_from_maps, network_input
 
@@ -41,7 +42,7 @@ def step(
     """Generates the last frame of the window.
 
     `optical_flow` leads to the frame before, if the network `sees_real_flow`.
-    A network that `takes_reference` needs the keyword `guidance`.
+    A network that `takes_reference` needs the keyword `guidance`, and one that `takes_unwarped` also `reference`.
     """
     maps: Tensor | TwoScaleMaps
     if isinstance(network, RefinedGenerator):
@@ -55,6 +56,12 @@ def step(
     motion = [] if optical_flow is None else [optical_flow.movedim(-1, 0)[None].float()]
     frame, state = network.step(maps, foreground, state, *motion, **guidance)
     return (frame.image[0].float() + 1).mul_(127.5).round_().clamp_(0, 255).to(torch.uint8).movedim(0, -1), state
+
+
+def unwarped_input(tensors: Mapping[str, Tensor], kind: MapKind) -> Float[Tensor, "*b c h w"]:
+    """Returns the colours of the unwarped reference in [-1, 1], followed by the channels of its maps."""
+    maps = {condition.name: tensors[UNWARPED_MAPS + condition.name] for condition in kind}
+    return torch.cat([tensors[UNWARPED].movedim(-1, -3) / 127.5 - 1, network_input(maps, kind)], dim=-3)
 
 
 def forward_input(network: Any, kind: MapKind, window: Window) -> Float[Tensor, "t c h w"]:

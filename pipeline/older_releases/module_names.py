@@ -77,6 +77,7 @@ MOVED = {
     "pipeline.weights.inverted_residuals": "pipeline.weights.networks.inverted_residuals",
     "pipeline.weights.mediapipe": "pipeline.weights.networks.mediapipe",
     "pipeline.weights.resnet50": "pipeline.weights.networks.resnet50",
+    "vid2vid_apps.shared.inpainting": "pipeline.vision.inpainting",
 }
 """Old name -> current name. The row of a package also covers its modules, unless they have their own rows."""
 

@@ -64,6 +64,15 @@ class Entry(Section):
         return self.clips.storage == "video" and isinstance(self.source, OwnFiles) and self.source.reading >= 1
 
     @property
+    def shows_people(self) -> bool:
+        return bool(self.pose.backend) or str(self.edges.backend).startswith("face_")
+
+    @property
+    def has_keypoint_reference(self) -> bool:
+        """Whether the model takes a reference that keypoints warp."""
+        return self.shows_people and self.train.generator.reference
+
+    @property
     def extra_inputs(self) -> list[str]:
         """The names of the extra maps that the generator sees."""
         return [name for name, p in self.extra_maps.items() if p.input]

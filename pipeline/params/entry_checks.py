@@ -132,15 +132,11 @@ def _problems_of_people(e: Entry) -> Iterator[str]:
         yield "source.real_pixels is for a person who is cut out: set it to false, or source.cut_out to true"
     if isinstance(e.source, Videos) and e.source.mask and not e.source.real_pixels:
         yield "source.mask is only used with source.real_pixels: set that to true, or remove the mask"
-    if e.clips.large_test_frames and _shows_people(e):
+    if e.clips.large_test_frames and e.shows_people:
         yield (
             "clips.large_test_frames must be null for faces and poses, "
             "because the first frames of a clip may show nobody"
         )
-
-
-def _shows_people(e: Entry) -> bool:
-    return bool(e.pose.backend) or str(e.edges.backend).startswith("face_")
 
 
 def _problems_of_stills(e: Entry) -> Iterator[str]:
@@ -230,12 +226,28 @@ def _problems_of_training(e: Entry) -> Iterator[str]:
 
 def _problems_of_generator(e: Entry) -> Iterator[str]:
     has_outlines = e.segmentation.backend or e.edges.backend or e.extra_inputs
-    if e.dataset.map_motion and (e.application or _shows_people(e) or not has_outlines):
+    if e.dataset.map_motion and (e.application or e.shows_people or not has_outlines):
         yield "dataset.map_motion is for plain models of edges, depth or labels: set it to false"
+    if e.has_keypoint_reference:
+        yield from (f"train.generator.reference of a person {problem}" for problem in _problems_of_keypoints(e))
     is_used = optional_features(e)
     for feature, message in e.train.generator.kind.unsupported.items():
         if is_used[feature]:
             yield message.format(feature=feature, e=e)
+
+
+def _problems_of_keypoints(e: Entry) -> Iterator[str]:
+    """Checks that the maps are only keypoints, which can be fitted to another person."""
+    if e.application or e.train.refiner:
+        yield "needs a plain model without a refiner: add a dataset with `vid2vid new --reference`"
+    if e.segmentation.backend or e.extra_inputs or (e.pose.backend and e.edges.backend):
+        yield "takes only poses or only face sketches: remove the other maps"
+    if str(e.pose.backend).startswith(("densepose", "torchvision")):
+        yield "needs only keypoints, with hands and faces: set pose.backend to detr_mediapipe or openpose"
+    if e.pose.backend and (e.pose.people != 1 or e.pose.missing == "keep"):
+        yield "needs one person in every frame: set pose.people to 1, and pose.missing to cut"
+    if not (e.pose.backend or e.edges.face_only):
+        yield "must not see the edges of the real frames: set edges.face_only to true"
 
 
 def optional_features(e: Entry) -> dict[str, object]:
@@ -243,7 +255,7 @@ def optional_features(e: Entry) -> dict[str, object]:
     p = e.train
     return {
         "application": e.application,
-        "no map_motion": not e.dataset.map_motion,
+        "no map_motion": not (e.dataset.map_motion or e.shows_people),
         "train.accumulate": p.accumulate > 1,
         "train.appearance": p.appearance,
         "train.initial_weights": p.initial_weights,

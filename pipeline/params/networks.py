@@ -61,9 +61,10 @@ class Generator(Section):
     grey: bool = False
     """Whether the generated frames have no colour."""
     reference: bool = False
-    """Whether the model also takes one real frame, and so can generate scenes that it was not trained on. A U-Net then
-    corrects that frame, warped along the motion of the maps: of the settings above, it uses `width`, `downsamplings`,
-    `blocks` and `grey`. A custom generator gets it as further channels. Needs `dataset.map_motion`."""
+    """Whether the model also takes one real frame, and so can generate scenes and people that it was not trained on.
+    A U-Net then corrects that frame, warped to the maps: of the settings above, it uses `width`, `downsamplings`,
+    `blocks` and `grey`. A custom generator gets it as further channels. Needs `dataset.map_motion`, except for poses
+    and face sketches."""
     file: Annotated[str, Field(pattern=r"\.py$")] | None = None
     """A Python file with a custom generator: see docs/guide/custom-code.md. Of the settings above, only `norm`
     and `scales` still apply, to the discriminators and the phases. The baselines of the tables use all."""

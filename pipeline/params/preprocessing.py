@@ -194,6 +194,8 @@ class Pose(Gaps):
 class Edges(Gaps):
     smooth: NonNegativeFloat
     """Standard deviation, in frames, of the Gaussian that smooths landmarks; 0 = no smoothing."""
+    face_only: bool = False
+    """Whether a face sketch leaves out the edges of hair, clothes and background, as a model with a reference needs."""
 
 
 class Limits(Section):

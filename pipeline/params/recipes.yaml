@@ -129,7 +129,7 @@ overlays:
       earlier_phases: [{steps: 15000, learning_rate: 0.002, <<: *single, batch_size: 2}]
       refiner: {single_frame_steps: 5000, steps: 20000, crop: 256, crops: 4, width: 64, max_base_clips: 1000}
   refiner, large_frames:  # this flow takes a tenth of the time, and a quarter of the space
-    optical_flow: {strides: [1], scale: 0.25, round_trip: false, binary_confidence: true}
+    optical_flow: &cheap_flow {strides: [1], scale: 0.25, round_trip: false, binary_confidence: true}
   refiner, not restoring:  # it must invent detail; a higher image_gan leaves a regular pattern in flat areas
     train:
       refiner: {discriminators: true, weights: {image_gan: 0.2, temporal_warp: 2.0}}
@@ -205,8 +205,9 @@ overlays:
   # 7. With a reference frame, a U-Net generates each frame alone. It learns far more from single frames than from
   # sequences, so these only remove flicker.
 
-  reference:
+  reference, not keypoint_reference:
     dataset: {map_motion: true}
+  reference:
     train:
       generator: {reference: true, computed_motion: false}
       augmentation: {flip: 0.5, drop_reference: 0.1, recolour: 0.8, add_things: 0, drop_edges: 0.0}
@@ -236,6 +237,29 @@ overlays:
       generator: {width: 64}
       earlier_phases: [{steps: 20000, learning_rate: 0.001, <<: *single, batch_size: 4}]
       steps: 4100
+
+  # Keypoints move a person as a whole, so the generator learns only details, from small crops at full size.
+  keypoint_reference:
+    train:
+      generator: {foreground: false}
+      augmentation: {drop_reference: 0.0, recolour: 0.3}
+  keypoint_reference, person: {train: {augmentation: {flip: 0.0}}}
+  keypoint_reference, face: {edges: {face_only: true}}
+  keypoint_reference, large_frames:
+    optical_flow: *cheap_flow
+  keypoint_reference, not own_network, not own_objective:
+    train:
+      generator: {downsamplings: 3}
+      augmentation: {crop: [96, 96]}
+      earlier_phases: []
+      <<: *single  # smoothed keypoints do not flicker
+      batch_size: 4
+      learning_rate: 0.0015
+      video_discriminator: {strides: []}
+  keypoint_reference, quick, not own_network, not own_objective: {train: {steps: 1400}}
+  keypoint_reference, cpu, not own_network, not own_objective: {train: {steps: 5000}}
+  keypoint_reference, gpu, not own_network, not own_objective:
+    train: {steps: 20000, batch_size: 8, learning_rate: 0.001, augmentation: {crop: [192, 192]}}
 
   # 8. Custom generators. Muon and our highest learning rates may not suit them.
 

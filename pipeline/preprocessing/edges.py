@@ -64,6 +64,7 @@ def _write_faces(
         return arrays.write(file, {**attributes, "width": width, "height": height}, landmarks=landmarks)
     with arrays.writing(file, attributes) as writer, background_writer(writer.append) as append:
         for rgb, points in zip(track(read_ahead(frames["rgb"]), context.bar, len(landmarks)), landmarks, strict=True):
-            append("edge", face_sketch.draw(rgb, points))
+            around = np.zeros(rgb.shape[:2], np.uint8) if p.face_only else face_sketch.edges(rgb)
+            append("edge", face_sketch.draw_over(around, points))
             for array, values in eyes.as_arrays(points).items():
                 append(array, values)

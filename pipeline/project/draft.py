@@ -66,6 +66,8 @@ class Draft:
             refiner["crop"] = min(refiner["crop"], *self.resolution.size)
             # `dvc exp run -S` only changes settings that are listed
             settings["train"]["refiner"] = RefinerTraining(**refiner).model_dump()
+        if crop := settings["train"].get("augmentation", {}).get("crop"):
+            settings["train"]["augmentation"]["crop"] = [*map(min, crop, self.resolution.size)]
         if self.uses_gpus and not self.is_application:
             machine.round_up_batches(settings["train"], self.choices.gpus or machine.training_gpus())
         return settings

@@ -1,7 +1,7 @@
 """Estimates the time and the disk space that a new dataset needs."""
 
 from functools import cache
-from math import ceil
+from math import ceil, prod
 from time import process_time
 
 import numpy as np
@@ -26,6 +26,8 @@ PAIR_SECONDS = 17
 """What the stage `evaluate` takes on one such core for a million pixels: of all frames, and of `evaluate.pairs`."""
 PAIR_SIDE = 512
 """The pairs are downscaled to this longer side."""
+CROP_COST = 0.4
+"""The relative time for a pixel of a U-Net that corrects a warped person."""
 CAPTION_SECONDS = 16
 """What the default model takes for a clip, on one such core."""
 
@@ -61,8 +63,12 @@ def expected_minutes(entry: params.Entry, num_frames: int, threads: int, speed: 
     muon = entry.train.generator_steps * 0.07 / 60 if entry.train.optimizer == "muon" else 0
     outlines = num_frames / 60 / min(threads, 2) ** 0.5 if has_real_person(entry.source) else 0
     trained_pixels = entry.train.coarse_pixels / 1e6 if entry.train.refiner else million_pixels
+    if not entry.train.refiner and entry.train.augmentation.crop:
+        trained_pixels = prod(entry.train.augmentation.crop) / 1e6 * (CROP_COST if entry.has_keypoint_reference else 1)
     training = trained_pixels * frames * 10 / 60 / min(threads, 2) ** 0.7
-    other_stages = million_pixels * num_frames * (0.015 if entry.train.refiner else 0.05)
+    other_stages = (
+        million_pixels * num_frames * (0.015 if entry.train.refiner or entry.has_keypoint_reference else 0.05)
+    )
     minutes = 1 + labels + muon + outlines + training + other_stages
     return minutes * CORE_SPEED / speed
 

@@ -24,7 +24,7 @@ from pipeline.project.raw_data import footage_sample, footage_sizes, footage_sou
 from pipeline.project.recipes import BUDGETS, Budget, Sections, Tag
 from pipeline.project.resolution import Resolution
 from pipeline.project.scored_footage import PLANNED_WINDOWS
-from pipeline.tasks import LOW, TASKS, Task
+from pipeline.tasks import KEYPOINT_RESOLUTION, LOW, TASKS, Task
 
 
 @dataclass(frozen=True)
@@ -146,7 +146,7 @@ def _sized_draft(
         size=size,
         budget=budget if choices.keeps_all else resolution.within_budget(budget, sizing),
         task=task,
-        tags={budget.name, *_clip_tags(choices, sizing)},
+        tags={budget.name, *_clip_tags(task, choices, sizing)},
         sections=sections | {"clips": {"width": sizing.size[0], "height": sizing.size[1]}},
         left_out=survey.left_out,
         sizes=survey.sizes,
@@ -173,6 +173,8 @@ def _budget_and_choices(task: Task, choices: Choices, *, quick: bool, is_plain: 
     if not quick:
         budget = BUDGETS["gpu" if choices.gpus or machine.count_gpus() > 0 else "cpu"]
     budget = replace(budget, train_frames=choices.max_frames or budget.train_frames)
+    if choices.reference and task.has_keypoints:
+        choices = replace(choices, resolution=choices.resolution or KEYPOINT_RESOLUTION)
     groups = choices.groups
     if choices.test_frames:
         budget = replace(budget, test_stills=ceil(choices.test_frames / STILL_FRAMES))
@@ -217,11 +219,13 @@ def _complete_street(draft: Draft, sequences: list[SourceSequence], all_params: 
         tags.add("dino_labels")
 
 
-def _clip_tags(choices: Choices, sizing: Resolution) -> set[Tag]:
+def _clip_tags(task: Task, choices: Choices, sizing: Resolution) -> set[Tag]:
+    warps_keypoints = choices.reference and task.has_keypoints
     conditions: dict[Tag, object] = {
-        "refiner": sizing.coarse_side and not choices.generator,
+        "refiner": sizing.coarse_side and not (choices.generator or warps_keypoints),
         "large_frames": min(sizing.size) >= resolution.LARGE_SIDE,
         "reference": choices.reference,
+        "keypoint_reference": warps_keypoints,
         "other_trainer": choices.keeps_all,
         "diffusion": choices.for_diffusion,
         "short_clips": choices.clip_frames and choices.clip_frames < FEWEST,

@@ -37,6 +37,7 @@ Tag = Literal[
     "diffusion",  # --for diffusion
     "short_clips",  # too short for a training window
     "reference",  # --reference
+    "keypoint_reference",  # --reference for a person or a face
     "own_network",  # a custom generator that our losses train
     "own_objective",  # a custom generator with a method `loss`
     "application",  # a place or a cut-out person

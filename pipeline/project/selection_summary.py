@@ -81,12 +81,17 @@ def _more_test_frames_lines(draft: Draft, num_scored: int) -> Lines:
         yield "", f"{limits if for_fvd else ''}--test-frames {FRAMES_FOR_FVD} asks for more"
 
 
-def unseen_lines(entry: params.Entry, *, holds_out_videos: bool) -> Lines:
+def unseen_lines(entry: params.Entry, *, holds_out_videos: bool, num_videos: int) -> Lines:
     """Says what a model can know of the test videos."""
     if entry.train.generator.reference:
         yield "reference", "the model also gets the first real frame of each clip, which is then not scored"
-    elif holds_out_videos and (entry.pose.backend or isinstance(entry.source, params.FaceForensics)):
-        yield "unseen", "a model cannot know what an unseen person looks like: it will draw those of the training"
+    elif entry.shows_people:
+        if num_videos > 1 and not (entry.application or entry.clips.keep_rest):
+            yield (
+                "people",
+                "if the videos show several people, the model draws a blend of them:",
+            )
+            yield "", "add --reference, for a model that animates one photograph of a person"
     elif holds_out_videos and not entry.segmentation.backend and INPUT not in entry.extra_maps:
         yield "unseen", "these maps do not say what an unseen scene looks like, so its colours will be wrong:"
         yield "", "add --reference, for a model that also takes one real frame"

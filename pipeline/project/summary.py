@@ -53,7 +53,9 @@ def show(
         *_extra_map_lines(entry),
         *_clip_lines(entry, planned),
         *selection_summary.scoring_lines(entry, clips, draft),
-        *selection_summary.unseen_lines(entry, holds_out_videos=bool(draft.tested) and not draft.choices.keeps_all),
+        *selection_summary.unseen_lines(
+            entry, holds_out_videos=bool(draft.tested) and not draft.choices.keeps_all, num_videos=len(footage)
+        ),
         *selection_summary.share_lines(entry, footage, planned),
         *selection_summary.filter_lines(entry),
         *selection_summary.people_lines(entry, footage),
@@ -65,6 +67,9 @@ def show(
     if draft.choices.generator and draft.resolution.coarse_side:
         lines.append(("results", f"{entry.clips.width}x{entry.clips.height}, from your generator, without a refiner"))
         lines.append(("", "it trains on whole frames: to save time and memory, set train.augmentation.crop"))
+    elif entry.has_keypoint_reference and (crop := entry.train.augmentation.crop):
+        size = f"{entry.clips.width}x{entry.clips.height}"
+        lines.append(("results", f"{size}; the generator learns crops of {crop[0]}x{crop[1]}, without a refiner"))
     lines += _refiner_lines(entry)
     if not entry.clips.keep_rest:
         if draft.budget.name == "cpu":  # as on the login node of a cluster

@@ -16,7 +16,8 @@ from models.feature_encoder import class_colours
 from models.maps import halve_size
 from models.video_generator import Generated, State
 from pipeline import params
-from pipeline.inference.references import GUIDANCE
+from pipeline.inference.references import GUIDANCE, UNWARPED
+from pipeline.inference.step import unwarped_input
 from pipeline.io.arrays import CONFIDENT
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.preprocessing.conditions.tensors import foreground_from_maps, network_input, window_input
@@ -99,6 +100,8 @@ class Batch:
             extra["base"] = _halve_frames(window["base"], halvings)
         if GUIDANCE in window:
             extra["guidance"] = window[GUIDANCE].movedim(-1, -3) / 255
+        if UNWARPED in window:
+            extra["reference"] = unwarped_input(window, kind)
         real = _halve_frames(window["real"], halvings)
         return cls(
             maps=maps,

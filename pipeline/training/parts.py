@@ -157,6 +157,10 @@ def build(
     if p.generator_steps:
         size, pix2pix_hd = window_size(p, data.training), image.generator if image else None
         trainer = setup.generator_trainer(p, data.kind, devices, image=pix2pix_hd, network=network, size=size)
+        if p.generator.kind.takes_reference and data.kind.shows_person:
+            from pipeline.training.keypoint_windows import KeypointWindows  # slow to import
+
+            reader = KeypointWindows
         generator = _part(trainer, CoarseWindows if p.refiner else reader, p.generator_settings(), data, devices)
     if p.trains_refiner:
         if generator and p.refiner and p.refiner.coarse_side and p.refiner.generates_base_frames:

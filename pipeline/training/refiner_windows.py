@@ -34,7 +34,7 @@ from pipeline.runtime.progress import track
 from pipeline.training.augmentation import random_transform
 from pipeline.training.schedule import TrainingStep
 from pipeline.training.trainer import Trainer
-from pipeline.training.windows import COARSE_MAPS, Excerpt, Window, Windows
+from pipeline.training.windows import COARSE_MAPS, Excerpt, Window, Windows, no_flow
 from pipeline.vision import warping
 
 SALIENCE_STRIDE = 4
@@ -86,7 +86,7 @@ class CoarseWindows(Windows):
 
     def _flow(self, excerpt: Excerpt, step: TrainingStep, strides: Sequence[int]) -> Window:
         is_only_first_frame = step.sequence_frames == 1 and not excerpt.past_frames
-        return _no_flow(excerpt, step) if is_only_first_frame else super()._flow(excerpt, step, strides)
+        return no_flow(excerpt, step) if is_only_first_frame else super()._flow(excerpt, step, strides)
 
 
 @dataclass
@@ -201,7 +201,7 @@ class RefinerWindows(Windows):
 
     def _flow(self, excerpt: Excerpt, step: TrainingStep, strides: Sequence[int]) -> Window:
         is_used = step.sequence_frames > 1 and (self.p.weights.temporal_warp or self.p.own_terms())
-        return super()._flow(excerpt, step, strides) if is_used else _no_flow(excerpt, step)
+        return super()._flow(excerpt, step, strides) if is_used else no_flow(excerpt, step)
 
 
 def _moved_to(
@@ -252,10 +252,3 @@ def _cropped(window: Window, crop: Transform) -> Window:
     cropped = {name: x if name == "faces" else x[:, crop.rows, crop.columns] for name, x in window.items()}
     confidence = crop.confidence(window["confidence"].numpy(), cropped["optical_flow"].float().numpy())
     return cropped | {"confidence": torch.from_numpy(confidence)}
-
-
-def _no_flow(excerpt: Excerpt, step: TrainingStep) -> Window:
-    """Returns optical flow without any confidence, for steps whose losses do not need the stored flow."""
-    shape = step.phase.window_frames, *excerpt.transform.size
-    flow, confidence = np.zeros((*shape, 2), np.float16), np.zeros(shape, np.uint8)
-    return {"optical_flow": torch.from_numpy(flow), "confidence": torch.from_numpy(confidence)}

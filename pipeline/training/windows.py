@@ -12,14 +12,14 @@ from typing import ClassVar, TypeVar
 import numpy as np
 import pandas as pd
 import torch
-from jaxtyping import Int16
+from jaxtyping import Int16, UInt8
 from torch import Tensor
 from torch.utils.data import Dataset, default_collate
 
 from models.discriminator import temporal_groups
 from pipeline import params, paths
 from pipeline.errors import InputError
-from pipeline.inference.references import GUIDANCE
+from pipeline.inference.references import GUIDANCE, blank_unwarped, unwarped
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Region
 from pipeline.preprocessing import eyes
@@ -63,6 +63,7 @@ seen, appearance_id        real frames (uint8 b _ h w 3) and instance ids (int32
 faces                      int16 b t 2         (x, y) of the main person's face, -1 if there is none
 base                       uint8 b t h w 3     the refiner's base frames, unless these are its input
 reference/guidance         uint8 b t h w 5     the warped reference frame: see models/reference_generator.py
+reference/image, ...       the unwarped reference and its maps, for a custom generator: see `unwarped`
 extra/NAME                 a further argument of the generator
 """
 
@@ -88,8 +89,8 @@ class Excerpt:
     added: list[AddedObject]
     regions: Sequence[Region] = ()
     """If only crops of the frames are used: where these are in the clip."""
-    has_reference: bool = False
-    """Whether the generator gets the first frame of the clip."""
+    reference: int | None = None
+    """The frame of the clip that the generator gets."""
     recolour: Recolouring = Recolouring()  # noqa: RUF009  # it is frozen
 
     def take(self, stored: arrays.ArrayView, frames: list[int]) -> np.ndarray:
@@ -195,7 +196,7 @@ class Windows(Dataset[Window]):
         added = random_objects(random, self._objects, augmentation.add_things, transform.size) if self._objects else []
         excerpt = Excerpt(clip["clip"], start, spacing, past_frames, past_maps, transform, dropped, edgeless, added)
         if self.p.generator.kind.takes_reference and random.random() >= augmentation.drop_reference:
-            return replace(excerpt, has_reference=True, recolour=random_recolouring(random, augmentation))
+            return replace(excerpt, reference=0, recolour=random_recolouring(random, augmentation))
         return excerpt
 
     def _random_start(self, random: np.random.Generator, length: int, spacing: int) -> tuple[pd.Series, int]:
@@ -235,12 +236,26 @@ class Windows(Dataset[Window]):
         return torch.from_numpy(paste_objects(excerpt.recolour(excerpt.transform.rgb(stored)), "rgb", excerpt.added))
 
     def _guidance(self, excerpt: Excerpt, frames: list[int]) -> Tensor:
-        """Warps the whole reference before it is cropped, so that a crop also gets what has moved into it."""
-        if not excerpt.has_reference:
+        if excerpt.reference is None:
             return torch.from_numpy(np.stack([reference.without_reference(*excerpt.transform.size)] * len(frames)))
-        whole = np.stack([*stored_guidance(self.clips, self.dataset, excerpt.clip, frames)])
-        rgb, others = (excerpt.transform.rgb(part) for part in np.split(whole, [3], axis=-1))  # OpenCV takes up to 4
+        warped, transform = self._warped(excerpt, frames)
+        rgb, others = (transform.rgb(part) for part in np.split(warped, [3], axis=-1))  # OpenCV takes up to 4
         return torch.from_numpy(np.concatenate([excerpt.recolour(rgb), others], axis=-1))
+
+    def _warped(self, excerpt: Excerpt, frames: list[int]) -> tuple[UInt8[np.ndarray, "t _ _ 5"], Transform]:
+        """Returns the guidance and its transform. It is not cropped yet, so a crop also gets what has moved into it."""
+        return np.stack([*stored_guidance(self.clips, self.dataset, excerpt.clip, frames)]), excerpt.transform
+
+    def _unwarped(self, excerpt: Excerpt) -> Window:
+        """Returns the whole reference and its maps, flipped and recoloured as the window is, but not cropped."""
+        stored = arrays.reading(self.clips / excerpt.clip / "frames.zip")["rgb"]
+        height, width = stored.shape[1:3]
+        if excerpt.reference is None:
+            return maps_as_tensors(blank_unwarped(self.kind, height, width))
+        whole = Transform(slice(0, height), slice(0, width), (height, width), excerpt.transform.flipped)
+        maps = self.maps.for_clip(excerpt.clip).read([excerpt.reference])
+        maps = {condition.name: condition.augment(maps[condition.name], whole)[0] for condition in self.kind}
+        return maps_as_tensors(unwarped(excerpt.recolour(whole.rgb(stored.take([excerpt.reference])))[0], maps))
 
     def _samples(self, excerpt: Excerpt, step: TrainingStep) -> list[Window]:
         """Returns what a sequence adds to the batch."""
@@ -255,8 +270,10 @@ class Windows(Dataset[Window]):
         before = min(max(self.past_frames, for_discriminators), available)
         rgb = self._rgb(excerpt, excerpt.frames(range(first - before, end)))
         frames = excerpt.frames(range(first, end))
+        kind = self.p.generator.kind
         return {
-            **({GUIDANCE: self._guidance(excerpt, frames)} if self.p.generator.kind.takes_reference else {}),
+            **({GUIDANCE: self._guidance(excerpt, frames)} if kind.takes_reference else {}),
+            **(self._unwarped(excerpt) if kind.takes_reference and kind.runs_user_code else {}),
             "before": rgb[:before],
             "real": rgb[before:],
             "faces": self._faces(excerpt, frames),
@@ -319,6 +336,13 @@ def window_size(p: params.Train, clips: pd.DataFrame) -> tuple[int, int]:
     """Returns the width and height of the windows of these clips."""
     width, height = p.augmentation.crop or (int(clips["width"].iloc[0]), int(clips["height"].iloc[0]))
     return width, height
+
+
+def no_flow(excerpt: Excerpt, step: TrainingStep) -> Window:
+    """Returns optical flow without any confidence, for steps whose losses do not need the stored flow."""
+    shape = step.phase.window_frames, *excerpt.transform.size
+    flow, confidence = np.zeros((*shape, 2), np.float16), np.zeros(shape, np.uint8)
+    return {"optical_flow": torch.from_numpy(flow), "confidence": torch.from_numpy(confidence)}
 
 
 def single_frames(window: Window) -> Window:

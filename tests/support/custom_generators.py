@@ -56,6 +56,19 @@ def build(map_channels):
 """
 """It has an objective and a warm-up, and draws no random numbers."""
 
+WITH_REFERENCE = """\
+import torch
+
+class Mine(torch.nn.Conv2d):
+    def forward(self, maps, state, reference):
+        image, reference_maps = reference
+        return (image + 0.01 * super().forward(reference_maps).tanh()).clamp(-1, 1), None
+
+def build(map_channels):
+    return Mine(map_channels - 5, 3, 1)
+"""
+"""It returns the unwarped reference, within 2 levels."""
+
 UNEVEN = """\
 import os
 

@@ -12,6 +12,7 @@ import numpy as np
 from jaxtyping import Complex64, Float32
 
 from pipeline.io.images.pixels import resized
+from pipeline.vision.inpainting import smooth_fill
 from pipeline.vision.warping import sample_at
 from vid2vid_apps.person.figure.skeleton import (
     END,
@@ -27,7 +28,6 @@ from vid2vid_apps.person.figure.skeleton import (
     sum_by_body_part,
 )
 from vid2vid_apps.person.references import PersonReferences
-from vid2vid_apps.shared.inpainting import smooth_fill
 
 Layer = Float32[np.ndarray, "_ _ 4"]
 """Colours that are multiplied by the matte, and the matte, in levels."""

@@ -18,6 +18,7 @@ from pipeline.errors import InputError, is_out_of_memory
 from pipeline.inference.generator import is_custom
 from pipeline.inference.map_model import MapModel
 from pipeline.inference.model import Model
+from pipeline.inference.photograph_model import PhotographModel
 from pipeline.inference.references import References
 from pipeline.inference.segments import WorkFolder
 from pipeline.io import arrays, outputs
@@ -76,6 +77,8 @@ def _require_supported(model: Model, request: Request) -> None:
         raise InputError(f"{request.model} begins a video with --reference, not --first-frames or --image-generator")
     if request.reference:
         model.with_reference(References())  # raises InputError if the model takes no reference
+    elif isinstance(model, PhotographModel):
+        model.require_photograph()
     model.options(request.seed, request.face, request.whole_frame)
     if not request.video or request.first_frames or request.image_generator:
         require_ability(model.model_type, "stored_maps", request.model)

@@ -22,6 +22,7 @@ from pipeline.inference.generate import FrameMaps, generate_single_frames, requi
 from pipeline.inference.generator import TrainedImageGenerator
 from pipeline.inference.map_model import MapModel
 from pipeline.inference.model import Model
+from pipeline.inference.photograph_model import PhotographModel
 from pipeline.inference.references import References, by_frame
 from pipeline.inference.segments import InferenceState, MapStream, WorkFolder
 from pipeline.inference.shot_guide import MappedFrame
@@ -72,6 +73,8 @@ def open_stream(model: MapModel, request: Request, video: Iterable[np.ndarray] |
     if video is not None:
         _warn_of_invisible_lines(video)
         return model.open_maps(video, work, request.name, request.face)
+    if isinstance(model, PhotographModel):
+        return model.driven_by(*store_whole(model, request, None, work.empty_folder("files")), request.name)
     if not request.maps:
         return segments.stream_stored(_maps_of_clip(model, request.name), (), model.generator, request.name)
     only, preprocessing = model.kind.only, model.folder.preprocessing(model.kind)

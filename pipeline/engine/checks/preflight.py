@@ -55,6 +55,11 @@ def check_stages(
                 f"{dataset} trains only a refiner, but the tables compare generators: "
                 "add the footage again with `vid2vid new --resolution low`"
             )
+        if all_params.entry(dataset).has_keypoint_reference:
+            raise InputError(
+                f"{dataset} trains on small crops with a reference, but the methods of the tables have none: "
+                "add the footage again without --reference, and use `vid2vid compare`"
+            )
     if all_params.machine.task_runner == "local" and any(STAGES[name].uses_device for name in stages):
         nvidia_driver.suggest_unused_gpu(all_params.machine.device, f"`vid2vid run {dataset}`")
     are_videos_listed = is_planned and isinstance(all_params.entry(dataset).source, params.VideoFiles)

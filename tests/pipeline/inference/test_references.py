@@ -19,6 +19,8 @@ from pipeline.__main__ import main
 from pipeline.errors import InputError
 from pipeline.inference import references, segments
 from pipeline.inference.custom_generator import CustomGenerator
+from pipeline.inference.generate import generate
+from pipeline.inference.generator import TrainedGenerator
 from pipeline.inference.references import GUIDANCE
 from pipeline.inference.shot_guide import ShotGuide
 from pipeline.io import arrays, video
@@ -27,11 +29,12 @@ from pipeline.params.file import load
 from pipeline.preprocessing.conditions.edges import EdgeCondition
 from pipeline.preprocessing.conditions.maps import MapKind, Maps
 from pipeline.runtime.progress import notice
+from pipeline.training.batch import Batch
 from pipeline.training.refiner_windows import CoarseWindows
 from pipeline.training.windows import Windows
 from pipeline.vision import visualize
 from tests.conftest import IN_PROCESS, change_params
-from tests.support.custom_generators import SCHEDULED
+from tests.support.custom_generators import SCHEDULED, WITH_REFERENCE
 from tests.support.textured_pan import canny, textured_pan
 
 
@@ -161,6 +164,34 @@ def test_a_custom_generator_gets_the_guidance_after_its_maps(tmp_path):
     assert [torch.equal(one, torch.cat([maps, guidance], dim=2)[0]) for one in seen] == [True, True]
 
 
+def test_a_custom_generator_that_needs_a_reference_says_so(tmp_path):
+    (file := tmp_path / "mine.py").write_text(WITH_REFERENCE)
+    with pytest.raises(InputError, match="forward takes `reference`, but the dataset has none"):
+        CustomGenerator(file, 6, {})
+
+
+def test_a_custom_generator_gets_the_unwarped_reference_of_each_shot(tmp_path):
+    (file := tmp_path / "mine.py").write_text(WITH_REFERENCE)
+    kind, frames = MapKind(EdgeCondition()), np.concatenate([textured_pan(3, 0), textured_pan(4, 1)])
+    generator, seen = TrainedGenerator.__new__(TrainedGenerator), []
+    generator.network, generator.kind = CustomGenerator(file, 1, {}, multiple=7, reference=True), kind
+    generator.network.module.register_forward_pre_hook(lambda *call: seen.append(call[2]), with_kwargs=True)
+    maps = (({"edge": canny(rgb)}, t == 3) for t, rgb in enumerate(frames))
+    guided = ShotGuide().add_guidance(maps, kind, references.by_frame({0: frames[0], 5: frames[5]}), 0)
+    made = np.array([*generate(generator, (one for one, _ in guided), "cpu")], int)
+    assert np.abs(made - [*frames[[0, 0, 0]], *np.full_like(frames[:2], 128), *frames[[5, 5]]]).max() <= 2
+    assert np.array_equal(255 * seen[2]["reference"][1][0, 0, :64, :96], canny(frames[0])[..., 0])
+
+
+def assert_a_custom_generator_trains_with_the_unwarped_reference(p, folders, index):
+    p = p.with_generator(p.generator.model_copy(update={"file": "mine.py"}))
+    p = p.model_copy(update={"augmentation": p.augmentation.model_copy(update={"scale_range": [1.0, 1.0]})})
+    windows = Windows(*folders, index.assign(num_frames=2), p, past_frames=0, dataset=paths.stage("mine", "dataset"))
+    step = windows.schedule[windows.schedule.steps]  # its window begins with the reference
+    batch = Batch.from_window(windows[step.number], step, windows.kind, torch.device("cpu"), p)
+    torch.testing.assert_close(batch.extra["reference"], torch.cat([batch.real, batch.maps], dim=2)[:, 0])
+
+
 def assert_guidance_is_augmented_like_the_frames():
     p = load(paths.PARAMS).entry("mine").train.generator_settings()
     changes = {"flip": 0.5, "scale_range": [1.0, 1.5], "recolour": 1.0, "drop_reference": 0.0}
@@ -173,6 +204,8 @@ def assert_guidance_is_augmented_like_the_frames():
         for window in (windows[number] for number in range(1, 9)):
             covered = window[GUIDANCE][..., 3] == 255
             assert (window[GUIDANCE][..., :3].float() - window["real"])[covered].abs().mean() < 10
+    folders = clips, flow, Maps(edges=edges)
+    assert_a_custom_generator_trains_with_the_unwarped_reference(p, folders, read_index(dataset, "train"))
 
 
 def synthesize(name, *options):

@@ -38,6 +38,7 @@ CASES = {
     **{f"{name}/export": f"{FOOTAGE[name]} --clip-frames 10" for name in ("person", "labelled", "equal")},
     **{f"{name}/diffusion": f"{FOOTAGE[name]} {DIFFUSION}" for name in ("person", "street")},
     **{f"{name}/application": FOOTAGE[name] for name in ("person", "street")},
+    **{f"{name}/reference": f"{FOOTAGE[name]} --reference {SIZES['refined']}" for name in ("person", "face")},
     "street/no-edges": f"{FOOTAGE['street']} --no-edges",
     "labelled/no-edges": f"{FOOTAGE['labelled']} --no-edges {SIZES['refined']}",
     "stills/edges": f"{FOOTAGE['stills']} --edges",

@@ -4,7 +4,7 @@
 2. Sweep forwards and backwards, to find the frames that show each hidden pixel: source_search.py, source_map.py.
    Something that moves behind the hole, such as a car, gets sources of its own: movers.py.
 3. Sample these at full size, and blend them into each frame: filling.py, patches.py.
-4. Inpaint, once, what no frame shows, and carry it along like a filmed source: vid2vid_apps/shared/inpainting.py.
+4. Inpaint, once, what no frame shows, and carry it along like a filmed source: pipeline/vision/inpainting.py.
 
 Before that, cast_shadows.py can add their shadows to the hole.
 """

@@ -10,10 +10,10 @@ import numpy as np
 from jaxtyping import Float32
 
 from pipeline.io.images.pixels import Picture, resized
+from pipeline.vision.inpainting import smooth_fill
 from pipeline.vision.masks import Area, grown
 from pipeline.vision.warping import Flow, Grey, optical_flow, similarity, stays_inside, warped
 from vid2vid_apps.shared.camera import camera_flow
-from vid2vid_apps.shared.inpainting import smooth_fill
 
 PARALLAX = 0.6
 PARALLAX_SHARE = 0.5

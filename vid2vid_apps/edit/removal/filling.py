@@ -12,6 +12,7 @@ import numpy as np
 
 from pipeline.io.images.pixels import Picture, round_to_uint8
 from pipeline.vision.boxes import Box
+from pipeline.vision.inpainting import textured_fill
 from pipeline.vision.masks import Area, Colours, blend, grown
 from vid2vid_apps.edit.removal.patches import (
     Window,
@@ -24,7 +25,6 @@ from vid2vid_apps.edit.removal.patches import (
 from vid2vid_apps.edit.removal.scratch import Crops, PerFrame
 from vid2vid_apps.edit.removal.source_map import SourceMap
 from vid2vid_apps.edit.removal.source_search import AROUND_HOLE, SourceSearch
-from vid2vid_apps.shared.inpainting import textured_fill
 
 CONTEXT = 5
 """Invented texture is taken from up to this many times as far from the mask as the ring reaches."""

@@ -11,12 +11,12 @@ import numpy as np
 from jaxtyping import Float
 
 from pipeline.io.images.pixels import resized
+from pipeline.vision.inpainting import smooth_fill
 from pipeline.vision.masks import Area, grown
 from pipeline.vision.warping import Flow, Grey, Homography, apply_homography, is_inside, pixel_grid, similarity, warped
 from vid2vid_apps.edit.removal.background_motion import BackgroundMotion
 from vid2vid_apps.edit.removal.scratch import PerFrame
 from vid2vid_apps.edit.removal.source_map import SearchFrame, SourceMap
-from vid2vid_apps.shared.inpainting import smooth_fill
 
 REACH = 40
 """The mover's motion is measured up to this far from the hole."""

@@ -9,11 +9,11 @@ from jaxtyping import Float32
 
 from pipeline.io.images.pixels import Picture, change_strength, resized, round_to_uint8
 from pipeline.vision.boxes import Box
+from pipeline.vision.inpainting import smooth_fill
 from pipeline.vision.masks import Area, Colours, Weight, blend, distance_to
 from pipeline.vision.warping import pixel_grid, sample_at
 from vid2vid_apps.edit.removal.scratch import Crops
 from vid2vid_apps.edit.removal.source_map import DIFFERENT, NOWHERE, SourceMap
-from vid2vid_apps.shared.inpainting import smooth_fill
 
 GROWTH = 1 / 170
 FEATHER = 1 / 280

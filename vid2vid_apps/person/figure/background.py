@@ -9,11 +9,11 @@ import numpy as np
 from jaxtyping import Bool, Float32, UInt8
 
 from pipeline.io.images.pixels import Picture, resized
+from pipeline.vision.inpainting import tiled_fill
 from pipeline.vision.masks import Area, grown
 from vid2vid_apps.person.figure import ground
 from vid2vid_apps.person.figure.skeleton import Skeleton
 from vid2vid_apps.shared import shadows
-from vid2vid_apps.shared.inpainting import tiled_fill
 
 Sample = tuple[Picture, Float32[np.ndarray, "h w"]]
 

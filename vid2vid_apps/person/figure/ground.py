@@ -8,10 +8,10 @@ import numpy as np
 from jaxtyping import Float, UInt8
 
 from pipeline.io.images.pixels import Picture, round_to_uint8
+from pipeline.vision.inpainting import smooth_fill
 from pipeline.vision.masks import Area, Weight, grown
 from vid2vid_apps.person.figure.skeleton import FEET, Skeleton, pixel_centres
 from vid2vid_apps.shared import shadows
-from vid2vid_apps.shared.inpainting import smooth_fill
 
 Shadow = UInt8[np.ndarray, "_ _"]
 """255 = all light is taken."""

@@ -24,6 +24,7 @@ from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture, round_to_uint8
 from pipeline.runtime.progress import notice, track
 from pipeline.vision.boxes import Box
+from pipeline.vision.inpainting import textured_fill
 from pipeline.vision.masks import Area, Mask, distance_to
 from vid2vid_apps.person.figure import boxes, ground, screen, skeleton
 from vid2vid_apps.person.figure.background import BoxView, median_background, without_shadows
@@ -32,7 +33,6 @@ from vid2vid_apps.person.figure.skeleton import Skeleton
 from vid2vid_apps.person.needs import OUTLINE
 from vid2vid_apps.shared.camera import shown_area, stabilized
 from vid2vid_apps.shared.cut_outs import as_rgba
-from vid2vid_apps.shared.inpainting import textured_fill
 from vid2vid_apps.shared.tracking.coarse_mask import CoarseMask
 from vid2vid_apps.shared.tracking.matte import matte
 

@@ -14,8 +14,8 @@ import numpy as np
 from jaxtyping import Float32, Integer, UInt8
 
 from pipeline.io.images.pixels import Picture, resized
+from pipeline.vision.inpainting import smooth_fill
 from pipeline.vision.masks import Area, Colours, grown
-from vid2vid_apps.shared.inpainting import smooth_fill
 
 SIDE = 224
 """Frames are compared with at most this many pixels a side.

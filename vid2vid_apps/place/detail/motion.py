@@ -8,11 +8,11 @@ import numpy as np
 from jaxtyping import Float32, UInt8
 
 from pipeline.io.images.pixels import Picture, resized
+from pipeline.vision.inpainting import smooth_fill
 from pipeline.vision.masks import Area, grown
 from pipeline.vision.warping import Flow, optical_flow
 from vid2vid_apps.place.detail import alignment
 from vid2vid_apps.place.detail.guides import GuideLayout, blurred, enlarged
-from vid2vid_apps.shared.inpainting import smooth_fill
 
 SMOOTHING = 2.0
 """In pixels. A rough flow would tear the picture."""

@@ -3,10 +3,10 @@ import numpy as np
 import pytest
 
 from pipeline.io.keypoints import POINTS
+from pipeline.vision.inpainting import tiled_fill
 from pipeline.vision.warping import apply_homography
 from vid2vid_apps.person.figure import background, boxes, screen
 from vid2vid_apps.shared.camera import Stabilizer
-from vid2vid_apps.shared.inpainting import tiled_fill
 
 WALL = cv2.resize(
     np.random.default_rng(0).integers(0, 256, (45, 80, 3), np.uint8), (640, 360), interpolation=cv2.INTER_CUBIC

@@ -1,0 +1,60 @@
+"""Finds the person or the face in the photograph that a user gives to a model."""
+
+from dataclasses import dataclass
+from pathlib import Path
+
+from pipeline.context import StageContext
+from pipeline.errors import InputError
+from pipeline.inference import video_maps
+from pipeline.io import arrays
+from pipeline.io.images.pixels import Picture
+from pipeline.preprocessing import pose_tracking
+from pipeline.preprocessing.clips.fit import fit_picture
+from pipeline.preprocessing.clips.sources.faceforensics import crop_boxes
+from pipeline.preprocessing.conditions.condition import Condition
+from pipeline.preprocessing.conditions.preprocessing import Preprocessing
+from pipeline.preprocessing.keypoint_warp import keypoints, tracks
+from pipeline.preprocessing.keypoint_warp.geometry import Points
+from pipeline.runtime.progress import transient_bars
+from pipeline.vision import face_tracking
+
+
+@dataclass(frozen=True)
+class Photograph:
+    rgb: Picture
+    """It has the size of the generated frames."""
+    points: Points
+
+    @classmethod
+    def find(cls, rgb: Picture, name: str, preprocessing: Preprocessing, device: str) -> "Photograph":
+        """Scales the image, or crops it to the face. Raises InputError unless it shows exactly one person."""
+        height, width = rgb.shape[:2]
+        size = Condition().frame_size(width / height, preprocessing)
+        if crop := preprocessing.face_crop:
+            faces = face_tracking.detect_faces([rgb], every=1)[0]
+            _require_one(len(faces), name, "face", "faces")
+            (box,) = crop_boxes({0: faces[0]}, range(1), None, crop.enlarge, height, width)
+            rgb, size = rgb[box.slices], (preprocessing.width, preprocessing.height)
+        rgb = fit_picture(rgb, *size)
+        with arrays.temporary_folder() as folder, transient_bars():
+            video_maps.write_frames([(rgb, False)], folder)
+            points = _find_points(folder, name, preprocessing, device)
+        if not tracks.is_usable(points):
+            missing = "both shoulders" if tracks.is_body(points) else "the landmarks of the face"
+            raise InputError(f"{name}: {missing} must be visible: use a sharp photograph, taken from the front")
+        return cls(rgb, points)
+
+
+def _find_points(clip: Path, name: str, preprocessing: Preprocessing, device: str) -> Points:
+    if "pose" not in preprocessing.stages:
+        return tracks.read_track(video_maps.find_maps(clip, preprocessing, Path(), device), range(1))[0]
+    (people,) = pose_tracking.detect(clip, preprocessing.section("pose"), StageContext(clip, device=device)).by_frame
+    _require_one(len(people), name, "person", "people")
+    return keypoints.completed(people[0].keypoints[None])[0]
+
+
+def _require_one(count: int, name: str, singular: str, plural: str) -> None:
+    if not count:
+        raise InputError(f"{name}: no {singular} was found: use a photograph of one {singular}, taken from the front")
+    if count > 1:
+        raise InputError(f"{name}: {count} {plural} were found: crop the photograph to one of them")

@@ -1,0 +1,83 @@
+"""Poses the layers of a person, from back to front: the background, the legs, the trunk with the head, and the arms."""
+
+import cv2
+import numpy as np
+
+from pipeline.io.images.pixels import round_to_uint8
+from pipeline.io.keypoints import FACE
+from pipeline.preprocessing.conditions.reference import NEUTRAL, Guidance
+from pipeline.preprocessing.keypoint_warp import face, geometry
+from pipeline.preprocessing.keypoint_warp.body_layers import BodyLayers
+from pipeline.preprocessing.keypoint_warp.geometry import Points
+from pipeline.preprocessing.keypoint_warp.keypoints import ARMS, HANDS, HEAD, LEGS_AND_TOES, TRUNK, has_all
+from pipeline.vision.boxes import Box
+from pipeline.vision.warping import sample_at
+
+SCALE_NOISE, ANGLE_NOISE = 0.2, 0.08
+"""The keypoints of a still trunk change their size by this share, and their angle by this many radians."""
+SHIFT_NOISE, JOINT_NOISE = 0.15, 0.1
+"""In shoulder widths: how far the keypoints of a still trunk and of a still limb move."""
+SHOULDER_MOTION = 0.3
+"""The shoulders follow their own keypoints by this share, and the whole trunk by the rest."""
+AROUND_TRUNK, AROUND_HEAD = 2 * np.exp(1j * np.linspace(-0.5, np.pi + 0.5, 6)), 0.35 * 1j ** np.arange(0, 4, 0.5)
+"""Further control points, in shoulder widths from the centre of each."""
+
+
+def pose_body(layers: BodyLayers, points: Points, box: Box) -> Guidance:
+    """Returns the guidance for these points, in a box."""
+    before, after, scale = _trunk_points(layers, points)
+    points = _steadied(layers, points, after[: len(TRUNK)])
+    head_before, head_after = _head_points(layers, points)
+    places = geometry.sources(np.append(before, head_before), np.append(after, head_after), box)
+    canvas = np.dstack([layers.background[box.slices], np.full((box.height, box.width), NEUTRAL, np.float32)])
+    for bones, leg in zip(layers.legs, LEGS_AND_TOES, strict=True):
+        for n, bone in enumerate(bones):
+            bone.draw(canvas, box, points[leg[n : n + 2]], scale)
+    trunk = sample_at(layers.trunk, places, cv2.INTER_CUBIC)
+    geometry.paint(canvas[..., :4], box, box, trunk, sample_at(layers.trunk_opacity, places))
+    for n in (0, 1):  # the forearms are in front of both upper arms
+        for bones, arm in zip(layers.arms, ARMS, strict=True):
+            bones[n].draw(canvas, box, points[arm[n : n + 2]], scale)
+    for hand in reversed(layers.hands):
+        hand.draw(canvas, box, points, scale, layers.skin)
+    return round_to_uint8(canvas)
+
+
+def _trunk_points(layers: BodyLayers, points: Points) -> tuple[Points, Points, float]:
+    """Returns control points of the reference that begin with TRUNK, their new places, and the change of size."""
+    own, new = layers.points[TRUNK], points[TRUNK]
+    before = np.append(own, own.mean() + layers.size * AROUND_TRUNK)
+    change = np.log(geometry.rotation_and_scale(own, new) or 1)
+    factor = np.exp(_without_noise(change.real, SCALE_NOISE) + 1j * _without_noise(change.imag, ANGLE_NOISE))
+    shift = _without_noise((new - own).mean(), SHIFT_NOISE * layers.size)
+    after = own.mean() + shift + (before - own.mean()) * factor
+    after[:2] += SHOULDER_MOTION * (new[:2] - after[:2])
+    return before, after, float(abs(factor))
+
+
+def _head_points(layers: BodyLayers, points: Points) -> tuple[Points, Points]:
+    """Returns control points of the reference's head, and their new places. Without a face, the head only shifts."""
+    own = layers.points
+    if has_all(own[FACE]) and has_all(points[FACE]):
+        return face.control_points(own[FACE], points[FACE], hair_motion=1.0)
+    if not (seen := [n for n in HEAD if has_all(own[n] + points[n])]):
+        return np.empty(0, complex), np.empty(0, complex)
+    before = own[seen].mean() + layers.size * AROUND_HEAD
+    return before, before + (points[seen] - own[seen]).mean()
+
+
+def _steadied(layers: BodyLayers, points: Points, trunk: Points) -> Points:
+    """Attaches the limbs to the trunk. One that hardly moves, or is missing, stays as it is in the reference."""
+    steady = points.copy()
+    steady[TRUNK] = trunk
+    for root, *joints in (*ARMS, *LEGS_AND_TOES):
+        resting = layers.points[joints] + steady[root] - layers.points[root]
+        steady[joints] = resting + _without_noise(np.nan_to_num(points[joints] - resting), JOINT_NOISE * layers.size)
+    for (_, _, wrist), hand in zip(ARMS, HANDS, strict=True):
+        steady[hand] += steady[wrist] - points[wrist]
+    return steady
+
+
+def _without_noise(change: Points | complex, noise: float) -> np.ndarray:
+    """Returns about 0 for a change below the noise, and about the change for one far above it."""
+    return np.asarray(change * abs(change) ** 2 / (abs(change) ** 2 + noise**2))

@@ -1,0 +1,171 @@
+"""Splits the reference of a person into layers, and fills what each layer hides of those behind it.
+
+All lengths are in shoulder widths.
+"""
+
+import cv2
+import numpy as np
+import scipy  # loads ndimage on first use, which is slow
+
+from pipeline.io.images.pixels import Picture
+from pipeline.io.keypoints import FACE, MIDDLE_OF_HIPS, NECK, SHOULDERS
+from pipeline.preprocessing.conditions.reference import NEUTRAL
+from pipeline.preprocessing.keypoint_warp import geometry, hands
+from pipeline.preprocessing.keypoint_warp.geometry import Colour, Layer, Points, hull, is_same_colour, polygon
+from pipeline.preprocessing.keypoint_warp.keypoints import ARMS, HEAD, LEGS_AND_TOES, body_size, has_all
+from pipeline.preprocessing.keypoint_warp.limbs import Bone
+from pipeline.preprocessing.keypoint_warp.outline import find_outline
+from pipeline.vision.boxes import Box
+from pipeline.vision.inpainting import smooth_fill, textured_fill
+from pipeline.vision.masks import Area, Colours, dilated, distance_to, eroded, grown
+
+ARM_RADII, LEG_RADII = (0.17, 0.14, 0.09), (0.27, 0.19, 0.13, 0.1)
+"""The usual radius at each joint."""
+MIN_HALF_WIDTH, MAX_HALF_WIDTH = 0.36, 0.62
+USUAL_HALF_WIDTHS = 0.48, 0.43
+"""From the trunk's axis to its sides. The usual values, at neck and hips, hold where an arm hides a side."""
+COLLAR, ARMPITS = -0.1, 0.35
+"""How far they are below the neck."""
+MARGIN = 0.04
+"""This much more is removed around the person and the limbs, so that no ghost of their edges remains."""
+SIDE = 0.15
+"""An arm that hangs down hides this much of the trunk."""
+SKIN_TINT = 0.35
+"""Near a hand, a colour with this share of the skin's tint is taken for its motion blur."""
+CHEEKS = [2, 28, 14, 33]
+
+
+class BodyLayers:
+    def __init__(self, rgb: Picture, points: Points, *, fills_texture: bool) -> None:
+        """With `fills_texture`, hidden parts are filled with patches. That is sharper, but takes a second."""
+        self.points, self.size, self.box = points, body_size(points), Box(0, 0, *rgb.shape[1::-1])
+        self._colours, self._person = rgb.astype(np.float32), find_outline(rgb, points)
+        self.skin = self._skin_colour()
+        only_hands, on_hands = self._hand_areas()
+        self.hands = [hands.Hand.cut_out(self._colours, points, side, self._person & only_hands) for side in (0, 1)]
+        hidden = [on_hands | self._forearm_area(), on_hands]
+        right, left = (self._cut_out(points[arm], ARM_RADII, hidden) for arm in ARMS)
+        self.arms = [_with_stand_ins(right, left), _with_stand_ins(left, right)]
+        on_arms = on_hands | self._arm_area(right, ARMS[0]) | self._arm_area(left, ARMS[1])
+        self.legs = [self._cut_out(points[leg], LEG_RADII, [on_arms] * 3) for leg in LEGS_AND_TOES]
+
+        is_background = ~grown(self._person | on_hands, self._pixels(MARGIN))
+        background = smooth_fill(self._colours, is_background)
+        like_background = is_same_colour(self._colours, background)
+        if fills_texture:
+            background = textured_fill(self._colours, ~is_background, is_background)
+        self.background = _with_coverage(background, is_background)
+
+        visible, whole = self._trunk_areas(on_arms, on_hands, like_background)
+        may_be_cloth = self._person & ~on_hands & ~grown(like_background, 2)
+        self.trunk = self._filled_trunk(visible, whole, may_be_cloth, fills_texture=fills_texture)
+        self.trunk_opacity = cv2.GaussianBlur(whole.astype(np.float32), (0, 0), 1)
+        del self._colours, self._person  # a data loader keeps dozens of references
+
+    def _pixels(self, length: float) -> int:
+        return max(1, round(length * self.size))
+
+    def _opened(self, area: Area) -> Area:
+        """Removes the parts that are thinner than twice the margin."""
+        return dilated(eroded(area.astype(np.uint8), self._pixels(MARGIN)), self._pixels(MARGIN)) > 0
+
+    def _skin_colour(self) -> Colour:
+        """Returns the median colour of the cheeks, or else of the head or a hand."""
+        cheeks, head = self.points[FACE][CHEEKS], self.points[HEAD]
+        for corners in (cheeks, head[np.isfinite(head)], hands.hand_points(self.points, 0, self.size)):
+            if len(corners) and has_all(corners) and (area := polygon(hull(corners), self.box) > 0.5).any():
+                return np.median(self._colours[area], axis=0)
+        return np.full(3, NEUTRAL, np.float32)
+
+    def _hand_areas(self) -> tuple[Area, Area]:
+        """Returns the hands, and a wider area, because the keypoints of a blurred hand are inexact."""
+        shapes = [hull(hands.hand_points(self.points, side, self.size)) for side in (0, 1)]
+        distance = distance_to(polygon(shapes[0], self.box) + polygon(shapes[1], self.box) > 0) / self.size
+        tint = self.skin - self.skin.mean()
+        is_skin = (self._colours @ tint > SKIN_TINT * (tint @ tint)) & (distance < 2.5 * hands.MARGIN)
+        if has_all(self.points[FACE]):
+            is_skin &= polygon(hull(self.points[FACE]), self.box) == 0
+        return (distance == 0) | is_skin, (distance < hands.MARGIN) | grown(is_skin, self._pixels(MARGIN))
+
+    def _forearm_area(self) -> Area:
+        """Returns where the forearms may hide an upper arm. That leaves out the elbows."""
+        area = np.zeros(self._person.shape, np.uint8)
+        for elbow, wrist in (self.points[arm[1:]] for arm in ARMS):
+            ends = geometry.as_xy(np.array([(elbow + wrist) / 2, wrist])).astype(np.int32)
+            cv2.polylines(area, [ends], False, 1, self._pixels(2 * ARM_RADII[1]))
+        return area > 0
+
+    def _cut_out(self, joints: Points, radii: tuple[float, ...], hidden: list[Area]) -> list[Bone]:
+        """Returns the bones of a limb, up to the first missing joint. `hidden`: what covers each of them."""
+        bones: list[Bone] = []
+        for n in range(np.isfinite(joints).cumprod().sum() - 1):
+            usual = radii[n] * self.size, radii[n + 1] * self.size
+            fallback = bones[-1].last_colour if bones else self.skin
+            bones.append(Bone.cut_out(self._colours, joints[n : n + 2], usual, self._person, hidden[n], fallback))
+        return bones
+
+    def _arm_area(self, bones: list[Bone], arm: list[int]) -> Area:
+        """Returns what an arm covers, without its round end at the shoulder."""
+        area = np.zeros_like(self._person)
+        for n, bone in enumerate(bones):
+            joints = self.points[arm[n : n + 2]]
+            if part := geometry.part_around(joints, bone.margin + MARGIN * self.size, self.box):
+                _, distance, along = bone.drawn(joints, 1.0, part)
+                area[part.slices] |= (distance < MARGIN * self.size) & ((along > 0) | (n > 0))
+        return area
+
+    def _trunk_coordinates(self) -> tuple[np.ndarray, np.ndarray, float]:
+        """Returns how far each pixel is below the neck and beside the trunk's axis, and the length of that axis."""
+        neck, hips = self.points[[NECK, MIDDLE_OF_HIPS]]
+        to_local = np.complex64(np.exp(-1j * np.angle(hips - neck)) / self.size)
+        local = (geometry.pixels(self.box) - np.complex64(neck)) * to_local
+        return local.real, np.abs(local.imag), abs(hips - neck) / self.size
+
+    def _trunk_areas(self, on_arms: Area, on_hands: Area, like_background: Area) -> tuple[Area, Area]:
+        """Returns the visible part of trunk and head, and their whole area, which continues behind the arms."""
+        (down, aside, length), person = self._trunk_coordinates(), self._person
+        end = length + (LEG_RADII[0] if all(self.legs) else np.inf)  # without legs, it reaches the frame's border
+        beside_axis = (down > 0) & (down < length)
+        shoulders = self.points[list(SHOULDERS)]
+        is_central = aside < MIN_HALF_WIDTH * abs(shoulders[1] - shoulders[0]) / self.size
+        on_shoulders = np.zeros_like(person)
+        for shoulder, (upper_arm, _) in zip(shoulders, self.arms, strict=True):
+            on_shoulders |= np.abs(geometry.pixels(self.box) - shoulder) < upper_arm.first_radius
+
+        # The outline includes the narrow gaps between arms and trunk.
+        is_gap = like_background & ~is_central & (down > ARMPITS)
+        is_limb = (on_arms | (beside_axis & (aside > MAX_HALF_WIDTH))) & ~on_shoulders
+        free = self._opened(person & ~(is_gap | is_limb | on_hands) & (down < end))
+
+        # Below the armpits, the trunk is taken to be convex.
+        core = is_central & (beside_axis | (person & (down > 0) & (down < end)))
+        usual = person & ~is_gap & beside_axis & (aside < np.interp(down, (0, length), USUAL_HALF_WIDTHS))
+        convex = geometry.convex_area(core | usual | (free & (down > ARMPITS)))
+        behind_hands = on_arms & (down < 0) & (aside < USUAL_HALF_WIDTHS[0])
+        upright = np.ones((self._pixels(SIDE), 1), np.uint8)  # a stripe in the background's colour is no gap
+        is_long_gap = cv2.morphologyEx(is_gap.astype(np.uint8), cv2.MORPH_OPEN, upright) > 0
+        hidden = self._opened(person & ~is_long_gap & (convex | on_shoulders | behind_hands))
+        whole = scipy.ndimage.binary_fill_holes(free | core | hidden)
+        visible = free | (~on_arms & (distance_to(~whole) > 2 * MARGIN * self.size))
+        return visible & (eroded(person.astype(np.uint8), 1) > 0), whole
+
+    def _filled_trunk(self, visible: Area, whole: Area, may_be_cloth: Area, *, fills_texture: bool) -> Layer:
+        """Fills the clothes only from clothes, so that no skin spreads over them."""
+        colours, is_clothed = self._colours, self._trunk_coordinates()[0] > COLLAR
+        clothes = smooth_fill(colours, visible & is_clothed)
+        # A sleeve of the same cloth can stand in for the side of the trunk that it hides.
+        is_side = whole & is_clothed & (distance_to(~whole) < SIDE * self.size)
+        is_cloth = is_side & may_be_cloth & is_same_colour(colours, clothes, self._pixels(SIDE))
+        visible, clothes = visible | is_cloth, np.where(is_cloth[..., None], colours, clothes)
+        if fills_texture:
+            clothes = textured_fill(clothes, whole & is_clothed & ~visible, visible & is_clothed)
+        return _with_coverage(np.where(is_clothed[..., None], clothes, smooth_fill(colours, visible)), visible)
+
+
+def _with_stand_ins(bones: list[Bone], others: list[Bone]) -> list[Bone]:
+    """Replaces hidden bones by those of the other side."""
+    return [other if other.is_visible and not own.is_visible else own for own, other in zip(bones, others, strict=True)]
+
+
+def _with_coverage(colours: Colours, known: Area) -> Layer:
+    return np.dstack([colours, 255 * cv2.blur(known.astype(np.float32), (3, 3))])

@@ -1,0 +1,93 @@
+"""Poses a drawn person, whose image is known in every pose."""
+
+import cv2
+import numpy as np
+import pytest
+
+from pipeline.io.keypoints import FACE, LEFT_HAND
+from pipeline.preprocessing.keypoint_warp import body_layers, keypoints, tracks
+from pipeline.preprocessing.keypoint_warp.retargeting import retargeted
+from pipeline.vision.boxes import Box
+from pipeline.vision.masks import dilated, eroded
+from tests.support import puppet
+from tests.support.face_landmarks import face
+
+WALL = 90, 200, 210
+WHOLE = Box(0, 0, *puppet.SHAPE[::-1])
+
+
+def photographed(person):
+    rgba = puppet.drawn(person)
+    shoulder, wrist = ((round(point.real), round(point.imag)) for point in person.points[[5, 7]].tolist())
+    cv2.line(rgba, shoulder, wrist, (*puppet.COLOURS[3], 255), 11)  # the left arm is in front of the trunk
+    return np.where(rgba[..., 3:], rgba[..., :3], WALL).astype(np.uint8)
+
+
+def track_of(*people):
+    return keypoints.completed(np.stack([*map(puppet.keypoints, people)]))
+
+
+def warp_of(person, monkeypatch):
+    monkeypatch.setattr(body_layers, "find_outline", lambda *_: puppet.drawn(person)[..., 3] > 0)
+    return tracks.make_warp(photographed(person), track_of(person)[0])
+
+
+@pytest.mark.parametrize("before", [{}, {"arm": -0.45}], ids=["beside the body", "across the body"])
+@pytest.mark.parametrize("after", [{"arm": 2.0}, {"leg": 0.7}, {"x": 120.0}])
+def test_a_posed_person_has_no_holes_and_leaves_no_ghost(before, after, monkeypatch):
+    target = puppet.pose(**after)
+    guidance = warp_of(puppet.pose(**before), monkeypatch)(track_of(target)[0], WHOLE)
+    is_wall = np.abs(guidance[..., :3] - np.array(WALL)).max(axis=-1) < 20
+    outline, is_hand = puppet.drawn(target)[..., 3], dilated(guidance[..., 4], 2) > 128
+    assert is_wall[(dilated(outline, 8) == 0) & ~is_hand].all()
+    assert not is_wall[eroded(outline, 4) > 0].any()
+    x = round(target.points[1].real)
+    assert np.abs(guidance[70:100, x - 5 : x + 5, :3] - np.array(puppet.COLOURS[1])).mean() < 10
+
+
+def test_a_crop_is_a_part_of_the_whole_frame(monkeypatch):
+    warp, (points,) = warp_of(puppet.pose(), monkeypatch), track_of(puppet.pose(arm=2.0, x=100.0))
+    box = Box(93, 21, 64, 48)
+    assert np.abs(warp(points, box).astype(int) - warp(points, WHOLE)[box.slices]).max() <= 1
+
+
+def test_a_person_without_shoulders_gives_no_guidance():
+    stored = puppet.keypoints(puppet.pose())[None]
+    stored[:, 2] = 0
+    (points,) = keypoints.completed(stored)
+    assert not tracks.make_warp(photographed(puppet.pose()), points)(points, WHOLE)[..., 3].any()
+
+
+def test_a_missing_hand_leaves_the_wrist_in_place():
+    person = puppet.pose()
+    assert np.allclose(track_of(person)[0, :19], person.points[:19])
+
+
+def waving(**options):
+    stored = np.stack([puppet.keypoints(puppet.pose(arm, **options)) for arm in np.linspace(0.5, 2.5, 12)])
+    stored[:, LEFT_HAND] = stored[:, [7]] + np.linspace((0, 0, 0), (8, 4, 0), 21)
+    stored[:, FACE] = np.pad(np.pad(face(90, 30, 9), ((0, 2), (0, 0)), "edge"), ((0, 0), (0, 1)), constant_values=1)
+    return keypoints.completed(stored)
+
+
+def test_a_frame_of_the_driver_moves_as_the_driver_does():
+    driver = waving()
+    assert np.allclose(retargeted(driver, driver[4], 180), driver, atol=1e-3, equal_nan=True)
+
+
+def test_a_driver_of_another_build_is_fitted_to_the_photograph():
+    own = waving()
+    driver = 3 * own + (400 + 50j)
+    for joints in ([3, 4], [6, 7, *np.r_[LEFT_HAND]]):  # longer arms
+        shoulder = driver[:, [joints[0] - 1]]
+        driver[:, joints] = shoulder + 1.25 * (driver[:, joints] - shoulder)
+    driver[:, FACE] += 0.4 * (driver[:, FACE] - driver[:, FACE].mean(axis=1, keepdims=True)).real  # a wider face
+    driver[:, 10:12] = keypoints.MISSING  # a hidden leg
+    moved = retargeted(driver, own[0], 180)
+    assert np.abs(moved - own)[:, [*range(15), *range(25, 93)]].max() < 0.2
+
+
+def test_a_driver_who_walks_away_leaves_the_person_in_the_frame():
+    driver = track_of(*(puppet.pose(x=x) for x in np.arange(90.0, 900, 10)))
+    x = retargeted(driver, driver[0], 180)[:, 1].real
+    assert (np.diff(x) >= 0).all() and 120 < x[-1] < 150
