@@ -1,9 +1,11 @@
-"""Trains `--quick` models with and without `--reference`, and scores them on 30 frames of each unseen scene.
+"""Trains `--quick` models with and without `--reference`, and scores them on unseen scenes or people.
 
 python -m benchmarks.reference_frame PROJECT --videos FOLDER edges edges-480p labels depth
+python -m benchmarks.reference_frame PROJECT --videos FOLDER --held-out PERSON poses
 
 edges, edges-480p   FOLDER has videos in train/ and test/
 labels, depth       rendered streets: 16 cities for training, and three others for testing
+poses, faces        FOLDER has a subfolder or a video for each person, and the one of --held-out is for testing
 
 Each model runs on one core, both at the same time, in a project of its own below PROJECT. A row takes 10 to 20 minutes.
 The model without a reference is also scored on the first frame. CPU times count only if the projects are new.
@@ -37,6 +39,8 @@ ROWS = {
     "edges-480p": "--task edges --resolution 480p",
     "labels": "--task street --resolution low --no-edges --palette sample_street",
     "depth": "--task depth",
+    "poses": "--task person --resolution 480p --group-by {group}",
+    "faces": "--task face --group-by {group}",
 }
 SCORES = {"PSNR": "psnr", "distance": "resnet_distance", "motion distance": "flow_distance", "sharpness": "sharpness"}
 SETTINGS = {"clips": {"max_test_frames": TEST_FRAMES, "spread": False}}
@@ -58,13 +62,15 @@ def render_streets(folder: Path, kind: str) -> Path:
     return folder
 
 
-def train(project: Path, footage: Path, options: str) -> tuple[dict[str, Any], float]:
+def train(project: Path, footage: Path, options: str, held_out: str | None) -> tuple[dict[str, Any], float]:
     """Returns the content of metrics.json, and the CPU time of the run in seconds."""
     project.mkdir(parents=True, exist_ok=True)
     if not (project / paths.PARAMS).is_file():
         run(project, "new", str(footage), "--name", NAME, "--quick", *shlex.split(options))
         yaml, file = YAML(typ="safe"), project / paths.PARAMS
         changes = SETTINGS | (WITHOUT_LABELLER if "street" in options else {})
+        if "--group-by" in options:
+            changes = {"source": {"test_groups": [held_out]}}
         file.write_text(json.dumps(merge(yaml.load(file), {"datasets": {NAME: changes}}), indent=1))
     seconds = run(project, "run", NAME)
     return json.loads((project / paths.stage(NAME, "evaluate") / "metrics.json").read_text()), seconds
@@ -82,12 +88,13 @@ def run(project: Path, *arguments: str) -> float:
     return usage.ru_utime + usage.ru_stime
 
 
-def measure(row: str, project: Path, videos: Path | None) -> list[list[str]]:
-    footage = videos if row.startswith("edges") else render_streets(project / f"streets-{row}", row)
+def measure(row: str, project: Path, videos: Path | None, held_out: str | None) -> list[list[str]]:
+    footage = render_streets(project / f"streets-{row}", row) if row in ("labels", "depth") else videos
     assert footage, f"{row} needs --videos"
+    assert held_out or "--group-by" not in ROWS[row], f"{row} needs --held-out"
     with ThreadPoolExecutor(2) as threads:
-        plain = threads.submit(train, project / row, footage, ROWS[row])
-        guided = threads.submit(train, project / f"{row}-reference", footage, f"{ROWS[row]} --reference")
+        plain = threads.submit(train, project / row, footage, ROWS[row], held_out)
+        guided = threads.submit(train, project / f"{row}-reference", footage, f"{ROWS[row]} --reference", held_out)
     (plain_scores, plain_seconds), (scores, seconds) = plain.result(), guided.result()
     methods = {
         "without a reference": (plain_scores["vid2vid"], f"{plain_seconds:.0f}"),
@@ -103,8 +110,9 @@ def main() -> None:
     parser.add_argument("project", type=lambda text: Path(text).absolute())
     parser.add_argument("rows", nargs="+", choices=ROWS)
     parser.add_argument("--videos", type=lambda text: Path(text).absolute(), metavar="FOLDER")
+    parser.add_argument("--held-out", metavar="PERSON")
     options = parser.parse_intermixed_args()
-    lines = [line for row in options.rows for line in measure(row, options.project, options.videos)]
+    lines = [line for row in options.rows for line in measure(row, options.project, options.videos, options.held_out)]
     print_table(["maps", "method", *SCORES, "CPU seconds"], lines)
 
 

@@ -8,6 +8,7 @@ from pipeline.errors import InputError
 from pipeline.inference import video_maps
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
+from pipeline.io.keypoints import MIDDLE_OF_HIPS, SHOULDERS
 from pipeline.preprocessing import pose_tracking
 from pipeline.preprocessing.clips.fit import fit_picture
 from pipeline.preprocessing.clips.sources.faceforensics import crop_boxes
@@ -15,7 +16,7 @@ from pipeline.preprocessing.conditions.condition import Condition
 from pipeline.preprocessing.conditions.preprocessing import Preprocessing
 from pipeline.preprocessing.keypoint_warp import keypoints, tracks
 from pipeline.preprocessing.keypoint_warp.geometry import Points
-from pipeline.runtime.progress import transient_bars
+from pipeline.runtime.progress import notice, transient_bars
 from pipeline.vision import face_tracking
 
 
@@ -42,6 +43,8 @@ class Photograph:
         if not tracks.is_usable(points):
             missing = "both shoulders" if tracks.is_body(points) else "the landmarks of the face"
             raise InputError(f"{name}: {missing} must be visible: use a sharp photograph, taken from the front")
+        if tracks.is_body(points) and _has_hand_in_front(points):
+            notice(f"warning: {name}: a hand covers the body, so that part is guessed: keep the arms beside the body")
         return cls(rgb, points)
 
 
@@ -51,6 +54,12 @@ def _find_points(clip: Path, name: str, preprocessing: Preprocessing, device: st
     (people,) = pose_tracking.detect(clip, preprocessing.section("pose"), StageContext(clip, device=device)).by_frame
     _require_one(len(people), name, "person", "people")
     return keypoints.completed(people[0].keypoints[None])[0]
+
+
+def _has_hand_in_front(points: Points) -> bool:
+    left, right = sorted(points[list(SHOULDERS)].real)
+    wrists = points[[wrist for *_, wrist in keypoints.ARMS]]
+    return bool(((left < wrists.real) & (wrists.real < right) & (wrists.imag < points[MIDDLE_OF_HIPS].imag)).any())
 
 
 def _require_one(count: int, name: str, singular: str, plural: str) -> None:

@@ -242,7 +242,7 @@ overlays:
   keypoint_reference:
     train:
       generator: {foreground: false}
-      augmentation: {drop_reference: 0.0, recolour: 0.3}
+      augmentation: {drop_reference: 0.0, recolour: 0.4}
   keypoint_reference, person: {train: {augmentation: {flip: 0.0}}}
   keypoint_reference, face: {edges: {face_only: true}}
   keypoint_reference, large_frames:

@@ -56,11 +56,14 @@ class Recolouring:
 
     order: tuple[int, ...] = (0, 1, 2)
     gain: float = 1.0
+    brightness: float = 1.0
 
     def __call__(self, rgb: UInt8[np.ndarray, "*t h w 3"]) -> UInt8[np.ndarray, "*t h w 3"]:
         if self == Recolouring():
             return rgb
-        levels = (127.5 + self.gain * (np.arange(256) - 127.5)).round().clip(0, 255).astype(np.uint8)
+        levels = (
+            (self.brightness * (127.5 + self.gain * (np.arange(256) - 127.5))).round().clip(0, 255).astype(np.uint8)
+        )
         return np.asarray(levels[rgb.take(self.order, axis=-1)])
 
 

@@ -32,6 +32,8 @@ from pipeline.vision.masks import dilated
 
 POOL_SIZE = 16
 WINDOWS_PER_REFERENCE = 24
+BRIGHTNESS = 0.4, 1.0
+"""Windows are also darkened, so that hands take their tone from the reference, and not from the training."""
 FLOW_BLUR, DETAIL_BLUR = 2.0, 3.0
 """Standard deviations, in pixels."""
 DRAWN_DETAIL = 0.6
@@ -67,7 +69,10 @@ class KeypointWindows(Windows):
         excerpt = replace(excerpt, regions=[(transform.rows, transform.columns)])
         if random.random() < augmentation.drop_reference:
             return excerpt
-        return replace(excerpt, reference=reference, recolour=random_recolouring(random, augmentation))
+        recolour = random_recolouring(random, augmentation)
+        if random.random() < augmentation.recolour:
+            recolour = replace(recolour, brightness=random.uniform(*BRIGHTNESS))
+        return replace(excerpt, reference=reference, recolour=recolour)
 
     def _warped(self, excerpt: Excerpt, frames: list[int]) -> tuple[UInt8[np.ndarray, "t _ _ 5"], Transform]:
         assert excerpt.reference is not None

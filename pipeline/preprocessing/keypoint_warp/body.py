@@ -27,7 +27,7 @@ def pose_body(layers: BodyLayers, points: Points, box: Box) -> Guidance:
     """Returns the guidance for these points, in a box."""
     before, after, scale = _trunk_points(layers, points)
     points = _steadied(layers, points, after[: len(TRUNK)])
-    head_before, head_after = _head_points(layers, points)
+    head_before, head_after = _head_points(layers, points, scale)
     places = geometry.sources(np.append(before, head_before), np.append(after, head_after), box)
     canvas = np.dstack([layers.background[box.slices], np.full((box.height, box.width), NEUTRAL, np.float32)])
     for bones, leg in zip(layers.legs, LEGS_AND_TOES, strict=True):
@@ -55,15 +55,17 @@ def _trunk_points(layers: BodyLayers, points: Points) -> tuple[Points, Points, f
     return before, after, float(abs(factor))
 
 
-def _head_points(layers: BodyLayers, points: Points) -> tuple[Points, Points]:
-    """Returns control points of the reference's head, and their new places. Without a face, the head only shifts."""
+def _head_points(layers: BodyLayers, points: Points, scale: float) -> tuple[Points, Points]:
+    """Returns control points of the reference's head, and their new places. Without a face, the head is rigid."""
     own = layers.points
     if has_all(own[FACE]) and has_all(points[FACE]):
-        return face.control_points(own[FACE], points[FACE], hair_motion=1.0)
+        centre = points[FACE].mean()  # landmarks shrink when a head turns away, but the head does not
+        resized = (points[FACE] - centre) * scale / (abs(geometry.rotation_and_scale(own[FACE], points[FACE])) or 1)
+        return face.control_points(own[FACE], centre + resized, hair_motion=1.0)
     if not (seen := [n for n in HEAD if has_all(own[n] + points[n])]):
         return np.empty(0, complex), np.empty(0, complex)
     before = own[seen].mean() + layers.size * AROUND_HEAD
-    return before, before + (points[seen] - own[seen]).mean()
+    return before, points[seen].mean() + scale * layers.size * AROUND_HEAD
 
 
 def _steadied(layers: BodyLayers, points: Points, trunk: Points) -> Points:

@@ -8,11 +8,11 @@ import numpy as np
 import scipy  # loads ndimage on first use, which is slow
 
 from pipeline.io.images.pixels import Picture
-from pipeline.io.keypoints import FACE, MIDDLE_OF_HIPS, NECK, SHOULDERS
+from pipeline.io.keypoints import EYES, FACE, MIDDLE_OF_HIPS, NECK, NOSE, SHOULDERS
 from pipeline.preprocessing.conditions.reference import NEUTRAL
 from pipeline.preprocessing.keypoint_warp import geometry, hands
 from pipeline.preprocessing.keypoint_warp.geometry import Colour, Layer, Points, hull, is_same_colour, polygon
-from pipeline.preprocessing.keypoint_warp.keypoints import ARMS, HEAD, LEGS_AND_TOES, body_size, has_all
+from pipeline.preprocessing.keypoint_warp.keypoints import ARMS, HANDS, LEGS_AND_TOES, body_size, has_all
 from pipeline.preprocessing.keypoint_warp.limbs import Bone
 from pipeline.preprocessing.keypoint_warp.outline import find_outline
 from pipeline.vision.boxes import Box
@@ -24,6 +24,7 @@ ARM_RADII, LEG_RADII = (0.17, 0.14, 0.09), (0.27, 0.19, 0.13, 0.1)
 MIN_HALF_WIDTH, MAX_HALF_WIDTH = 0.36, 0.62
 USUAL_HALF_WIDTHS = 0.48, 0.43
 """From the trunk's axis to its sides. The usual values, at neck and hips, hold where an arm hides a side."""
+HEAD_HALF_WIDTH = 0.24
 COLLAR, ARMPITS = -0.1, 0.35
 """How far they are below the neck."""
 MARGIN = 0.04
@@ -46,7 +47,8 @@ class BodyLayers:
         hidden = [on_hands | self._forearm_area(), on_hands]
         right, left = (self._cut_out(points[arm], ARM_RADII, hidden) for arm in ARMS)
         self.arms = [_with_stand_ins(right, left), _with_stand_ins(left, right)]
-        on_arms = on_hands | self._arm_area(right, ARMS[0]) | self._arm_area(left, ARMS[1])
+        on_arms, like_forearms = self._arm_areas([right, left])
+        on_arms |= on_hands
         self.legs = [self._cut_out(points[leg], LEG_RADII, [on_arms] * 3) for leg in LEGS_AND_TOES]
 
         is_background = ~grown(self._person | on_hands, self._pixels(MARGIN))
@@ -54,11 +56,11 @@ class BodyLayers:
         like_background = is_same_colour(self._colours, background)
         if fills_texture:
             background = textured_fill(self._colours, ~is_background, is_background)
-        self.background = _with_coverage(background, is_background)
+        self.background = _with_coverage(background, is_background | fills_texture)  # a network blurs uncovered parts
 
         visible, whole = self._trunk_areas(on_arms, on_hands, like_background)
         may_be_cloth = self._person & ~on_hands & ~grown(like_background, 2)
-        self.trunk = self._filled_trunk(visible, whole, may_be_cloth, fills_texture=fills_texture)
+        self.trunk = self._filled_trunk(visible & ~like_forearms, whole, may_be_cloth, fills_texture=fills_texture)
         self.trunk_opacity = cv2.GaussianBlur(whole.astype(np.float32), (0, 0), 1)
         del self._colours, self._person  # a data loader keeps dozens of references
 
@@ -70,12 +72,12 @@ class BodyLayers:
         return dilated(eroded(area.astype(np.uint8), self._pixels(MARGIN)), self._pixels(MARGIN)) > 0
 
     def _skin_colour(self) -> Colour:
-        """Returns the median colour of the cheeks, or else of the head or a hand."""
-        cheeks, head = self.points[FACE][CHEEKS], self.points[HEAD]
-        for corners in (cheeks, head[np.isfinite(head)], hands.hand_points(self.points, 0, self.size)):
-            if len(corners) and has_all(corners) and (area := polygon(hull(corners), self.box) > 0.5).any():
-                return np.median(self._colours[area], axis=0)
-        return np.full(3, NEUTRAL, np.float32)
+        """Returns the mean of the median colours of the face and of each detected hand."""
+        face = self.points[FACE][CHEEKS] if has_all(self.points[FACE]) else self.points[[NOSE, *EYES]]
+        parts = [face, *(self.points[hand][hands.PALM] for hand in HANDS)]
+        areas = [(polygon(hull(part), self.box) > 0.5) & self._person for part in parts if has_all(part)]
+        colours = [np.median(self._colours[area], axis=0) for area in areas if area.any()]
+        return np.mean(colours, axis=0) if colours else np.full(3, NEUTRAL, np.float32)
 
     def _hand_areas(self) -> tuple[Area, Area]:
         """Returns the hands, and a wider area, because the keypoints of a blurred hand are inexact."""
@@ -83,8 +85,8 @@ class BodyLayers:
         distance = distance_to(polygon(shapes[0], self.box) + polygon(shapes[1], self.box) > 0) / self.size
         tint = self.skin - self.skin.mean()
         is_skin = (self._colours @ tint > SKIN_TINT * (tint @ tint)) & (distance < 2.5 * hands.MARGIN)
-        if has_all(self.points[FACE]):
-            is_skin &= polygon(hull(self.points[FACE]), self.box) == 0
+        down, aside, _ = self._trunk_coordinates()
+        is_skin &= (down > 0) | (aside > HEAD_HALF_WIDTH)
         return (distance == 0) | is_skin, (distance < hands.MARGIN) | grown(is_skin, self._pixels(MARGIN))
 
     def _forearm_area(self) -> Area:
@@ -104,15 +106,22 @@ class BodyLayers:
             bones.append(Bone.cut_out(self._colours, joints[n : n + 2], usual, self._person, hidden[n], fallback))
         return bones
 
-    def _arm_area(self, bones: list[Bone], arm: list[int]) -> Area:
-        """Returns what an arm covers, without its round end at the shoulder."""
-        area = np.zeros_like(self._person)
-        for n, bone in enumerate(bones):
-            joints = self.points[arm[n : n + 2]]
-            if part := geometry.part_around(joints, bone.margin + MARGIN * self.size, self.box):
-                _, distance, along = bone.drawn(joints, 1.0, part)
-                area[part.slices] |= (distance < MARGIN * self.size) & ((along > 0) | (n > 0))
-        return area
+    def _arm_areas(self, arms: list[list[Bone]]) -> tuple[Area, Area]:
+        """Returns what the arms cover below the shoulders, and what has the forearms' colour beside them.
+
+        In front of the trunk, an arm has no outline, so it may be thicker than its bones.
+        """
+        covered, similar = np.zeros_like(self._person), np.zeros_like(self._person)
+        for bones, arm in zip(arms, ARMS, strict=True):
+            for n, bone in enumerate(bones):
+                joints = self.points[arm[n : n + 2]]
+                if part := geometry.part_around(joints, bone.margin + SIDE * self.size, self.box):
+                    colours, distance, along = bone.drawn(joints, 1.0, part)
+                    distance = np.where((along > 0) | (n > 0), distance / self.size, np.inf)
+                    covered[part.slices] |= distance < MARGIN
+                    is_similar = is_same_colour(self._colours[part.slices], colours) & (distance < 3 * MARGIN)
+                    similar[part.slices] |= is_similar & (n > 0)
+        return covered, grown(similar, self._pixels(MARGIN / 2))
 
     def _trunk_coordinates(self) -> tuple[np.ndarray, np.ndarray, float]:
         """Returns how far each pixel is below the neck and beside the trunk's axis, and the length of that axis."""
@@ -141,7 +150,7 @@ class BodyLayers:
         core = is_central & (beside_axis | (person & (down > 0) & (down < end)))
         usual = person & ~is_gap & beside_axis & (aside < np.interp(down, (0, length), USUAL_HALF_WIDTHS))
         convex = geometry.convex_area(core | usual | (free & (down > ARMPITS)))
-        behind_hands = on_arms & (down < 0) & (aside < USUAL_HALF_WIDTHS[0])
+        behind_hands = on_arms & (down < 0) & (aside < np.where(down > COLLAR, USUAL_HALF_WIDTHS[0], HEAD_HALF_WIDTH))
         upright = np.ones((self._pixels(SIDE), 1), np.uint8)  # a stripe in the background's colour is no gap
         is_long_gap = cv2.morphologyEx(is_gap.astype(np.uint8), cv2.MORPH_OPEN, upright) > 0
         hidden = self._opened(person & ~is_long_gap & (convex | on_shoulders | behind_hands))

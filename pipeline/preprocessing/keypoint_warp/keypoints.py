@@ -25,6 +25,8 @@ TRUNK = [*SHOULDERS, *HIPS]
 MISSING = complex(np.nan, np.nan)
 MIN_SCORE = 0.1
 """A hand or a face with a lower mean score counts as missing, and so does a joint."""
+MIN_FACE_WIDTH = 40
+"""In pixels. The landmarks of a smaller face are too inexact to move it."""
 MAX_GAP = 6
 """In frames. Longer gaps of a limb or a hand are not interpolated, because it has probably left the frame."""
 TRUNK_SMOOTHING, LIMB_SMOOTHING = 2.0, 0.5
@@ -52,6 +54,8 @@ def completed(keypoints: Float32[np.ndarray, "t 137 3"]) -> Poses:
     for part in (FACE, *HANDS):
         scores = keypoints[:, part, 2]
         is_found = (scores.min(axis=1) > 0) & (scores.mean(axis=1) > MIN_SCORE)
+        if part == FACE and is_found.any():
+            is_found &= np.median(np.ptp(places[is_found, FACE].real, axis=1)) >= MIN_FACE_WIDTH
         points[:, part] = np.where(is_found[:, None], places[:, part], MISSING)
 
     def follow(part: slice | list[int], parent: Points | complex, max_gap: int, smoothing: float) -> None:

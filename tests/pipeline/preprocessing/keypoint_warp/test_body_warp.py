@@ -66,7 +66,7 @@ def test_a_missing_hand_leaves_the_wrist_in_place():
 def waving(**options):
     stored = np.stack([puppet.keypoints(puppet.pose(arm, **options)) for arm in np.linspace(0.5, 2.5, 12)])
     stored[:, LEFT_HAND] = stored[:, [7]] + np.linspace((0, 0, 0), (8, 4, 0), 21)
-    stored[:, FACE] = np.pad(np.pad(face(90, 30, 9), ((0, 2), (0, 0)), "edge"), ((0, 0), (0, 1)), constant_values=1)
+    stored[:, FACE] = np.pad(np.pad(face(90, 30, 21), ((0, 2), (0, 0)), "edge"), ((0, 0), (0, 1)), constant_values=1)
     return keypoints.completed(stored)
 
 
