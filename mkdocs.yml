@@ -37,6 +37,7 @@ nav:
       - docs/guide/evaluate.md
       - docs/guide/inference.md
       - docs/guide/reference-frame.md
+      - docs/guide/photograph.md
       - docs/guide/custom-code.md
       - docs/guide/paper.md
       - docs/guide/export.md

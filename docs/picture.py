@@ -6,6 +6,7 @@ finished dataset.
 `python -m docs.picture maps` uses a dataset named maps, which has all five.
 `python -m docs.picture denoising MODEL VIDEO` uses the model of `benchmarks.resolution`, and the juggler of SAM 2.
 `python -m docs.picture reference-frame MODEL VIDEO` uses a model of `benchmarks.reference_frame`, and SAM 2's coffee.
+`python -m docs.picture photograph DATASET CLIP...` uses the test clips of its row `poses`.
 """
 
 import sys
@@ -166,6 +167,21 @@ def reference_frame() -> None:
     animate("reference-frame", [small[:2], small[2:]], num_frames=len(real), frames_per_second=15, zoom=1, quality=75)
 
 
+def photograph() -> None:
+    """The poses, the reference, the generated video and the real one, of one test clip after the other."""
+    dataset, videos = sys.argv[2], list[list[np.ndarray]]([[], [], [], []])
+    for clip in sys.argv[3:]:
+        real, made = (
+            arrays.reading(paths.stage(dataset, s) / clip / "frames.zip")["rgb"] for s in ("clips", "synthesize")
+        )
+        maps = Maps.of_clip(dataset, clip)
+        for t in range(len(made)):
+            for video, frame in zip(videos, (maps.picture(t), real[0], made[t], real[t]), strict=True):
+                video.append(cv2.resize(frame[:, 110:510], None, fx=0.7, fy=0.7, interpolation=cv2.INTER_AREA))
+    columns = [[video] for video in videos]
+    animate("photograph", columns, num_frames=len(videos[0]), frames_per_second=15, zoom=1, quality=70)
+
+
 def animate(
     name: str,
     columns: Sequence[Sequence[Sequence[np.ndarray]]],
@@ -199,6 +215,7 @@ if __name__ == "__main__":
         "street": street,
         "denoising": denoising,
         "reference-frame": reference_frame,
+        "photograph": photograph,
         "demo-street": highway,
         "demo-edit": edit,
         "demo-portrait": portrait,

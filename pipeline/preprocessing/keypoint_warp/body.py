@@ -8,18 +8,18 @@ from pipeline.io.keypoints import FACE
 from pipeline.preprocessing.conditions.reference import NEUTRAL, Guidance
 from pipeline.preprocessing.keypoint_warp import face, geometry
 from pipeline.preprocessing.keypoint_warp.body_layers import BodyLayers
-from pipeline.preprocessing.keypoint_warp.geometry import Points
+from pipeline.preprocessing.keypoint_warp.geometry import Points, without_noise
 from pipeline.preprocessing.keypoint_warp.keypoints import ARMS, HANDS, HEAD, LEGS_AND_TOES, TRUNK, has_all
 from pipeline.vision.boxes import Box
 from pipeline.vision.warping import sample_at
 
-SCALE_NOISE, ANGLE_NOISE = 0.2, 0.08
+SCALE_NOISE, ANGLE_NOISE = 0.1, 0.08
 """The keypoints of a still trunk change their size by this share, and their angle by this many radians."""
 SHIFT_NOISE, JOINT_NOISE = 0.15, 0.1
 """In shoulder widths: how far the keypoints of a still trunk and of a still limb move."""
 SHOULDER_MOTION = 0.3
 """The shoulders follow their own keypoints by this share, and the whole trunk by the rest."""
-AROUND_TRUNK, AROUND_HEAD = 2 * np.exp(1j * np.linspace(-0.5, np.pi + 0.5, 6)), 0.35 * 1j ** np.arange(0, 4, 0.5)
+AROUND_TRUNK, AROUND_HEAD = 2 * np.exp(1j * np.linspace(-0.5, np.pi + 0.5, 6)), 0.35 * geometry.CIRCLE
 """Further control points, in shoulder widths from the centre of each."""
 
 
@@ -47,10 +47,13 @@ def _trunk_points(layers: BodyLayers, points: Points) -> tuple[Points, Points, f
     """Returns control points of the reference that begin with TRUNK, their new places, and the change of size."""
     own, new = layers.points[TRUNK], points[TRUNK]
     before = np.append(own, own.mean() + layers.size * AROUND_TRUNK)
-    change = np.log(geometry.rotation_and_scale(own, new) or 1)
-    factor = np.exp(_without_noise(change.real, SCALE_NOISE) + 1j * _without_noise(change.imag, ANGLE_NOISE))
-    shift = _without_noise((new - own).mean(), SHIFT_NOISE * layers.size)
-    after = own.mean() + shift + (before - own.mean()) * factor
+    # Turning changes only the width of a trunk, and wrong hips only its length. Coming nearer changes both.
+    lengths = np.abs([[one[1] - one[0], one[2:].mean() - one[:2].mean()] for one in (own, new)]) + 1
+    growth = np.median([0, *np.log(lengths[1] / lengths[0])])
+    angle = np.angle(geometry.rotation_and_scale(own, new))
+    factor = np.exp(without_noise(growth, SCALE_NOISE) + 1j * without_noise(angle, ANGLE_NOISE))
+    neck = own[:2].mean()
+    after = neck + without_noise(new[:2].mean() - neck, SHIFT_NOISE * layers.size) + (before - neck) * factor
     after[:2] += SHOULDER_MOTION * (new[:2] - after[:2])
     return before, after, float(abs(factor))
 
@@ -74,12 +77,7 @@ def _steadied(layers: BodyLayers, points: Points, trunk: Points) -> Points:
     steady[TRUNK] = trunk
     for root, *joints in (*ARMS, *LEGS_AND_TOES):
         resting = layers.points[joints] + steady[root] - layers.points[root]
-        steady[joints] = resting + _without_noise(np.nan_to_num(points[joints] - resting), JOINT_NOISE * layers.size)
+        steady[joints] = resting + without_noise(np.nan_to_num(points[joints] - resting), JOINT_NOISE * layers.size)
     for (_, _, wrist), hand in zip(ARMS, HANDS, strict=True):
         steady[hand] += steady[wrist] - points[wrist]
     return steady
-
-
-def _without_noise(change: Points | complex, noise: float) -> np.ndarray:
-    """Returns about 0 for a change below the noise, and about the change for one far above it."""
-    return np.asarray(change * abs(change) ** 2 / (abs(change) ** 2 + noise**2))

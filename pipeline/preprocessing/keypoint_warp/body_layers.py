@@ -11,45 +11,49 @@ from pipeline.io.images.pixels import Picture
 from pipeline.io.keypoints import EYES, FACE, MIDDLE_OF_HIPS, NECK, NOSE, SHOULDERS
 from pipeline.preprocessing.conditions.reference import NEUTRAL
 from pipeline.preprocessing.keypoint_warp import geometry, hands
-from pipeline.preprocessing.keypoint_warp.geometry import Colour, Layer, Points, hull, is_same_colour, polygon
-from pipeline.preprocessing.keypoint_warp.keypoints import ARMS, HANDS, LEGS_AND_TOES, body_size, has_all
+from pipeline.preprocessing.keypoint_warp.geometry import Colour, Layer, Points, as_xy, hull, is_same_colour, polygon
+from pipeline.preprocessing.keypoint_warp.keypoints import ARMS, HANDS, HEAD, LEGS, LEGS_AND_TOES, body_size, has_all
 from pipeline.preprocessing.keypoint_warp.limbs import Bone
 from pipeline.preprocessing.keypoint_warp.outline import find_outline
 from pipeline.vision.boxes import Box
 from pipeline.vision.inpainting import smooth_fill, textured_fill
 from pipeline.vision.masks import Area, Colours, dilated, distance_to, eroded, grown
+from pipeline.vision.warping import sample_at
 
 ARM_RADII, LEG_RADII = (0.17, 0.14, 0.09), (0.27, 0.19, 0.13, 0.1)
 """The usual radius at each joint."""
-MIN_HALF_WIDTH, MAX_HALF_WIDTH = 0.36, 0.62
+MIN_HALF_WIDTH, MAX_HALF_WIDTH = 0.36, 0.75
 USUAL_HALF_WIDTHS = 0.48, 0.43
 """From the trunk's axis to its sides. The usual values, at neck and hips, hold where an arm hides a side."""
-HEAD_HALF_WIDTH = 0.24
+HEAD_RADIUS, NECK_RADIUS = 0.3, 0.17
 COLLAR, ARMPITS = -0.1, 0.35
 """How far they are below the neck."""
 MARGIN = 0.04
 """This much more is removed around the person and the limbs, so that no ghost of their edges remains."""
 SIDE = 0.15
 """An arm that hangs down hides this much of the trunk."""
-SKIN_TINT = 0.35
+SKIN_TINT = 0.5
 """Near a hand, a colour with this share of the skin's tint is taken for its motion blur."""
 CHEEKS = [2, 28, 14, 33]
 
 
 class BodyLayers:
     def __init__(self, rgb: Picture, points: Points, *, fills_texture: bool) -> None:
-        """With `fills_texture`, hidden parts are filled with patches. That is sharper, but takes a second."""
+        """With `fills_texture`, the background is filled with patches. That is sharper, but takes a second."""
         self.points, self.size, self.box = points, body_size(points), Box(0, 0, *rgb.shape[1::-1])
         self._colours, self._person = rgb.astype(np.float32), find_outline(rgb, points)
         self.skin = self._skin_colour()
-        only_hands, on_hands = self._hand_areas()
+        to_hands, on_skin = self._hand_areas()
+        only_hands = (to_hands == 0) | on_skin
+        on_hands = (to_hands < hands.MARGIN) | grown(on_skin, self._pixels(MARGIN))
         self.hands = [hands.Hand.cut_out(self._colours, points, side, self._person & only_hands) for side in (0, 1)]
-        hidden = [on_hands | self._forearm_area(), on_hands]
+        hidden = [on_hands | self._forearm_area(), to_hands < MARGIN]
         right, left = (self._cut_out(points[arm], ARM_RADII, hidden) for arm in ARMS)
         self.arms = [_with_stand_ins(right, left), _with_stand_ins(left, right)]
         on_arms, like_forearms = self._arm_areas([right, left])
         on_arms |= on_hands
-        self.legs = [self._cut_out(points[leg], LEG_RADII, [on_arms] * 3) for leg in LEGS_AND_TOES]
+        has_legs = has_all(points[np.ravel(LEGS)])  # without feet in the frame, a detector may invent the knees
+        self.legs = [self._cut_out(points[leg], LEG_RADII, [on_arms] * 3) if has_legs else [] for leg in LEGS_AND_TOES]
 
         is_background = ~grown(self._person | on_hands, self._pixels(MARGIN))
         background = smooth_fill(self._colours, is_background)
@@ -60,7 +64,7 @@ class BodyLayers:
 
         visible, whole = self._trunk_areas(on_arms, on_hands, like_background)
         may_be_cloth = self._person & ~on_hands & ~grown(like_background, 2)
-        self.trunk = self._filled_trunk(visible & ~like_forearms, whole, may_be_cloth, fills_texture=fills_texture)
+        self.trunk = self._filled_trunk(visible & ~like_forearms, whole, may_be_cloth)
         self.trunk_opacity = cv2.GaussianBlur(whole.astype(np.float32), (0, 0), 1)
         del self._colours, self._person  # a data loader keeps dozens of references
 
@@ -72,28 +76,34 @@ class BodyLayers:
         return dilated(eroded(area.astype(np.uint8), self._pixels(MARGIN)), self._pixels(MARGIN)) > 0
 
     def _skin_colour(self) -> Colour:
-        """Returns the mean of the median colours of the face and of each detected hand."""
+        """Returns the mean of the median colours of the face and of each hand that resembles it."""
         face = self.points[FACE][CHEEKS] if has_all(self.points[FACE]) else self.points[[NOSE, *EYES]]
         parts = [face, *(self.points[hand][hands.PALM] for hand in HANDS)]
         areas = [(polygon(hull(part), self.box) > 0.5) & self._person for part in parts if has_all(part)]
         colours = [np.median(self._colours[area], axis=0) for area in areas if area.any()]
-        return np.mean(colours, axis=0) if colours else np.full(3, NEUTRAL, np.float32)
+        if not colours:
+            return np.full(3, NEUTRAL, np.float32)
+        return np.mean([colours[0], *(colour for colour in colours[1:] if _has_tint(colour, colours[0]))], axis=0)
 
-    def _hand_areas(self) -> tuple[Area, Area]:
-        """Returns the hands, and a wider area, because the keypoints of a blurred hand are inexact."""
+    def _head_area(self) -> Area:
+        """Returns roughly where head and neck are."""
+        head = self.points[HEAD][np.isfinite(self.points[HEAD])]
+        ends = {HEAD_RADIUS: head.mean() if len(head) else self.points[NECK], NECK_RADIUS: self.points[NECK]}
+        circles = [centre + radius * self.size * geometry.CIRCLE for radius, centre in ends.items()]
+        return polygon(hull(np.concatenate(circles)), self.box) > 0.5
+
+    def _hand_areas(self) -> tuple[np.ndarray, Area]:
+        """Returns the distance to the hands, and the skin near them, which the keypoints of a blurred hand miss."""
         shapes = [hull(hands.hand_points(self.points, side, self.size)) for side in (0, 1)]
         distance = distance_to(polygon(shapes[0], self.box) + polygon(shapes[1], self.box) > 0) / self.size
-        tint = self.skin - self.skin.mean()
-        is_skin = (self._colours @ tint > SKIN_TINT * (tint @ tint)) & (distance < 2.5 * hands.MARGIN)
-        down, aside, _ = self._trunk_coordinates()
-        is_skin &= (down > 0) | (aside > HEAD_HALF_WIDTH)
-        return (distance == 0) | is_skin, (distance < hands.MARGIN) | grown(is_skin, self._pixels(MARGIN))
+        is_skin = _has_tint(self._colours, self.skin) & (distance < 2 * hands.MARGIN)
+        return distance, is_skin & ~self._head_area()
 
     def _forearm_area(self) -> Area:
         """Returns where the forearms may hide an upper arm. That leaves out the elbows."""
         area = np.zeros(self._person.shape, np.uint8)
         for elbow, wrist in (self.points[arm[1:]] for arm in ARMS):
-            ends = geometry.as_xy(np.array([(elbow + wrist) / 2, wrist])).astype(np.int32)
+            ends = as_xy(np.array([(elbow + wrist) / 2, wrist])).astype(np.int32)
             cv2.polylines(area, [ends], False, 1, self._pixels(2 * ARM_RADII[1]))
         return area > 0
 
@@ -101,7 +111,8 @@ class BodyLayers:
         """Returns the bones of a limb, up to the first missing joint. `hidden`: what covers each of them."""
         bones: list[Bone] = []
         for n in range(np.isfinite(joints).cumprod().sum() - 1):
-            usual = radii[n] * self.size, radii[n + 1] * self.size
+            size = max(self.size, bones[-1].last_radius / radii[n]) if bones else self.size  # a thick limb stays thick
+            usual = radii[n] * size, radii[n + 1] * size
             fallback = bones[-1].last_colour if bones else self.skin
             bones.append(Bone.cut_out(self._colours, joints[n : n + 2], usual, self._person, hidden[n], fallback))
         return bones
@@ -150,25 +161,43 @@ class BodyLayers:
         core = is_central & (beside_axis | (person & (down > 0) & (down < end)))
         usual = person & ~is_gap & beside_axis & (aside < np.interp(down, (0, length), USUAL_HALF_WIDTHS))
         convex = geometry.convex_area(core | usual | (free & (down > ARMPITS)))
-        behind_hands = on_arms & (down < 0) & (aside < np.where(down > COLLAR, USUAL_HALF_WIDTHS[0], HEAD_HALF_WIDTH))
+        convex |= np.maximum.accumulate(convex & (down > length), axis=0) & (down < end)  # hands hang beside the hips
         upright = np.ones((self._pixels(SIDE), 1), np.uint8)  # a stripe in the background's colour is no gap
-        is_long_gap = cv2.morphologyEx(is_gap.astype(np.uint8), cv2.MORPH_OPEN, upright) > 0
-        hidden = self._opened(person & ~is_long_gap & (convex | on_shoulders | behind_hands))
-        whole = scipy.ndimage.binary_fill_holes(free | core | hidden)
-        visible = free | (~on_arms & (distance_to(~whole) > 2 * MARGIN * self.size))
+        solid = person & (cv2.morphologyEx(is_gap.astype(np.uint8), cv2.MORPH_OPEN, upright) == 0)
+        # It takes back the margin of the arms, but not across a gap.
+        body = scipy.ndimage.binary_dilation(self._opened(convex & solid), iterations=self._pixels(MARGIN), mask=solid)
+        behind_hands = on_arms & (self._head_area() | ((down > COLLAR) & (down < 0) & (aside < USUAL_HALF_WIDTHS[0])))
+        whole = scipy.ndimage.binary_fill_holes(
+            free | core | body | self._opened(solid & (on_shoulders | behind_hands))
+        )
+        without_steps = cv2.blur(whole.astype(np.float32), (3, self._pixels(3 * SIDE) | 1)) > 0.7
+        whole = np.where((down > 2 * ARMPITS) & (down < end - 1.5 * SIDE), without_steps, whole)
+        depth = distance_to(~whole) / self.size
+        visible = (free | (~on_arms & (depth > 2 * MARGIN))) & ~(grown(is_gap, 2) & (depth < SIDE))
         return visible & (eroded(person.astype(np.uint8), 1) > 0), whole
 
-    def _filled_trunk(self, visible: Area, whole: Area, may_be_cloth: Area, *, fills_texture: bool) -> Layer:
-        """Fills the clothes only from clothes, so that no skin spreads over them."""
+    def _filled_trunk(self, visible: Area, whole: Area, may_be_cloth: Area) -> Layer:
+        """Fills the clothes only from clothes, so that no skin spreads over them. Patches would repeat their prints."""
         colours, is_clothed = self._colours, self._trunk_coordinates()[0] > COLLAR
         clothes = smooth_fill(colours, visible & is_clothed)
         # A sleeve of the same cloth can stand in for the side of the trunk that it hides.
         is_side = whole & is_clothed & (distance_to(~whole) < SIDE * self.size)
-        is_cloth = is_side & may_be_cloth & is_same_colour(colours, clothes, self._pixels(SIDE))
-        visible, clothes = visible | is_cloth, np.where(is_cloth[..., None], colours, clothes)
-        if fills_texture:
-            clothes = textured_fill(clothes, whole & is_clothed & ~visible, visible & is_clothed)
+        visible = visible | (is_side & may_be_cloth & is_same_colour(colours, clothes, self._pixels(SIDE)))
+        # Clothes are roughly symmetric.
+        neck, hips = self.points[[NECK, MIDDLE_OF_HIPS]]
+        mirror = as_xy(neck + (geometry.pixels(self.box) - neck).conj() * np.exp(2j * np.angle(hips - neck)))
+        is_known = (visible & is_clothed).astype(np.float32)
+        in_mirror = cv2.blur(eroded(sample_at(is_known, mirror), 2), (5, 5))
+        clothes = smooth_fill(
+            np.where(visible[..., None], colours, sample_at(colours, mirror)),
+            np.maximum(is_known, in_mirror * ~visible),
+        )
         return _with_coverage(np.where(is_clothed[..., None], clothes, smooth_fill(colours, visible)), visible)
+
+
+def _has_tint(colours: np.ndarray, skin: Colour) -> np.ndarray:
+    tint = skin - skin.mean()
+    return np.asarray(colours @ tint > SKIN_TINT * (tint @ tint))
 
 
 def _with_stand_ins(bones: list[Bone], others: list[Bone]) -> list[Bone]:

@@ -9,15 +9,24 @@ from pipeline.preprocessing import eyes
 from pipeline.preprocessing.conditions.reference import NEUTRAL, Guidance
 from pipeline.preprocessing.face_sketch import IRIS_RADIUS
 from pipeline.preprocessing.keypoint_warp import geometry
-from pipeline.preprocessing.keypoint_warp.geometry import Points, as_complex, as_xy, carried, paint, part_around, pixels
+from pipeline.preprocessing.keypoint_warp.geometry import (
+    Points,
+    as_xy,
+    carried,
+    paint,
+    part_around,
+    pixels,
+    polygon,
+    without_noise,
+)
 from pipeline.vision.boxes import Box
 from pipeline.vision.inpainting import smooth_fill
-from pipeline.vision.masks import eroded
+from pipeline.vision.masks import Weight, distance_to, eroded
 from pipeline.vision.warping import sample_at
 
 RIGID = [0, 1, 15, 16, 27, 28, 36, 39, 42, 45]
 """The landmarks that expressions do not move."""
-CHIN, BETWEEN_EYES = 8, 27
+JAW, CHIN, BETWEEN_EYES = slice(0, 17), 8, 27
 EYE_OUTLINES = ([36, 37, 38, 39], [36, 41, 40, 39]), ([42, 43, 44, 45], [42, 47, 46, 45])
 LIPS = [60, 61, 62, 63, 64], [60, 67, 66, 65, 64]
 """The upper and the lower edge of each opening, from left to right in the image."""
@@ -26,12 +35,13 @@ BROWS = [18, 19, 20, 23, 24, 25]
 EDGE_POINTS = 7
 
 HAIR = 0.85 * np.exp(1j * np.linspace(-1.6, 1.6, 9))
-SHOULDERS = -1 + np.array([-0.45, -0.3 - 0.8j, -0.3 + 0.8j])
-"""Points around the head, from the one between the eyes, in units of the vector from the chin to it."""
-BORDER = np.array([(x, y) for x in (-0.15, 0.5, 1.15) for y in (-0.3, 0.5, 1.3) if (x, y) != (0.5, 0.5)])
-"""Points around the frame, in its widths and heights. They stay in place."""
-HAIR_MOTION, SHOULDER_MOTION = 0.9, 0.3
-"""Hair and shoulders follow the head by these shares."""
+"""Points around the hair, from the one between the eyes, in units of the vector from the chin to it."""
+HAIR_MOTION = 0.6
+"""They follow the face by this share, because a head turns about a point behind its face."""
+HEAD_NOISE = 0.03
+"""In face widths: how far the outline of a still head seems to move when the expression changes."""
+FALLOFF = 0.1
+"""In face widths. Beyond this distance from the head, nothing moves. It grows with the head's motion."""
 MIN_GAP = 1.5
 """In pixels. The control points of closed lids and lips stay this far apart, so that each keeps its side."""
 LASHES = 0.12
@@ -51,7 +61,10 @@ TEETH, CAVITY = np.array([0.95, 0.86, 0.77]), np.array([0.36, 0.17, 0.16])
 def control_points(before: Points, after: Points, hair_motion: float = HAIR_MOTION) -> tuple[Points, Points]:
     """Returns points on and around the reference's face, and their new places."""
     hair = before[BETWEEN_EYES] + HAIR * (before[BETWEEN_EYES] - before[CHIN])
-    moved_hair = hair + hair_motion * (carried(hair, before[RIGID], after[RIGID]) - hair)
+    noise = HEAD_NOISE * np.ptp(before.real)
+    moved_hair = hair + hair_motion * without_noise(carried(hair, before[RIGID], after[RIGID]) - hair, noise)
+    after = after.copy()
+    after[JAW] = before[JAW] + without_noise(after[JAW] - before[JAW], noise)
     return np.append(_on_face(before), hair), np.append(_on_face(after), moved_hair)
 
 
@@ -102,16 +115,22 @@ class FaceWarp:
         """Returns the guidance for these landmarks, in a box."""
         own, points = self.points, self._with_closed_lids(points)
         before, after = control_points(own, points)
-        shoulders = own[BETWEEN_EYES] + SHOULDERS * (own[BETWEEN_EYES] - own[CHIN])
-        moved = shoulders + SHOULDER_MOTION * (points[RIGID] - own[RIGID]).mean()
-        border = as_complex(BORDER * self.box.size)
-        places = geometry.sources(np.hstack([before, shoulders, border]), np.hstack([after, moved, border]), box)
+        grid = as_xy(pixels(box))
+        offsets = geometry.sources(before, after, box) - grid
+        places = grid + offsets * self._near_head(before, after, box)[..., None]
         colours = sample_at(self.skin, places, cv2.INTER_CUBIC)
         canvas = np.dstack([colours, np.broadcast_to(np.array([255, NEUTRAL], np.float32), (*colours.shape[:2], 2))])
         for number, eye in enumerate(EYE_OUTLINES):
             self._draw_eye(canvas, box, points, eye, eyes.NUM_LANDMARKS + number)
         self._draw_mouth(canvas, box, points)
         return round_to_uint8(canvas)
+
+    def _near_head(self, before: Points, after: Points, box: Box) -> Weight:
+        """Returns 1 on the head, in both places, and 0 on the background and the shoulders."""
+        reach = FALLOFF * np.ptp(self.points.real) + 2 * np.abs(after - before)[-len(HAIR) :].max()
+        small = Box(0, 0, self.box.width // 4 + 1, self.box.height // 4 + 1)  # the weight is smooth
+        distance = 4 * distance_to(polygon(geometry.hull(np.append(before, after)) / 4, small) > 0)
+        return sample_at(np.exp(-np.square(distance / np.float32(reach))), as_xy(pixels(box)) / 4)
 
     def _with_closed_lids(self, points: Points) -> Points:
         opening = eyes.relative_opening(as_xy(points[None]), as_xy(self.points[None]))[0, :, None]

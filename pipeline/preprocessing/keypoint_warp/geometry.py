@@ -13,6 +13,8 @@ Colour = Float32[np.ndarray, "3"]
 Layer = Float32[np.ndarray, "_ _ 4"]
 """RGB and the coverage, which is 0 where the colours were filled in. All are in levels of 255."""
 
+CIRCLE = 1j ** np.arange(0, 4, 0.5)
+"""Eight points with the radius 1."""
 GRID_STEP = 3
 """A deformation is computed for every n-th row and column, and then interpolated."""
 SMOOTHING = 0.3
@@ -50,6 +52,11 @@ def rotation_and_scale(before: Points, after: Points) -> complex:
 def carried(points: Points, before: Points, after: Points) -> Points:
     """Moves points with the similarity transform that best maps `before` to `after`."""
     return np.asarray(after.mean() + (points - before.mean()) * rotation_and_scale(before, after))
+
+
+def without_noise(change: Points | complex, noise: float) -> np.ndarray:
+    """Returns about 0 for a change below the noise, and about the change for one far above it."""
+    return np.asarray(change * abs(change) ** 2 / (abs(change) ** 2 + noise**2))
 
 
 def sources(before: Points, after: Points, box: Box) -> Float32[np.ndarray, "h w 2"]:

@@ -7,6 +7,7 @@ import cv2
 import numpy as np
 
 from pipeline.preprocessing.keypoint_warp.geometry import (
+    CIRCLE,
     Colour,
     Layer,
     Points,
@@ -29,7 +30,7 @@ PALM = [0, 1, 2, 5, 9, 13, 17]
 WRIST_RADIUS, FINGER_RADIUS = 0.07, 0.027
 MARGIN = 0.1
 """In shoulder widths. A hand reaches at most this far beyond its keypoints."""
-RESTING = 0.1, 0.2
+RESTING = 0.1, 0.13
 """The drawn hand replaces the real one while elbow or fingers move this far from their places relative to the wrist."""
 RIM_SHADE, TOP_LIGHT = 0.25, 0.16
 """A finger is this much darker at its edge than in its middle, and this much brighter on its upper side."""
@@ -104,7 +105,7 @@ def _draw_hand(canvas: np.ndarray, box: Box, hand: Points, wrist: complex, *, si
             opacity *= (np.abs(grid - joints[0]) / (radius * size) - 0.7).clip(0, 1)
         paint(canvas, box, part, values, opacity)
 
-    rim = np.add.outer([wrist, hand[0]], (WRIST_RADIUS - 1.3 * FINGER_RADIUS) * size * 1j ** np.arange(0, 4, 0.5))
+    rim = np.add.outer([wrist, hand[0]], (WRIST_RADIUS - 1.3 * FINGER_RADIUS) * size * CIRCLE)
     palm = hull(np.concatenate([hand[PALM], rim.ravel()]))
     draw(np.append(palm, palm[0]), 1.3 * FINGER_RADIUS, is_filled=True)
     for finger in reversed(FINGERS):

@@ -32,7 +32,7 @@ MAX_GAP = 6
 TRUNK_SMOOTHING, LIMB_SMOOTHING = 2.0, 0.5
 """Standard deviations, in frames."""
 EXTENSION = 1.2
-"""A missing bone continues the one before, and is this much longer, because it usually leaves the frame."""
+"""A missing forearm continues the upper arm, and is this much longer, because it usually leaves the frame."""
 TRUNK_LENGTH, BONE_LENGTH = 1.55, 0.8
 """In shoulder widths: the usual distance from neck to hips, and the length of an upper arm."""
 
@@ -77,15 +77,15 @@ def completed(keypoints: Float32[np.ndarray, "t 137 3"]) -> Poses:
     for joint in HEAD:
         follow([joint], neck, len(points), LIMB_SMOOTHING)
     follow(FACE, neck, len(points), LIMB_SMOOTHING)
-    for limb in (*ARMS, *LEGS):
-        guess = BONE_LENGTH * down if limb in ARMS else MISSING  # legs without knees are a part of the trunk
-        for parent, joint in pairwise(limb):
+    for arm in ARMS:
+        guess = BONE_LENGTH * down
+        for parent, joint in pairwise(arm):
             follow([joint], points[:, parent], MAX_GAP, LIMB_SMOOTHING)
             points[:, joint] = np.where(np.isnan(points[:, joint]), points[:, parent] + guess, points[:, joint])
             guess = EXTENSION * (points[:, joint] - points[:, parent])
-    for (_, _, ankle), foot in zip(LEGS, FEET, strict=True):
-        for joint in foot:
-            follow([joint], points[:, ankle], MAX_GAP, LIMB_SMOOTHING)
+    for (hip, knee, ankle), foot in zip(LEGS, FEET, strict=True):
+        for parent, joint in ((hip, knee), (knee, ankle), *((ankle, point) for point in foot)):
+            follow([joint], points[:, parent], MAX_GAP, LIMB_SMOOTHING)
     for (_, _, wrist), hand in zip(ARMS, HANDS, strict=True):
         follow(hand, points[:, wrist], MAX_GAP, LIMB_SMOOTHING)
         error = np.nan_to_num(points[:, hand.start] - points[:, wrist])  # the hand's own wrist is more exact

@@ -62,6 +62,8 @@ class Bone:
         ratios = (measured - 0.5) / usual
         is_edge = (ratios > 0.3) & (ratios < THICKNESSES[1]) & ~is_hidden[:, margin] & (along >= 0) & (along <= length)
         ratios = np.stack([_smooth_ratios(*side, max(radii)) for side in zip(ratios, is_edge, strict=True)])
+        is_guess = is_edge.sum(axis=1, keepdims=True) < max(radii)
+        ratios = np.where(is_guess, ratios.max(axis=0), ratios)  # a side that touches the body is as thick as the other
         sides = (ratios * usual).astype(np.float32)
         sure = np.where(is_edge, sides, SURELY_INSIDE * sides)[..., None]
         is_shown = ~is_hidden & (eroded(inside.astype(np.uint8), 2) > 0)
@@ -76,6 +78,10 @@ class Bone:
     @property
     def first_radius(self) -> float:
         return float(self.sides[:, self.margin].mean())
+
+    @property
+    def last_radius(self) -> float:
+        return float(self.sides[:, -self.margin].mean())
 
     @property
     def last_colour(self) -> Colour:
