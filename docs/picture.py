@@ -6,7 +6,7 @@ finished dataset.
 `python -m docs.picture maps` uses a dataset named maps, which has all five.
 `python -m docs.picture denoising MODEL VIDEO` uses the model of `benchmarks.resolution`, and the juggler of SAM 2.
 `python -m docs.picture reference-frame MODEL VIDEO` uses a model of `benchmarks.reference_frame`, and SAM 2's coffee.
-`python -m docs.picture photograph DATASET CLIP...` uses the test clips of its row `poses`.
+`python -m docs.picture photograph MODEL VIDEO` uses the model of its row `poses`, and a take of the held-out signer.
 """
 
 import sys
@@ -155,31 +155,28 @@ def denoising() -> None:
     animate("denoising", columns, num_frames=12, frames_per_second=12, zoom=1, quality=85)
 
 
-def reference_frame() -> None:
-    """Above: the maps and the reference. Below: the generated video and the real one."""
-    model, real = vid2vid.load(sys.argv[2]), list(islice(vid2vid.read_video(sys.argv[3]), 31))
+def with_first_frame(num_frames: int) -> list[list[np.ndarray]]:
+    """Returns the maps of a video, its first frame as the reference, the generated video and the real one."""
+    model, real = vid2vid.load(sys.argv[2]), list(islice(vid2vid.read_video(sys.argv[3]), num_frames))
     assert isinstance(model, MapModel)
     with arrays.temporary_folder() as folder:
         maps = model.find_maps(real, folder)
         drawn = [maps.picture(t) for t in range(len(real))]
-    videos = drawn, list(model.with_reference(real[0]).translate(real)), [real[0]] * len(real), real
+    return [drawn, [real[0]] * len(real), list(model.with_reference(real[0]).translate(real)), real]
+
+
+def reference_frame() -> None:
+    """Above: the maps and the reference. Below: the generated video and the real one."""
+    videos = with_first_frame(31)
     small = [[cv2.resize(frame, (416, 240), interpolation=cv2.INTER_AREA) for frame in video] for video in videos]
-    animate("reference-frame", [small[:2], small[2:]], num_frames=len(real), frames_per_second=15, zoom=1, quality=75)
+    animate("reference-frame", [small[::2], small[1::2]], num_frames=31, frames_per_second=15, zoom=1, quality=75)
 
 
 def photograph() -> None:
-    """The poses, the reference, the generated video and the real one, of one test clip after the other."""
-    dataset, videos = sys.argv[2], list[list[np.ndarray]]([[], [], [], []])
-    for clip in sys.argv[3:]:
-        real, made = (
-            arrays.reading(paths.stage(dataset, s) / clip / "frames.zip")["rgb"] for s in ("clips", "synthesize")
-        )
-        maps = Maps.of_clip(dataset, clip)
-        for t in range(len(made)):
-            for video, frame in zip(videos, (maps.picture(t), real[0], made[t], real[t]), strict=True):
-                video.append(cv2.resize(frame[:, 110:510], None, fx=0.7, fy=0.7, interpolation=cv2.INTER_AREA))
-    columns = [[video] for video in videos]
-    animate("photograph", columns, num_frames=len(videos[0]), frames_per_second=15, zoom=1, quality=70)
+    """The poses, the reference, the generated video and the real one, side by side."""
+    videos = with_first_frame(60)
+    small = [[cv2.resize(rgb[:, 110:510], (280, 336), interpolation=cv2.INTER_AREA) for rgb in one] for one in videos]
+    animate("photograph", [[one] for one in small], num_frames=len(small[0]), frames_per_second=15, zoom=1, quality=75)
 
 
 def animate(

@@ -19,6 +19,8 @@ SHIFT_NOISE, JOINT_NOISE = 0.15, 0.1
 """In shoulder widths: how far the keypoints of a still trunk and of a still limb move."""
 SHOULDER_MOTION = 0.3
 """The shoulders follow their own keypoints by this share, and the whole trunk by the rest."""
+HEAD_SCALES = 0.9, 1.1
+"""The limits of the head's size, relative to the trunk's. Landmarks shrink when a head turns away."""
 AROUND_TRUNK, AROUND_HEAD = 2 * np.exp(1j * np.linspace(-0.5, np.pi + 0.5, 6)), 0.35 * geometry.CIRCLE
 """Further control points, in shoulder widths from the centre of each."""
 
@@ -32,12 +34,12 @@ def pose_body(layers: BodyLayers, points: Points, box: Box) -> Guidance:
     canvas = np.dstack([layers.background[box.slices], np.full((box.height, box.width), NEUTRAL, np.float32)])
     for bones, leg in zip(layers.legs, LEGS_AND_TOES, strict=True):
         for n, bone in enumerate(bones):
-            bone.draw(canvas, box, points[leg[n : n + 2]], scale)
+            bone.draw(canvas, box, points[leg[n : n + 2]], scale, fades_in=False)
     trunk = sample_at(layers.trunk, places, cv2.INTER_CUBIC)
     geometry.paint(canvas[..., :4], box, box, trunk, sample_at(layers.trunk_opacity, places))
     for n in (0, 1):  # the forearms are in front of both upper arms
         for bones, arm in zip(layers.arms, ARMS, strict=True):
-            bones[n].draw(canvas, box, points[arm[n : n + 2]], scale)
+            bones[n].draw(canvas, box, points[arm[n : n + 2]], scale, fades_in=n == 0)
     for hand in reversed(layers.hands):
         hand.draw(canvas, box, points, scale, layers.skin)
     return round_to_uint8(canvas)
@@ -62,8 +64,8 @@ def _head_points(layers: BodyLayers, points: Points, scale: float) -> tuple[Poin
     """Returns control points of the reference's head, and their new places. Without a face, the head is rigid."""
     own = layers.points
     if has_all(own[FACE]) and has_all(points[FACE]):
-        centre = points[FACE].mean()  # landmarks shrink when a head turns away, but the head does not
-        resized = (points[FACE] - centre) * scale / (abs(geometry.rotation_and_scale(own[FACE], points[FACE])) or 1)
+        centre, size = points[FACE].mean(), abs(geometry.rotation_and_scale(own[FACE], points[FACE])) or 1
+        resized = (points[FACE] - centre) * np.clip(size, *np.multiply(scale, HEAD_SCALES)) / size
         return face.control_points(own[FACE], centre + resized, hair_motion=1.0)
     if not (seen := [n for n in HEAD if has_all(own[n] + points[n])]):
         return np.empty(0, complex), np.empty(0, complex)

@@ -99,11 +99,13 @@ class Bone:
         places = np.dstack([self.margin + local.imag, rows + beyond]).astype(np.float32)
         return sample_at(self.colours, places, cv2.INTER_CUBIC), distance * np.float32(scale), local.real
 
-    def draw(self, canvas: np.ndarray, box: Box, joints: Points, scale: float) -> None:
-        """Paints the bone. Its start blends into what is already there."""
+    def draw(self, canvas: np.ndarray, box: Box, joints: Points, scale: float, *, fades_in: bool) -> None:
+        """Paints the bone. With `fades_in`, its start blends into the trunk."""
         if part := part_around(joints, self.margin * scale, box):
             colours, distance, along = self.drawn(joints, scale, part)
-            opacity = (0.5 - distance / 1.5).clip(0, 1) * (0.5 + along / self.first_radius).clip(0, 1)
+            opacity = (0.5 - distance / 1.5).clip(0, 1)
+            if fades_in:
+                opacity *= (0.5 + along / self.first_radius).clip(0, 1)
             paint(canvas[..., :4], box, part, np.dstack([colours, np.full_like(opacity, COVERAGE)]), opacity)
 
 

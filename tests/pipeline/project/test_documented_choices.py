@@ -57,6 +57,8 @@ FIGURES = {
         "4400f151",
     ),
     ("Reference frames", "edges, 480p"): (write_video, LARGE, "--task edges --resolution 480p --reference", "e8a540ea"),
+    ("Photographs", "poses"): (write_video, LARGE, "--task person --reference", "ba4593ea"),
+    ("Photographs", "faces"): (write_video, LARGE, "--task face --reference", "f82c28e3"),
     ("High resolution", "poses"): (write_video, LARGE, "--task person --resolution 480p", "577cb4cb"),
     ("High resolution", "denoising"): (pairs(np.copy), LARGE, PAIRS, "49d6c0ed"),
     ("High resolution", "upscaling"): (pairs(lambda frames: frames[:, 2::4, 2::4]), LARGE, PAIRS, "bceabf81"),
