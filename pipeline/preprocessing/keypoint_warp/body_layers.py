@@ -13,7 +13,7 @@ from pipeline.preprocessing.conditions.reference import NEUTRAL
 from pipeline.preprocessing.keypoint_warp import geometry, hands
 from pipeline.preprocessing.keypoint_warp.geometry import Colour, Layer, Points, as_xy, hull, is_same_colour, polygon
 from pipeline.preprocessing.keypoint_warp.keypoints import ARMS, HANDS, HEAD, LEGS, LEGS_AND_TOES, body_size, has_all
-from pipeline.preprocessing.keypoint_warp.limbs import Bone
+from pipeline.preprocessing.keypoint_warp.limbs import BoneStrip
 from pipeline.preprocessing.keypoint_warp.outline import find_outline
 from pipeline.vision.boxes import Box
 from pipeline.vision.inpainting import smooth_fill, textured_fill
@@ -107,17 +107,17 @@ class BodyLayers:
             cv2.polylines(area, [ends], False, 1, self._pixels(2 * ARM_RADII[1]))
         return area > 0
 
-    def _cut_out(self, joints: Points, radii: tuple[float, ...], hidden: list[Area]) -> list[Bone]:
+    def _cut_out(self, joints: Points, radii: tuple[float, ...], hidden: list[Area]) -> list[BoneStrip]:
         """Returns the bones of a limb, up to the first missing joint. `hidden`: what covers each of them."""
-        bones: list[Bone] = []
+        bones: list[BoneStrip] = []
         for n in range(np.isfinite(joints).cumprod().sum() - 1):
             size = max(self.size, bones[-1].last_radius / radii[n]) if bones else self.size  # a thick limb stays thick
             usual = radii[n] * size, radii[n + 1] * size
             fallback = bones[-1].last_colour if bones else self.skin
-            bones.append(Bone.cut_out(self._colours, joints[n : n + 2], usual, self._person, hidden[n], fallback))
+            bones.append(BoneStrip.cut_out(self._colours, joints[n : n + 2], usual, self._person, hidden[n], fallback))
         return bones
 
-    def _arm_areas(self, arms: list[list[Bone]]) -> tuple[Area, Area]:
+    def _arm_areas(self, arms: list[list[BoneStrip]]) -> tuple[Area, Area]:
         """Returns what the arms cover below the shoulders, and what has the forearms' colour beside them.
 
         In front of the trunk, an arm has no outline, so it may be thicker than its bones.
@@ -200,7 +200,7 @@ def _has_tint(colours: np.ndarray, skin: Colour) -> np.ndarray:
     return np.asarray(colours @ tint > SKIN_TINT * (tint @ tint))
 
 
-def _with_stand_ins(bones: list[Bone], others: list[Bone]) -> list[Bone]:
+def _with_stand_ins(bones: list[BoneStrip], others: list[BoneStrip]) -> list[BoneStrip]:
     """Replaces hidden bones by those of the other side."""
     return [other if other.is_visible and not own.is_visible else own for own, other in zip(bones, others, strict=True)]
 

@@ -36,7 +36,7 @@ COVERAGE = 128
 
 
 @dataclass(frozen=True)
-class Bone:
+class BoneStrip:
     colours: Colours
     """The strip. Its rows run from the start of the bone to its end, with `margin` rows before and after."""
     sides: Float32[np.ndarray, "2 rows"]
@@ -48,7 +48,7 @@ class Bone:
     @classmethod
     def cut_out(
         cls, rgb: Colours, joints: Points, radii: tuple[float, float], person: Area, hidden: Area, fallback: Colour
-    ) -> "Bone":
+    ) -> "BoneStrip":
         """Takes the bone between two joints. `radii`: the usual ones at the joints."""
         start, end = joints
         length, margin = max(1, round(abs(end - start))), round(THICKNESSES[1] * max(radii)) + 3
