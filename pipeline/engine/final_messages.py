@@ -50,12 +50,12 @@ def show_result(targets: list[Target], all_params: Params) -> None:
 
 
 def _show_main_scores(dataset: str, *, is_custom: bool) -> None:
-    """Prints the main scores of the model beside those of a baseline."""
+    """Prints the main scores of the model beside those of a baseline. A reference has two: warped and frozen."""
     file = paths.stage(dataset, "evaluate") / "metrics.json"
     if not file.is_file():  # as after a `dvc pull` of the report alone
         return
     scores = json.loads(file.read_text())
-    methods = [*metrics.method_labels(scores, is_custom=is_custom).items()][:2]
+    methods = [*metrics.method_labels(scores, is_custom=is_custom).items()][: 2 + (metrics.WARPED_REFERENCE in scores)]
     main = [metric for metric in metrics.METRICS if metric.is_main or metric.when == "if asked"]
     title = f"Scores on {with_unit(scores['test']['frames'], 'test frame')} (arrows point to the better values):"
     lines = as_lines([label for _, label in methods], score_rows([scores[key] for key, _ in methods], main))

@@ -19,6 +19,9 @@ from pipeline.preprocessing.keypoint_warp.geometry import Points
 from pipeline.runtime.progress import notice, transient_bars
 from pipeline.vision import face_tracking
 
+MAX_UPSCALING = 2.5
+"""A smaller photograph gets a warning."""
+
 
 @dataclass(frozen=True)
 class Photograph:
@@ -36,13 +39,16 @@ class Photograph:
             _require_one(len(faces), name, "face", "faces")
             (box,) = crop_boxes({0: faces[0]}, range(1), None, crop.enlarge, height, width)
             rgb, size = rgb[box.slices], (preprocessing.width, preprocessing.height)
-        rgb = fit_picture(rgb, *size)
+        own_height, rgb = len(rgb), fit_picture(rgb, *size)
         with arrays.temporary_folder() as folder, transient_bars():
             video_maps.write_frames([(rgb, False)], folder)
             points = _find_points(folder, name, preprocessing, device)
+        if tracks.is_body(points) and not tracks.is_usable(points):
+            raise InputError(f"{name}: both shoulders must be visible: use a wider shot, or a model of faces")
         if not tracks.is_usable(points):
-            missing = "both shoulders" if tracks.is_body(points) else "the landmarks of the face"
-            raise InputError(f"{name}: {missing} must be visible: use a sharp photograph, taken from the front")
+            raise InputError(f"{name}: the face is not clear enough: use a sharp photograph, taken from the front")
+        if (factor := len(rgb) / own_height) > MAX_UPSCALING:
+            notice(f"warning: {name} is upscaled {factor:.0f} times, so the result will be blurred: use a larger image")
         if tracks.is_body(points) and _has_hand_in_front(points):
             notice(f"warning: {name}: a hand covers the body, so that part is guessed: keep the arms beside the body")
         return cls(rgb, points)

@@ -85,9 +85,8 @@ class KeypointWindows(Windows):
     def _read(self, excerpt: Excerpt, step: TrainingStep) -> Window:
         window = super()._read(excerpt, step)
         if step.sequence_frames == 1 and excerpt.reference is not None and not self.p.generator.kind.runs_user_code:
-            window["real"] = torch.from_numpy(aligned_target(window["real"][0].numpy(), window[GUIDANCE][0].numpy()))[
-                None
-            ]
+            target = aligned_target(window["real"][0].numpy(), window[GUIDANCE][0].numpy())
+            window["real"] = torch.from_numpy(target)[None]
         return window
 
     def _flow(self, excerpt: Excerpt, step: TrainingStep, strides: Sequence[int]) -> Window:

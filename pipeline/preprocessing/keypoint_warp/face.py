@@ -31,8 +31,10 @@ EYE_OUTLINES = ([36, 37, 38, 39], [36, 41, 40, 39]), ([42, 43, 44, 45], [42, 47,
 LIPS = [60, 61, 62, 63, 64], [60, 67, 66, 65, 64]
 """The upper and the lower edge of each opening, from left to right in the image."""
 OTHERS = [*range(36), *range(48, 60)]
+"""The landmarks that are not on an opening."""
 BROWS = [18, 19, 20, 23, 24, 25]
 EDGE_POINTS = 7
+"""The number of control points on each edge of an opening."""
 
 HAIR = 0.85 * np.exp(1j * np.linspace(-1.6, 1.6, 9))
 """Points around the hair, from the one between the eyes, in units of the vector from the chin to it."""

@@ -28,14 +28,17 @@ from pipeline.vision.warping import sample_at
 
 PALM = [0, 1, 2, 5, 9, 13, 17]
 WRIST_RADIUS, FINGER_RADIUS = 0.07, 0.027
+"""In shoulder widths, as all lengths here."""
 MARGIN = 0.1
-"""In shoulder widths. A hand reaches at most this far beyond its keypoints."""
+"""A hand reaches at most this far beyond its keypoints."""
 RESTING = 0.1, 0.13
 """The drawn hand replaces the real one while elbow or fingers move this far from their places relative to the wrist."""
+MIN_AREA = 0.015
+"""If the reference shows less of a hand, it is always drawn."""
 RIM_SHADE, TOP_LIGHT = 0.25, 0.16
 """A finger is this much darker at its edge than in its middle, and this much brighter on its upper side."""
 FIST = np.array([0, *(length + 1j * side for side in np.linspace(0.08, -0.08, 5) for length in (0.15, 0.2, 0.25, 0.3))])
-"""The points of a hand that was not detected: along the forearm and across it, in shoulder widths."""
+"""The points of a hand that was not detected: along the forearm and across it."""
 
 
 def hand_points(points: Points, side: int, size: float) -> Points:
@@ -74,7 +77,8 @@ class Hand:
         numbers = np.r_[elbow, HANDS[self.side]]
         changes = np.abs((points[numbers] - points[wrist]) / scale - (self.points[numbers] - self.points[wrist]))
         change = max(changes[0], np.nan_to_num(changes[1:].mean())) / self.size
-        drawn_share = float(np.interp(change, RESTING, (0, 1)))
+        is_visible = self.layer[..., 3].sum() > MIN_AREA * self.size**2
+        drawn_share = float(np.interp(change, RESTING, (0, 1))) if is_visible else 1.0
         below = canvas[part.moved(-box.left, -box.top).slices]
         drawn = below.copy()
         if drawn_share > 0:

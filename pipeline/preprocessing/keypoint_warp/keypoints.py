@@ -21,7 +21,6 @@ LEGS_AND_TOES = [[*leg, foot[0]] for leg, foot in zip(LEGS, FEET, strict=True)]
 HEAD = [NOSE, *EYES, *EARS]
 TRUNK = [*SHOULDERS, *HIPS]
 
-
 MISSING = complex(np.nan, np.nan)
 MIN_SCORE = 0.1
 """A hand or a face with a lower mean score counts as missing, and so does a joint."""
@@ -31,6 +30,8 @@ MAX_GAP = 6
 """In frames. Longer gaps of a limb or a hand are not interpolated, because it has probably left the frame."""
 TRUNK_SMOOTHING, LIMB_SMOOTHING = 2.0, 0.5
 """Standard deviations, in frames."""
+MIN_LEG_LENGTH = 0.9
+"""Relative to the trunk. A standing leg is about 1.5 times as long."""
 EXTENSION = 1.2
 """A missing forearm continues the upper arm, and is this much longer, because it usually leaves the frame."""
 TRUNK_LENGTH, BONE_LENGTH = 1.55, 0.8
@@ -83,6 +84,8 @@ def completed(keypoints: Float32[np.ndarray, "t 137 3"]) -> Poses:
             follow([joint], points[:, parent], MAX_GAP, LIMB_SMOOTHING)
             points[:, joint] = np.where(np.isnan(points[:, joint]), points[:, parent] + guess, points[:, joint])
             guess = EXTENSION * (points[:, joint] - points[:, parent])
+    if not _shows_legs(points):
+        points[:, [joint for _, *joints in LEGS for joint in joints]] = MISSING
     for (hip, knee, ankle), foot in zip(LEGS, FEET, strict=True):
         for parent, joint in ((hip, knee), (knee, ankle), *((ankle, point) for point in foot)):
             follow([joint], points[:, parent], MAX_GAP, LIMB_SMOOTHING)
@@ -91,6 +94,12 @@ def completed(keypoints: Float32[np.ndarray, "t 137 3"]) -> Poses:
         error = np.nan_to_num(points[:, hand.start] - points[:, wrist])  # the hand's own wrist is more exact
         points[:, wrist] += as_complex(smooth_over_time(as_xy(error[:, None]), LIMB_SMOOTHING))[:, 0]
     return points
+
+
+def _shows_legs(points: Poses) -> bool:
+    """Returns whether most frames have a whole leg. If the frame cuts them off, a detector invents short ones."""
+    lengths = np.nan_to_num(np.abs(np.diff(points[:, np.array(LEGS)])).sum(axis=-1)).max(axis=1)
+    return bool(np.median(lengths - MIN_LEG_LENGTH * np.abs(points[:, NECK] - points[:, MIDDLE_OF_HIPS])) > 0)
 
 
 def as_keypoints(points: Poses, shape: tuple[int, ...]) -> Float32[np.ndarray, "t 137 3"]:

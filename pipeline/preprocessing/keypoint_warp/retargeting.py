@@ -6,7 +6,7 @@ Order Motion Model, 2019). If the photograph is a frame of the driver, the keypo
 
 import numpy as np
 
-from pipeline.io.keypoints import FACE, MIDDLE_OF_HIPS, NECK
+from pipeline.io.keypoints import FACE, HIPS, MIDDLE_OF_HIPS, NECK
 from pipeline.preprocessing import eyes
 from pipeline.preprocessing.keypoint_warp.face import LIPS, RIGID
 from pipeline.preprocessing.keypoint_warp.geometry import Points, as_complex, as_xy, carried, rotation_and_scale
@@ -69,6 +69,8 @@ def _body(driver: Track, photograph: Points, width: int) -> Track:
     sideways, x = motion[:, NECK].real, photograph[NECK].real  # a driver who walks must not lead them out of the frame
     room = np.maximum(np.where(sideways < 0, x, width - x) - body_size(photograph), body_size(photograph) / 4)
     motion += (_limited(sideways / room, 1) * room - sideways)[:, None]
+    if np.isnan(driver[:, LEGS[0][-1]]).all():  # such hips are often guessed
+        motion[:, HIPS] = motion[:, [NECK]]
     moved = photograph + np.where(np.isnan(motion), motion[:, [NECK]], motion)
     for limbs, ends in ((ARMS, [np.r_[hand] for hand in HANDS]), (LEGS, np.array(FEET))):
         own, other = (np.abs(np.diff(points[np.array(limbs)])) for points in (photograph, scale * anchor))

@@ -8,7 +8,7 @@ from jaxtyping import Complex
 
 from pipeline.errors import InputError
 from pipeline.io.images.pixels import Picture
-from pipeline.io.keypoints import POINTS, SHOULDERS
+from pipeline.io.keypoints import MIDDLE_OF_HIPS, NECK, POINTS
 from pipeline.preprocessing import eyes, face_sketch, pose_map
 from pipeline.preprocessing.conditions.face import FaceCondition
 from pipeline.preprocessing.conditions.maps import Maps
@@ -33,7 +33,8 @@ def is_body(points: Points) -> bool:
 
 
 def is_usable(points: Points) -> bool:
-    return keypoints.has_all(points[list(SHOULDERS)] if is_body(points) else points)
+    """Returns whether a face has all its landmarks, or a body has a trunk of at least a pixel."""
+    return bool(abs(points[NECK] - points[MIDDLE_OF_HIPS]) >= 1) if is_body(points) else keypoints.has_all(points)
 
 
 def read_track(maps: Maps, frames: Sequence[int]) -> Track:

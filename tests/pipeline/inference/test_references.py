@@ -227,7 +227,7 @@ def test_from_new_to_an_exported_model(project, monkeypatch, capsys):
         paths.PARAMS, {"machine": IN_PROCESS, "datasets": {"mine": {"train": train, "evaluate": {"pairs": 1}}}}
     )
     assert run("mine", "report") == 0
-    assert re.search("vid2vid with reference +warped reference", capsys.readouterr().out)
+    assert re.search("vid2vid with reference +warped reference +copy first frame", capsys.readouterr().out)
     assert "is its reference, and is not scored" in Path("reports/mine/index.html").read_text()
     scores = json.loads((paths.stage("mine", "evaluate") / "metrics.json").read_text())
     assert scores["test"]["frames"] == 11

@@ -58,6 +58,18 @@ def test_a_person_without_shoulders_gives_no_guidance():
     assert not tracks.make_warp(photographed(puppet.pose()), points)(points, WHOLE)[..., 3].any()
 
 
+@pytest.mark.parametrize("seed", range(12))
+def test_wrong_keypoints_change_nothing_far_from_the_person(seed, monkeypatch):
+    random, stored = np.random.default_rng(seed), np.stack([puppet.keypoints(puppet.pose())] * 2)
+    stored[..., :2] *= random.choice([0, 0.01, 0.5])
+    stored[..., :2] += random.normal(0, random.choice([0, 4]), (2, 137, 2))
+    stored[random.random((2, 137)) < 0.2] = 0
+    monkeypatch.setattr(body_layers, "find_outline", lambda rgb, _: np.zeros(rgb.shape[:2], bool))
+    first, second = keypoints.completed(stored)
+    guidance = tracks.make_warp(np.full((*puppet.SHAPE, 3), 128, np.uint8), first, fills_texture=False)(second, WHOLE)
+    assert (guidance[200:, :, :3] == 128).all()
+
+
 def test_a_missing_hand_leaves_the_wrist_in_place():
     person = puppet.pose()
     assert np.allclose(track_of(person)[0, :19], person.points[:19])
@@ -85,6 +97,14 @@ def test_a_driver_of_another_build_is_fitted_to_the_photograph():
     driver[:, 10:12] = keypoints.MISSING  # a hidden leg
     moved = retargeted(driver, own[0], 180)
     assert np.abs(moved - own)[:, [*range(15), *range(25, 93)]].max() < 0.2
+
+
+def test_legs_rest_if_the_frame_cuts_off_those_of_the_driver():
+    stored = np.stack([puppet.keypoints(puppet.pose())] * 9)
+    stored[3:, [10, 11, 13, 14]] = 0
+    stored[:3, 9:15, :2] = 0.5 * stored[:3, 9:15, :2] + (45, 40)  # the detector invents short ones at first
+    (own,) = track_of(puppet.pose())
+    assert np.abs(retargeted(keypoints.completed(stored), own, 180) - own)[:, 8:15].max() < 0.01
 
 
 def test_a_driver_who_walks_away_leaves_the_person_in_the_frame():
