@@ -68,7 +68,7 @@ def train(project: Path, footage: Path, options: str, held_out: str | None) -> t
     if not (project / paths.PARAMS).is_file():
         run(project, "new", str(footage), "--name", NAME, "--quick", *shlex.split(options))
         yaml, file = YAML(typ="safe"), project / paths.PARAMS
-        changes = SETTINGS | (WITHOUT_LABELLER if "street" in options else {})
+        changes: dict[str, Any] = SETTINGS | (WITHOUT_LABELLER if "street" in options else {})
         if "--group-by" in options:
             changes = {"source": {"test_groups": [held_out]}}
         file.write_text(json.dumps(merge(yaml.load(file), {"datasets": {NAME: changes}}), indent=1))

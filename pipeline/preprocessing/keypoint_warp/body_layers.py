@@ -52,8 +52,7 @@ class BodyLayers:
         self.arms = [_with_stand_ins(right, left), _with_stand_ins(left, right)]
         on_arms, like_forearms = self._arm_areas([right, left])
         on_arms |= on_hands
-        is_cut_off = self._person[-1].sum() > 2 * MIN_HALF_WIDTH * self.size  # a detector may then invent legs
-        has_legs = has_all(points[np.ravel(LEGS)]) and not is_cut_off
+        has_legs = has_all(points[np.ravel(LEGS)])
         self.legs = [self._cut_out(points[leg], LEG_RADII, [on_arms] * 3) if has_legs else [] for leg in LEGS_AND_TOES]
 
         is_background = ~grown(self._person | on_hands, self._pixels(MARGIN))

@@ -56,7 +56,8 @@ def carried(points: Points, before: Points, after: Points) -> Points:
 
 def without_noise(change: Points | complex, noise: float) -> np.ndarray:
     """Returns about 0 for a change below the noise, and about the change for one far above it."""
-    return np.asarray(change * abs(change) ** 2 / (abs(change) ** 2 + noise**2))
+    squared = np.abs(change) ** 2
+    return np.asarray(change * squared / (squared + noise**2))
 
 
 def sources(before: Points, after: Points, box: Box) -> Float32[np.ndarray, "h w 2"]:
