@@ -119,8 +119,8 @@ def test_from_new_to_an_exported_model(project, monkeypatch, capsys, task, stage
     options, save = ("--video", "driver.mp4", "--reference", "photo.png"), segments.WorkFolder.save
     with monkeypatch.context() as patch, pytest.raises(ZeroDivisionError):
         patch.setattr(segments.WorkFolder, "save", lambda *a: save(*a) or 1 / (getattr(a[2], "num_frames", 0) - 4))
-        synthesize("resumed", *options)
-    assert np.array_equal(synthesize("resumed", *options), frames)
+        synthesize(task, *options)
+    assert np.array_equal(synthesize(task, *options), frames)
     assert "resuming after frame 4" in capsys.readouterr().err
 
     for wrong, message in (
