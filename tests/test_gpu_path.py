@@ -38,10 +38,9 @@ REFINED = (
     "recipe edges --reference",
     "recipe face",
     "recipe person",
-    "recipe person --reference",
     "large cityscapes-fast segmentation_model segmentation 2 4 synthesize",
 )
-PROCESSES = (WITH_VALUES, ("limits", "small", "recipe", *REFINED), tuple(LARGE))
+PROCESSES = (WITH_VALUES, ("limits", "small", "recipe", "recipe person --reference", *REFINED), tuple(LARGE))
 """Checks share a process, because its imports take ten seconds. See also GROUPS in parts.py."""
 
 
@@ -143,6 +142,15 @@ def test_on_shapes_the_recipe_for_1080p_fits_into_12_gigabytes():
     found = results("recipe")
     assert [one["what"] for one in found] == [
         f"1080p: {part}" for part in ("train 1", "train 2", "train 3", "synthesize", "evaluate")
+    ]
+    assert [one for one in found if one["waits"] or one["problems"] or 1.2 * one["gigabytes"] > 12] == []
+
+
+@pytest.mark.slow
+def test_on_shapes_a_model_of_photographs_fits_into_12_gigabytes():
+    found = results("recipe person --reference")
+    assert [one["what"] for one in found] == [
+        f"1080p: {part}" for part in ("pose", "train 0", "synthesize", "evaluate")
     ]
     assert [one for one in found if one["waits"] or one["problems"] or 1.2 * one["gigabytes"] > 12] == []
 

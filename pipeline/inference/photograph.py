@@ -3,6 +3,8 @@
 from dataclasses import dataclass
 from pathlib import Path
 
+import numpy as np
+
 from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.inference import video_maps
@@ -21,6 +23,8 @@ from pipeline.vision import face_tracking
 
 MAX_UPSCALING = 2.5
 """A smaller photograph gets a warning."""
+MIN_SHOULDER_WIDTH = 0.65
+"""Relative to the width that the trunk's length suggests. A person with narrower shoulders has turned away."""
 
 
 @dataclass(frozen=True)
@@ -49,8 +53,8 @@ class Photograph:
             raise InputError(f"{name}: the face is not clear enough: use a sharp photograph, taken from the front")
         if (factor := len(rgb) / own_height) > MAX_UPSCALING:
             notice(f"warning: {name} is upscaled {factor:.0f} times, so the result will be blurred: use a larger image")
-        if tracks.is_body(points) and _has_hand_in_front(points):
-            notice(f"warning: {name}: a hand covers the body, so that part is guessed: keep the arms beside the body")
+        if tracks.is_body(points) and (problem := pose_problem(points)):
+            notice(f"warning: {name}: {problem}")
         return cls(rgb, points)
 
 
@@ -62,10 +66,15 @@ def _find_points(clip: Path, name: str, preprocessing: Preprocessing, device: st
     return keypoints.completed(people[0].keypoints[None])[0]
 
 
-def _has_hand_in_front(points: Points) -> bool:
+def pose_problem(points: Points) -> str | None:
+    """Returns why a person in this pose will be animated badly, and what to do."""
     left, right = sorted(points[list(SHOULDERS)].real)
-    wrists = points[[wrist for *_, wrist in keypoints.ARMS]]
-    return bool(((left < wrists.real) & (wrists.real < right) & (wrists.imag < points[MIDDLE_OF_HIPS].imag)).any())
+    if right - left < MIN_SHOULDER_WIDTH * keypoints.body_size(points):
+        return "the person is seen from the side, so the body will be distorted: use a photograph taken from the front"
+    hands = points[np.r_[[wrist for *_, wrist in keypoints.ARMS], *keypoints.HANDS]]
+    if ((left < hands.real) & (hands.real < right) & (hands.imag < points[MIDDLE_OF_HIPS].imag)).any():
+        return "a hand covers the body, so that part is guessed: keep the arms beside the body"
+    return None
 
 
 def _require_one(count: int, name: str, singular: str, plural: str) -> None:

@@ -14,8 +14,8 @@ from pipeline.params.metrics import METRICS, Metric, format_score
 
 WIDTH = 100
 """Of a table in the terminal, in characters."""
-SHORTEST_CELL = 28
-"""Cells of this many characters, such as intervals, are never shortened."""
+SHORTEST_CELL = 32
+"""Cells of this many characters, such as intervals and the labels of methods, are never shortened."""
 MAX_DECIMALS = 7
 """Limits the decimals that one very small value adds to its row."""
 LATEX_COLUMNS = 3

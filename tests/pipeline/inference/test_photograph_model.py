@@ -15,14 +15,17 @@ from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.errors import InputError
 from pipeline.inference import segments
+from pipeline.inference.photograph import pose_problem
 from pipeline.inference.references import GUIDANCE
 from pipeline.io import arrays, video
 from pipeline.io.split_table import read_index
 from pipeline.params.file import load
 from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.preprocessing.keypoint_warp.keypoints import completed
 from pipeline.training.keypoint_windows import KeypointWindows, aligned_target
 from pipeline.vision import visualize
 from tests.conftest import IN_PROCESS, change_params
+from tests.support import puppet
 from tests.support.textured_pan import textured_pan
 
 PERSON = cv2.resize(data.astronaut()[:400, :440], (264, 240), interpolation=cv2.INTER_AREA)
@@ -49,6 +52,15 @@ def test_a_target_is_aligned_to_the_guidance():
     guidance = np.dstack([warped, np.full((*warped.shape[:2], 2), (255, 128), np.uint8)])
     errors = [np.abs(rgb.astype(int) - warped)[8:-8, 8:-8].mean() for rgb in (aligned_target(real, guidance), real)]
     assert errors[0] < errors[1] / 10
+
+
+def test_a_pose_that_cannot_be_animated_well_is_named():
+    def problem(person, width=1.0):
+        return pose_problem(completed((puppet.keypoints(person) * np.float32([width, 1, 1]))[None])[0])
+
+    assert problem(puppet.pose()) is None
+    assert "from the side" in problem(puppet.pose(), width=0.4)
+    assert "a hand covers the body" in problem(puppet.pose(arm=-0.6))
 
 
 @pytest.mark.parametrize(
