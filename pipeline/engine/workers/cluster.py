@@ -8,6 +8,7 @@ import logging
 import multiprocessing
 import os
 import socket
+import threading
 import time
 from collections.abc import Callable, Generator, Iterator
 from contextlib import ExitStack, contextmanager, suppress
@@ -16,7 +17,6 @@ from functools import partial
 from pathlib import Path
 from queue import SimpleQueue
 from tempfile import NamedTemporaryFile
-from threading import Timer, local
 from typing import Any
 
 import dask
@@ -120,16 +120,30 @@ def _client(num_workers: int) -> Iterator[Any]:
         if not client.nthreads():
             notice(f"waiting for a worker to join the Dask scheduler at {address}")
         yield client
+        if not address:
+            client.run(_IdleTimer.fire_all)  # else Dask waits four seconds for these processes, and then kills them
 
 
-class _ThreadWorker(local):
+class _IdleTimer(threading.Timer):
+    """Ends the process of a thread that gets no further job."""
+
+    @classmethod
+    def fire_all(cls) -> None:
+        for timer in threading.enumerate():
+            if isinstance(timer, cls):
+                timer.cancel()
+                timer.join()
+                timer.function()
+
+
+class _ThreadWorker(threading.local):
     """The process of one thread of a Dask worker."""
 
     def __init__(self) -> None:
         self.claim = ExitStack()
         self.run: ClusterRun | None = None
         self.key = ""
-        self.closing: Timer | None = None
+        self.closing: _IdleTimer | None = None
         self.worker: Worker
         self.retries: pool.Retries
 
@@ -154,7 +168,7 @@ class _ThreadWorker(local):
             attempt = partial(self.worker.compute, run.machine.stall_seconds, self._is_cancelled)
             return self.retries.run(attempt, job, partial(dask_worker.log_event, run.marker.name))
         finally:
-            self.closing = Timer(IDLE_SECONDS, self.worker.close)
+            self.closing = _IdleTimer(IDLE_SECONDS, self.worker.close)
             self.closing.start()
 
     def _claim_index(self, job: Job) -> int:
