@@ -20,6 +20,7 @@ import vid2vid
 from flows.run import run
 from pipeline import paths
 from pipeline.commands.export_model import export
+from pipeline.commands.synthesize.request import model_key
 from pipeline.engine import raw_scan
 from pipeline.engine.cache import stage_outputs
 from pipeline.engine.job_kinds import job_kind
@@ -263,6 +264,13 @@ def test_an_exported_reference_model_gives_the_stored_frames():
     )
     model = vid2vid.load(REFERENCE.folder / "exported").with_reference(real[0])
     assert_close(np.array(list(model.translate(real))), stored, "rgb")
+
+
+def test_videos_that_an_earlier_release_synthesized_stay_up_to_date(project):
+    """If a new setting changes this key, add it to LATER_SETTINGS."""
+    open_copy(REFERENCE)
+    key = model_key(vid2vid.load(REFERENCE.name, device="cpu"), None)
+    assert key == "da12e95e29af6d0cf26c782a8cb65ceddac6178ddc8e2525ac4060999738ab76"  # as 0.15.0 computes it
 
 
 def read_arrays(path: Path) -> dict[str, Any]:

@@ -27,6 +27,8 @@ LOGS = (".log", ".out", ".err")
 """The output of the command may be redirected to such a file beside the frames."""
 ADD_STILLS = "for one image per map, add --stills, and name a folder with --out"
 MODEL_FILES = ("*.safetensors", "*.npz", "*generator.json", PREPROCESSING_FILE)
+LATER_SETTINGS = {"pose": ("track_hands", "skip_confirmed"), "edges": ("face_only",)}
+"""They count for the key of a model only if they are true, so that the results of earlier releases stay up to date."""
 
 
 class Result(NamedTuple):
@@ -176,7 +178,12 @@ def model_key(model: Model, clip: str | None) -> str:
     settings = None
     if folder.entry:
         used = {name for name, section in folder.entry if isinstance(section, params.Backend)}
-        settings = folder.entry.model_dump_json(include={*used, "source", "clips", "extra_maps", "synthesize"})
+        included = {*used, "source", "clips", "extra_maps", "synthesize"}
+        unused = {
+            section: {name for name in names if not getattr(getattr(folder.entry, section), name)}
+            for section, names in LATER_SETTINGS.items()
+        }
+        settings = folder.entry.model_dump_json(include=included, exclude=unused)
     return key_of({"files": [*map(file_sha256, files)], "settings": settings, "device": model.device})
 
 
