@@ -230,6 +230,8 @@ def _problems_of_generator(e: Entry) -> Iterator[str]:
         yield "dataset.map_motion is for plain models of edges, depth or labels: set it to false"
     if e.has_keypoint_reference:
         yield from (f"train.generator.reference of a person {problem}" for problem in _problems_of_keypoints(e))
+    elif e.edges.face_only:
+        yield "edges.face_only is for face sketches with train.generator.reference: set it to false"
     is_used = optional_features(e)
     for feature, message in e.train.generator.kind.unsupported.items():
         if is_used[feature]:

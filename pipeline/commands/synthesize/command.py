@@ -49,7 +49,7 @@ def run(**options: Any) -> None:
     inputs = partial(_input_files, model)
     request = replace(request, crf=crf, model_key=model_key(model, request.clip))
     if request.has_folder_output:
-        if request.reference:
+        if request.reference and not isinstance(model, PhotographModel):
             raise InputError("--reference is for one video: name that with --video, and a file with --out")
         return video_folder.run(request, inputs, partial(_synthesize, model))
     request.require_outputs([*inputs([request])])
@@ -78,6 +78,8 @@ def _require_supported(model: Model, request: Request) -> None:
     if request.reference:
         model.with_reference(References())  # raises InputError if the model takes no reference
     elif isinstance(model, PhotographModel):
+        if request.stills:
+            raise InputError(f"--stills: {request.model} animates a photograph: leave it out, and add --reference")
         model.require_photograph()
     model.options(request.seed, request.face, request.whole_frame)
     if not request.video or request.first_frames or request.image_generator:

@@ -103,7 +103,8 @@ def store_whole(
     if not request.maps:
         return _maps_of_clip(model, request.name), ()
     maps = open_map_files(model, request, folder).store_next(folder)
-    _warn_of_unusual_maps(model, maps)
+    if not isinstance(model, PhotographModel):  # it draws the keypoints again, at the size of the photograph
+        _warn_of_unusual_maps(model, maps)
     pictures = track(map(maps.picture, range(len(maps))), "finding cuts", len(maps))
     return maps, np.flatnonzero([*transitions.mark_hard_cuts(pictures, scene_cuts.USUAL_THRESHOLD)]).tolist()
 

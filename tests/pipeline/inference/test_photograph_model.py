@@ -73,6 +73,7 @@ def test_a_pose_that_cannot_be_animated_well_is_named():
         ({"pose": {"people": 2}}, "set pose.people to 1"),
         ({"edges": {"backend": "canny"}}, "remove the other maps"),
         ({"pose": {"backend": None}, "edges": {"backend": "face_sketch"}}, "set edges.face_only to true"),
+        ({"train": {"generator": {"reference": False}}, "edges": {"face_only": True}}, "face_only is for face"),
     ],
 )
 def test_maps_that_cannot_be_fitted_to_a_photograph_are_refused(project, changes, remedy):
@@ -134,6 +135,11 @@ def test_from_new_to_an_exported_model(project, monkeypatch, capsys, task, stage
         synthesize(task, *options)
     assert np.array_equal(synthesize(task, *options), frames)
     assert "resuming after frame 4" in capsys.readouterr().err
+    if task == "face":
+        Path("drivers").mkdir()
+        video.write_mp4(Path("drivers/one.mp4"), swaying(3), "15/1", 0)
+        assert not main(["synthesize", "--model", "shared", "--video", "drivers", "--out", "results", *options[2:]])
+        assert np.shape([*vid2vid.read_video("results/one.mp4")]) == (3, height, width, 3)
 
     for wrong, message in (
         (textured_pan(1)[0], f"no {task} was found"),
