@@ -24,6 +24,8 @@ class Stored:
     name: str
     application: Application | None = None
     last_stage: str = "report"
+    is_recomputed: bool = True
+    """Whether each stage is computed again, and compared. Otherwise, the project has tests of its own."""
 
     @property
     def folder(self) -> Path:
@@ -43,6 +45,8 @@ class Stored:
 
     def comparable_stages(self) -> list[str]:
         """Also returns `synthesize` for edits: its version 2 has only changed strokes, which none of them has."""
+        if not self.is_recomputed:
+            return []
         stages = dict.fromkeys([*self.unchanged_stages(), *["synthesize"] * (self.application == "edit")])
         return [stage for stage in stages if (self, stage) != (STREETS, "segmentation_model")]  # it is not stored
 
@@ -64,6 +68,8 @@ PAIRS, FINE = Stored("0.9.0", "pairs"), Stored("0.9.0", "fine", last_stage="data
 REFINED, UPSCALER = Stored("0.10.0", "edges"), Stored("0.10.0", "upscaler")
 CUSTOM = Stored("0.14.0", "custom", last_stage="synthesize")
 REFERENCE = Stored("0.15.0", "reference", last_stage="synthesize")
+PHOTOGRAPH = Stored("0.16.0", "photograph", last_stage="synthesize", is_recomputed=False)
+RANKS = Stored("0.16.0", "ranks", last_stage="synthesize", is_recomputed=False)
 STORED = [
     STREETS,
     EDIT,
@@ -91,6 +97,8 @@ STORED = [
     Stored("0.12.0", "face", last_stage="train"),
     CUSTOM,
     REFERENCE,
+    PHOTOGRAPH,
+    RANKS,
 ]
 
 
