@@ -71,9 +71,12 @@ def fixed_windows(test_windows: Windows) -> Windows:
 
 
 def test_windows(windows: Windows, test_clips: pd.DataFrame) -> Windows | None:
-    """Returns windows of the test clips, which the networks never learn from, or None if the clips are too short."""
+    """Returns windows of the test clips, which the networks never learn from, or None if the clips are too short.
+
+    Like the training windows, they hold only this process's share of a batch.
+    """
     try:
-        return windows.with_clips(test_clips, windows.p)
+        return windows.with_clips(test_clips, windows.p, is_split=True)
     except InputError:
         return None
 

@@ -156,11 +156,11 @@ class RefinerWindows(Windows):
         super().__init__(*arguments, **named)
         self.base_frames = base_frames
 
-    def with_clips(self, index: pd.DataFrame, p: params.Train) -> Windows:
-        folders = self.clips, self.optical_flow, self.maps
-        return RefinerWindows(
-            *folders, index, p, past_frames=self.past_frames, dataset=self.dataset, base_frames=self.base_frames
-        )
+    def with_clips(self, index: pd.DataFrame, p: params.Train, *, is_split: bool = False) -> Windows:
+        windows = super().with_clips(index, p, is_split=is_split)
+        assert isinstance(windows, RefinerWindows)
+        windows.base_frames = self.base_frames
+        return windows
 
     def _samples(self, excerpt: Excerpt, step: TrainingStep) -> list[Window]:
         assert self.p.refiner

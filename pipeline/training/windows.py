@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
-from typing import ClassVar, TypeVar
+from typing import Any, ClassVar, TypeVar
 
 import numpy as np
 import pandas as pd
@@ -155,11 +155,11 @@ class Windows(Dataset[Window]):
         self.schedule = Schedule(p.phases(), max_frames, p.stop_at)
         self.kind = maps.for_clip(index["clip"].iloc[0]).kind
 
-    def with_clips(self, index: pd.DataFrame, p: params.Train) -> "Windows":
-        """Returns the windows of other clips, for a single process."""
-        return type(self)(
-            self.clips, self.optical_flow, self.maps, index, p, past_frames=self.past_frames, dataset=self.dataset
-        )
+    def with_clips(self, index: pd.DataFrame, p: params.Train, *, is_split: bool = False) -> "Windows":
+        """Returns the windows of other clips. `is_split`: they hold this process's share of a batch, not all of it."""
+        share: dict[str, Any] = {"rank": self.rank, "world_size": self.world_size} if is_split else {}
+        folders = self.clips, self.optical_flow, self.maps
+        return type(self)(*folders, index, p, past_frames=self.past_frames, dataset=self.dataset, **share)
 
     def __getitem__(self, number: int) -> Window:
         step = self.schedule[number]

@@ -12,7 +12,7 @@ from torch.multiprocessing.spawn import ProcessExitedException
 from pipeline import paths
 from tests.support.custom_generators import UNEVEN, write_generator
 from tests.support.processes import wait_for
-from tests.support.tiny_trainings import TINY, Folder, weights
+from tests.support.tiny_trainings import TINY, VALIDATION, Folder, weights
 from tests.support.training_ranks import join, start_two, train_alone, train_in_two
 
 pytestmark = pytest.mark.slow
@@ -95,3 +95,42 @@ def test_two_processes_share_their_weights_and_may_return_other_terms(tmp_path: 
     assert losses["first_loss"].tolist() == losses["second_loss"].tolist() and losses["first_loss"].nunique() == 3
     assert losses["extra_loss"].tolist() == [7] * 3
     assert weights(out)["module.unused"] == 1
+
+
+RECORDING_LOSS = """
+import os, torch
+from models.video_generator import VideoGenerator
+
+def write(name, value):
+    with open(f"{os.path.dirname(__file__)}/{name}{os.environ['RANK']}.txt", "a") as file:
+        print(value, file=file)
+
+def record(module, inputs):
+    if isinstance(module, VideoGenerator):
+        write("trained" if torch.is_grad_enabled() else "measured", len(inputs[0]))
+        if torch.is_grad_enabled():
+            write("weights", sum(x.sum().item() for x in module.parameters()))
+
+def loss(fake, *_):
+    write("random", noise := torch.rand(()).item())
+    return (fake * noise).mean()
+
+def build():
+    torch.nn.modules.module.register_module_forward_pre_hook(record)
+    return loss
+"""
+
+
+def test_each_process_computes_only_its_share_with_its_own_random_numbers_and_the_same_weights(tmp_path: Path) -> None:
+    def recorded(name: str) -> list[str]:
+        return (tmp_path / f"{name}.txt").read_text().split()
+
+    (file := tmp_path / "recording.py").write_text(RECORDING_LOSS)
+    settings = {"losses": {"noise": {"file": str(file), "weight": 1.0}}, "batch_size": 4, "window_frames": 1}
+    settings |= {"generator": TINY["generator"], "earlier_phases": [], "steps": 20, "preview_every": 20}
+    out = train_in_two(Folder(tmp_path), "shares", **settings, validation=VALIDATION | {"every": 20, "frames": 2})
+    assert pd.read_csv(paths.losses(out))["image_auc"].count() == 1
+    assert recorded("trained0") == recorded("trained1") == ["2"] * 20
+    assert recorded("measured0") == ["1", "2", "1", "1"]  # the test loss, the AUCs, and two windows of the validation
+    assert recorded("weights0") == recorded("weights1") and len(set(recorded("weights0"))) == 20
+    assert len({*recorded("random0"), *recorded("random1")}) == 40
