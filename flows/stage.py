@@ -8,8 +8,8 @@ import logging
 import os
 import signal
 import sys
-from collections.abc import Callable
-from contextlib import AbstractContextManager, nullcontext
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from itertools import pairwise
 from threading import Event
 from typing import TYPE_CHECKING
@@ -25,7 +25,7 @@ from pipeline.errors import InputError, one_line, with_unit
 from pipeline.io import outputs
 from pipeline.io.store import WAIT_SECONDS
 from pipeline.params.file import load
-from pipeline.runtime import allocator, log, subprocesses, torchrun
+from pipeline.runtime import allocator, log, subprocesses, torchrun, watchdog
 
 if TYPE_CHECKING:
     from flows.run_display import RunDisplay
@@ -49,7 +49,7 @@ def run_command(stage: str, dataset: str) -> int:
         if torchrun.this_process().rank > 0:  # started by torchrun; only process 0 writes results
             from pipeline.engine import runner
 
-            with torchrun.failing_together(paths.store() / "tmp"):
+            with _ending_together():
                 runner.take_part(stage, dataset)  # computes this process's part of each training batch
             return 0
         if skip_if_unused(stage, dataset):
@@ -84,7 +84,7 @@ def _run_stage(target: Target, abandoned: Callable[[], bool], *, is_under_dvc: b
     try:
         with (
             outputs.clean_up_on_signals(),
-            torchrun.failing_together(paths.store() / "tmp"),
+            _ending_together(),
             _registered(target.dataset),
             stage_locks.using_workspace() if stage_locks.DVC_TMP.parent.is_dir() else nullcontext(),
             stage_locks.file_lock(target.folder, WAIT_SECONDS) if is_under_dvc else nullcontext(),
@@ -106,6 +106,14 @@ def _run_stage(target: Target, abandoned: Callable[[], bool], *, is_under_dvc: b
     if problem:
         log.error(problem)
     return 1
+
+
+@contextmanager
+def _ending_together() -> Iterator[None]:
+    """Under torchrun, ends this process if another one fails, or if the training hangs."""
+    stall_seconds = load(paths.PARAMS).machine.stall_seconds if torchrun.this_process().world_size > 1 else None
+    with torchrun.failing_together(paths.store() / "tmp"), watchdog.watching(stall_seconds, log.error):
+        yield
 
 
 def run_and_report(

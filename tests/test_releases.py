@@ -6,10 +6,11 @@ The others have a README.
 """
 
 import json
+import os
 import shutil
 from pathlib import Path
 from typing import Any
-from unittest.mock import Mock
+from unittest.mock import Mock, patch
 
 import numpy as np
 import pandas as pd
@@ -21,12 +22,13 @@ from flows.run import run
 from pipeline import paths
 from pipeline.commands.export_model import export
 from pipeline.commands.synthesize.request import model_key
+from pipeline.context import StageContext
 from pipeline.engine import raw_scan
 from pipeline.engine.cache import stage_outputs
 from pipeline.engine.job_kinds import job_kind
 from pipeline.engine.plan import Job, plan
 from pipeline.engine.stages import STAGES
-from pipeline.engine.workers import worker
+from pipeline.engine.workers import multi_gpu, worker
 from pipeline.inference import provenance
 from pipeline.io import arrays, captions, manifest
 from pipeline.io.images.pixels import decode_jpeg
@@ -43,7 +45,9 @@ from tests.support.stored_projects import (
     FINE,
     LABELLED,
     PAIRS,
+    PHOTOGRAPH,
     PLACE,
+    RANKS,
     REFERENCE,
     REFINED,
     STORED,
@@ -264,6 +268,32 @@ def test_an_exported_reference_model_gives_the_stored_frames():
     )
     model = vid2vid.load(REFERENCE.folder / "exported").with_reference(real[0])
     assert_close(np.array(list(model.translate(real))), stored, "rgb")
+
+
+@pytest.mark.slow
+def test_two_processes_finish_the_stored_trainings(project):
+    all_params = open_copy(RANKS)
+    shutil.copytree("unfinished", paths.store())
+    shutil.rmtree(paths.stage(RANKS.name, "methods"))
+    method = next(job for job in jobs("methods", RANKS, all_params) if job.name == "pix2pix_hd-0")
+    (training,) = jobs("train", RANKS, all_params)
+    assert set(Store(paths.store()).unfinished()) == {method.key, training.key}
+    for job, stored in ((training, "train"), (method, f"methods/{method.name}")):
+        (out := project / job.stage.name).mkdir()
+        with patch.dict(os.environ):
+            multi_gpu.start_processes(job, stall_seconds=None, context=StageContext(out))
+        new, old = (paths.networks(folder) for folder in (out, RANKS.folder / "data/ranks" / stored))
+        assert_close(*(read_weights(folder / "generator.safetensors") for folder in (new, old)), "weights")
+        losses = [pd.read_csv(paths.losses(folder.parent)) for folder in (new, old)]
+        pd.testing.assert_frame_equal(*(table[:5] for table in losses))  # the saved steps
+
+
+@pytest.mark.slow
+def test_an_exported_model_of_photographs_animates_one():
+    driver = np.array(list(vid2vid.read_video(PHOTOGRAPH.folder / "footage/person/test/b.mp4")))[:2]
+    model = vid2vid.load(PHOTOGRAPH.folder / "exported").with_reference(driver[0])
+    frames = np.array(list(model.translate(driver)))
+    assert np.abs(frames.astype(int) - driver).mean() < np.abs(driver[:, :, ::-1].astype(int) - driver).mean() / 2
 
 
 def test_videos_that_an_earlier_release_synthesized_stay_up_to_date(project):

@@ -4,11 +4,11 @@ import torch
 
 
 def match_memory_layouts(optimizer: torch.optim.Optimizer) -> None:
-    """Gives the optimizer's state the memory layout of the weights. Fused Adam needs that, and does not check it.
+    """Copies the optimizer's state, in the memory layout of the weights. Fused Adam needs that, and does not check it.
 
     Older releases saved another layout.
     """
     for weight, state in optimizer.state.items():
         for name, value in state.items():
-            if isinstance(value, torch.Tensor) and value.shape == weight.shape:
-                state[name] = torch.empty_like(weight).copy_(value)
+            if isinstance(value, torch.Tensor):
+                state[name] = torch.empty_like(weight).copy_(value) if value.shape == weight.shape else value.clone()

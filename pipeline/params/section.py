@@ -69,4 +69,5 @@ class Machine(Section):
     Each loads its own copy. null = no limit besides `workers`."""
     stall_seconds: Count | None = 1800
     """A worker that neither reads nor stores a frame for this long is ended, and its clip is tried once more.
+    A training in several processes is ended if none of them makes progress for this long.
     null = no limit. A single worker is then the stage's own process, in which a debugger works."""

@@ -14,7 +14,7 @@ from contextvars import ContextVar
 from ctypes import c_uint64
 from dataclasses import dataclass
 from functools import cache
-from threading import RLock, Timer
+from threading import Event, RLock, Thread, Timer
 from typing import Any, Generic, TypeVar
 
 from tqdm import tqdm
@@ -33,6 +33,8 @@ LOG_INTERVAL = "V2V_PROGRESS_SECONDS"
 """An environment variable: the seconds before the first such line, and between two of them."""
 LOG_SECONDS = 30.0
 """How often a bar adds such a line to the log of the run."""
+SLOW_WORK_SECONDS = 7200
+"""Enough to compile the largest networks, or to save 7 GB at 1 MB/s."""
 
 heartbeats = c_uint64()
 """A worker process replaces this counter by one that its parent watches."""
@@ -50,6 +52,24 @@ def with_heartbeats(items: Iterable[T]) -> Iterator[T]:
     for item in items:
         heartbeat()
         yield item
+
+
+@contextmanager
+def slow_work() -> Iterator[None]:
+    """Sends heartbeats for a block that cannot, such as one that saves or compiles, for up to SLOW_WORK_SECONDS."""
+    done = Event()
+
+    def send_heartbeats() -> None:
+        for _ in range(SLOW_WORK_SECONDS):
+            heartbeat()
+            if done.wait(1):
+                return
+
+    Thread(target=send_heartbeats, daemon=True).start()
+    try:
+        yield
+    finally:
+        done.set()
 
 
 @cache

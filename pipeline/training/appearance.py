@@ -19,7 +19,7 @@ from pipeline.io import arrays
 from pipeline.preprocessing.conditions.appearance_ids import appearance_classes, appearance_ids
 from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.preprocessing.conditions.tensors import frames_to_tensor
-from pipeline.runtime.progress import track
+from pipeline.runtime.progress import slow_work, track
 
 FRAMES = 4
 """Frames of each clip that the encoder sees."""
@@ -33,6 +33,7 @@ MIN_CLASS_SHARE = 0.002
 """A class that covers less of a frame has no reliable colour."""
 
 
+@slow_work()
 def fit(networks: Path, clips: Path, maps: Maps, index: pd.DataFrame, device: str) -> None:
     """Adds the appearances to the generator in `networks`. `index` lists the clips to use."""
     if encoder := getattr(TrainedGenerator(networks, device).network, "encoder", None):
@@ -80,7 +81,7 @@ def choose_looks(
 
 def _fit_mixtures(encoder: FeatureEncoder, clips: Path, maps: Maps, index: pd.DataFrame) -> dict[str, Any]:
     instances = []
-    for _, clip in index.iterrows():
+    for _, clip in track(index.iterrows(), "encoding appearances", len(index)):
         frames = np.linspace(clip["start"], clip["start"] + clip["num_frames"] - 1, FRAMES).astype(int).tolist()
         rgb = arrays.reading(clips / clip["clip"] / "frames.zip")["rgb"].take(frames)
         instances.append(encode_instances(encoder, rgb, maps.for_clip(clip["clip"]), frames))

@@ -3,6 +3,7 @@
 Each computes its share of every batch on its own device.
 """
 
+import os
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import timedelta
@@ -13,7 +14,11 @@ import torch
 from jaxtyping import Float
 from torch import Tensor, distributed, nn
 
-from pipeline.runtime import torchrun
+from pipeline.errors import InputError, one_line
+from pipeline.runtime import torchrun, watchdog
+
+FIRST_EXCHANGE_VALUES = 2**22
+"""As many as a large gradient has, so that NCCL connects and allocates its buffers as it does for training."""
 
 
 class Devices:
@@ -34,14 +39,30 @@ class Devices:
         self._averages: list[Any] = []
         self._on_cpu: Any = None
         if self.world_size > 1:
-            from accelerate import Accelerator, InitProcessGroupKwargs
+            self._connect()
 
-            # The other processes wait while the first one validates and saves.
-            # That may exceed NCCL's default of 10 minutes.
-            long_timeout = InitProcessGroupKwargs(timeout=timedelta(days=1))
-            self._accelerator = Accelerator(cpu=self.device.type == "cpu", kwargs_handlers=[long_timeout])
-            self.device = self._accelerator.device
-            self._on_cpu = distributed.new_group(backend="gloo", timeout=long_timeout.timeout)
+    def _connect(self) -> None:
+        from accelerate import Accelerator, InitProcessGroupKwargs
+        from accelerate.utils import check_cuda_p2p_ib_support
+
+        if self.device.type == "cuda" and not check_cuda_p2p_ib_support():  # RTX 40xx with a driver below 550
+            os.environ.setdefault("NCCL_P2P_DISABLE", "1")
+            os.environ.setdefault("NCCL_IB_DISABLE", "1")
+        # The other processes wait while the first one validates and saves. That may exceed NCCL's default of
+        # 10 minutes, so the watchdog detects hangs instead.
+        long_timeout = InitProcessGroupKwargs(timeout=timedelta(days=1))
+        self._accelerator = Accelerator(cpu=self.device.type == "cpu", kwargs_handlers=[long_timeout])
+        self.device = self._accelerator.device
+        self._on_cpu = distributed.new_group(backend="gloo", timeout=long_timeout.timeout)
+        distributed.barrier(group=self._on_cpu)
+        with watchdog.first_exchange():
+            try:
+                self.mean(torch.zeros(FIRST_EXCHANGE_VALUES, device=self.device))[0].item()
+            except RuntimeError as error:
+                cause = one_line(str(error).strip().rpartition("\n")[2])  # NCCL names it last
+                raise InputError(
+                    f"the first exchange between the GPUs has failed ({cause}): {watchdog.EXCHANGE_REMEDY}"
+                ) from None
 
     @property
     def is_main(self) -> bool:
@@ -131,8 +152,13 @@ class Devices:
         return {name: self.gather(state[None].to(self.device)).cpu() for name, state in states.items()}
 
     def set_rng_states(self, states: dict[str, Tensor]) -> None:
-        """Restores `rng_states`, which may be those of another device or number of processes."""
-        own = {name: rows[self.rank % len(rows)].clone() for name, rows in states.items()}
+        """Restores `rng_states`, which may be those of another device or number of processes.
+
+        A process that has no row keeps its own random numbers.
+        """
+        if self.rank >= len(states["cpu"]):
+            return
+        own = {name: rows[self.rank].clone() for name, rows in states.items()}
         torch.set_rng_state(own["cpu"])
         if self.device.type == "cuda" and "cuda" in own:
             torch.cuda.set_rng_state(own["cuda"], self.device)

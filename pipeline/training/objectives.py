@@ -16,6 +16,7 @@ from models.losses import shrink_for_perceptual, total
 from models.perceptual import PerceptualNetwork
 from models.video_generator import Generated
 from pipeline import params
+from pipeline.runtime.progress import heartbeat
 from pipeline.training import diagnostics
 from pipeline.training.batch import StepInput, flatten_time
 from pipeline.training.losses import Losses, Terms, generate, loss_components
@@ -129,6 +130,7 @@ class OwnObjective:
             with autocast(p, step_input):
                 terms = generator.loss(batch.maps, batch.real, **batch.extra)
             torch.autograd.backward(scaler.scale(total(terms, dict.fromkeys(terms, 1 / num_batches))))
+            heartbeat()
             for name, term in terms.items():
                 values[name].append(term.detach())
         means = {name: torch.stack(own).mean() for name, own in values.items()}

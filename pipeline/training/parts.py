@@ -12,14 +12,13 @@ from typing import Any
 import pandas as pd
 
 from models.frame_generator import FrameGenerator
-from pipeline import params, paths
+from pipeline import params
 from pipeline.errors import InputError
 from pipeline.inference.generator import save_generator
 from pipeline.io.split_table import read_index
 from pipeline.preprocessing.conditions.maps import MapKind, Maps
-from pipeline.runtime import gpu_checks
-from pipeline.runtime.progress import notice
-from pipeline.training import diagnostics, memory_probe, networks, setup
+from pipeline.runtime.progress import slow_work
+from pipeline.training import diagnostics, networks, setup
 from pipeline.training.batch import Batch, batches
 from pipeline.training.devices import Devices
 from pipeline.training.phase_cache import PhaseCache
@@ -116,6 +115,7 @@ class Training:
         refiner = self.refiner.trainer.result() if self.refiner and step > self.p.generator_steps else None
         return networks.whole_model(self.p, generator, refiner)
 
+    @slow_work()
     def save_model(self, folder: Path, step: int) -> None:
         trainer = self.parts[0].trainer
         save_generator(folder, self.model(step), trainer.arguments, trainer.kind)
@@ -138,21 +138,14 @@ class Training:
 def build(
     p: params.Train,
     data: TrainingData,
-    device: str,
+    devices: Devices,
     work: Path,
     *,
     image: params.TrainImageGenerator | None,
     network: type[FrameGenerator],
     reader: type[Windows],
-    is_trial: bool,
 ) -> Training:
     """Builds the networks and their windows. See `train.run` for the arguments."""
-    devices = Devices(device)
-    if device == "cuda" and p.precision == "bfloat16" and gpu_checks.half_precision() != "bfloat16":
-        notice("warning: this GPU only emulates bfloat16, which needs far more memory: set train.precision to float16")
-    may_need_much_memory = device == "cuda" and reader is Windows and not image and not is_trial
-    if may_need_much_memory and not devices.any(paths.training_state(work).is_file()):
-        memory_probe.require_memory(p, data.training, data.kind, devices, network)
     generator, refiner, base_frames = None, None, None
     if p.generator_steps:
         size, pix2pix_hd = window_size(p, data.training), image.generator if image else None
@@ -171,6 +164,7 @@ def build(
             base_frames = BaseFrames(folder, generator.trainer, data.maps, p.refiner.coarse_side, own_clips, guidance)
         trainer = setup.refiner_trainer(p.refiner_settings(), data.kind, devices)
         refiner = _part(trainer, RefinerWindows, p.refiner_settings(), data, devices, base_frames=base_frames)
+    setup.reseed_custom_losses(p, devices)
     return Training(p, devices, work, generator, refiner)
 
 

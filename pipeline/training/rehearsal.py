@@ -28,8 +28,8 @@ NEVER = 1_000_000_000
 def trial_settings(p: params.Train, clip_frames: int) -> params.Train:
     """Returns settings with which a few chosen steps stand for each phase.
 
-    A phase has its longest sequences from the start. It is long enough for one of them to end at a multiple of EVERY.
-    At such a step, all is due that a training does only now and then.
+    A phase has its longest sequences from the start. It is long enough for one of them to end at a multiple of
+    MEASURE_EVERY. At such a step, all is due that a training does only now and then.
     """
     schedule = Schedule(p.model_copy(update={"refiner": None}).phases(), clip_frames)
     longest = [schedule[end].sequence_frames for end in schedule.ends]
@@ -110,18 +110,22 @@ class Rehearsal:
             states = len(kept_steps) if self.state.cache else 1
             measurement.disk = states * paths.training_state(self.state.work).stat().st_size
 
-    def _cost_of_step(self, phase: int) -> Cost:
-        """Takes the chosen steps of the phase. Then times others, because the first of each shape are slower."""
-        devices = self.state.devices
+    def take_chosen_steps(self, phase: int) -> list[int]:
+        """Takes the steps that stand for the phase, and returns their numbers. At the last one, everything is due."""
         first = [0, *self.training.schedule.ends][phase] + 1
         windows = self.training.part_of(first).windows
         chosen = chosen_steps(windows.schedule, first, windows.p.group_strides)
         self._time_steps(chosen)
+        return chosen
+
+    def _cost_of_step(self, phase: int) -> Cost:
+        """Takes the chosen steps of the phase. Then times others, because the first of each shape are slower."""
+        devices, chosen = self.state.devices, self.take_chosen_steps(phase)
         if devices.device.type == "cuda":  # for each new shape, cuDNN's autotuning takes all memory that is free
             torch.cuda.reset_peak_memory_stats()
             self._time_steps(chosen)
         for count in (min(len(chosen), MEASURE_EVERY - 1), MEASURE_EVERY - 1):
-            cost = self._time_steps(range(first, first + count))
+            cost = self._time_steps(range(chosen[0], chosen[0] + count))
             if devices.any(cost.seconds > SHORTEST_TIMING):
                 break
         return replace(cost, seconds=cost.seconds / count)

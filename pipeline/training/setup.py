@@ -2,6 +2,7 @@
 
 from typing import Any
 
+import numpy as np
 import torch
 from torch import nn
 from torch.amp.grad_scaler import GradScaler
@@ -135,6 +136,12 @@ def _build_trainer(
         average=average,
         kind=maps,
     )
+
+
+def reseed_custom_losses(p: params.Train, devices: Devices) -> None:
+    """Gives each process its own random numbers. Call it after all networks are built, which must start alike."""
+    if p.own_terms() and not devices.is_main:
+        torch.manual_seed(np.random.SeedSequence([p.seed, devices.rank]).generate_state(1).item())
 
 
 def _moving_average(generator: FrameGenerator, decay: float) -> AveragedModel:

@@ -7,7 +7,7 @@ So does one whose later steps have changed: see phase_cache.py.
 import shutil
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
@@ -21,13 +21,16 @@ from pipeline.errors import InputError, exceeds_cuda_index, is_out_of_memory
 from pipeline.inference.generator import update_description
 from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime import gpu_checks, log
+from pipeline.runtime.progress import notice, slow_work
 from pipeline.runtime.stop_signals import delayed_signals
-from pipeline.training import appearance, diagnostics, loop, saved_steps
+from pipeline.training import appearance, diagnostics, loop, memory_probe, saved_steps
 from pipeline.training.batch import start_of_sequence
+from pipeline.training.devices import Devices
 from pipeline.training.monitor import Monitor, monitoring, preview, save_preview
 from pipeline.training.parts import Training, TrainingData, build
-from pipeline.training.phase_cache import PhaseCache
+from pipeline.training.phase_cache import PhaseCache, saved_step
 from pipeline.training.rehearsal import Rehearsal, trial_settings
+from pipeline.training.saved_steps import SavedStep
 from pipeline.training.setup import warn_of_slow_average
 from pipeline.training.training_state import TrainingState
 from pipeline.training.windows import Windows
@@ -56,10 +59,14 @@ def run(
     warn_of_slow_average(p)
     is_trial = context.trial is not None
     settings = trial_settings(p, int(data.training["num_frames"].max())) if is_trial else p
-    training = build(
-        settings, data, context.device, context.work, image=image, network=network, reader=reader, is_trial=is_trial
-    )
-    state = resume(training, context if reader is Windows else replace(context, phases=None))
+    devices = Devices(context.device)
+    if context.device == "cuda" and p.precision == "bfloat16" and gpu_checks.half_precision() != "bfloat16":
+        notice("warning: this GPU only emulates bfloat16, which needs far more memory: set train.precision to float16")
+    start = restore(settings, devices, context if reader is Windows else replace(context, phases=None))
+    if context.device == "cuda" and reader is Windows and not image and not is_trial:
+        memory_probe.require_memory(p, data.training, data.kind, devices, network, done=start.step)
+    training = build(settings, data, devices, context.work, image=image, network=network, reader=reader)
+    state = resume(training, start, context.title)
     with _explain_too_large(p, context.device), training.temporary_files():
         if is_trial:
             _rehearse(training, state, p, context)
@@ -70,24 +77,43 @@ def run(
     return training.parts[0].windows
 
 
-def resume(training: Training, context: TrainingContext) -> TrainingState:
-    """Loads the latest saved state that these settings lead to, if there is one."""
-    p, devices, work = training.p, training.devices, training.work
+@dataclass(frozen=True)
+class StartingPoint:
+    """Where a training resumes. Only the main process has a `cache` or a `checkpoint`."""
+
+    step: int
+    """The number of finished steps."""
+    cache: PhaseCache | None
+    checkpoint: SavedStep | None
+    """The generator of the step `stop_at`, from a training that has gone further."""
+
+
+def restore(p: params.Train, devices: Devices, context: TrainingContext) -> StartingPoint:
+    """Puts the latest saved state that these settings lead to into the work folder, if there is one."""
     device = devices.device.type
     machine = {"device": device, "threads": torch.get_num_threads() if device == "cpu" else None}
     cache = PhaseCache(context.phases, p, machine) if context.phases and devices.is_main else None
     checkpoint = None
     if devices.is_main:
-        checkpoint = saved_steps.restore(work, p, cache, unstopped=context.unstopped, stage=context.title)
-    devices.wait()
-    state = training.new_state(cache)
+        with slow_work():
+            checkpoint = saved_steps.restore(context.work, p, cache, unstopped=context.unstopped, stage=context.title)
+    is_finished = devices.any(checkpoint is not None)  # this also waits for the main process
+    step = p.last_step if is_finished else saved_step(context.work)
+    steps = devices.gather(torch.tensor([step], device=devices.device)).tolist()
+    if len(set(steps)) > 1:
+        raise InputError(f"processes resume from different steps ({steps}): all need access to {context.work}")
+    return StartingPoint(step, cache, checkpoint)
+
+
+def resume(training: Training, start: StartingPoint, stage: str) -> TrainingState:
+    """Loads what `restore` has found."""
+    state = training.new_state(start.cache)
     state.resume()
-    if p.initial_weights and not state.step and devices.is_main:
-        log.say(f"{context.title}: starts from {p.initial_weights}")
-    if devices.any(checkpoint is not None):  # no step follows, so the other networks and the optimizers do not matter
-        state.step = p.last_step
-    if checkpoint:
-        state.take_checkpoint(checkpoint, training.model(state.step))
+    if training.p.initial_weights and not state.step and training.devices.is_main:
+        log.say(f"{stage}: starts from {training.p.initial_weights}")
+    state.step = start.step  # no step follows a checkpoint, so the other networks and the optimizers do not matter
+    if start.checkpoint:
+        state.take_checkpoint(start.checkpoint, training.model(state.step))
     return state
 
 
@@ -130,6 +156,7 @@ def save(training: Training, state: TrainingState, data: TrainingData, out: Path
     training.devices.wait()
 
 
+@slow_work()
 def _write_result(training: Training, state: TrainingState, out: Path, *, is_early: bool) -> None:
     p = training.p
     training.save_model(paths.networks(out), state.step)

@@ -11,10 +11,10 @@ from safetensors.torch import load_file
 
 from models.video_generator import State
 from pipeline import paths
-from pipeline.errors import InputError
 from pipeline.io.outputs import link_or_copy
 from pipeline.io.torch_files import read_state, save_state
 from pipeline.older_releases.checkpoints import match_memory_layouts
+from pipeline.runtime.progress import slow_work
 from pipeline.training.batch import CarriedState
 from pipeline.training.devices import Devices
 from pipeline.training.phase_cache import PhaseCache
@@ -60,10 +60,15 @@ class TrainingState:
     def _begun(self) -> dict[str, Any]:
         return {name: component for name, component in self.stateful.items() if self.step > self.starts.get(name, 0)}
 
+    @slow_work()
     def resume(self) -> None:
-        """Loads the saved state if there is one."""
+        """Loads the saved state if there is one.
+
+        The file is memory-mapped, so the processes of a machine share its pages. All that is kept must be a copy,
+        because the next save replaces the file.
+        """
         if paths.training_state(self.work).is_file():
-            saved = read_training_state(paths.training_state(self.work))
+            saved = read_training_state(paths.training_state(self.work), lazily=True)
             for name in ("step", "recent", "losses", "validation"):
                 setattr(self, name, saved[name])
             for name, component in self._begun().items():
@@ -74,15 +79,10 @@ class TrainingState:
                 self.devices.set_rng_states(saved["rng"])
             if saved["carried"]:  # the whole batch, of which each process takes its share
                 frames, *past = (
-                    x.chunk(self.devices.world_size)[self.devices.rank].to(self.devices.device)
+                    x.chunk(self.devices.world_size)[self.devices.rank].to(self.devices.device, copy=True)
                     for x in saved["carried"]
                 )
                 self.carried = CarriedState(State(tuple(past) or None), frames)
-        steps = self.devices.gather(torch.tensor([self.step], device=self.devices.device))
-        if len(set(steps.tolist())) > 1:
-            raise InputError(
-                f"processes resume from different steps ({steps.tolist()}): all need access to {self.work}"
-            )
 
     def take_checkpoint(self, saved: SavedStep, generator: torch.nn.Module) -> None:
         """Loads the generator of the present step, and the logs up to it, from a training that has gone further.
@@ -117,15 +117,19 @@ class TrainingState:
             carried = [self.devices.gather(x) for x in (self.carried.frames, *(self.carried.state.past or ()))]
         rng = {"rng": self.devices.rng_states()} if self.saves_rng else {}
         if self.devices.is_main:
-            saved = {name: getattr(self, name) for name in ("step", "recent", "losses", "validation")}
-            state_dicts = {name: component.state_dict() for name, component in self._begun().items()}
-            if state_dicts.keys() & self.starts:
-                finished = {name: state_dicts.pop(name) for name in self.stateful if name not in self.starts}
-                if finished and not (self.work / FINISHED).is_file():
-                    save_state(self.work / FINISHED, finished)
-            save_state(paths.training_state(self.work), {**saved, **rng, "parts": state_dicts, "carried": carried})
-            if self.cache:
-                self.cache.keep(self.work, self.step)
+            self._write({**rng, "carried": carried})
+
+    @slow_work()
+    def _write(self, gathered: dict[str, Any]) -> None:
+        saved = {name: getattr(self, name) for name in ("step", "recent", "losses", "validation")}
+        state_dicts = {name: component.state_dict() for name, component in self._begun().items()}
+        if state_dicts.keys() & self.starts:
+            finished = {name: state_dicts.pop(name) for name in self.stateful if name not in self.starts}
+            if finished and not (self.work / FINISHED).is_file():
+                save_state(self.work / FINISHED, finished)
+        save_state(paths.training_state(self.work), {**saved, **gathered, "parts": state_dicts})
+        if self.cache:
+            self.cache.keep(self.work, self.step)
 
     def log(self, step: int, terms: Row, every: int) -> None:
         """Adds the terms of a step. Every `every` steps, their means become a row of losses.csv."""

@@ -10,10 +10,12 @@ from pathlib import Path
 import psutil
 import pytest
 
+from pipeline.training.phase_cache import saved_step
 from tests.conftest import change_params
 from tests.flows.tiny_project import DATASET, Project
 from tests.support.clone import free_port
 from tests.support.processes import assert_ended, wait_for
+from tests.support.stored_projects import RANKS
 
 pytestmark = pytest.mark.slow
 
@@ -106,3 +108,52 @@ def test_a_process_names_the_failure_of_another(tmp_path: Path) -> None:
     ]
     _, waiting = (subprocess.run(command, env=own, capture_output=True, text=True, timeout=60) for own in variables)
     assert waiting.returncode and "process 0 has failed: " in waiting.stderr and "division by zero" in waiting.stderr
+
+
+SLOW_THEN_FROZEN = """
+import itertools, os, signal, subprocess, time, torch
+from pathlib import Path
+from pipeline.runtime import watchdog
+
+def slow_compiler(graph, _inputs):
+    time.sleep(4)
+    return graph
+
+def build():
+    steps, is_second = itertools.count(1), os.environ.get("RANK") == "1"
+
+    def loss(fake, *_):
+        step = next(steps)
+        if step == 1 and is_second:
+            torch.compile(lambda x: x + 1, backend=lambda graph, _: graph)(torch.ones(1))  # for the imports
+        if step == 2:
+            watchdog._watchdog.stall_seconds //= 100  # only now, because a busy machine starts slowly
+        if step == 2 and is_second:
+            torch.compile(lambda x: x * 2, backend=slow_compiler)(torch.ones(1))
+        if step == 3:  # the whole run is suspended
+            subprocess.Popen(f"sleep 4; kill -CONT {os.getpid()}", shell=True)
+            os.kill(os.getpid(), signal.SIGSTOP)
+        if step == 5 and is_second:
+            Path("frozen").write_text(str(os.getpid()))
+            os.kill(os.getpid(), signal.SIGSTOP)
+        return fake.mean()
+
+    return loss
+"""
+
+
+def test_only_a_frozen_process_ends_a_training_and_the_saved_state_is_kept(tmp_path: Path) -> None:
+    project = Project(shutil.copytree(RANKS.folder, tmp_path / "project"))
+    (project.root / "frozen.py").write_text(SLOW_THEN_FROZEN)
+    train = {"losses": {"frozen": {"file": "frozen.py", "weight": 1.0}}, "save_every": 2}
+    changes = {"machine": {"stall_seconds": 300}, "datasets": {"ranks": {"train": train}}}
+    change_params(project.root / "params.yaml", changes)
+    with (log := project.root / "printed.txt").open("w") as output:
+        stage = project.start("flows.stage", "train", "--dataset", "ranks", output=output)
+    wait_for(lambda: " waits in " in log.read_text() or stage.poll() is not None)
+    assert (project.root / "frozen").is_file(), log.read_text()
+    wait_for(lambda: any(project.root.glob(".store/**/error.txt")))
+    os.kill(int((project.root / "frozen").read_text()), signal.SIGKILL)  # torchrun would do so after a minute
+    assert stage.wait() == 1
+    assert "no process of the training has made progress for 3 s" in log.read_text()
+    assert [saved_step(work) for work in project.root.glob(".store/work/*")] == [4]

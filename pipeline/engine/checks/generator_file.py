@@ -69,7 +69,7 @@ def _check_reproducibly(p: params.Train, kind: MapKind | None, size: tuple[int, 
     import torch  # it takes seconds
 
     device = m.device if torch.cuda.is_available() else "cpu"
-    if device == "cpu" and (m.device == "cuda" or p.precision == "float16"):  # the settings are for another machine
+    if device == "cpu":  # it has no float16, and may be very slow in bfloat16
         p = p.model_copy(update={"precision": "float32"})
     determinism.make_reproducible(device, m.threads)
     return check(p, kind, size, device)

@@ -103,7 +103,7 @@ def _compute(
 def start(jobs: list[Job], machine: params.Machine, observer: Observer) -> Generator[Outcome, None, None]:
     """Hands the jobs to Dask or to the local pool, and yields the outcomes in the order in which the jobs end."""
     if jobs[0].processes > 1:
-        jobs = [multi_gpu.wrap_in_torchrun(job) for job in jobs]
+        jobs = [multi_gpu.wrap_in_torchrun(job, machine.stall_seconds) for job in jobs]
     process = torchrun.this_process()
     stays_here = jobs[0].key_fields or jobs[0].processes > 1 or process.world_size > 1
     if machine.task_runner == "dask" and not stays_here:

@@ -28,7 +28,7 @@ from pipeline.preprocessing.conditions.edges import EdgeCondition
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.project.generator_choice import literal_options
 from pipeline.runtime import user_code
-from tests.conftest import IN_PROCESS, change_params
+from tests.conftest import IN_PROCESS, REPOSITORY, change_params
 from tests.support.custom_generators import CLONED, write_cloned, write_generator
 from tests.support.documents import custom_code
 from tests.support.dry_runs import dry, outdated  # noqa: F401
@@ -320,3 +320,11 @@ def test_from_new_to_the_tables_and_an_exported_model(project, dry, monkeypatch,
     changed = outdated(dry("mine", "tables"))
     assert changed.keys() == {"train", "methods", "tables"}
     assert "repo/util/config.py" in changed["train"][1] and changed["methods"][0].startswith("1 of 2")
+
+
+def test_a_cpu_checks_a_generator_in_float32(monkeypatch):
+    all_params = load(REPOSITORY / "params.yaml")
+    p = all_params.entry("smoke").train.model_copy(update={"precision": "bfloat16"})
+    monkeypatch.setattr(generator_file.determinism, "make_reproducible", lambda *_: None)
+    monkeypatch.setattr(generator_file, "check", lambda p, _kind, _size, device: [device, p.precision])
+    assert generator_file._check_reproducibly(p, None, (40, 24), all_params.machine) == ["cpu", "float32"]

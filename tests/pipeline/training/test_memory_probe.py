@@ -1,8 +1,12 @@
+from functools import partial
+
 import pytest
 import torch
 
 from models.baselines.covst import Covst
 from models.video_generator import VideoGenerator
+from pipeline import paths
+from pipeline.context import TrainingContext
 from pipeline.errors import InputError
 from pipeline.training import memory_probe
 from pipeline.training.devices import Devices
@@ -108,3 +112,30 @@ def test_a_loss_that_fails_on_blank_frames_is_told_why(folder, tmp_path):
     p = section(losses={"bright": {"file": str(file), "weight": 1.0}})
     with pytest.raises(InputError, match=r"bright.py, line 2: .* frames and maps are blank"):
         memory_probe.require_memory(p, folder.index, folder.kind, Devices("cpu"), VideoGenerator)
+
+
+@pytest.mark.parametrize(
+    ("done", "stop_at", "expected"), [(0, None, [0, 1, 2]), (3, None, [1, 2]), (4, 5, [1]), (4, 4, []), (9, None, [])]
+)
+def test_only_phases_with_remaining_steps_are_probed(done, stop_at, expected, monkeypatch):
+    monkeypatch.setattr("gc.collect", lambda: None)
+    probed, p = [], section(**PHASES, stop_at=stop_at)  # the phases end with the steps 3, 5 and 9
+    memory_probe.refuse_too_large(p, lambda _, phase: probed.append(phase), Devices("cpu"), done)
+    assert probed == expected
+
+
+@pytest.mark.slow
+def test_a_resumed_training_is_refused_if_the_aucs_of_a_later_phase_do_not_fit(folder, monkeypatch):
+    folder.train("probed", **PHASES, batch_size=2, stop_at=4)
+    saved = paths.training_state(folder.work("probed")).read_bytes()
+
+    def aucs(_trainer, step_input, _p):
+        if step_input.step.number > 5 and len(step_input.batch.real) > 1:
+            raise torch.OutOfMemoryError
+
+    monkeypatch.setattr(Trainer, "aucs", aucs)
+    monkeypatch.setattr("pipeline.training.train.Devices", lambda _: Devices("cpu"))
+    monkeypatch.setattr("tests.support.tiny_trainings.TrainingContext", partial(TrainingContext, device="cuda"))
+    with pytest.raises(InputError, match=r"^phase 3 of 3 needs .*batch_size 1 .* discards the 4 saved steps"):
+        folder.train("probed", **PHASES, batch_size=2, checkpointing=True)
+    assert paths.training_state(folder.work("probed")).read_bytes() == saved

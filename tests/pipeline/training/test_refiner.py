@@ -20,6 +20,7 @@ from pipeline.preprocessing.conditions.extra import ExtraMapCondition
 from pipeline.preprocessing.conditions.tensors import frames_to_tensor
 from pipeline.preprocessing.conditions.transform import Transform
 from pipeline.training import memory_probe, networks, parts, setup
+from pipeline.training.devices import Devices
 from pipeline.training.windows import Windows
 from tests.support.tiny_trainings import TINY, VALIDATION, Folder, section, weights
 from tests.support.training_ranks import train_alone, train_in_two
@@ -81,8 +82,8 @@ def test_the_refiner_follows_the_other_phases_or_replaces_them():
 def test_crops_of_the_base_frames_are_what_the_refiner_sees_at_inference(edges, tmp_path):
     p = section(**with_refiner(crop=32, crops=1, batch_size=1, sequence_frames=11, steps=11))
     data = parts.TrainingData.read(**edges.stages, p=p.validation)
-    options = {"image": None, "network": setup.VideoGenerator, "reader": Windows, "is_trial": False}
-    training = parts.build(p, data, "cpu", tmp_path / "work", **options)
+    options = {"image": None, "network": setup.VideoGenerator, "reader": Windows}
+    training = parts.build(p, data, Devices("cpu"), tmp_path / "work", **options)
     training.save_model(tmp_path / "coarse", step=1)
     _, batch = next(training.batches([7]))
     differences = []  # at each place from which the crop may have been cut

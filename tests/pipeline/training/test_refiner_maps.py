@@ -11,6 +11,7 @@ from pipeline.io import arrays
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.preprocessing.conditions.tensors import coarse_input, frames_to_tensor, maps_as_tensors, network_input
 from pipeline.training import networks, parts, setup
+from pipeline.training.devices import Devices
 from pipeline.training.refiner_windows import RefinerWindows, degrade
 from pipeline.training.windows import Windows
 from tests.support.mapped_clips import CAR, TRAINING
@@ -35,7 +36,7 @@ def settings(folder, **refiner):
 def build(folder, work, **refiner):
     p = section(**settings(folder, **refiner))
     data = parts.TrainingData.read(**folder.stages, p=p.validation)
-    return parts.build(p, data, "cpu", work, image=None, network=setup.VideoGenerator, reader=Windows, is_trial=False)
+    return parts.build(p, data, Devices("cpu"), work, image=None, network=setup.VideoGenerator, reader=Windows)
 
 
 def video_of(generator, folder, frames=range(12)):

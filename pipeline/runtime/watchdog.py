@@ -1,0 +1,118 @@
+"""Ends a training in several processes if it hangs, with a message. Its last saved state is kept.
+
+Processes often wait for each other, so a training hangs only if none of them has a heartbeat: see progress.py.
+"""
+
+import os
+import socket
+import sys
+import time
+import traceback
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import dataclass, field
+from pathlib import Path
+from threading import Event, Thread, get_ident
+
+from pipeline.runtime import log, progress, torchrun
+
+CHANGES_RESULTS = False  # see runtime/fingerprint.py
+
+FIRST_EXCHANGE_SECONDS = 300
+EXCHANGE_REMEDY = "try again with NCCL_P2P_DISABLE=1, and check that /dev/shm has free space (Docker: --shm-size)"
+REPORT_SECONDS = 3
+"""All processes notice a hang within this time. Each reports its position before the first one exits."""
+
+
+@dataclass
+class Watchdog:
+    """Counts the seconds that it has waited. A clock would also count those in which the run was suspended."""
+
+    stall_seconds: int
+    report: Callable[[str], object]
+    watched_thread: int = field(default_factory=get_ident)
+    ended: Event = field(default_factory=Event)
+    relay: Thread | None = None
+    shared_count: int = 0
+    """It rises whenever any process has a heartbeat."""
+
+    def start(self) -> None:
+        """Starts to watch the heartbeats. A separate thread relays them, because a frozen host blocks it."""
+        from torch._dynamo import on_compile_end, on_compile_start
+
+        compiling = ExitStack()
+        on_compile_start(lambda _: compiling.enter_context(progress.slow_work()))
+        on_compile_end(lambda _: compiling.close())
+        self.relay = Thread(target=self._relay_heartbeats, daemon=True)
+        self.relay.start()
+        Thread(target=self._watch_heartbeats, daemon=True).start()
+
+    def _relay_heartbeats(self) -> None:
+        from torch.distributed import DistError, TCPStore  # type: ignore[attr-defined]
+
+        with suppress(DistError):  # the store ends with the torchrun of the first process
+            store, relayed = TCPStore(os.environ["MASTER_ADDR"], int(os.environ["MASTER_PORT"])), 0
+            while not self.ended.wait(0.5):
+                own = progress.heartbeats.value
+                self.shared_count = store.add("vid2vid/heartbeats", int(own != relayed))
+                relayed = own
+
+    def _watch_heartbeats(self) -> None:
+        last_counts, idle_seconds = None, 0
+        while not self.ended.wait(1):
+            counts = progress.heartbeats.value, self.shared_count
+            idle_seconds = idle_seconds + 1 if counts == last_counts else 0
+            last_counts = counts
+            if idle_seconds == self.stall_seconds:
+                self._exit(
+                    f"no process of the training has made progress for {idle_seconds} s, so it was ended: run it again "
+                    "to resume from the last saved state, and raise machine.stall_seconds if one step takes that long"
+                )
+
+    def watch_first_exchange(self, done: Event) -> None:
+        if not any(done.wait(1) for _ in range(FIRST_EXCHANGE_SECONDS)):
+            self._exit(f"the first exchange between the GPUs hangs after {FIRST_EXCHANGE_SECONDS} s: {EXCHANGE_REMEDY}")
+
+    def _exit(self, problem: str) -> None:
+        """Exits without cleaning up, because the watched thread may wait inside of torch, where no handler runs."""
+        Thread(target=self._report, args=[problem], daemon=True).start()  # a drive that hangs would block it
+        time.sleep(REPORT_SECONDS)
+        os._exit(1)
+
+    def _report(self, problem: str) -> None:
+        stack = traceback.extract_stack(sys._current_frames()[self.watched_thread], limit=4)
+        calls = " > ".join(f"{Path(call.filename).name}:{call.lineno} ({call.name})" for call in stack)
+        log.warn(f"process {torchrun.this_process().rank} on {socket.gethostname()} waits in {calls}")
+        self.report(problem)
+
+
+_watchdog: Watchdog | None = None
+
+
+@contextmanager
+def watching(stall_seconds: int | None, report: Callable[[str], object]) -> Iterator[None]:
+    """Watches the block from its `first_exchange` on, unless `stall_seconds` is None. `report` gets the message."""
+    global _watchdog
+    _watchdog = watchdog = Watchdog(stall_seconds, report) if stall_seconds else None
+    try:
+        yield
+    finally:
+        _watchdog = None
+        if watchdog and watchdog.relay:
+            watchdog.ended.set()
+            watchdog.relay.join(REPORT_SECONDS)  # a thread that is inside of torch aborts Python's exit
+
+
+@contextmanager
+def first_exchange() -> Iterator[None]:
+    """Limits the time of the block, which all processes must enter together. Afterwards, heartbeats are watched."""
+    done = Event()
+    if _watchdog:
+        Thread(target=_watchdog.watch_first_exchange, args=[done], daemon=True).start()
+    try:
+        with progress.waiting("waiting for the first exchange between the GPUs"):
+            yield
+    finally:
+        done.set()
+    if _watchdog and not _watchdog.relay:
+        _watchdog.start()
