@@ -99,6 +99,9 @@ class FakeGpu(TorchDispatchMode):
         super().__exit__(*error)
         self._patches.close()
 
+    def measurements(self) -> dict[str, Any]:
+        return {"gigabytes": round(self.peak / 1e9, 1), "waits": dict(self.waits), "problems": sorted(self.problems)}
+
     def _during(self, call: Any, *, backward: bool) -> Any:
         def run(*arguments: Any, **keywords: Any) -> Any:
             before, self._in_backward = self._in_backward, backward

@@ -20,10 +20,12 @@ from pipeline.evaluation.baselines.methods import METHODS
 from pipeline.inference.generate import generate, generate_single_frames
 from pipeline.inference.references import GUIDANCE
 from pipeline.io import palettes
+from pipeline.params.extra_maps import INPUT
 from pipeline.params.preprocessing import HUB_EFFICIENTNET
 from pipeline.preprocessing.backends.optical_flow import ptlflow
 from pipeline.preprocessing.backends.pose import detr_mediapipe
 from pipeline.preprocessing.conditions.edges import EdgeCondition
+from pipeline.preprocessing.conditions.extra import ExtraMapCondition
 from pipeline.preprocessing.conditions.face import FaceCondition
 from pipeline.preprocessing.conditions.instances import InstanceCondition
 from pipeline.preprocessing.conditions.labels import LabelCondition
@@ -42,10 +44,10 @@ WITHOUT_FILE = {"path_of": mock.DEFAULT, "load_weights": mock.DEFAULT, "load_onc
 """Patches for a module that loads weights."""
 
 
-def parts(entry: params.Entry, phases: list[int]) -> Iterator[tuple[str, Callable[[], object]]]:
-    """Yields the name of each part of a run, and a function that runs it on `cuda`. A name begins with its stage.
+def parts(entry: params.Entry) -> Iterator[tuple[str, Callable[[], object]]]:
+    """Yields the name of each part of a run but its `trainings`, and a function that runs it on `cuda`.
 
-    `phases`: the numbers of those of `train`. If it is empty, one of each kind is taken.
+    A name begins with its stage.
     """
     if entry.segmentation.backend == "trained" and str(entry.segmentation_model.architecture).startswith("deeplab"):
         yield "segmentation_model", partial(_train_segmenter, entry)
@@ -57,24 +59,19 @@ def parts(entry: params.Entry, phases: list[int]) -> Iterator[tuple[str, Callabl
         yield "optical_flow", partial(_measure_flow, entry)
     if entry.pose.backend:
         yield "pose", partial(_find_people, entry)
-    for phase in phases or demanding_phases(entry.train):
-        yield f"train {phase}", partial(train, entry, entry.train, phase)
-    if (image := entry.train_image_generator).enabled:
-        p = image.apply_to(entry.train)
-        for phase in demanding_phases(p):
-            yield f"train_image_generator {phase}", partial(train, entry, p, phase, image=image.generator)
     yield "synthesize", partial(_synthesize, entry)
     yield "evaluate", partial(_score, entry)
+
+
+def trainings(entry: params.Entry) -> Iterator[tuple[str, params.Train, dict[str, Any]]]:
+    """Yields the name of each training of a run, its settings, and its further arguments of `train.run`."""
+    yield "train", entry.train, {}
+    if (image := entry.train_image_generator).enabled:
+        yield "train_image_generator", image.apply_to(entry.train), {"image": image}
     for name in entry.tables.methods:
         if name != "vid2vid":
             p = METHODS[name].change(entry.train).for_comparison()
-            yield f"methods {name}", partial(train, entry, p, -1, network=METHODS[name].network)
-
-
-def demanding_phases(p: params.Train) -> list[int]:
-    """Returns the number of one phase of each kind: the last, whose windows and sequences are the longest."""
-    kinds = [(type(phase), phase.scales, phase.only_finest, phase.discriminators) for phase in p.phases()]
-    return sorted({kind: number for number, kind in enumerate(kinds)}.values())
+            yield f"methods {name}", p, {"network": METHODS[name].network}
 
 
 def kind_of(entry: params.Entry) -> MapKind:
@@ -83,21 +80,19 @@ def kind_of(entry: params.Entry) -> MapKind:
     return MapKind(
         LabelCondition(palettes.load("cityscapes")) if entry.segmentation.backend else None,
         InstanceCondition() if entry.segmentation.backend and entry.instances.backend else None,
-        (FaceCondition() if faces else EdgeCondition()) if entry.edges.backend else None,
-        PoseCondition(layers=2) if entry.pose.backend else None,
+        (FaceCondition(irises="iris_weights" in entry.edges.options) if faces else EdgeCondition())
+        if entry.edges.backend
+        else None,
+        PoseCondition(layers=2 if "densepose" in entry.pose.backend else 1) if entry.pose.backend else None,
+        *(ExtraMapCondition(name, 3 if name == INPUT else 1) for name in entry.extra_inputs),
     )
 
 
-def train(entry: params.Entry, p: params.Train, phase: int, **options: Any) -> None:
-    """Takes the first and the last step of a sequence."""
-    size = p.augmentation.crop or (entry.clips.width, entry.clips.height)
-    take = training_step(p, kind_of(entry), size, "cuda", phase, **options)
+def take_step(entry: params.Entry, p: params.Train) -> None:
+    """Takes a step of the last phase twice, the second time with the state of the optimizers."""
+    take = training_step(p, kind_of(entry), p.augmentation.crop or (entry.clips.width, entry.clips.height), "cuda")
     take()
-    settings = p.phases()[phase]
-    is_one_step = settings.sequence_frames == settings.window_frames
-    began_without_flow = p.start_from_nothing == 1 and settings.window_frames == 1
-    if is_one_step or began_without_flow:  # the last step still lacked the optimizers' state, or a part of it
-        take()
+    take()
 
 
 def _frames(entry: params.Entry, count: int) -> np.ndarray:

@@ -6,9 +6,11 @@ python -m tests.gpu_path resumed  # a training that has begun on a CPU
 python -m tests.gpu_path mistakes # wrong code that the pretended GPU must refuse
 python -m tests.gpu_path limits   # code that breaks each of CUDA's limits
 python -m tests.gpu_path small    # a training step of the catalog's other entries than the paper's, with small frames
-python -m tests.gpu_path large [ENTRY [PART ...]]  # the networks of the paper's entries, at their true sizes
+python -m tests.gpu_path large [ENTRY [PART ...]]  # the paper's entries for 8 GPUs, at their true sizes
+python -m tests.gpu_path recipe [TASK [--reference | --low] [PART ...]]  # the same for the GPU recipe of a task
 
-A part is a stage, a name that `large` prints, or the number of a phase of `train`, which counts from 0.
+A part is a stage, a method of the tables, `probe` for the memory probe, or a phase such as `train:0` or `train:-1`.
+Trainings run their whole loop, as the first of 8 processes: see gpu_training.py.
 `limits + small` runs two checks, with an empty line after each.
 """
 
@@ -16,9 +18,10 @@ import json
 import os
 import shutil
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import chdir, redirect_stderr, redirect_stdout
+from contextlib import chdir, contextmanager, redirect_stderr, redirect_stdout
+from dataclasses import replace
 from functools import partial
 from io import StringIO
 from pathlib import Path
@@ -40,17 +43,18 @@ from tests.fake_gpu import CpuAsGpu, FakeGpu  # isort: skip  (it must be importe
 
 from benchmarks.measure import PARAMS
 from models.maps import halve_size
-from pipeline import paths
+from pipeline import params, paths
 from pipeline.__main__ import main
 from pipeline.engine.checks import generator_file
 from pipeline.io import video
 from pipeline.params import yaml_file
-from pipeline.params.file import load
-from pipeline.project import new_from_footage
+from pipeline.params.file import CATALOG, load
+from pipeline.project import add_dataset, machine
 from pipeline.project.choices import Choices
 from pipeline.runtime.hashing import file_sha256
+from pipeline.tasks import TASKS, Task
 from pipeline.training.training_state import TrainingState
-from tests import gpu_cases, gpu_networks
+from tests import gpu_cases, gpu_networks, gpu_training
 from tests.support.custom_generators import RANDOM, SCHEDULED
 
 SMALL = {"width": 64, "height": 64}
@@ -163,10 +167,20 @@ def limits() -> Iterator[dict[str, Any]]:
             yield {"what": name, **on_fake_gpu(mistake)}
 
 
+@contextmanager
+def fake_gpu() -> Iterator[FakeGpu]:
+    with (
+        redirect_stdout(sys.stderr),
+        FakeGpu() as gpu,
+        mock.patch("pipeline.io.torch_files.load_file", _shapes_in_safetensors),
+    ):
+        yield gpu
+
+
 def on_fake_gpu(work: Callable[[], object]) -> dict[str, Any]:
-    with FakeGpu() as gpu, mock.patch("pipeline.io.torch_files.load_file", _shapes_in_safetensors):
+    with fake_gpu() as gpu:
         work()
-        return {"gigabytes": round(gpu.peak / 1e9, 1), "waits": dict(gpu.waits), "problems": sorted(gpu.problems)}
+        return gpu.measurements()
 
 
 def _shapes_in_safetensors(file: Path) -> dict[str, torch.Tensor]:
@@ -199,31 +213,70 @@ def small() -> Iterator[dict[str, Any]]:
                 generator = entry.train.generator.model_copy(update={"blocks": 2, "fine_blocks": 1})
                 p = entry.train.model_copy(update={**short, "precision": precision, "generator": generator})
                 with AS_OLDEST_TORCH:
-                    yield {"what": f"{name}, {precision}", **on_fake_gpu(partial(gpu_networks.train, entry, p, -1))}
+                    yield {"what": f"{name}, {precision}", **on_fake_gpu(partial(gpu_networks.take_step, entry, p))}
 
 
 def large(name: str = "", *chosen: str) -> Iterator[dict[str, Any]]:
+    """What `vid2vid new --like NAME --gpus 8` writes, with the paper's backends."""
     for entry_name in [name] if name else gpu_networks.PAPER:
-        entry = load(PARAMS).example(entry_name)
-        phases = [int(one) for one in chosen if one.lstrip("-").isdigit()]
-        for part, work in gpu_networks.parts(entry, phases):
-            if not chosen or {part, part.split()[0], part.removeprefix("train ")} & set(chosen):
-                yield {"what": f"{entry_name}: {part}", **on_fake_gpu(work)}
+        all_params = load(PARAMS)
+        settings = yaml_file.read(CATALOG)["catalog"][entry_name]
+        with redirect_stdout(sys.stderr):
+            machine.fit_training(settings, all_params.example(entry_name), gpu_training.PROCESSES)
+        yield from whole_run(entry_name, all_params.with_dataset(entry_name, settings).entry(entry_name), chosen)
 
 
-def recipe(task: str = "edges", reference: str = "") -> Iterator[dict[str, Any]]:
-    """What `vid2vid new --gpus 1` writes for a task at 1920x1080, or for a `street` at 2048x1024."""
-    choices = Choices(gpus=1, resolution="1080p", reference=bool(reference))
-    width, height = (2048, 1024) if task == "street" else (1920, 1080)
+def recipe(task: str = "", *options: str) -> Iterator[dict[str, Any]]:
+    """What `vid2vid new --gpus 8` writes for a task at 1920x1080, or for a `street` at 2048x1024.
+
+    `--low` stands for `--resolution low`, which has no refiner.
+    """
+    if not task:
+        for one in (one for one in TASKS.values() if one.takes("footage")):
+            for flags in ([], ["--low"], *[["--reference"]] * one.takes("reference")):
+                yield from recipe(one.name, *flags)
+        return
+    flags = [option for option in options if option.startswith("--")]
+    resolution = "low" if "--low" in flags else "1080p"
+    choices = Choices(gpus=gpu_training.PROCESSES, resolution=resolution, reference="--reference" in flags)
+    entry = _new_entry(TASKS[task], choices)
+    entry = entry.model_copy(update={"tables": entry.tables.model_copy(update={"methods": ["vid2vid"]})})
+    yield from whole_run(" ".join([task, *flags]), entry, options[len(flags) :])
+
+
+def _new_entry(task: Task, choices: Choices) -> params.Entry:
+    width, height = (2048, 1024) if task.learns_from_labels else (1920, 1080)
+    scene = cv2.resize(np.random.default_rng(0).integers(0, 255, (27, 49, 3), np.uint8), (width + 40, height))
     with TemporaryDirectory() as project, chdir(project), redirect_stdout(sys.stderr):
         shutil.copy(PARAMS, paths.PARAMS)
-        scene = cv2.resize(np.random.default_rng(0).integers(0, 255, (27, 49, 3), np.uint8), (width + 40, height))
-        video.write_mp4(Path("a.mp4"), (scene[:, t : t + width].copy() for t in range(20)), "25/1", 30)
-        new_from_footage.run("a", Path("a.mp4"), task, quick=False, choices=choices)
-        entry = load(paths.PARAMS).entry("a")
-    entry = entry.model_copy(update={"tables": entry.tables.model_copy(update={"methods": ["vid2vid"]})})
-    for part, work in gpu_networks.parts(entry, []):
-        yield {"what": f"{entry.clips.height}p: {part}", **on_fake_gpu(work)}
+        images = {"A": 255 - scene, "B": scene} if task.learns_from_pairs else {"": scene}
+        for folder, image in images.items():
+            Path("raw", folder).mkdir(parents=True)
+            frames = (image[:, t : t + width].copy() for t in range(20))
+            video.write_mp4(Path("raw", folder, "a.mp4"), frames, "25/1", 30)
+        add_dataset.from_footage("a", Path("raw"), task, replace(choices, estimate_depth=task.estimates_depth))
+        return load(paths.PARAMS).entry("a")
+
+
+def whole_run(title: str, entry: params.Entry, chosen: Sequence[str]) -> Iterator[dict[str, Any]]:
+    """Measures the chosen parts and phases, or all."""
+
+    def is_chosen(part: str) -> bool:
+        return not chosen or not {part, part.split()[0], part.split()[-1]}.isdisjoint(chosen)
+
+    for part, work in gpu_networks.parts(entry):
+        if is_chosen(part):
+            yield {"what": f"{title}: {part}", **on_fake_gpu(work)}
+    kind = gpu_networks.kind_of(entry)
+    for part, p, options in gpu_networks.trainings(entry):
+        numbers = range(len(p.phases()))
+        phases = [n for n in numbers if is_chosen(part) or {f"{part}:{n}", f"{part}:{n - len(numbers)}"} & {*chosen}]
+        if phases:
+            with fake_gpu() as gpu:
+                results = gpu_training.simulate(gpu, entry, kind, p, phases, **options)
+            yield from ({"what": f"{title}: {part} {n}", **result} for n, result in zip(phases, results, strict=True))
+    if "probe" in chosen:
+        yield {"what": f"{title}: probe", **on_fake_gpu(partial(gpu_training.probe, entry, kind))}
 
 
 if __name__ == "__main__":

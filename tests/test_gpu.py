@@ -3,6 +3,7 @@
 Skipped without a GPU.
 """
 
+import json
 import shutil
 from contextlib import chdir
 from pathlib import Path
@@ -14,7 +15,10 @@ import torch
 
 from pipeline import paths, sample_world
 from pipeline.commands.pretrained import synthesize
+from pipeline.engine.checks.parallel_training import training_processes
 from pipeline.engine.trial import command as trial
+from pipeline.params import yaml_file
+from pipeline.params.file import load
 from tests.gpu_cases import in_order, run
 
 pytestmark = [pytest.mark.gpu, pytest.mark.skipif(not torch.cuda.is_available(), reason="PyTorch finds no GPU")]
@@ -29,19 +33,25 @@ def full_float32(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(torch.backends.cudnn, "allow_tf32", False)
 
 
-def test_training_gives_the_same_losses(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("devices", [1, 2])
+def test_training_gives_the_same_losses(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, devices: int) -> None:
+    """With two GPUs, this is the first test of NCCL. A hang ends with a message after five minutes."""
+    if DEVICE == "cuda" and torch.cuda.device_count() < devices:
+        pytest.skip("PyTorch finds only one GPU")
     monkeypatch.setenv("V2V_STORE", "store")
-    project = tmp_path / "cpu"
-    project.mkdir()
-    shutil.copy(REPOSITORY / "params.yaml", project)
+    settings = yaml_file.read(REPOSITORY / "params.yaml")
+    settings["datasets"]["smoke"]["train"]["batch_size"] = 2
+    (project := tmp_path / "cpu").mkdir()
     with chdir(project):
+        paths.PARAMS.write_text(json.dumps(settings))
         run("smoke", *in_order(["dataset"]))
     shutil.copytree(project, tmp_path / "gpu")
-    text = (project / "params.yaml").read_text()
-    (tmp_path / "gpu" / "params.yaml").write_text(text.replace("  device: cpu ", f"  device: {DEVICE} "))
+    settings["machine"] |= {"device": DEVICE, "devices": devices}
+    (tmp_path / "gpu" / paths.PARAMS).write_text(json.dumps(settings))
     losses = []
     for name in ("cpu", "gpu"):
         with chdir(tmp_path / name):
+            assert training_processes("train", "smoke", load(paths.PARAMS)) == (devices if name == "gpu" else 1)
             run("smoke", "train")
             losses.append(pd.read_csv(paths.losses(paths.stage("smoke", "train"))).iloc[0].to_dict())
     assert losses[1] == pytest.approx(losses[0], rel=0.01, nan_ok=True)

@@ -26,21 +26,23 @@ pytestmark = pytest.mark.timeout(COMPUTING_SECONDS)
 
 LARGEST = 24
 """Gigabytes, as in docs/speed-and-cost.md. CUDA and cuDNN need 10 to 20 % more."""
+PERIODIC_WORK = ("test loss", "AUCs", "preview", "validation", "save")
 WITH_VALUES = ("stages", "resumed", "custom", "mistakes")
 LARGE = {
     "large cityscapes segmentation_model segmentation optical_flow synthesize evaluate": 19,
-    "large cityscapes -1 train_image_generator": 23,
-    "large dance 0 -1 pose synthesize": 22,
+    "large cityscapes train:-1 train_image_generator:-1": 23,
+    "large dance train:1 pose synthesize": 7.2,
 }
-"""The most gigabytes that each needs, as on that page. All parts would take a quarter of an hour."""
+"""The most gigabytes that each needs, as on that page. All parts would take six minutes."""
+EDGES, PHOTOGRAPHS = "recipe edges train:1 train:3 synthesize evaluate probe", "recipe person --reference"
 REFINED = (
-    "recipe street",
-    "recipe edges --reference",
-    "recipe face",
-    "recipe person",
-    "large cityscapes-fast segmentation_model segmentation 2 4 synthesize",
+    "recipe street train:1 train:3 synthesize",
+    "recipe edges --reference train:1 train:3 synthesize",
+    "recipe face train:1 train:3 synthesize",
+    "recipe person train:1 train:3 pose synthesize",
+    "large cityscapes-fast segmentation_model segmentation train:2 train:4 synthesize",
 )
-PROCESSES = (WITH_VALUES, ("limits", "small", "recipe", "recipe person --reference", *REFINED), tuple(LARGE))
+PROCESSES = (WITH_VALUES, ("limits", "small", EDGES, PHOTOGRAPHS, *REFINED), tuple(LARGE))
 """Checks share a process, because its imports take ten seconds. See also GROUPS in parts.py."""
 
 
@@ -139,18 +141,25 @@ def test_on_shapes_no_small_step_waits_for_the_gpu_or_breaks_a_limit():
 
 @pytest.mark.slow
 def test_on_shapes_the_recipe_for_1080p_fits_into_12_gigabytes():
-    found = results("recipe")
+    *found, _probe = results(EDGES)
     assert [one["what"] for one in found] == [
-        f"1080p: {part}" for part in ("train 1", "train 2", "train 3", "synthesize", "evaluate")
+        f"edges: {part}" for part in ("synthesize", "evaluate", "train 1", "train 3")
     ]
     assert [one for one in found if one["waits"] or one["problems"] or 1.2 * one["gigabytes"] > 12] == []
 
 
 @pytest.mark.slow
+def test_on_shapes_the_memory_probe_needs_as_much_as_the_loop():
+    *found, probe = results(EDGES)
+    assert probe["problems"] == []
+    assert probe["gigabytes"] == pytest.approx(max(one["gigabytes"] for one in found), rel=0.1)
+
+
+@pytest.mark.slow
 def test_on_shapes_a_model_of_photographs_fits_into_12_gigabytes():
-    found = results("recipe person --reference")
+    found = results(PHOTOGRAPHS)
     assert [one["what"] for one in found] == [
-        f"1080p: {part}" for part in ("pose", "train 0", "synthesize", "evaluate")
+        f"person --reference: {part}" for part in ("pose", "synthesize", "evaluate", "train 0")
     ]
     assert [one for one in found if one["waits"] or one["problems"] or 1.2 * one["gigabytes"] > 12] == []
 
@@ -170,6 +179,7 @@ def test_on_shapes_the_networks_of_the_paper_fit_a_gpu_at_their_true_sizes(check
     found = results(check)
     assert len(found) >= len(check.split()[2:])
     assert [one for one in found if one["waits"] or one["problems"]] == []
+    assert all(one["ran"] == sorted(PERIODIC_WORK) for one in found if "cityscapes: train" in one["what"])
     assert max(one["gigabytes"] for one in found) == pytest.approx(largest, abs=0.6)
     workers = load(REPOSITORY / "params.yaml").machine.workers_per_gpu
     for one in found:
