@@ -175,9 +175,9 @@ tables:                  # `make tables DATASET=NAME` trains each method once wi
   seeds: [1]
   long_frames: 600       # longer test clips have their own table
 
-# Each data set starts with these empty sections, which keep the defaults, if it has the line `<<: *unchanged`. They are
-# aliases of one value, so that `dvc exp run -S` cannot change them, and ends with an error. With values of their own, it would
-# ignore the setting without a word.
+# A dataset with the line `<<: *unchanged` gets these empty sections, which keep the defaults.
+# All are aliases of one value on purpose: `dvc exp run -S` then fails for a section that the dataset does not list.
+# With a separate `{}` for each, DVC would silently ignore the override.
 unchanged: &unchanged
   <<: &empty {}
   clips: *empty
