@@ -63,8 +63,9 @@ class SegmentationModel(Section):
     optimizer: Literal["sgd", "adamw"] = "sgd"
     """DeepLabV3's paper has `sgd`. In a short training, `adamw` with a `learning_rate` of 0.001 learns more."""
     save_every: Count
-    """Steps between saved states, from which a stopped training resumes."""
+    """Steps between saved states, from which a stopped training resumes. A GPU reports its loss only then."""
     precision: Literal["float32", "bfloat16"]
+    """Of the training. bfloat16 needs a GPU from Ampere on to be fast."""
     seed: CountOrZero
 
     @property

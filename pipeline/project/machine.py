@@ -6,7 +6,7 @@ Slurm and Docker allow only a part of a machine.
 import os
 from collections.abc import Iterator
 from contextlib import suppress
-from math import ceil
+from math import ceil, sqrt
 from pathlib import Path
 from typing import Any
 
@@ -15,6 +15,7 @@ import psutil  # type: ignore[import-untyped]
 from pipeline import params, paths
 from pipeline.errors import InputError, with_unit
 from pipeline.params.file import load, parse
+from pipeline.params.preprocessing import DEEPLABV3
 from pipeline.project import edit_params
 from pipeline.runtime import gpu_checks, log, nvidia_driver
 from pipeline.runtime.machine_variables import is_overridden, setting_name
@@ -24,6 +25,8 @@ MOST_THREADS = 8
 """More threads of torch mostly wait for each other."""
 BYTES_PER_WORKER = 3_500_000_000
 """Memory that is set aside for a worker and its network. A laptop with 8 GB gets two workers."""
+WORKERS_OF_CLONE = 2
+"""`machine.workers` in the repository's params.yaml. Nobody has chosen it for this machine."""
 
 CGROUPS = Path("/sys/fs/cgroup")
 OWN_CGROUPS = Path("/proc/self/cgroup")
@@ -76,6 +79,8 @@ def _cgroup_limits(*names: str) -> Iterator[str]:
 def use_gpus(*, replace_single_gpu: bool = False, wanted: int | None = None) -> None:
     """Lets a project that computes on the CPU use all GPUs, with at least one worker for each.
 
+    A clone also gets the workers of a new project.
+
     `replace_single_gpu`: also a project that has used one GPU so far.
     `wanted`: the value of --gpus. If this machine has fewer, a notice names the settings for the one that has them.
     """
@@ -83,7 +88,9 @@ def use_gpus(*, replace_single_gpu: bool = False, wanted: int | None = None) -> 
     def change(text: str) -> str:
         old = parse(text, paths.PARAMS).machine
         if _may_choose_gpus(old, replace_single_gpu):
-            for name, value in {"device": "cuda", "devices": gpus, "workers": max(old.workers, gpus)}.items():
+            is_default = old.workers == WORKERS_OF_CLONE
+            num_workers = max(old.workers, gpus, workers() if is_default else 0)
+            for name, value in {"device": "cuda", "devices": gpus, "workers": num_workers}.items():
                 if not is_overridden(name):
                     text = edit_params.put(text, "machine", name, value)
         return text
@@ -118,6 +125,13 @@ def half_precision() -> str:
     return gpu_checks.half_precision() if count_gpus() and not stays_on_cpu else "bfloat16"
 
 
+def use_half_precision(entry: dict[str, Any], example: params.Entry, precision: str) -> None:
+    """Changes `entry`, a copy of `example`. DeepLabV3 has no float16, so it stays in float32 before Ampere."""
+    entry["train"]["precision"] = precision
+    if precision == "bfloat16" and example.segmentation_model.architecture in DEEPLABV3:
+        entry["segmentation_model"]["precision"] = precision
+
+
 def round_up_batches(train: dict[str, Any], gpus: int) -> None:
     """Makes the batch size of every phase a multiple of `gpus`.
 
@@ -145,7 +159,9 @@ def fit_training(entry: dict[str, Any], example: params.Entry, gpus: int) -> Non
         settings += " and train_image_generator.batch_size"
     log.say(
         f"For {gpus} GPUs, batches have {batch_size} windows, and there are fewer steps. This is not NVIDIA's recipe: "
-        f"for that, set {settings} to {before}, and train.step_share to {step_share:g}."
+        f"for that, set {settings} to {before}, and train.step_share to {step_share:g}.\n"
+        f"Or try train.learning_rate_scale {sqrt(batch_size / before):.2g}. In a small trial, batches of 8 lost "
+        "1.3 dB, and a scale of 2.8 won it back. That is untested at full size: see docs/guide/paper.md."
     )
 
 

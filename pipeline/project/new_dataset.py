@@ -64,7 +64,7 @@ def run(
     if gpus > 1 and in_catalog:
         machine.fit_training(entry, all_params.example(like), gpus)
     if gpus and in_catalog and all_params.example(like).train.precision == "bfloat16":
-        entry["train"]["precision"] = machine.half_precision()
+        machine.use_half_precision(entry, all_params.example(like), machine.half_precision())
     _insert(name, entry, is_copy=not in_catalog)
     if not weights_from and shares_labels:
         owner = entry["segmentation"]["weights_from"]

@@ -14,14 +14,19 @@ MAX_WAITING = 2
 """How many values of each thread may wait in memory until they are used or written."""
 
 
-def map_in_threads(function: Callable[[Item], T], items: Iterable[Item], threads: int) -> Iterator[T]:
-    """Yields `function(item)` for each item, in order. Threads compute the next ones while the caller works."""
+def map_in_threads(
+    function: Callable[[Item], T], items: Iterable[Item], threads: int, max_ahead: Callable[[], int] | None = None
+) -> Iterator[T]:
+    """Yields `function(item)` for each item, in order. Threads compute the next ones while the caller works.
+
+    `max_ahead` returns how many values they may hold at the moment, if that is less than MAX_WAITING for each.
+    """
     waiting: deque[Future[T]] = deque()
     pool = ThreadPoolExecutor(threads)
     try:
         for item in items:
             waiting.append(pool.submit(function, item))
-            if len(waiting) > MAX_WAITING * threads:
+            while len(waiting) > MAX_WAITING * threads or (max_ahead and len(waiting) > max_ahead()):
                 yield waiting.popleft().result()
         while waiting:
             yield waiting.popleft().result()

@@ -36,6 +36,11 @@ def this_process() -> ProcessRank:
     return ProcessRank(*(int(os.environ[name]) for name in names))
 
 
+def share_of_cores() -> int:
+    """Returns this process's share of the cores, if several train together on this machine."""
+    return max(1, len(os.sched_getaffinity(0)) // this_process().local_world_size)
+
+
 @contextmanager
 def failing_together(folder: Path) -> Iterator[None]:
     """Ends this process if another one of the training fails. `folder` is on a drive that all machines share.

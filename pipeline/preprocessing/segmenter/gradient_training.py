@@ -3,14 +3,17 @@
 If training is stopped, it resumes from the last saved state and gives the same result.
 """
 
+import math
 import time
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
+from statistics import fmean
 
+import numpy as np
 import torch
-from jaxtyping import Float, Int64
+from jaxtyping import Float, Int64, UInt8
 from torch import Tensor
 from torch.nn import functional as F
 from torch.optim.swa_utils import update_bn
@@ -24,11 +27,12 @@ from pipeline.params.preprocessing import DEEPLABV3
 from pipeline.preprocessing.segmenter import deeplabv3
 from pipeline.preprocessing.segmenter.examples import batch
 from pipeline.preprocessing.segmenter.labelled_frames import LabelledFrame
-from pipeline.preprocessing.segmenter.network import Segmenter
+from pipeline.preprocessing.segmenter.network import Segmenter, to_device
 from pipeline.runtime import progress
 from pipeline.runtime.costs import cost_since, logging_part
-from pipeline.runtime.prefetch import read_ahead
+from pipeline.runtime.prefetch import map_in_threads
 from pipeline.runtime.stop_signals import delayed_signals
+from pipeline.runtime.torchrun import share_of_cores
 from pipeline.weights import path_of
 
 POWER = 0.9
@@ -38,6 +42,9 @@ OPTIMIZERS: dict[str, Callable[..., torch.optim.Optimizer]] = {
     "sgd": partial(torch.optim.SGD, momentum=0.9, weight_decay=1e-4),
     "adamw": torch.optim.AdamW,
 }
+
+GPU_READERS = 8
+"""Threads that read batches for a GPU. One batch of Cityscapes takes longer to read than to train on."""
 
 TIMED_STEPS = 3
 """In a trial. The first step waits for its batch, and later ones do not."""
@@ -89,26 +96,44 @@ def train(segmenter: Segmenter, seen: list[LabelledFrame], p: params.Segmentatio
         network.load_state_dict(saved["network"])
         optimizer.load_state_dict(saved["optimizer"])
 
+    def read(step: int) -> tuple[UInt8[np.ndarray, "b h w 3"], Int64[Tensor, "b h w"]]:
+        rgb, label = batch(seen, p, step)
+        return rgb, segmenter.labels_to_channels(label)
+
+    on_gpu = segmenter.device.type == "cuda"
     steps = range(done + 1, p.steps + 1)
-    batches = read_ahead(batch(seen, p, step) for step in steps)
+    batches = map_in_threads(read, steps, min(GPU_READERS, share_of_cores()) if on_gpu else 1)
+    unchecked: dict[int, Tensor] = {}
     with delayed_signals() as signals, progress.Bar("segmentation_model", p.steps, done) as shown:
-        for step, (rgb, label) in zip(steps, batches, strict=True):
+        for step, (rgb, channel) in zip(steps, batches, strict=True):
             torch.manual_seed(p.seed * 2**32 + step)  # for dropout
             optimizer.param_groups[0]["lr"] = p.learning_rate * (1 - (step - 1) / p.steps) ** POWER
             with torch.autocast(segmenter.device.type, torch.bfloat16, enabled=p.precision == "bfloat16"):
                 logits = segmenter.logits(rgb)
-            loss = cross_entropy(logits, segmenter.labels_to_channels(label).to(segmenter.device), p.balance)
-            if not loss.isfinite():
-                raise InputError(f"the training diverged at step {step}: try a lower segmentation_model.learning_rate")
+            loss = cross_entropy(logits, to_device(channel, segmenter.device), p.balance)
             optimizer.zero_grad()
             loss.backward()  # type: ignore[no-untyped-call]
             optimizer.step()
+            unchecked[step] = loss.detach()
             is_stopping = bool(signals)
-            if state and (step % p.save_every == 0 or step == p.steps or is_stopping):
+            should_save = step % p.save_every == 0 or step == p.steps or is_stopping
+            if should_save or not on_gpu:  # reading a loss waits for the GPU
+                shown.set_postfix_str(f"loss {_checked_mean(unchecked):.3f}", refresh=False)
+                unchecked.clear()
+            if state and should_save:
                 save_state(state, {"step": step, "network": network.state_dict(), "optimizer": optimizer.state_dict()})
-            shown.advance(f"loss {loss.item():.3f}")
+            shown.update()
             if is_stopping:
                 break
+
+
+def _checked_mean(losses: dict[int, Tensor]) -> float:
+    """Returns the mean of the losses of these steps. Raises InputError if one is NaN or infinite."""
+    values = torch.stack([*losses.values()]).tolist()
+    for step, value in zip(losses, values, strict=True):
+        if not math.isfinite(value):
+            raise InputError(f"the training diverged at step {step}: try a lower segmentation_model.learning_rate")
+    return fmean(values)
 
 
 def cross_entropy(
@@ -118,7 +143,8 @@ def cross_entropy(
 
     `segmentation_model.balance` explains the weights.
     """
-    pixels = torch.bincount(channel[channel != VOID], minlength=logits.shape[1])
+    classes = logits.shape[1]
+    pixels = torch.histc(channel.double(), classes, min=-0.5, max=classes - 0.5).long()  # bincount waits for the GPU
     weight = pixels.clamp(min=1) ** -balance
     total = F.cross_entropy(logits, channel, weight, ignore_index=VOID, reduction="sum")
     return total / (pixels * weight).sum().clamp(min=1)

@@ -236,8 +236,13 @@ class FineSegmenter(Segmenter):
 
 def normalise_frames(rgb: UInt8[np.ndarray, "b h w 3"], device: torch.device | str) -> Float[Tensor, "b 3 h w"]:
     """Converts frames to what networks expect that were trained on ImageNet."""
-    mean, deviation = torch.tensor([MEAN, DEVIATION], device=device)
-    return ((torch.tensor(rgb, device=device) - mean) / deviation).movedim(-1, 1)
+    mean, deviation = to_device(torch.tensor([MEAN, DEVIATION]), device)
+    return ((to_device(torch.tensor(rgb), device) - mean) / deviation).movedim(-1, 1)
+
+
+def to_device(values: Tensor, device: torch.device | str) -> Tensor:
+    """Copies through pinned memory, because an ordinary copy waits for all earlier work of the GPU."""
+    return values.pin_memory().to(device, non_blocking=True) if torch.device(device).type == "cuda" else values
 
 
 def _resize(image: Float[Tensor, "b c h w"], size: Sequence[int]) -> Float[Tensor, "b c height width"]:

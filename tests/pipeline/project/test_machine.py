@@ -9,6 +9,7 @@ from pipeline.__main__ import main
 from pipeline.engine.checks import parallel_training
 from pipeline.params.file import load
 from pipeline.project import create, machine
+from tests.conftest import PARAMS_TEXT, change_params
 
 
 @pytest.mark.parametrize(
@@ -68,7 +69,7 @@ def test_new_tells_the_steps_and_how_to_take_fewer(project, monkeypatch, capsys,
     main(["new", str(project / "raw"), "--name=mine", "--like", "cityscapes"])
     printed = capsys.readouterr().out
     assert f"takes {steps} steps" in printed and f"datasets.mine.train.step_share to {share}." in printed
-    assert ("not NVIDIA's recipe" in printed) == bool(gpus)
+    assert ("not NVIDIA's recipe" in printed) == ("train.learning_rate_scale 2.2" in printed) == bool(gpus)
     assert "the segmentation model takes 90,000 steps" in printed
     assert "vid2vid run mine --trial" in printed
 
@@ -80,8 +81,20 @@ def test_new_chooses_the_precision_that_the_gpu_has(project, monkeypatch, is_amp
     monkeypatch.setattr("torch.cuda.is_bf16_supported", lambda including_emulation: is_ampere or including_emulation)
     paths.PARAMS.write_text(create.new_params())
     (project / "raw").mkdir()
-    main(["new", str(project / "raw"), "--name=mine", "--like", "dance"])
-    assert load(paths.PARAMS).entry("mine").train.precision == precision
+    main(["new", str(project / "raw"), "--name=mine", "--like", "cityscapes"])
+    entry = load(paths.PARAMS).entry("mine")
+    assert (entry.train.precision, entry.train.checkpointing) == (precision, "auto")
+    assert entry.segmentation_model.precision == ("bfloat16" if is_ampere else "float32")
+
+
+@pytest.mark.parametrize(("chosen", "expected"), [({}, 64), ({"workers": 1}, 8), ({"workers": 20}, 20)])
+def test_a_clone_gets_the_workers_of_a_gpu_server_unless_they_were_chosen(project, monkeypatch, chosen, expected):
+    monkeypatch.setattr(machine, "count_gpus", lambda: 8)
+    monkeypatch.setattr(machine, "workers", lambda: 64)
+    paths.PARAMS.write_text(PARAMS_TEXT)
+    change_params(paths.PARAMS, {"machine": chosen})
+    machine.use_gpus()
+    assert load(paths.PARAMS).machine.workers == expected
 
 
 def test_new_suggests_no_trial_before_a_short_run(project, capsys):

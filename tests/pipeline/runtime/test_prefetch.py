@@ -31,3 +31,10 @@ def test_only_a_few_values_are_read_ahead():
     values = read_ahead(read.append(number) or number for number in range(1000))
     assert next(values) == 0
     assert len(read) <= 4
+
+
+def test_no_more_values_are_read_ahead_than_the_limit_allows():
+    taken = []
+    values = map_in_threads(str, (taken.append(n) or n for n in range(20)), threads=8, max_ahead=lambda: 3)
+    assert (next(values), len(taken)) == ("0", 4)
+    assert [*values] == [*map(str, range(1, 20))]
