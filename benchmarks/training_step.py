@@ -36,7 +36,7 @@ from pipeline.preprocessing.conditions.instances import InstanceCondition
 from pipeline.preprocessing.conditions.labels import LabelCondition
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.runtime import determinism
-from pipeline.training import memory_probe, networks
+from pipeline.training import blank_steps, networks
 from pipeline.training.batch import StepInput, flatten_time, generated_frames
 from pipeline.training.devices import Devices
 from pipeline.training.discriminator_scores import patch_input
@@ -84,7 +84,7 @@ def main() -> None:
     print_table([f"training step, {arguments.size}", "time", "times as long", "speed"], rows)
 
 
-def operations(step: Callable[[], None]) -> int:
+def operations(step: Callable[[], object]) -> int:
     """The number of floating-point operations in convolutions and matrix products."""
     with CountOperations() as count:  # type: ignore[no-untyped-call]
         step()
@@ -108,10 +108,10 @@ def training_step(
 ) -> Callable[[], None]:
     """A function that takes a late step of the phase with this number. All networks have random weights.
 
-    `options`: those of `memory_probe.repeated_step`.
+    `options`: those of `blank_steps.repeated_step`.
     """
     with mock.patch.multiple(networks, path_of=mock.DEFAULT, load_weights=mock.DEFAULT):
-        return memory_probe.repeated_step(
+        return blank_steps.repeated_step(
             p.model_copy(update={"initial_weights": None}), maps, size, device, phase=phase, **options
         )
 

@@ -18,6 +18,7 @@ PyTorch.
 """
 
 import threading
+import time
 import traceback
 import weakref
 from collections import Counter
@@ -25,6 +26,7 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, nullcontext
 from functools import partial
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any, Self
 from unittest import mock
 
@@ -57,7 +59,27 @@ class NoAccelerator(backend_registration._DummyBackendModule):
 backend_registration._setup_privateuseone_for_python_backend("nothing", NoAccelerator())
 
 
+class ClockEvent:
+    """Stands in for torch.cuda.Event. The simulated GPUs finish each operation at once."""
+
+    def __init__(self, *, enable_timing: bool = False) -> None:
+        self.has_timing = enable_timing
+
+    def record(self) -> None:
+        self.time = time.perf_counter()
+
+    def synchronize(self) -> None:
+        assert self.time
+
+    def elapsed_time(self, end: "ClockEvent") -> float:
+        assert self.has_timing and end.has_timing
+        return 1000 * (end.time - self.time)
+
+
 class FakeGpu(TorchDispatchMode):
+    counts_blocking_copies = False
+    """Whether `waits` also has the copies to the GPU without `non_blocking`."""
+
     def __init__(self) -> None:
         super().__init__()
         self.waits = Counter[str]()
@@ -74,7 +96,10 @@ class FakeGpu(TorchDispatchMode):
             mock.patch("torch.cuda.amp.common.amp_definitely_not_available", return_value=False),
             mock.patch("torch.cuda.is_bf16_supported", return_value=True),
             mock.patch("torch.cuda.synchronize"),
-            mock.patch("torch.cuda.Event"),
+            mock.patch("torch.cuda.Event", ClockEvent),
+            mock.patch("torch.cuda.reset_peak_memory_stats", lambda: setattr(self, "peak", self.used)),
+            mock.patch("torch.cuda.max_memory_allocated", lambda: self.peak),
+            mock.patch.object(torch.Tensor, "pin_memory", lambda tensor: tensor),
             mock.patch.object(FakeTensor, "numpy", _zeros_like),
             # inference mode would hide the operations that others consist of
             mock.patch("torch._C._InferenceMode", lambda _: torch.no_grad()),
@@ -125,6 +150,8 @@ class FakeGpu(TorchDispatchMode):
             if arguments[0].device.type == "cuda":
                 self.waits[_line()] += 1
             return 1.0 if arguments[0].is_floating_point() else 1
+        if self.counts_blocking_copies and _is_blocking_upload(operation, arguments, keywords):
+            self.waits[_line()] += 1
         if self._in_backward:  # autograd itself takes these tensors for those of `meta`, which has no streams
             if operation is ASK_FOR_DEVICE:
                 return torch.device("meta")
@@ -177,6 +204,11 @@ class FakeGpu(TorchDispatchMode):
 
 _known_calls: dict[Any, Callable[[Any, FakeTensorMode], Any]] = {}
 """By an operation and the description of its arguments: a function that returns its result."""
+
+
+def _is_blocking_upload(operation: Any, arguments: Any, keywords: Any) -> bool:
+    is_to_gpu = operation is torch.ops.aten._to_copy.default and str(keywords.get("device")).startswith("cuda")
+    return is_to_gpu and not _on_fake_gpu(arguments) and not keywords.get("non_blocking")
 
 
 def _describe(values: Any) -> tuple[Any, ...]:
@@ -254,9 +286,11 @@ class CpuAsGpu(TorchFunctionMode):
             "get_rng_state": torch.zeros(16, dtype=torch.uint8),
             "set_rng_state": None,
         }
+        answers |= {"reset_peak_memory_stats": None, "max_memory_allocated": 1}
+        answers["get_device_properties"] = SimpleNamespace(total_memory=10)
         cuda = {name: lambda *_, answer=answer, **__: answer for name, answer in answers.items()}
         with (
-            mock.patch.multiple(torch.cuda, **cuda, synchronize=mock.DEFAULT, Event=mock.DEFAULT, device=mock.DEFAULT),
+            mock.patch.multiple(torch.cuda, **cuda, synchronize=mock.DEFAULT, Event=ClockEvent, device=mock.DEFAULT),
             mock.patch.object(
                 torch.autocast,
                 "__init__",

@@ -11,7 +11,6 @@ from unittest import mock
 
 import numpy as np
 import torch
-import torch.nn.functional as F
 
 from benchmarks.training_step import training_step
 from pipeline import params
@@ -32,12 +31,12 @@ from pipeline.preprocessing.conditions.labels import LabelCondition
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.preprocessing.conditions.pose import PoseCondition
 from pipeline.preprocessing.conditions.reference import without_reference
-from pipeline.preprocessing.segmenter import outlines
-from pipeline.preprocessing.segmenter.gradient_training import OPTIMIZERS
+from pipeline.preprocessing.segmenter import gradient_training, outlines
 from pipeline.preprocessing.segmenter.network import FineSegmenter, Segmenter
 from pipeline.training import networks, setup
 from pipeline.training.devices import Devices
 from pipeline.weights.networks import resnet50
+from tests.fake_gpu import FakeGpu
 
 PAPER = "cityscapes", "cityscapes-fast", "apolloscape", "faceforensics", "dance"
 WITHOUT_FILE = {"path_of": mock.DEFAULT, "load_weights": mock.DEFAULT, "load_once": lambda load, *rest: load(*rest)}
@@ -103,19 +102,18 @@ def _segmenter(p: params.SegmentationModel) -> Segmenter:
     return Segmenter.untrained(p.architecture, palettes.load("cityscapes"), p.enlarge, "cuda")
 
 
-def _train_segmenter(entry: params.Entry) -> None:
-    """Like the stage, but without the weights of classes, which need the values of the labels."""
+def _train_segmenter(entry: params.Entry, steps: int = 2) -> None:
+    """Runs the stage's loop up to its first save. The second step has the momentum and the gradients of the first."""
     p, segmenter = entry.segmentation_model, _segmenter(entry.segmentation_model)
     width, height = p.crop or (entry.clips.width, entry.clips.height)
     rgb = np.zeros((p.batch_size, height, width, 3), np.uint8)
-    optimizer = OPTIMIZERS[p.optimizer](segmenter.network.parameters())
-    for _ in range(2):  # the second step has the momentum and the gradients of the first
-        with torch.autocast("cuda", torch.bfloat16, enabled=p.precision == "bfloat16"):
-            logits = segmenter.logits(rgb)
-        loss = F.cross_entropy(logits, segmenter.labels_to_channels(rgb[..., 0]).to("cuda"))
-        optimizer.zero_grad()
-        torch.autograd.backward(loss)
-        optimizer.step()
+    with (
+        mock.patch.object(gradient_training, "batch", return_value=(rgb, rgb[..., 0])),
+        mock.patch.object(gradient_training, "_checked_mean", return_value=0.0) as check,
+        mock.patch.object(FakeGpu, "counts_blocking_copies", new=True),
+    ):
+        gradient_training.train(segmenter, [], p.model_copy(update={"steps": steps}), None)
+    assert check.call_count == 1
 
 
 def _label(entry: params.Entry) -> None:

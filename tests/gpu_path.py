@@ -3,13 +3,15 @@
 python -m tests.gpu_path stages [DATASET ...]   # the stages and commands of gpu_cases.py
 python -m tests.gpu_path command ARGUMENT ...   # a command of vid2vid, in the current project
 python -m tests.gpu_path resumed  # a training that has begun on a CPU
+python -m tests.gpu_path readers  # a training with a slow reader, and with a fast one
 python -m tests.gpu_path mistakes # wrong code that the pretended GPU must refuse
 python -m tests.gpu_path limits   # code that breaks each of CUDA's limits
 python -m tests.gpu_path small    # a training step of the catalog's other entries than the paper's, with small frames
 python -m tests.gpu_path large [ENTRY [PART ...]]  # the paper's entries for 8 GPUs, at their true sizes
 python -m tests.gpu_path recipe [TASK [--reference | --low] [PART ...]]  # the same for the GPU recipe of a task
 
-A part is a stage, a method of the tables, `probe` for the memory probe, or a phase such as `train:0` or `train:-1`.
+A part is a stage, a method of the tables, or a phase such as `train:0` or `train:-1`.
+`probe:0` is the memory probe of a phase, without checkpointing.
 Trainings run their whole loop, as the first of 8 processes: see gpu_training.py.
 `limits + small` runs two checks, with an empty line after each.
 """
@@ -18,6 +20,7 @@ import json
 import os
 import shutil
 import sys
+import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import chdir, contextmanager, redirect_stderr, redirect_stdout
@@ -25,6 +28,7 @@ from dataclasses import replace
 from functools import partial
 from io import StringIO
 from pathlib import Path
+from queue import SimpleQueue
 from tempfile import TemporaryDirectory
 from typing import Any
 from unittest import mock
@@ -34,6 +38,7 @@ import numpy as np
 import safetensors.numpy
 import torch
 import torch.nn.functional as F
+from tensorboard.backend.event_processing.event_accumulator import EventAccumulator
 from torch.torch_version import TorchVersion
 
 from pipeline.runtime import gpu_checks
@@ -45,6 +50,7 @@ from benchmarks.measure import PARAMS
 from models.maps import halve_size
 from pipeline import params, paths
 from pipeline.__main__ import main
+from pipeline.context import TrainingContext
 from pipeline.engine.checks import generator_file
 from pipeline.io import video
 from pipeline.params import yaml_file
@@ -53,8 +59,12 @@ from pipeline.project import add_dataset, machine
 from pipeline.project.choices import Choices
 from pipeline.runtime.hashing import file_sha256
 from pipeline.tasks import TASKS, Task
+from pipeline.training import timing
+from pipeline.training.trainer import Trainer
 from pipeline.training.training_state import TrainingState
+from pipeline.training.windows import Window, Windows
 from tests import gpu_cases, gpu_networks, gpu_training
+from tests.support import tiny_trainings
 from tests.support.custom_generators import RANDOM, SCHEDULED
 
 SMALL = {"width": 64, "height": 64}
@@ -120,6 +130,37 @@ def custom() -> Iterator[dict[str, Any]]:
             gpu.operations = 0
             lines = generator_file.check(settings, generator_file.STAND_INS[0], (208, 120), "cuda")
             yield {"lines": lines, "operations": gpu.operations}
+
+
+def readers() -> Iterator[dict[str, Any]]:
+    """Trains with a fast reader, and with one that takes twice as long as each step, and begins only after it."""
+    durations, read, step = SimpleQueue[float](), Windows.__getitem__, Trainer.step
+
+    def timed_step(*arguments: Any) -> Any:
+        start, result = time.perf_counter(), step(*arguments)
+        durations.put(time.perf_counter() - start)
+        return result
+
+    def read_slowly(windows: Windows, number: int) -> Window:
+        time.sleep(2 * durations.get() if number > 1 else 0)
+        return read(windows, number)
+
+    with (
+        TemporaryDirectory() as root,
+        CpuAsGpu().installed(),
+        mock.patch.object(timing, "WINDOW_STEPS", 4),
+        mock.patch.object(Trainer, "step", timed_step),
+        mock.patch("pipeline.training.batch.share_of_cores", lambda: 1),
+        mock.patch("pipeline.training.train._probe_memory", lambda *_: []),
+        mock.patch.object(tiny_trainings, "TrainingContext", partial(TrainingContext, device="cuda")),
+    ):
+        folder = tiny_trainings.Folder(Path(root))
+        for name, reader in {"slow": read_slowly, "fast": read}.items():
+            with mock.patch.object(Windows, "__getitem__", reader), redirect_stderr(StringIO()) as printed:
+                folder.train(name, steps=7, save_every=100, preview_every=100)
+            curves = EventAccumulator(str(paths.curves(Path(root, f"{name}.watch")))).Reload()
+            last = {tag: curves.Scalars(f"time/{tag}")[-1].value for tag in ("seconds_per_step", "data_wait_share")}
+            yield {"warnings": printed.getvalue().count("a GPU waits for data"), **last}
 
 
 def mistakes() -> Iterator[dict[str, Any]]:
@@ -219,11 +260,15 @@ def small() -> Iterator[dict[str, Any]]:
 def large(name: str = "", *chosen: str) -> Iterator[dict[str, Any]]:
     """What `vid2vid new --like NAME --gpus 8` writes, with the paper's backends."""
     for entry_name in [name] if name else gpu_networks.PAPER:
-        all_params = load(PARAMS)
-        settings = yaml_file.read(CATALOG)["catalog"][entry_name]
-        with redirect_stdout(sys.stderr):
-            machine.fit_training(settings, all_params.example(entry_name), gpu_training.PROCESSES)
-        yield from whole_run(entry_name, all_params.with_dataset(entry_name, settings).entry(entry_name), chosen)
+        yield from whole_run(entry_name, entry_for_eight_gpus(entry_name), chosen)
+
+
+def entry_for_eight_gpus(name: str) -> params.Entry:
+    all_params, settings = load(PARAMS), yaml_file.read(CATALOG)["catalog"][name]
+    with redirect_stdout(sys.stderr):
+        machine.fit_training(settings, all_params.example(name), gpu_training.PROCESSES)
+    machine.use_half_precision(settings, all_params.example(name), "bfloat16")
+    return all_params.with_dataset(name, settings).entry(name)
 
 
 def recipe(task: str = "", *options: str) -> Iterator[dict[str, Any]]:
@@ -275,13 +320,16 @@ def whole_run(title: str, entry: params.Entry, chosen: Sequence[str]) -> Iterato
             with fake_gpu() as gpu:
                 results = gpu_training.simulate(gpu, entry, kind, p, phases, **options)
             yield from ({"what": f"{title}: {part} {n}", **result} for n, result in zip(phases, results, strict=True))
-    if "probe" in chosen:
-        yield {"what": f"{title}: probe", **on_fake_gpu(partial(gpu_training.probe, entry, kind))}
+    for choice in (choice for choice in chosen if choice.startswith("probe:")):
+        with fake_gpu() as gpu, gpu_training.probe(entry, kind) as measure:
+            measure(entry.train.model_copy(update={"checkpointing": False}), int(choice.removeprefix("probe:")))
+        yield {"what": f"{title}: {choice.replace(':', ' ')}", **gpu.measurements()}
 
 
 if __name__ == "__main__":
     checks = {
-        check.__name__: check for check in (stages, command, resumed, custom, mistakes, limits, small, large, recipe)
+        check.__name__: check
+        for check in (stages, command, resumed, custom, readers, mistakes, limits, small, large, recipe)
     }
     for name, *arguments in map(str.split, " ".join(sys.argv[1:]).split(" + ")):
         for line in checks[name](*arguments):

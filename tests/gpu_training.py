@@ -6,6 +6,7 @@ It takes the steps of a trial, so whatever is added to the loop runs here, too.
 from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
+from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from types import SimpleNamespace
@@ -15,13 +16,13 @@ from unittest import mock
 import pandas as pd
 import torch
 
-from models.video_generator import VideoGenerator
 from pipeline import params
 from pipeline.context import TrainingContext
 from pipeline.preprocessing.conditions.maps import MapKind
-from pipeline.training import memory_probe, monitor, networks, train
+from pipeline.training import blank_steps, monitor, networks, train
 from pipeline.training.devices import Devices
 from pipeline.training.diagnostics import MEASURE_EVERY
+from pipeline.training.memory_probe import MeasureShare, measure_on_gpu
 from pipeline.training.parts import TrainingData
 from pipeline.training.refiner_windows import CoarseWindows, RefinerWindows, coarse_size
 from pipeline.training.rehearsal import Rehearsal, trial_settings
@@ -45,8 +46,14 @@ PERIODIC_WORK = {
 def simulate(
     gpu: FakeGpu, entry: params.Entry, kind: MapKind, p: params.Train, phases: list[int], **options: Any
 ) -> list[dict[str, Any]]:
-    """Returns the measurements of each of these phases. `options` are for `train.run`."""
+    """Returns the measurements of each of these phases. `options` are for `train.run`.
+
+    `checkpointing: auto` counts as true, as on the smallest GPU that fits.
+    """
+    p = p.model_copy(update={"initial_weights": None, "checkpointing": bool(p.checkpointing)})
     results, ran, waits = [], set[str](), Counter[str]()
+
+    settings = partial(_with_everything_due, validates="network" not in options)  # the tables never validate
 
     def rehearse(rehearsal: Rehearsal, _log: Path) -> None:
         for phase in phases:
@@ -64,22 +71,23 @@ def simulate(
         return result
 
     with TemporaryDirectory() as folder, _as_first_of_eight(), _without_files(entry, kind), ExitStack() as patches:
-        patches.enter_context(mock.patch.object(train, "trial_settings", _with_everything_due))
+        patches.enter_context(mock.patch.object(train, "trial_settings", settings))
         patches.enter_context(mock.patch.object(Rehearsal, "run", rehearse))
         patches.enter_context(mock.patch.object(Trainer, "step", step))
         for name, (owner, method) in PERIODIC_WORK.items():
             patches.enter_context(mock.patch.object(owner, method, _noting(getattr(owner, method), ran, name)))
         out = Path(folder)
         context = TrainingContext(out, device="cuda", work=out / "work", watch=out / "watch", trial=out / "log")
-        train.run(out, None, out, out, p.model_copy(update={"initial_weights": None}), context, **options)
+        train.run(out, None, out, out, p, context, **options)
     return results
 
 
-def probe(entry: params.Entry, kind: MapKind) -> None:
-    """Runs the memory probe of `train`."""
-    with _as_first_of_eight(), _without_files(entry, kind):
-        clips = TrainingData.read().training
-        memory_probe.require_memory(entry.train, clips, kind, Devices("cuda"), VideoGenerator)
+@contextmanager
+def probe(entry: params.Entry, kind: MapKind, **options: Any) -> Iterator[MeasureShare]:
+    """Yields the measurement of the memory probe, on a card of 1 GB: so its shares are gigabytes."""
+    card = mock.patch("torch.cuda.get_device_properties", return_value=SimpleNamespace(total_memory=1e9))
+    with _as_first_of_eight(), _without_files(entry, kind), card:
+        yield measure_on_gpu(TrainingData.read().training, kind, Devices("cuda"), **options)
 
 
 def _noting(method: Callable[..., Any], ran: set[str], name: str) -> Callable[..., Any]:
@@ -90,9 +98,9 @@ def _noting(method: Callable[..., Any], ran: set[str], name: str) -> Callable[..
     return noted
 
 
-def _with_everything_due(p: params.Train, clip_frames: int) -> params.Train:
+def _with_everything_due(p: params.Train, clip_frames: int, *, validates: bool) -> params.Train:
     """Adds what a trial leaves out: a save within each phase, and a validation that the entry does not ask for."""
-    validation = p.validation.model_copy(update={"every": 1, "frames": 2 * p.window_frames})
+    validation = p.validation.model_copy(update={"every": 1 if validates else None, "frames": 2 * p.window_frames})
     trial = trial_settings(p.model_copy(update={"validation": validation}), clip_frames)
     return trial.model_copy(update={"save_every": MEASURE_EVERY})
 
@@ -102,7 +110,7 @@ def _as_first_of_eight() -> Iterator[None]:
     """The other processes send the same values as this one."""
     gpu = torch.device("cuda:0")
 
-    def on_gpu(tensor: torch.Tensor, *, group: object = None, **_: Any) -> Any:
+    def on_gpu(tensor: torch.Tensor, *_operation: Any, group: object = None, **_: Any) -> Any:
         assert tensor.is_cpu == bool(group), "NCCL needs tensors on the GPU, and our group of Gloo on the CPU"
         return SimpleNamespace(wait=lambda: None)
 
@@ -117,7 +125,7 @@ def _as_first_of_eight() -> Iterator[None]:
         mock.patch.dict("os.environ", ranks),
         mock.patch("accelerate.Accelerator", return_value=accelerator),
         mock.patch("pipeline.training.devices.distributed", mock.Mock(all_reduce=on_gpu, broadcast=on_gpu)),
-        mock.patch.object(Devices, "any", lambda _, flag: flag),  # each value of a fake tensor is 1
+        mock.patch.object(Devices, "max", lambda _, value: value),  # each value of a fake tensor is 1
         mock.patch("torch.cuda.is_initialized", return_value=False),
     ):
         yield
@@ -133,9 +141,8 @@ def _without_files(entry: params.Entry, kind: MapKind) -> Iterator[None]:
     with (
         mock.patch.object(TrainingData, "read", return_value=data),
         mock.patch.object(Windows, "__getitem__", _blank_window),
-        mock.patch("pipeline.training.batch.map_in_threads", lambda read, numbers, _: map(read, numbers)),
+        mock.patch("pipeline.training.batch.map_in_threads", lambda read, numbers, *_: map(read, numbers)),
         mock.patch("torch.cuda.device"),
-        mock.patch.object(torch.Tensor, "pin_memory", lambda tensor: tensor),
         # A Mock would keep its arguments on the GPU.
         mock.patch("pipeline.training.training_state.save_state", lambda *_: None),
         mock.patch("pipeline.inference.generator.save_file", lambda *_: None),
@@ -151,5 +158,5 @@ def _blank_window(windows: Windows, number: int) -> Window:
         size, sequences = (p.refiner.crop, p.refiner.crop), sequences * p.refiner.crops
     elif isinstance(windows, CoarseWindows):
         size = coarse_size(size, p.refiner.coarse_side)
-    window = memory_probe.blank_window(step, p, windows.kind, size, past=windows.past_frames, sequences=sequences)
+    window = blank_steps.blank_window(step, p, windows.kind, size, past=windows.past_frames, sequences=sequences)
     return window | {"base": window["real"]} if isinstance(windows, RefinerWindows) else window

@@ -10,6 +10,7 @@ import sys
 from functools import cache
 from importlib.metadata import packages_distributions
 from typing import Any
+from unittest import mock
 
 import pytest
 
@@ -17,6 +18,8 @@ from pipeline.engine.stages import STAGES
 from pipeline.params.file import load
 from pipeline.preprocessing import backends
 from pipeline.runtime import fingerprint, source_code
+from pipeline.training.devices import Devices
+from pipeline.training.memory_probe import MemoryProbe
 from tests import missing_packages
 from tests.conftest import REPOSITORY
 from tests.gpu_cases import CASES, NOT_COVERED
@@ -27,14 +30,15 @@ pytestmark = pytest.mark.timeout(COMPUTING_SECONDS)
 LARGEST = 24
 """Gigabytes, as in docs/speed-and-cost.md. CUDA and cuDNN need 10 to 20 % more."""
 PERIODIC_WORK = ("test loss", "AUCs", "preview", "validation", "save")
-WITH_VALUES = ("stages", "resumed", "custom", "mistakes")
+WITH_VALUES = ("stages", "resumed", "custom", "readers", "mistakes")
 LARGE = {
-    "large cityscapes segmentation_model segmentation optical_flow synthesize evaluate": 19,
+    "large cityscapes segmentation_model segmentation optical_flow synthesize evaluate": 10,
     "large cityscapes train:-1 train_image_generator:-1": 23,
     "large dance train:1 pose synthesize": 7.2,
 }
 """The most gigabytes that each needs, as on that page. All parts would take six minutes."""
-EDGES, PHOTOGRAPHS = "recipe edges train:1 train:3 synthesize evaluate probe", "recipe person --reference"
+EDGES, PHOTOGRAPHS = "recipe edges train:1 train:3 synthesize evaluate probe:1", "recipe person --reference"
+AUTO = "large cityscapes probe:2 probe:7 probe:12"
 REFINED = (
     "recipe street train:1 train:3 synthesize",
     "recipe edges --reference train:1 train:3 synthesize",
@@ -42,7 +46,7 @@ REFINED = (
     "recipe person train:1 train:3 pose synthesize",
     "large cityscapes-fast segmentation_model segmentation train:2 train:4 synthesize",
 )
-PROCESSES = (WITH_VALUES, ("limits", "small", EDGES, PHOTOGRAPHS, *REFINED), tuple(LARGE))
+PROCESSES = (WITH_VALUES, ("limits", "small", EDGES, PHOTOGRAPHS, *REFINED), (*LARGE, AUTO))
 """Checks share a process, because its imports take ten seconds. See also GROUPS in parts.py."""
 
 
@@ -119,6 +123,13 @@ def test_stop_at_takes_a_checkpoint_without_training():
 
 
 @pytest.mark.slow
+def test_only_a_slow_reader_gives_a_warning():
+    slow, fast = results("readers")
+    assert (slow["warnings"], fast["warnings"]) == (1, 0)
+    assert slow["data_wait_share"] > 0.2 > fast["data_wait_share"] and fast["seconds_per_step"] > 0
+
+
+@pytest.mark.slow
 def test_the_gpu_with_values_refuses_what_cuda_refuses():
     (found,) = results("mistakes")
     assert found["accepted"] == []
@@ -185,3 +196,15 @@ def test_on_shapes_the_networks_of_the_paper_fit_a_gpu_at_their_true_sizes(check
     for one in found:
         stage = one["what"].split()[1]
         assert one["gigabytes"] * (workers if STAGES[stage].clip_by_clip else 1) < LARGEST, one
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("card", "expected"), [(24, []), (40, [2]), (80, [2, 7])])
+def test_on_shapes_the_networks_of_the_paper_do_without_checkpointing_where_the_card_has_room(card, expected):
+    """The card has this many gigabytes. The last phase of each resolution needs 29, 31 and 70 without checkpointing."""
+    gigabytes = {int(one["what"].split()[-1]): one["gigabytes"] for one in results(AUTO)}
+    assert gigabytes == pytest.approx({2: 29, 7: 31, 12: 70}, abs=0.6)
+    probe = MemoryProbe(lambda _, phase: gigabytes.get(phase, card) / card, Devices("cpu"))
+    with mock.patch("gc.collect"):
+        p = load(REPOSITORY / "params.yaml").example("cityscapes").train
+        assert probe.phases_without_checkpointing(p) == expected

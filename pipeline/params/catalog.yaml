@@ -371,6 +371,7 @@ catalog:
       start_from_nothing: 0.0
       augmentation: {flip: 0.5}
       step_share: 1.0      # for a short run, divide it by 100
+      learning_rate_scale: 1.0
       earlier_phases:      # with the epochs of the script; an epoch has 720 sequences
         - {steps: 7200, sequence_frames: 12, decay_from: 1.0}   # 1-5
         - {steps: 14400, sequence_frames: 24, decay_from: 1.0}   # 6-10
@@ -383,7 +384,7 @@ catalog:
       learning_rate: 0.0002
       decay_from: 0.0
       decay_stairs: 20
-      checkpointing: true
+      checkpointing: auto
       precision: bfloat16   # float16 on GPUs older than Ampere
       save_every: 500
       log_every: 100
@@ -448,6 +449,7 @@ catalog:
       start_from_nothing: 1.0
       augmentation: {scale_range: [1.0, 1.5], spacing: [1, 2, 3, 4], drop_parts: 0.05}
       step_share: 1.0      # for a short run, divide it by 100
+      learning_rate_scale: 1.0
       earlier_phases:      # with the epochs of each script; an epoch has 787 batches of sequences
         - {scales: 1, steps: 15740, sequence_frames: 12, window_frames: 3, learning_rate: 0.0002, decay_from: 1.0}   # 1-5
         - {scales: 1, steps: 31480, sequence_frames: 24, window_frames: 3, learning_rate: 0.0002}   # 6-10
@@ -460,7 +462,7 @@ catalog:
       learning_rate: 0.0001
       decay_from: 0.0
       decay_stairs: 5
-      checkpointing: true
+      checkpointing: auto
       precision: bfloat16   # float16 on GPUs older than Ampere
       save_every: 500
       log_every: 100
@@ -562,6 +564,7 @@ catalog:
       start_from_nothing: 0.0
       augmentation: {flip: 0.5}
       step_share: 1.0      # for a short run, divide it by 100
+      learning_rate_scale: 1.0
       earlier_phases:      # with the epochs of each script; an epoch has 2,975 sequences
         - {scales: 1, steps: 14875, sequence_frames: 6, window_frames: 6, norm_groups: 2, learning_rate: 0.0002, decay_from: 1.0}   # 1-5
         - {scales: 1, steps: 14875, sequence_frames: 12, window_frames: 12, norm_groups: 2, learning_rate: 0.0002, decay_from: 1.0}   # 6-10
@@ -582,7 +585,7 @@ catalog:
       learning_rate: 0.00005
       decay_from: 0.0
       decay_stairs: 5
-      checkpointing: true
+      checkpointing: auto
       precision: bfloat16   # float16 on GPUs older than Ampere
       save_every: 500
       log_every: 100
@@ -641,6 +644,7 @@ catalog:
       ema_decay: 0.995
       augmentation: {flip: 0.5}
       step_share: 1.0      # for a short run, divide it by 100
+      learning_rate_scale: 1.0
       earlier_phases:
         - {steps: 2000, learning_rate: 0.002, decay_from: 1.0, window_frames: 1, sequence_frames: 1, discriminators: false}
         - {steps: 58000, learning_rate: 0.001, window_frames: 1, sequence_frames: 1}
@@ -719,6 +723,7 @@ catalog:
       start_from_nothing: 0.0
       augmentation: {flip: 0.5}
       step_share: 1.0      # for a short run, divide it by 100
+      learning_rate_scale: 1.0
       earlier_phases:      # with the epochs of each script; an epoch has 2,975 sequences
         - {scales: 1, steps: 14875, sequence_frames: 6, window_frames: 6, norm_groups: 2, learning_rate: 0.0002, decay_from: 1.0}   # 1-5
         - {scales: 1, steps: 14875, sequence_frames: 12, window_frames: 12, norm_groups: 2, learning_rate: 0.0002, decay_from: 1.0}   # 6-10
@@ -734,7 +739,7 @@ catalog:
       learning_rate: 0.0001
       decay_from: 0.0
       decay_stairs: 10
-      checkpointing: true
+      checkpointing: auto
       precision: bfloat16   # float16 on GPUs older than Ampere
       save_every: 500
       log_every: 100

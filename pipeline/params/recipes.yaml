@@ -45,6 +45,8 @@ overlays:
         - {steps: 15000, learning_rate: 0.002, <<: *single, batch_size: 2, discriminators: false}
         - {steps: 5000, learning_rate: 0.001, <<: *single, batch_size: 2}
       steps: 4100
+      save_every: 1000  # all GPUs wait for a save, and steps are short
+      preview_every: 1000
   gpu, not application:
     train:
       generator: {width: 64}

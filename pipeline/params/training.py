@@ -5,7 +5,13 @@ from itertools import chain
 from pathlib import Path
 from typing import Annotated, Any, ClassVar, Literal
 
-from pydantic import Field, PositiveFloat, field_validator, model_validator
+from pydantic import (
+    Field,
+    PositiveFloat,
+    ValidationError,
+    field_validator,
+    model_validator,
+)
 
 from pipeline.params.losses import LossName, OwnLoss, Weights
 from pipeline.params.networks import Appearance, Discriminator, FaceDiscriminator, Generator, VideoDiscriminator
@@ -145,6 +151,9 @@ class Train(PhaseSettings):
     step_share: Annotated[float, Field(gt=0, le=1000)] = 1.0
     """Multiplies the steps of every phase, also in `train_image_generator` and the tables.
     Below 1, it is for short runs and for larger batches. Above 1, it is for large datasets."""
+    learning_rate_scale: Annotated[float, Field(gt=0, le=1000)] = 1.0
+    """Multiplies the learning rates of every phase and optimizer, also in `train_image_generator` and the tables.
+    For batches that are n times as large, try the square root of n."""
     stop_at: Count | None = None
     """End after this step, counted over all phases, and make its generator the result. The steps up to it stay as they
     are, and the methods of the tables stop there, too. null = after the last step."""
@@ -172,8 +181,9 @@ class Train(PhaseSettings):
     compile: bool
     """Use torch.compile, for long training runs on a GPU. The first steps take minutes.
     On a CPU, later ones are no faster."""
-    checkpointing: bool
-    """Use gradient checkpointing. It needs less memory, but computes frames twice."""
+    checkpointing: bool | Literal["auto"]
+    """Use gradient checkpointing. It needs less memory, but computes frames twice. `auto` turns it off in phases that
+    need less than 75 % of the GPU's memory without it; on a CPU, it means true."""
     seed: CountOrZero
 
     @property
@@ -245,6 +255,14 @@ class Train(PhaseSettings):
         if value not in ("colours", None):
             raise ValueError("must be colours, null, or a section with width and downsamplings")
         return value
+
+    @field_validator("checkpointing", mode="wrap")
+    @classmethod
+    def _check_checkpointing(cls, value: object, validate: Callable[[object], object]) -> object:
+        try:
+            return validate(value)
+        except ValidationError:
+            raise ValueError("must be true, false or auto") from None
 
     @property
     def encoder(self) -> Appearance | None:

@@ -1,6 +1,5 @@
 """Converts a window to floats at the image size of the phase, and carries generated frames from step to step."""
 
-import os
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -21,14 +20,17 @@ from pipeline.inference.step import unwarped_input
 from pipeline.io.arrays import CONFIDENT
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.preprocessing.conditions.tensors import foreground_from_maps, network_input, window_input
-from pipeline.runtime import torchrun
 from pipeline.runtime.prefetch import map_in_threads
+from pipeline.runtime.torchrun import share_of_cores
 from pipeline.training.devices import Devices
 from pipeline.training.schedule import TrainingStep
+from pipeline.training.timing import Stopwatch
 from pipeline.training.windows import COARSE_MAPS, Window, Windows, frame_groups
 
-MAX_SEQUENCES = 8
-"""Maximum number of threads, for a batch of one sequence. Each one holds up to three batches in memory."""
+MAX_READERS = 16
+"""Threads of a process that read windows. More would mostly wait for Python's lock."""
+READ_AHEAD_BYTES = 2_000_000_000
+"""The windows that a process reads ahead take at most this much memory, unless a single one is larger."""
 
 
 @dataclass(frozen=True)
@@ -74,6 +76,11 @@ class Batch:
     """The mean colour of each pixel's class, for `train.appearance: colours`."""
     accumulated: Sequence[Callable[[], "Batch"]] = ()
     """Each returns a further batch of the same step, for `train.accumulate`. Together, they would fill the device."""
+    for_test_loss: Callable[[], "StepInput"] | None = None
+    for_aucs: Callable[[], "StepInput"] | None = None
+    """Each returns a batch of test clips, if that measurement is due after this step. It must be called once."""
+    data_wait: Stopwatch | None = None
+    """How long the device has waited until the window was read."""
 
     @classmethod
     def from_window(
@@ -241,29 +248,35 @@ def _halve_flow(stored: Tensor, times: int) -> Float[Tensor, "*b 2 _ _"]:
     return _halve(stored.movedim(-1, -3).float(), times) / 2**times
 
 
-def batches(windows: Windows, numbers: Sequence[int], devices: Devices) -> Iterator[tuple[TrainingStep, Batch]]:
-    """Yields the steps with these numbers, each with its batch."""
-
-    def read(number: int) -> Window:
-        with torch.cuda.device(devices.device):  # a new thread would use the first GPU
-            return {name: x.pin_memory() for name, x in windows[number].items()}
-
+def batches(
+    windows: Windows, numbers: Sequence[int], devices: Devices, *, are_rare: bool = False
+) -> Iterator[tuple[TrainingStep, Batch]]:
+    """Yields the steps with these numbers, each with its batch. `are_rare`: one window is enough to read ahead."""
     # On a CPU, a reading thread would take a core from one of PyTorch's threads, and the others would wait for it.
     on_gpu = devices.device.type == "cuda"
-    loaded = (
-        map_in_threads(read, numbers, num_threads(windows.p.batch_size * windows.p.accumulate))
-        if on_gpu
-        else map(windows.__getitem__, numbers)
-    )
-    for number, window in zip(numbers, loaded, strict=True):
-        step = windows.schedule[number]
-        yield step, _make_batch(window, step, windows, devices)
+    loaded = _read_ahead(windows, numbers, devices, are_rare=are_rare) if on_gpu else map(windows.__getitem__, numbers)
+    for number in numbers:
+        step, data_wait = windows.schedule[number], Stopwatch(devices.device)
+        window = next(loaded)
+        data_wait.stop()
+        yield step, replace(_make_batch(window, step, windows, devices), data_wait=data_wait)
 
 
-def num_threads(batch_size: int) -> int:
-    """Returns the number of threads that read the next batches: this process's share of the cores."""
-    share = len(os.sched_getaffinity(0)) // torchrun.this_process().local_world_size
-    return max(1, min(share, MAX_SEQUENCES // batch_size))
+def _read_ahead(windows: Windows, numbers: Sequence[int], devices: Devices, *, are_rare: bool) -> Iterator[Window]:
+    """Reads windows into pinned memory, with this process's share of the cores."""
+    largest = 0
+
+    def read(number: int) -> Window:
+        nonlocal largest
+        with torch.cuda.device(devices.device):  # a new thread would use the first GPU
+            window = {name: x.pin_memory() for name, x in windows[number].items()}
+        largest = max(largest, sum(x.nbytes for x in window.values()))
+        return window
+
+    def max_ahead() -> int:
+        return 1 if are_rare or not largest else max(1, READ_AHEAD_BYTES // largest)
+
+    return map_in_threads(read, numbers, min(MAX_READERS, share_of_cores()), max_ahead)
 
 
 def _make_batch(window: Window, step: TrainingStep, windows: Windows, devices: Devices) -> Batch:
@@ -273,6 +286,12 @@ def _make_batch(window: Window, step: TrainingStep, windows: Windows, devices: D
     chunks = zip(*(x.chunk(windows.p.accumulate) for x in window.values()), strict=True)
     first, *others = (dict(zip(window, chunk, strict=True)) for chunk in chunks)
     return replace(convert(first), accumulated=[partial(convert, other) for other in others])
+
+
+def sequence_starts(windows: Windows, numbers: Sequence[int], devices: Devices) -> Callable[[], StepInput]:
+    """Returns a function that returns `start_of_sequence` of one number after the other. It reads ahead."""
+    starts = batches(windows, [windows.schedule[number].sequence_start for number in numbers], devices, are_rare=True)
+    return lambda: StepInput(*next(starts), None)
 
 
 def start_of_sequence(windows: Windows, number: int, devices: Devices) -> StepInput:

@@ -165,11 +165,15 @@ class Devices:
 
     def any(self, flag: bool) -> bool:
         """Returns whether `flag` is true in any process. It does not wait for GPUs."""
+        return bool(self.max(float(flag)))
+
+    def max(self, value: float) -> float:
+        """Returns the largest value of all processes. It does not wait for GPUs."""
         if self.world_size == 1:
-            return flag
-        number = torch.tensor([int(flag)])
-        distributed.all_reduce(number, group=self._on_cpu)
-        return bool(number)
+            return value
+        number = torch.tensor([value], dtype=torch.float64)
+        distributed.all_reduce(number, distributed.ReduceOp.MAX, group=self._on_cpu)
+        return number.item()
 
     def wait(self) -> None:
         """Waits until all processes have called this."""

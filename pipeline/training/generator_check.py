@@ -25,8 +25,8 @@ from pipeline.preprocessing.conditions.tensors import maps_as_tensors
 from pipeline.runtime import user_code
 from pipeline.runtime.progress import track
 from pipeline.training import loop, setup
+from pipeline.training.blank_steps import blank_window
 from pipeline.training.devices import Devices
-from pipeline.training.memory_probe import blank_window
 from pipeline.training.parts import Part, Training
 from pipeline.training.rehearsal import chosen_steps, trial_settings
 from pipeline.training.schedule import Schedule

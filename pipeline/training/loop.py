@@ -12,11 +12,11 @@ from models.video_generator import Generated
 from pipeline import params, paths
 from pipeline.runtime.progress import notice_all
 from pipeline.training import diagnostics, saved_steps
-from pipeline.training.batch import Batch, StepInput, carry_over, start_of_sequence
-from pipeline.training.devices import Devices
+from pipeline.training.batch import Batch, StepInput, carry_over
 from pipeline.training.monitor import Monitor, preview
 from pipeline.training.parts import Part, Training
 from pipeline.training.schedule import TrainingStep, decay_starts
+from pipeline.training.timing import Stopwatch
 from pipeline.training.training_state import Row, TrainingState
 
 
@@ -36,19 +36,19 @@ def fit(
     saved_anyway = {*schedule.ends, *decay_starts(training.p.phases()), schedule.steps}
     unlogged = deque[Callable[[], None]]()
     for step, batch in steps:
-        part = training.part_of(step.number)
-        p = part.windows.p
+        part, p = training.part_of(step.number), training.settings_of(step.number)
         step_input = StepInput(step, batch, None if step.starts_sequence else state.carried)
         fake, read_terms = part.trainer.step(step_input, p, devices)
         _advance(training, state, step.number)
         state.carried = carry_over(fake, step_input.carried, p.group_strides) if fake else None
 
-        test_terms = _test_terms(part, step, devices) if monitor else {}
-        unlogged.append(partial(_log, state, monitor, step, read_terms, test_terms, training.p))
+        test_terms = _test_terms(part, batch, p, monitor) if monitor else {}
+        unlogged.append(partial(_log, state, monitor, step, read_terms, test_terms, batch.data_wait, training.p))
         is_stopping = devices.any(bool(signals))
         if monitor:
             if step.number == schedule.steps or step.number % p.preview_every == 0:
-                _preview(part, step_input, fake, monitor, state.work)
+                with monitor.timing("preview", devices.device):
+                    _preview(part, step_input, fake, monitor, state.work)
             _validate_and_checkpoint(training, state, monitor, step)
 
         should_save = step.number in saved_anyway or is_stopping or step.number % p.save_every == 0
@@ -84,9 +84,11 @@ def _validate_and_checkpoint(training: Training, state: TrainingState, monitor: 
     """Validates the generator and keeps a checkpoint, each if it is due."""
     p = training.part_of(step.number).windows.p
     if p.validation.every and step.phase.scales == p.generator.scales and step.number % p.validation.every == 0:
-        _validate(training, state, monitor)
+        with monitor.timing("validation", training.devices.device):
+            _validate(training, state, monitor)
     if p.checkpoints.keep and step.number % p.checkpoints.every == 0:
-        _keep_checkpoint(training, state)
+        with monitor.timing("checkpoint", training.devices.device):
+            _keep_checkpoint(training, state)
 
 
 def _write_logs(unlogged: deque[Callable[[], None]], *, keep: int) -> None:
@@ -101,16 +103,13 @@ def _stop_together(state: TrainingState, monitor: Monitor | None, signals: list[
     signals.append(signal.SIGTERM)  # for the processes that have not received the signal
 
 
-def _test_terms(part: Part, step: TrainingStep, devices: Devices) -> dict[str, float]:
+def _test_terms(part: Part, batch: Batch, p: params.Train, monitor: Monitor) -> dict[str, float]:
     """Returns the loss and the discriminators' AUC on test clips. Empty at steps at which they are not due."""
-    if not (part.test_windows and part.fixed_windows and diagnostics.is_due(step)):
+    if not batch.for_test_loss:
         return {}
-    trainer, p = part.trainer, part.windows.p
-    fixed_input = start_of_sequence(part.fixed_windows, diagnostics.fixed_window_number(step), devices)
-    terms = trainer.test_loss(fixed_input, p)
-    if step.phase.discriminators and trainer.discriminators:
-        terms |= trainer.aucs(start_of_sequence(part.test_windows, step.number, devices), p)
-    return terms
+    with monitor.timing("tests", batch.real.device):
+        terms = part.trainer.test_loss(batch.for_test_loss(), p)
+        return terms | (part.trainer.aucs(batch.for_aucs(), p) if batch.for_aucs else {})
 
 
 def _log(
@@ -119,12 +118,15 @@ def _log(
     step: TrainingStep,
     read_terms: Callable[[], dict[str, float]],
     test_terms: Row,
+    data_wait: Stopwatch | None,
     p: params.Train,
 ) -> None:
     terms = {**read_terms(), **test_terms}
     state.log(step.number, terms, p.log_every)
+    waited = state.devices.max(data_wait.seconds() if data_wait else 0.0)  # all wait for the slowest
     if monitor:
-        monitor.step(step, terms)
+        monitor.step(step, {"learning_rate": step.learning_rate * p.learning_rate_scale, **terms})
+        monitor.step_time(step, waited, on_gpu=state.devices.device.type == "cuda")
         monitor.write_status(step.number, state.loss_table)
         if test_terms and step.number % diagnostics.TEST_CYCLE == 0:
             warn(diagnostics.rise_remarks(state.loss_table(), p), monitor.name)

@@ -27,9 +27,11 @@ from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.preprocessing.conditions.tensors import maps_to_picture, tensor_to_frames
 from pipeline.runtime import log, progress
 from pipeline.runtime.machine_variables import setting_name
+from pipeline.runtime.torchrun import share_of_cores
 from pipeline.training import curves, diagnostics
 from pipeline.training.batch import Batch
 from pipeline.training.schedule import Schedule, TrainingStep
+from pipeline.training.timing import MAX_WAIT_SHARE, StepTimes, Stopwatch
 from pipeline.vision.visualize import optical_flow_colours, saturation_length
 
 LAST_STEPS = 200
@@ -67,10 +69,13 @@ class Monitor:
         self._last = deque[tuple[float, float, float]](maxlen=LAST_STEPS)
         """At the end of each step: the time, the CPU time of this process, and the work that was left."""
         self._test_losses = deque[float](maxlen=diagnostics.TEST_WINDOWS)
+        self._step_times, self._has_warned_of_data = StepTimes(), False
+        self.periodic_seconds: dict[str, float] = {}
+        """How long each kind of periodic work has taken the last time."""
 
     def step(self, step: TrainingStep, terms: dict[str, float]) -> None:
         """Adds all terms to the curves, but shows only the total losses beside the progress bar."""
-        self._add_scalars("training", {"learning_rate": step.learning_rate, **terms}, step.number)
+        self._add_scalars("training", terms, step.number)
         totals = {name.removesuffix("_total"): value for name, value in terms.items() if name.endswith("_total")}
         note = _format_terms(totals)
         if isinstance(step.phase, RefinerPhase):
@@ -90,6 +95,25 @@ class Monitor:
         if not on_gpu and len(self._last) >= BUSY_STEPS:
             self._warn_if_threads_wait(torch.get_num_threads())
         self._bar.advance(note)
+
+    def step_time(self, step: TrainingStep, waited: float, *, on_gpu: bool) -> None:
+        """Adds the times to the curves, after a step for whose data a device has `waited` this many seconds."""
+        times = self._step_times.add(waited, starts_phase=step.done == 0)
+        self._add_scalars("time", times, step.number)
+        is_starved = on_gpu and self._step_times.is_full and times["data_wait_share"] > MAX_WAIT_SHARE
+        if is_starved and not self._has_warned_of_data:
+            self._has_warned_of_data = True
+            log.warn(
+                f"warning: {self.name}: a GPU waits for data {times['data_wait_share']:.0%} of the time: "
+                f"give the run more CPU cores than {share_of_cores()} for each GPU, or move the project to a local SSD"
+            )
+
+    @contextmanager
+    def timing(self, work: str, device: torch.device) -> Iterator[None]:
+        stopwatch = Stopwatch(device)
+        yield
+        stopwatch.stop()
+        self.periodic_seconds[work] = stopwatch.seconds()
 
     def write_status(self, step: int, loss_table: Callable[[], pd.DataFrame]) -> None:
         """Writes the progress and the curves, now and then, and at the last step."""

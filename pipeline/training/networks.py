@@ -50,7 +50,7 @@ def built_in_generator(p: params.Train, maps: MapKind, network: type[FrameGenera
         raise InputError(f"train.generator.residual needs one extra map of 1 or 3 channels, but the maps are {maps}")
     if p.generator.kind is not BUILT_IN:  # baselines replace only that kind
         network = CLASSES[p.generator.kind.network]
-    generator = network(**generator_arguments(p, maps), checkpointing=p.checkpointing)
+    generator = network(**generator_arguments(p, maps), checkpointing=bool(p.checkpointing))
     if network is VideoGenerator:  # other methods keep their own
         initialize(generator, p)
     if p.generator.residual and isinstance(generator, VideoGenerator):
@@ -164,7 +164,7 @@ def initialize(network: nn.Module, p: params.Train) -> None:
 
 
 def build_discriminators(p: params.Train, maps: MapKind, perceptual: PerceptualNetwork | None) -> nn.ModuleDict:
-    shared: dict[str, Any] = {"norm": p.generator.norm, "checkpointing": p.checkpointing}
+    shared: dict[str, Any] = {"norm": p.generator.norm, "checkpointing": bool(p.checkpointing)}
     image = p.image_discriminator.model_dump()
     video = p.video_discriminator.model_dump(exclude={"strides"})
     networks: dict[str, nn.Module] = {}
@@ -194,9 +194,9 @@ def load_perceptual(p: params.Train) -> PerceptualNetwork | None:
         return None
     if p.vgg_weights is None:
         features = imagenet.mobilenet_v2(p.mobilenet_weights or TORCHVISION_MOBILENET)
-        return mobilenet_v2(features, checkpointing=p.checkpointing)
+        return mobilenet_v2(features, checkpointing=bool(p.checkpointing))
     import torchvision  # slow to import
 
     network = torchvision.models.vgg19(weights=None)
     load_weights(network, path_of(p.vgg_weights))
-    return vgg19(network.features, imagenet_norm=p.vgg_imagenet_norm, checkpointing=p.checkpointing)
+    return vgg19(network.features, imagenet_norm=p.vgg_imagenet_norm, checkpointing=bool(p.checkpointing))

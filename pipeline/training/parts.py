@@ -1,7 +1,7 @@
 """Builds what a training consists of: the generator, the refiner, or one after the other, each with its windows."""
 
 import shutil
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
@@ -19,8 +19,9 @@ from pipeline.io.split_table import read_index
 from pipeline.preprocessing.conditions.maps import MapKind, Maps
 from pipeline.runtime.progress import slow_work
 from pipeline.training import diagnostics, networks, setup
-from pipeline.training.batch import Batch, batches
+from pipeline.training.batch import Batch, batches, sequence_starts
 from pipeline.training.devices import Devices
+from pipeline.training.diagnostics import fixed_window_number
 from pipeline.training.phase_cache import PhaseCache
 from pipeline.training.refiner_windows import BaseFrames, CoarseWindows, RefinerWindows
 from pipeline.training.schedule import Schedule, TrainingStep
@@ -72,6 +73,23 @@ class Part:
     fixed_windows: Windows | None
     """The test windows on which the test loss is computed each time."""
 
+    def batches(self, numbers: Sequence[int], devices: Devices) -> Iterator[tuple[TrainingStep, Batch]]:
+        """Yields these steps of one phase. For the main process, the batches bring the test windows that are due."""
+        steps = batches(self.windows, numbers, devices)
+        if not (self.test_windows and self.fixed_windows and devices.is_main):
+            yield from steps
+            return
+        due = [step for step in map(self.windows.schedule.__getitem__, numbers) if diagnostics.is_due(step)]
+        tests = {"for_test_loss": sequence_starts(self.fixed_windows, [*map(fixed_window_number, due)], devices)}
+        if due and due[0].phase.discriminators and self.trainer.discriminators:
+            tests["for_aucs"] = sequence_starts(self.test_windows, [step.number for step in due], devices)
+
+        def with_tests(item: tuple[TrainingStep, Batch]) -> tuple[TrainingStep, Batch]:
+            step, batch = item
+            return step, replace(batch, **tests) if diagnostics.is_due(step) else batch  # type: ignore[arg-type]
+
+        yield from map(with_tests, steps)  # a loop would keep the last batch on the device
+
 
 @dataclass(frozen=True)
 class Training:
@@ -81,6 +99,8 @@ class Training:
     """The folder for saved states."""
     generator: Part | None
     refiner: Part | None
+    phases_without_checkpointing: Collection[int] = ()
+    """Those that `checkpointing: auto` has chosen, counted from 0."""
 
     @property
     def parts(self) -> list[Part]:
@@ -95,10 +115,17 @@ class Training:
         """Returns the part that the step with this number trains."""
         return self.parts[0 if step <= self.p.generator_steps else -1]
 
+    def settings_of(self, step: int) -> params.Train:
+        """Returns the settings of the step with this number."""
+        p = self.part_of(step).windows.p
+        has_room = self.schedule.phase_of(step) in self.phases_without_checkpointing
+        return p.model_copy(update={"checkpointing": False}) if has_room else p
+
     def batches(self, numbers: Iterable[int]) -> Iterator[tuple[TrainingStep, Batch]]:
-        """Yields the steps with these numbers. No batch of a part is read before the earlier part has ended."""
-        for part, own_numbers in groupby(numbers, self.part_of):
-            yield from batches(part.windows, list(own_numbers), self.devices)
+        """Yields the steps with these numbers. No batch of a phase is read before the earlier phase has ended."""
+        for _, group in groupby(numbers, self.schedule.phase_of):
+            own_numbers = list(group)
+            yield from self.part_of(own_numbers[0]).batches(own_numbers, self.devices)
 
     def new_state(self, cache: PhaseCache | None) -> TrainingState:
         of_generator = self.generator.trainer.stateful() if self.generator else {}

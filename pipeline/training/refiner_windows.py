@@ -110,11 +110,14 @@ class BaseFrames:
     def read(self, clip: str, frames: list[int], size: tuple[int, int]) -> UInt8[np.ndarray, "t h w 3"]:
         """Returns these frames, upscaled to this height and width as RefinedGenerator upscales them."""
         with self._lock:
-            for own in track(self.own_clips, "generating the refiner's base frames", len(self.own_clips)):
-                self._write_if_missing(own)
-            self.own_clips = []
+            self.generate_own()
             small = arrays.reading(self._write_if_missing(clip))["rgb"].take(frames)
         return _upscale_frames(small, downscaling_factor(size, self.coarse_side), size)
+
+    def generate_own(self) -> None:
+        for own in track(self.own_clips, "generating the refiner's base frames", len(self.own_clips)):
+            self._write_if_missing(own)
+        self.own_clips = []
 
     def _write_if_missing(self, clip: str) -> Path:
         file = self.folder / f"{clip}.zip"

@@ -17,6 +17,7 @@ from pipeline.runtime.progress import track
 from pipeline.training.batch import Batch
 from pipeline.training.diagnostics import MEASURE_EVERY
 from pipeline.training.parts import Training
+from pipeline.training.refiner_windows import RefinerWindows
 from pipeline.training.schedule import Schedule, TrainingStep, decay_starts
 from pipeline.training.training_state import TrainingState
 
@@ -82,6 +83,8 @@ class Rehearsal:
     p: params.Train
     """The settings of the real training."""
     stage: str
+    periodic_seconds: dict[str, float]
+    """The loop writes to it: see `Monitor.periodic_seconds`."""
 
     def run(self, log: Path) -> None:
         """Adds each phase and the checkpoint to the log. All processes of a training must call this."""
@@ -92,11 +95,13 @@ class Rehearsal:
             settings = f"{section}.earlier_phases[{number}]" if number < len(self.p.earlier_phases) else section
             if isinstance(phase, RefinerPhase):
                 settings = f"{section}.refiner"
+                self._generate_base_frames(own_log, settings)
             with logging_part(own_log, f"phase {number + 1}", settings) as measurement:
+                self.periodic_seconds.clear()
                 measurement.cost, measurement.unit = self._cost_of_step(number), "step"
                 before = sum(earlier.steps for earlier in phases[:number])
                 steps = min(phase.steps, max(0, self.p.last_step - before))
-                measurement.total_seconds = steps * measurement.cost.seconds
+                measurement.total_seconds = steps * (measurement.cost.seconds + self._periodic_seconds_per_step())
                 measurement.disk = self._bytes_of_previews(steps) if is_main else 0
         with logging_part(own_log, "checkpoints", section) as measurement:
             start = time.perf_counter()
@@ -109,6 +114,22 @@ class Rehearsal:
             kept_steps = {*accumulate(phase.steps for phase in phases), *decay_starts(phases)} - {0}
             states = len(kept_steps) if self.state.cache else 1
             measurement.disk = states * paths.training_state(self.state.work).stat().st_size
+
+    def _periodic_seconds_per_step(self) -> float:
+        p = self.p
+        intervals = {"tests": MEASURE_EVERY, "preview": p.preview_every, "checkpoint": p.checkpoints.every}
+        intervals["validation"] = p.validation.every or NEVER
+        return sum(seconds / intervals[work] for work, seconds in self.periodic_seconds.items())
+
+    def _generate_base_frames(self, log: Path | None, settings: str) -> None:
+        """Measures the time for a clip, if the refiner needs base frames that are still missing."""
+        windows = self.training.parts[-1].windows
+        if isinstance(windows, RefinerWindows) and windows.base_frames and (clips := windows.base_frames.own_clips):
+            with logging_part(log, "base frames", settings) as measurement:
+                start = time.perf_counter()
+                windows.base_frames.generate_own()
+                cost = cost_since(start)
+                measurement.cost, measurement.unit = replace(cost, seconds=cost.seconds / len(clips)), "clip"
 
     def take_chosen_steps(self, phase: int) -> list[int]:
         """Takes the steps that stand for the phase, and returns their numbers. At the last one, everything is due."""

@@ -1,6 +1,6 @@
 """Determines from a step's number what the step does, so that a training can resume at any step."""
 
-from bisect import bisect_left, bisect_right
+from bisect import bisect_left
 from collections.abc import Callable
 from dataclasses import dataclass
 from itertools import accumulate
@@ -54,8 +54,12 @@ class Schedule:
             for phase, end in zip(self._phases, self.ends, strict=True)
         )
 
+    def phase_of(self, number: int) -> int:
+        """Returns the phase of the step with this number, counted from 0."""
+        return bisect_left(self.ends, number)
+
     def __getitem__(self, number: int) -> TrainingStep:
-        index = bisect_right(self.ends, number - 1)
+        index = self.phase_of(number)
         phase = self._phases[index]
         done = number - 1 - (self.ends[index] - phase.steps)  # earlier steps of this phase
         doublings, done_since_doubling = divmod(done, phase.double_every or phase.steps)

@@ -89,7 +89,7 @@ def pix2pix_hd_trainer(p: params.Train, generator: params.ImageGenerator, maps: 
     arguments = {**generator.model_dump(), "map_channels": maps.channels, "norm": p.generator.norm}
     if p.generator.scales > 1:
         arguments["scales"] = p.generator.scales
-    network = FrameByFrame(**arguments, checkpointing=p.checkpointing)
+    network = FrameByFrame(**arguments, checkpointing=bool(p.checkpointing))
     networks.initialize(network, p)
     return _build_trainer(network, arguments, p, maps, devices)
 

@@ -23,9 +23,10 @@ from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime import gpu_checks, log
 from pipeline.runtime.progress import notice, slow_work
 from pipeline.runtime.stop_signals import delayed_signals
-from pipeline.training import appearance, diagnostics, loop, memory_probe, saved_steps
+from pipeline.training import appearance, diagnostics, loop, saved_steps
 from pipeline.training.batch import start_of_sequence
 from pipeline.training.devices import Devices
+from pipeline.training.memory_probe import MemoryProbe, measure_on_gpu
 from pipeline.training.monitor import Monitor, monitoring, preview, save_preview
 from pipeline.training.parts import Training, TrainingData, build
 from pipeline.training.phase_cache import PhaseCache, saved_step
@@ -63,9 +64,9 @@ def run(
     if context.device == "cuda" and p.precision == "bfloat16" and gpu_checks.half_precision() != "bfloat16":
         notice("warning: this GPU only emulates bfloat16, which needs far more memory: set train.precision to float16")
     start = restore(settings, devices, context if reader is Windows else replace(context, phases=None))
-    if context.device == "cuda" and reader is Windows and not image and not is_trial:
-        memory_probe.require_memory(p, data.training, data.kind, devices, network, done=start.step)
+    with_room = _probe_memory(p, data, devices, context, start.step, network, image) if reader is Windows else []
     training = build(settings, data, devices, context.work, image=image, network=network, reader=reader)
+    training = replace(training, phases_without_checkpointing=with_room)
     state = resume(training, start, context.title)
     with _explain_too_large(p, context.device), training.temporary_files():
         if is_trial:
@@ -105,6 +106,29 @@ def restore(p: params.Train, devices: Devices, context: TrainingContext) -> Star
     return StartingPoint(step, cache, checkpoint)
 
 
+def _probe_memory(
+    p: params.Train,
+    data: TrainingData,
+    devices: Devices,
+    context: TrainingContext,
+    done: int,
+    network: type[FrameGenerator],
+    image: params.TrainImageGenerator | None,
+) -> list[int]:
+    """Returns the phases that do without checkpointing. Raises InputError if one does not fit, except in a trial."""
+    if context.device != "cuda":
+        return []
+    measure = measure_on_gpu(data.training, data.kind, devices, network=network, image=image and image.generator)
+    probe = MemoryProbe(measure, devices, done, section="train_image_generator" if image else "train")
+    with_room = probe.phases_without_checkpointing(p)
+    if not context.trial:
+        probe.refuse_too_large(p, fitting=with_room)
+    if with_room and devices.is_main:
+        numbers = ", ".join(str(phase + 1) for phase in with_room)
+        log.say(f"{context.title}: the phases without checkpointing are {numbers}, of {len(p.phases())}")
+    return with_room
+
+
 def resume(training: Training, start: StartingPoint, stage: str) -> TrainingState:
     """Loads what `restore` has found."""
     state = training.new_state(start.cache)
@@ -129,7 +153,8 @@ def _rehearse(training: Training, state: TrainingState, p: params.Train, context
     assert context.trial
     with _monitoring(training, state, context, with_bar=False) as monitor:
         take_steps = partial(loop.fit, training, state=state, monitor=monitor, signals=[])
-        Rehearsal(take_steps, training, state, p, context.title).run(context.trial)
+        periodic_seconds = monitor.periodic_seconds if monitor else {}
+        Rehearsal(take_steps, training, state, p, context.title, periodic_seconds).run(context.trial)
 
 
 def _monitoring(
@@ -225,6 +250,6 @@ def _explain_too_large(p: params.Train, device: str) -> Iterator[None]:
         remedies = [smaller]
         if device == "cuda" and p.precision != gpu_checks.half_precision():
             remedies.insert(0, f"train.precision {gpu_checks.half_precision()}")
-        if not p.checkpointing and p.generator.norm != "batch":
+        if p.checkpointing is not True and p.generator.norm != "batch":
             remedies.insert(0, "train.checkpointing true")
         raise InputError(f"out of memory on {device}; these settings need less: {', '.join(remedies)}") from None

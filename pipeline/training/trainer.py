@@ -1,7 +1,8 @@
 """The networks and optimizers of a training, and the training step."""
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any, cast
 
@@ -79,6 +80,7 @@ class Trainer:
         It raises an error if the training diverged. A step with a custom objective generates no frames.
         """
         step = step_input.step
+        self._set_checkpointing(is_on=bool(p.checkpointing))
         for name, optimizer in self.optimizers.items():
             if _should_reset(name, step, p):
                 # Adam would divide large new gradients by the size of the old ones, and take too large steps
@@ -90,6 +92,12 @@ class Trainer:
             devices.wait_for_averages()
             values = self._update_networks(losses, step, p)
         return losses.frames, self._read_later(values, losses.measured, step, devices)
+
+    def _set_checkpointing(self, *, is_on: bool) -> None:
+        """With `checkpointing: auto`, it differs between the phases."""
+        for network in (self.generator, self.perceptual, *self.discriminators.values()):
+            if hasattr(network, "checkpointing"):
+                network.checkpointing = is_on  # type: ignore[union-attr]
 
     def _update_networks(self, losses: StepLosses, step: TrainingStep, p: params.Train) -> Terms:
         """Takes a step of each optimizer that has terms. Returns all terms, with the totals and the gradient norms."""
@@ -104,10 +112,13 @@ class Trainer:
             if not scheduler:
                 own_rate = discriminator_learning_rate(p) if name == "discriminator" else None
                 _set_learning_rates(optimizer, step, own_rate)
-            self.scaler.step(optimizer)
+            with _scaled_rates(optimizer, p.learning_rate_scale):
+                self.scaler.step(optimizer)
             optimizer.zero_grad()  # now, because the next step needs the memory
             if scheduler:
-                values["learning_rate"] = torch.full_like(values[f"{name}_total"], scheduler.rate)
+                values["learning_rate"] = torch.full_like(
+                    values[f"{name}_total"], scheduler.rate * p.learning_rate_scale
+                )
                 scheduler.step()
         self.generator.zero_grad()  # a custom optimizer may lack some parameters
         self.scaler.update()
@@ -169,6 +180,17 @@ def _set_learning_rates(optimizer: torch.optim.Optimizer, step: TrainingStep, ow
             group["lr"] = group["initial_lr"] * step.learning_rate / step.phase.learning_rate
         else:
             group["lr"] = own_rate or step.learning_rate
+
+
+@contextmanager
+def _scaled_rates(optimizer: torch.optim.Optimizer, scale: float) -> Iterator[None]:
+    """Multiplies the learning rates only within the block, because a scheduler may compute each from the last."""
+    rates = [group["lr"] for group in optimizer.param_groups]
+    for group, rate in zip(optimizer.param_groups, rates, strict=True):
+        group["lr"] = rate * scale
+    yield
+    for group, rate in zip(optimizer.param_groups, rates, strict=True):
+        group["lr"] = rate
 
 
 def _should_reset(optimizer: str, step: TrainingStep, p: params.Train) -> bool:

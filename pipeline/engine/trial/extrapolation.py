@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from contextlib import closing
 from dataclasses import replace
 from itertools import cycle, islice
+from math import ceil
 from pathlib import Path
 from statistics import mean
 
@@ -68,10 +69,11 @@ def measure_training(
     elapsed, parts = time.perf_counter() - start, read_parts(job.context.trial)
     result = job.store.path(job.key)
     for part in parts:
+        part.processes = job.processes
         if part.name == "videos":
             _scale_videos(part, result, frames.clip_workload("test"))
-        else:
-            part.processes = job.processes
+        elif part.name == "base frames":
+            _scale_base_frames(part, job.arguments["p"].refiner.max_base_clips, frames.clip_workload("train"))
     to_start = max(0.0, elapsed - sum(part.seconds_in_trial for part in parts))
     total = to_start + sum(part.total_seconds for part in parts)
     disk = sum(file.stat().st_size for file in result.rglob("*.safetensors")) + sum(part.disk for part in parts)
@@ -82,9 +84,17 @@ def measure_training(
 def _scale_videos(part: CostEstimate, result: Path, test: Workload) -> None:
     """Fills in the estimate for the test clips that a method generates after its training."""
     assert part.cost
-    part.total_seconds = part.cost.seconds * test.growth
-    part.cost, part.unit = replace(part.cost, seconds=part.cost.seconds / sum(test.sample)), "frame"
+    seconds = part.cost.seconds / _frames_of_slowest_worker(test.sample, part.processes)
+    part.total_seconds = seconds * _frames_of_slowest_worker(test.whole_run, part.processes)
+    part.cost, part.unit = replace(part.cost, seconds=seconds), "frame"
     part.disk = sum(folder_bytes(file.parent) for file in result.glob("*/frames.zip")) * test.growth
+
+
+def _scale_base_frames(part: CostEstimate, max_clips: int | None, training: Workload) -> None:
+    """Fills in the estimate for the refiner's base frames, from the time of a clip of the sample."""
+    assert part.cost
+    clips_per_process = ceil(len(training.whole_run[:max_clips]) / part.processes)
+    part.total_seconds = part.cost.seconds * clips_per_process * mean(training.whole_run) / mean(training.sample)
 
 
 def compute_jobs(title: str, jobs: list[Job], machine: params.Machine) -> Iterator[Outcome]:

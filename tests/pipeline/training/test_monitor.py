@@ -9,6 +9,7 @@ from pipeline import paths
 from pipeline.runtime import progress
 from pipeline.training.monitor import Monitor
 from pipeline.training.schedule import Schedule
+from pipeline.training.timing import StepTimes
 from tests.support.training_phases import phase, train
 
 
@@ -47,3 +48,11 @@ def test_a_few_slow_steps_hardly_change_the_time_that_is_left(monkeypatch, capsy
 def test_threads_that_wait_for_each_other_are_noticed_within_20_steps(monkeypatch, capsys):
     timed(monkeypatch, [1.0] * 300 + [4.0] * 20)
     assert "Fewer threads (machine.threads in params.yaml)" in capsys.readouterr().err
+
+
+def test_the_time_of_a_step_and_its_share_of_waiting_leave_out_the_first_of_a_phase(monkeypatch):
+    monkeypatch.setattr("pipeline.training.timing.perf_counter", iter([0.0, 2.0, 6.0, 60.0]).__next__)
+    times = StepTimes()
+    found = [times.add(waited, starts_phase=waited > 9) for waited in (30.0, 0.0, 1.5, 50.0)]
+    assert found[0] == found[3] == {}
+    assert found[2] == {"seconds_per_step": 3.0, "data_wait_share": 0.25}

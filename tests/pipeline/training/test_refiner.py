@@ -19,7 +19,7 @@ from pipeline.io import arrays
 from pipeline.preprocessing.conditions.extra import ExtraMapCondition
 from pipeline.preprocessing.conditions.tensors import frames_to_tensor
 from pipeline.preprocessing.conditions.transform import Transform
-from pipeline.training import memory_probe, networks, parts, setup
+from pipeline.training import blank_steps, networks, parts, setup
 from pipeline.training.devices import Devices
 from pipeline.training.windows import Windows
 from tests.support.tiny_trainings import TINY, VALIDATION, Folder, section, weights
@@ -222,5 +222,5 @@ def test_the_memory_probe_takes_steps_of_the_true_sizes(edges, monkeypatch):
 
     monkeypatch.setattr(setup.Trainer, "step", record)
     for phase in (0, 2):
-        memory_probe.repeated_step(section(**SETTINGS), edges.kind, (48, 32), "cpu", phase=phase, max_frames=8)()
+        blank_steps.repeated_step(section(**SETTINGS), edges.kind, (48, 32), "cpu", phase=phase, max_frames=8)()
     assert set(shapes) == {(1, 2, 3, 16, 24), (4, 1, 3, 16, 16)}

@@ -2,7 +2,7 @@
 
 import pytest
 
-from pipeline.training import diagnostics, memory_probe
+from pipeline.training import blank_steps, diagnostics
 from pipeline.training.rehearsal import chosen_steps, trial_settings
 from pipeline.training.schedule import Schedule
 from pipeline.training.windows import frame_groups
@@ -16,7 +16,7 @@ def test_each_phase_takes_its_first_step_and_one_as_demanding_as_any(name):
     real, tried = Schedule(p.phases(), usable), Schedule(trial_settings(p, entry.clips.frames).phases(), usable)
     for phase, before in enumerate([0, *tried.ends[:-1]]):
         first, *_, last = steps = [tried[number] for number in chosen_steps(tried, before + 1, p.group_strides)]
-        late = memory_probe.late_step(real, phase)
+        late = blank_steps.late_step(real, phase)
         assert (first.done, first.starts_sequence) == (0, True) and diagnostics.is_due(last)
         for setting in ("scales", "only_finest", "batch_size", "window_frames", "discriminators"):
             assert {getattr(step.phase, setting) for step in steps} == {getattr(late.phase, setting)}

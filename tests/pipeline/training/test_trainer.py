@@ -1,17 +1,21 @@
 import copy
 from collections.abc import Iterable
 
+import pandas as pd
 import pytest
 import torch
 from torch import Tensor
 
 from models.losses import total
 from models.video_generator import Generated
+from pipeline import paths
 from pipeline.training import setup
 from pipeline.training.batch import StepInput, batches
 from pipeline.training.devices import Devices
 from pipeline.training.losses import colours_and_motion, generate, loss_components
-from tests.support.tiny_trainings import PHASES, section
+from tests.support.custom_generators import SCHEDULED
+from tests.support.tiny_trainings import PHASES, TINY, section
+from tests.support.tiny_trainings import weights as saved_weights
 
 
 def gradients(weights: Iterable[Tensor]) -> Tensor:
@@ -75,3 +79,28 @@ def test_a_first_frame_has_the_same_terms_without_computing_those_of_motion(fold
     assert list(short) == list(full)
     # it counts the frame before blending, too
     torch.testing.assert_close(short, full | {"reconstruction": full["reconstruction"] / 2})
+
+
+@pytest.mark.slow
+def test_the_scale_multiplies_the_learning_rates_of_all_phases_and_optimizers(folder):
+    def trained(name, rate, scale):
+        earlier = [{"steps": 1, "learning_rate": rate / 2}]
+        rates = {"learning_rate": rate, "discriminator_learning_rate": 3 * rate, "learning_rate_scale": scale}
+        return saved_weights(folder.train(name, steps=2, earlier_phases=earlier, **rates))
+
+    torch.testing.assert_close(trained("scaled", 0.001, 4.0), trained("higher", 0.004, 1.0), rtol=0, atol=0)
+
+
+@pytest.mark.slow
+def test_the_scale_multiplies_the_rates_of_a_custom_scheduler_once(folder, tmp_path):
+    def trained(rate, scale):
+        code = SCHEDULED.replace("lr=0.5", f"lr={rate}").replace(
+            "LambdaLR(optimizer, lambda step: min(1, step / 4))", "StepLR(optimizer, 1, 0.5)"
+        )
+        (file := tmp_path / f"scaled_{scale}.py").write_text(code)
+        generator = TINY["generator"] | {"file": str(file)}
+        out = folder.train(file.stem, generator=generator, steps=3, log_every=1, learning_rate_scale=scale)
+        assert pd.read_csv(paths.losses(out))["learning_rate"].tolist() == [0.5, 0.25, 0.125]
+        return saved_weights(out)
+
+    torch.testing.assert_close(trained(0.125, 4), trained(0.5, 1), rtol=0, atol=0)

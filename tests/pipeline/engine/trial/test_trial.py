@@ -227,3 +227,15 @@ def test_narrow_cityscapes_passes_up_to_the_tables(project, monkeypatch):
     of_methods = {"vid2vid-0": 1, "pix2pix_hd-0": 6, "covst-0": 6}  # 4 phases, the checkpoint and the videos
     assert parts == {"segmentation_model": 1, "train": 5, "train_image_generator": 5, **of_methods}
     assert findings.results[-1].name == "tables" and findings.results[-1].estimate.cost
+
+
+@pytest.mark.slow
+def test_the_estimate_includes_the_periodic_work_and_the_base_frames(project, monkeypatch):
+    """Each kind of periodic work seems to take 100 seconds."""
+    refiner = {"coarse_side": 16, "width": 4, "crop": 16, "single_frame_steps": 10, "steps": 0, "max_base_clips": 3}
+    add_video(street(48), train=TINY | {"refiner": refiner, "preview_every": 50, "checkpoints": {"every": 500}})
+    monkeypatch.setattr("pipeline.training.timing.Stopwatch.seconds", lambda _: 100.0)
+    parts = {part.name: part for part in results_of(command.run("x", ["train"]))["train"].parts}
+    first = parts["phase 1"]
+    assert first.total_seconds == pytest.approx(1000 * (first.cost.seconds + 100 / 20 + 100 / 50 + 100 / 500))
+    assert parts["base frames"].total_seconds == pytest.approx(3 * parts["base frames"].cost.seconds)
