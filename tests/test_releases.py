@@ -29,7 +29,7 @@ from pipeline.engine.job_kinds import job_kind
 from pipeline.engine.plan import Job, plan
 from pipeline.engine.stages import STAGES
 from pipeline.engine.workers import multi_gpu, worker
-from pipeline.inference import provenance
+from pipeline.inference import provenance, synthesize
 from pipeline.io import arrays, captions, manifest
 from pipeline.io.images.pixels import decode_jpeg
 from pipeline.io.store import Store
@@ -58,6 +58,7 @@ from tests.support.stored_projects import (
     open_copy,
 )
 from tests.support.training_runs import call_in_step
+from tests.support.training_runs import files as read_files
 
 PIXELS = 0.1
 """The largest mean difference of stored pictures, in levels of 255.
@@ -286,6 +287,41 @@ def test_two_processes_finish_the_stored_trainings(project):
         assert_close(*(read_weights(folder / "generator.safetensors") for folder in (new, old)), "weights")
         losses = [pd.read_csv(paths.losses(folder.parent)) for folder in (new, old)]
         pd.testing.assert_frame_equal(*(table[:5] for table in losses))  # the saved steps
+
+    # Each process has generated one of the two test clips. One process alone gives the same files.
+    shutil.rmtree(next(method.context.work.glob("videos-*")))
+    (alone := project / "alone").mkdir()
+    worker.call(method, alone)
+    videos = [
+        {name: data for name, data in read_files(out).items() if "_0000" in name}
+        for out in (project / "methods", alone)
+    ]
+    assert videos[0] == videos[1] and len(videos[0]) == 4
+
+
+@pytest.mark.slow
+def test_an_interrupted_method_keeps_its_finished_videos(project, monkeypatch):
+    method = next(job for job in jobs("methods", RANKS, open_copy(RANKS)) if job.name == "vid2vid-0")
+    generated, run_clip = [], synthesize.run_clip
+
+    def fail_in_second_clip(clips, *arguments, **options):
+        run_clip(clips, *arguments, **options)
+        generated.append(clips.name)
+        assert len(generated) != 2
+
+    monkeypatch.setattr(synthesize, "run_clip", fail_in_second_clip)
+    assert [worker.compute(method).state for _ in range(2)] == ["failed", "computed"]
+    assert generated == ["first_000010", "second_000010", "second_000010"]
+    for clip in generated:
+        new, old = method.store.path(method.key), paths.stage(RANKS.name, "methods") / method.name
+        assert_close(*(read_arrays(folder / clip / "frames.zip") for folder in (new, old)), clip)
+
+
+@pytest.mark.slow
+def test_a_stored_training_keeps_its_key_with_automatic_checkpointing(project):
+    before = [job.key for stage in ("train", "methods") for job in jobs(stage, RANKS, open_copy(RANKS))]
+    change_params(paths.PARAMS, {"datasets": {RANKS.name: {"train": {"checkpointing": "auto"}}}})
+    assert [job.key for stage in ("train", "methods") for job in jobs(stage, RANKS, load(paths.PARAMS))] == before
 
 
 @pytest.mark.slow

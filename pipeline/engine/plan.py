@@ -156,7 +156,7 @@ def _job_maker(keys: StageKeys) -> Callable[[str, str, Inputs, dict[str, Any]], 
         makers = {name: _job_maker(map_keys) for name, map_keys in keys.map_keys.items()}
         return lambda name, key, inputs, arguments: makers[inputs["map"]](name, key, inputs, arguments)
     stage, dataset, entry = keys.stage, keys.dataset, keys.entry
-    called, device = stage.for_application(entry.application), keys.all_params.machine.device
+    called, device = stage.for_application(entry.application), keys.device
     declared = {*called.inputs, *called.needs, *job_kind(stage).item}
     root = raw_files.root(params.raw_path(entry.source) or Path()).resolve()
     of_dataset = {

@@ -5,12 +5,14 @@ A state is saved after its segment, and each file appears whole, so a kill at an
 """
 
 import fcntl
+import os
 import shutil
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from importlib.metadata import version
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from typing import IO
 
 from pipeline.commands.synthesize.request import Request, Result
 from pipeline.errors import BadFootage, InputError
@@ -22,6 +24,12 @@ from pipeline.io.video.writing import SegmentWriter, saving_images
 from pipeline.runtime.progress import Bar, notice, transient_bars
 
 LOCK = "lock"
+_claimed = set[Path]()
+"""The work folders that this process has locked."""
+
+
+class Busy(InputError):
+    """Another process writes the same result."""
 
 
 @contextmanager
@@ -30,7 +38,7 @@ def open_work(request: Request) -> Iterator[WorkFolder]:
     modules = [saved.__module__ for saved in segments.SAVED_TYPES]  # checkpoints contain these names
     key = request.key(), version("vid2vid-pipeline"), segments.SEGMENT_FRAMES, modules
     work = WorkFolder(outputs.work_folder(request.out))
-    with _locked(work.path, request.out):
+    with claiming(request.out):
         try:
             if not work.has("run") or work.load("run")["key"] != key:
                 request.require_free_image_folders()
@@ -150,31 +158,48 @@ def discard(out: Path) -> None:
     """Removes the work folder of a finished result. It stays if a run is killed just before its cleanup."""
     work = WorkFolder(outputs.work_folder(out))
     if work.path.is_dir():
-        with _locked(work.path, out):
+        with claiming(out):
             _clear(work)
 
 
 @contextmanager
-def _locked(folder: Path, out: Path) -> Iterator[None]:
-    """Creates and locks the folder. It is removed at the end, unless it holds work."""
+def claiming(out: Path) -> Iterator[None]:
+    """Creates and locks the work folder of a result, or raises Busy. It is removed at the end, unless it holds work."""
+    folder = outputs.work_folder(out)
+    if folder in _claimed:
+        yield
+        return
     if folder.is_symlink():
         raise InputError(f"{folder} is a link, but is needed for temporary files: remove it")
     folder.mkdir(exist_ok=True)
-    with (folder / LOCK).open("a") as lock:
-        try:
-            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
-            raise InputError(
-                f"{out} is being written by another process: wait for it, or choose another --out"
-            ) from None
-        except OSError:
-            pass  # some network drives have no locks
-        try:
-            yield
-        finally:
-            if [*folder.iterdir()] == [folder / LOCK]:
-                lock.close()  # NFS keeps open files
-                shutil.rmtree(folder, ignore_errors=True)
+    if not (lock := _open_locked(folder / LOCK)):
+        raise Busy(f"{out} is being written by another process: wait for it, or choose another --out")
+    _claimed.add(folder)
+    try:
+        yield
+    finally:
+        _claimed.remove(folder)
+        if [*folder.iterdir()] == [folder / LOCK]:
+            (folder / LOCK).unlink()
+        lock.close()  # NFS keeps open files
+        with suppress(OSError):  # it holds work, or the lock of another process
+            folder.rmdir()
+
+
+def _open_locked(file: Path) -> IO[str] | None:
+    """Returns None if another process has the lock, or has just removed it."""
+    try:
+        lock = file.open("a")
+    except FileNotFoundError:
+        return None
+    try:
+        fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        is_ours = os.fstat(lock.fileno()).st_nlink > 0
+    except OSError as error:
+        is_ours = not isinstance(error, BlockingIOError)  # some network drives have no locks
+    if not is_ours:
+        lock.close()
+    return lock if is_ours else None
 
 
 def _has_progress(work: WorkFolder) -> bool:

@@ -9,7 +9,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path, PurePosixPath
-from typing import Any
+from typing import Any, Literal
 
 from pipeline.commands.synthesize import resuming
 from pipeline.commands.synthesize.request import MARKER, PARTIAL, Request, images_key, is_result
@@ -104,41 +104,62 @@ def run(
     inputs: Callable[[list[Request]], Iterable[Path]],
     synthesize: Callable[[Request, Callable[[], None]], None],
 ) -> None:
-    """Generates the missing results. Raises InputError at the end if some inputs have failed."""
+    """Generates the missing results. Raises InputError at the end if some inputs have failed.
+
+    Several commands may share a folder: each skips the videos that another one is generating.
+    """
     if request.out.exists() and not request.out.is_dir():
         raise InputError(f"--out: {request.out} is a file: choose a folder, or a name that ends in .mp4 or .mov")
     jobs = _plan_jobs(request)
     results = ResultFolder(request.out)
-    written = []
-    for job in jobs:
-        key = job.key()
-        results.require_free(job, key)
-        if not results.has(job, key):
-            written += job.output_paths()
-    outputs.require_unread("--out", written, inputs(jobs))
-    problems, num_skipped = [], 0
+    outputs.require_unread("--out", [path for job in jobs for path in _paths_to_write(job, results)], inputs(jobs))
+    problems, counts = [], Counter[str]()
     for number, job in enumerate(jobs, start=1):
-        key = job.key()
-        if not results.has(job, key):
-            results.reload()
-        if results.has(job, key):
-            resuming.discard(job.out)
-            num_skipped += 1
-            continue
-        why = " (again, because the model, the input or an option has changed)" if job.out.exists() else ""
-        notice(f"video {number} of {len(jobs)}: {job.name}{why}")
-        job.out.parent.mkdir(parents=True, exist_ok=True)
         try:
-            results.require_free(job, key)  # again, because hours may have passed
-            job.require_outputs()
-            synthesize(replace(job, own_images=results.own_images(job)), partial(results.record, job, key))
+            counts[_generate_if_missing(job, results, synthesize, f"video {number} of {len(jobs)}")] += 1
+        except resuming.Busy:
+            counts["busy"] += 1
         except InputError as error:
             problems.append(prefix_name(job.name, str(error)))
             notice(f"warning: {problems[-1]}")
-    num_generated = len(jobs) - num_skipped - len(problems)
-    print(f"{request.out}: {num_generated} generated, {num_skipped} up to date, {len(problems)} failed", flush=True)
+    summary = f"{counts['generated']} generated, {counts['skipped']} up to date, {len(problems)} failed"
+    others = f", {counts['busy']} left to another process" if counts["busy"] else ""
+    print(f"{request.out}: {summary}{others}", flush=True)
     if problems:
         raise InputError("\n  ".join([f"no result for {with_unit(len(problems), 'video')}:", *problems]))
+
+
+def _paths_to_write(job: Request, results: ResultFolder) -> list[Path]:
+    """Raises InputError if they would replace a foreign file."""
+    key = job.key()
+    try:
+        results.require_free(job, key)
+    except InputError:
+        if not job.out.parent.is_dir():
+            raise
+        with suppress(resuming.Busy), resuming.claiming(job.out):  # another process may have just written the file
+            results.reload()
+            results.require_free(job, key)
+    return [] if results.has(job, key) else job.output_paths()
+
+
+def _generate_if_missing(
+    job: Request, results: ResultFolder, synthesize: Callable[[Request, Callable[[], None]], None], title: str
+) -> Literal["generated", "skipped"]:
+    key = job.key()
+    if not results.has(job, key):
+        job.out.parent.mkdir(parents=True, exist_ok=True)
+        with resuming.claiming(job.out):
+            results.reload()
+            if not results.has(job, key):
+                why = " (again, because the model, the input or an option has changed)" if job.out.exists() else ""
+                notice(f"{title}: {job.name}{why}")
+                results.require_free(job, key)  # again, because hours may have passed
+                job.require_outputs()
+                synthesize(replace(job, own_images=results.own_images(job)), partial(results.record, job, key))
+                return "generated"
+    resuming.discard(job.out)
+    return "skipped"
 
 
 def require_one_recording(request: Request) -> None:

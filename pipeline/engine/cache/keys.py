@@ -10,6 +10,7 @@ result that was computed with other values is still reused, and an unfinished tr
 from collections.abc import Iterable, Iterator
 from functools import cached_property
 from itertools import chain, product
+from math import inf
 from typing import Any, NamedTuple
 
 from pipeline import applications, params, paths, weights
@@ -67,6 +68,7 @@ class StageKeys:
         if own_file:  # it may import anything
             self.libraries |= fingerprint.versions_of(["cv2", "torch"])
 
+        self.device = _faster_device(machine, chosen.values())
         self._uses_threads = stage.per == "dataset" or bool(network)
         self.threads = machine.threads if self._uses_threads else 1
         edited = fingerprint.edited_modules(modules)
@@ -80,7 +82,7 @@ class StageKeys:
         if Need.DATASET_NAME in stage.needs:
             self.shared["dataset_name"] = dataset
         if network or own_file or machine_in_key(stage, chosen.values()):
-            self.shared |= {"device": machine.device, "threads": self.threads}
+            self.shared |= {"device": self.device, "threads": self.threads}
         if edited:
             self.shared["edited"] = edited
         if own_file:
@@ -169,6 +171,14 @@ def _versions(
 
     in_project = all_params.version(stage.name, stage.version)
     return since(1, 1), since(in_project, all_params.version(f"{stage.name}_{name}", backend_version, unlisted=1))
+
+
+def _faster_device(machine: params.Machine, backend_modules: Iterable[str]) -> str:
+    """Returns `machine.device`, unless all workers on the CPU are faster than the few that fit on the GPUs."""
+    if machine.device == "cpu" or machine.task_runner != "local" or not machine.workers_per_gpu:
+        return machine.device
+    speedup = min((source_code.read_constant(module, "GPU_SPEEDUP", inf) for module in backend_modules), default=inf)
+    return "cpu" if machine.workers > speedup * machine.devices * machine.workers_per_gpu else machine.device
 
 
 def machine_in_key(stage: Stage, backend_modules: Iterable[str]) -> bool:

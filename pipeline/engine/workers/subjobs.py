@@ -8,6 +8,7 @@ A long video has a subjob for each part. Their results are in the job's folder `
 
 import json
 import pickle
+import sys
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -61,7 +62,8 @@ class ClipSubjobs:
             device = getattr(call, "keywords", {}).get("device", "cpu")
             subjobs.append(_make_subjob(self.job, title, clip, partial(_write_json, call), JSON_FILE, device))
         files = self._compute(title, subjobs, pixels)
-        determinism.make_reproducible(self.job.device, self.job.threads)  # a subjob has set one thread
+        if "torch" in sys.modules:  # a subjob has set one thread
+            determinism.make_reproducible(self.job.device, self.job.threads)
         return [json.loads(file.read_text()) for file in files]
 
     def files(self, title: str, calls: Mapping[str, Callable[[Path], None]], pixels: int) -> list[Path]:

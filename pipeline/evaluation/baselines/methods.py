@@ -1,10 +1,14 @@
 """Trains one method of the paper's tables with one random seed, and generates the videos of the test clips."""
 
+import filecmp
 import json
+import shutil
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
+
+import pandas as pd
 
 from models.baselines.covst import Covst
 from models.baselines.map_predictor import MapPredictor
@@ -23,8 +27,10 @@ from pipeline.params.model_types import ModelType
 from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime import torchrun
 from pipeline.runtime.costs import logging_part
-from pipeline.runtime.progress import notice
+from pipeline.runtime.progress import notice, slow_work, track, with_heartbeats
 from pipeline.training import train
+from pipeline.training.devices import Devices
+from pipeline.training.phase_cache import link_folder
 
 TRAINED_AGAIN = (
     "vid2vid is retrained for the tables, "
@@ -160,25 +166,70 @@ def run(
         train.run(clips, maps, optical_flow, dataset, p, context=of_method, network=chosen.network)
     elif is_main:
         _link_generator(taken["train"], context.out)
-    if chosen.predicts or not is_main:
+    if chosen.predicts:
         return
     if models is None or not params.continues_frames(method):
         # Only a model that did not learn to begin a video gets real frames. COVST takes no past frames at all.
         videos = videos.model_copy(update={"first_frame": "itself" if p.start_from_nothing else "given"})
-    with logging_part(context.trial, "videos", "synthesize"):
-        for clip in read_index(dataset, "test")["clip"]:
-            (context.out / clip).mkdir()
-            synthesize.run_clip(
-                clips / clip,
-                maps.for_clip(clip),
-                train=context.out,
-                train_image_generator=taken.get("train_image_generator", context.out),
-                p=videos,
-                context=replace(context, out=context.out / clip),
-                real_flow=optical_flow / clip if chosen.network.sees_real_flow else None,
-                model_type=model_type,
-                generator=p.generator,
-            )
+
+    def generate(clip: str, trained: Path, out: Path) -> None:
+        synthesize.run_clip(
+            clips / clip,
+            maps.for_clip(clip),
+            train=trained,
+            train_image_generator=taken.get("train_image_generator", trained),
+            p=videos,
+            context=replace(context, out=out),
+            real_flow=optical_flow / clip if chosen.network.sees_real_flow else None,
+            model_type=model_type,
+            generator=p.generator,
+        )
+
+    _generate_together(generate, read_index(dataset, "test"), context)
+
+
+def _generate_together(
+    generate: Callable[[str, Path, Path], None], test: pd.DataFrame, context: TrainingContext
+) -> None:
+    """Shares the test clips among the processes. Their videos wait in the work folder, which outlasts an interruption.
+
+    `generate` takes a clip, the folder that has the networks, and the folder for the video.
+    """
+    devices = Devices(context.device)
+    shared = context.work / f"videos-{context.made_by.get('key', '')[:8]}"  # another machine's videos have another key
+    if devices.is_main:
+        _share_networks(context.out, shared)
+    devices.wait()
+    with logging_part(context.trial if devices.is_main else None, "videos", "synthesize"):
+        missing = [clip for clip in _own_clips(test, devices) if not (shared / "clips" / clip).is_dir()]
+        for clip in track(missing, "generating test clips" if devices.is_main else "", len(missing)):
+            with outputs.replacing(shared / "clips" / clip) as new:
+                new.mkdir()
+                generate(clip, shared, new)
+        devices.wait()
+    for clip in with_heartbeats(test["clip"]) if devices.is_main else ():
+        link_folder(shared / "clips" / clip, context.out / clip)
+
+
+@slow_work()
+def _share_networks(out: Path, shared: Path) -> None:
+    """Links the networks to where all processes can read them. Discards the videos of other weights."""
+    new, old = (paths.networks(folder) / "generator.safetensors" for folder in (out, shared))
+    if not (old.is_file() and filecmp.cmp(new, old, shallow=False)):
+        shutil.rmtree(shared, ignore_errors=True)
+        shared.mkdir()
+        link_folder(paths.networks(out), paths.networks(shared))
+
+
+def _own_clips(test: pd.DataFrame, devices: Devices) -> list[str]:
+    """Gives each clip, the longest first, to the process with the fewest frames so far."""
+    frames, own = [0] * devices.world_size, []
+    for clip in test.sort_values("num_frames", ascending=False, kind="stable").to_dict("records"):
+        rank = frames.index(min(frames))
+        frames[rank] += clip["num_frames"]
+        if rank == devices.rank:
+            own.append(clip["clip"])
+    return own
 
 
 def _link_generator(trained: Path, out: Path) -> None:

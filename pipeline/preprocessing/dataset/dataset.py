@@ -43,20 +43,18 @@ def run_split(
             f"dataset: all {split} clips are left out; the first is {left_out[0]['clip']}: {left_out[0]['reason']}"
         )
     kind = maps.for_clip(rows[0]["clip"]).kind
-    pixels = np.zeros(256, np.int64)  # number of pixels of each label id
     for row in rows:
-        clip, used = row["clip"], range(row["start"], row["start"] + row["num_frames"])
+        clip = row["clip"]
         motion = {"optical_flow": arrays.reading(optical_flow / clip / "optical_flow.zip")} if optical_flow else {}
         files = {**motion, **maps.for_clip(clip).files()}
         _check_shapes(clip, arrays.reading(clips / clip / "frames.zip")["rgb"].shape[:3], files)
         if (own_kind := maps.for_clip(clip).kind) != kind:
             raise InputError(f"{clip}: the maps are {own_kind}, but those of {rows[0]['clip']} are {kind}")
-        if kind.palette:
-            pixels += _count_labels(files["segmentation"]["label"], used, kind.palette, clip)
     if p.map_motion:
         _store_map_motion(rows, maps, context)
     pd.DataFrame(rows).to_parquet(context.out / f"{split}.parquet", index=False)
     if kind.palette:
+        pixels = _count_labels(rows, maps, kind.palette, context)
         names = {**kind.palette.names(), palettes.VOID: "void"}
         shares = pd.DataFrame(
             {"id": list(names), "class": list(names.values()), "share": pixels[list(names)] / pixels.sum()}
@@ -69,8 +67,7 @@ def _store_map_motion(rows: list[dict[str, Any]], maps: Maps, context: StageCont
     files = [paths.map_motion(context.out, clip) for clip in calls]
     files[0].parent.mkdir(exist_ok=True)
     if context.clip_files:
-        pixels = sum(row["num_frames"] * row["width"] * row["height"] for row in rows)
-        for cached, file in zip(context.clip_files("motion of the maps", calls, pixels), files, strict=True):
+        for cached, file in zip(context.clip_files("motion of the maps", calls, _pixels(rows)), files, strict=True):
             outputs.link_or_copy(cached, file)
     else:
         for write, file in zip(calls.values(), files, strict=True):
@@ -122,10 +119,23 @@ def _check_shapes(clip: str, shape: tuple[int, ...], files: dict[str, arrays.Arr
                 raise InputError(f"{clip}: {name} of {stage} has shape {map_shape}, but the frames have {shape}")
 
 
-def _count_labels(label: arrays.ArrayView, frames: range, palette: Palette, clip: str) -> np.ndarray:
+def _count_labels(rows: list[dict[str, Any]], maps: Maps, palette: Palette, context: StageContext) -> np.ndarray:
     """Returns the number of pixels of each label id. Raises InputError for ids that are not in the palette."""
-    pixels = sum((np.bincount(label[t].ravel(), minlength=256) for t in frames), np.zeros(256, np.int64))
-    unknown = sorted(set(np.flatnonzero(pixels).tolist()) - set(palette.names()) - {palettes.VOID})
-    if unknown:
-        raise InputError(f"{clip}: label id {unknown[0]} is not in palette {palette.name}")
-    return pixels
+    calls = {
+        row["clip"]: partial(_count_in_clip, maps.for_clip(row["clip"]), row["start"], row["num_frames"])
+        for row in rows
+    }
+    by_clip = np.array(context.for_clips("counting labels", calls, _pixels(rows)))
+    for clip, pixels in zip(calls, by_clip, strict=True):
+        if unknown := sorted(set(np.flatnonzero(pixels).tolist()) - set(palette.names()) - {palettes.VOID}):
+            raise InputError(f"{clip}: label id {unknown[0]} is not in palette {palette.name}")
+    return by_clip.sum(axis=0)
+
+
+def _count_in_clip(maps: Maps, start: int, num_frames: int) -> list[int]:
+    label = maps.files()["segmentation"]["label"]
+    return np.sum([np.bincount(label[start + t].ravel(), minlength=256) for t in range(num_frames)], axis=0).tolist()
+
+
+def _pixels(rows: list[dict[str, Any]]) -> int:
+    return sum(row["num_frames"] * row["width"] * row["height"] for row in rows)

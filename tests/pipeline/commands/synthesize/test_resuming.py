@@ -361,6 +361,28 @@ def test_two_commands_share_a_folder_of_results(monkeypatch, capsys):
     assert "0 generated, 2 up to date" in capsys.readouterr().out
 
 
+def test_two_commands_share_the_videos_of_a_folder(monkeypatch, capsys):
+    """The second starts while the first generates a.mp4, and finishes the others before the first reaches them."""
+    pairs()
+    write_videos("videos/a.mp4", "videos/b.mp4", "videos/c.mp4")
+    write = resuming.write
+
+    def write_beside_other_command(*arguments, **options):
+        write(*arguments, **options)
+        with monkeypatch.context() as other_process:
+            other_process.setattr(resuming, "write", write)
+            other_process.setattr(resuming, "_claimed", set())
+            synthesize("--video videos --out results")
+
+    monkeypatch.setattr(resuming, "write", write_beside_other_command)
+    synthesize("--video videos --out results")
+    assert [line for line in capsys.readouterr().out.splitlines() if "generated" in line] == [
+        "results: 2 generated, 0 up to date, 0 failed, 1 left to another process",
+        "results: 1 generated, 2 up to date, 0 failed",
+    ]
+    assert len([*Path("results").glob("*.mp4")]) == 3 and not leftovers()
+
+
 def test_a_retrained_model_replaces_its_lossless_frames_unless_they_were_edited():
     pairs()
     write_videos("videos/a.mp4")

@@ -81,3 +81,15 @@ def test_device_and_threads_count_where_they_did(tmp_path, monkeypatch):
         plain, on_gpu, with_threads = keys(stage, entry, all_params, Store(tmp_path))
         found[name, stage] = " ".join(["device"] * (on_gpu != plain) + ["threads"] * (with_threads != plain))
     assert found == recorded
+
+
+@pytest.mark.parametrize(
+    ("backend", "workers", "expected"),
+    [("detr_mediapipe", 64, "cpu"), ("detr_mediapipe", 12, "cuda"), ("torchvision_keypoints", 64, "cuda")],
+)
+def test_many_cores_replace_gpus_that_hardly_speed_up_a_backend(tmp_path, backend, workers, expected):
+    settings = {"machine.device": "cuda", "machine.devices": 2, "machine.workers": workers}
+    all_params = changed(settings | {"datasets.smoke.pose.backend": backend})
+    job = job_maker(STAGES["pose"], "smoke", all_params, Store(tmp_path))("clip", {}, {})
+    assert job.context.device == job.context.made_by["device"] == expected
+    assert job.uses_gpu == (expected == "cuda")
