@@ -111,9 +111,10 @@ def _run_stage(target: Target, abandoned: Callable[[], bool], *, is_under_dvc: b
 @contextmanager
 def _ending_together() -> Iterator[None]:
     """Under torchrun, ends this process if another one fails, or if the training hangs."""
-    stall_seconds = load(paths.PARAMS).machine.stall_seconds if torchrun.this_process().world_size > 1 else None
-    with torchrun.failing_together(paths.store() / "tmp"), watchdog.watching(stall_seconds, log.error):
-        yield
+    with torchrun.failing_together(paths.store() / "tmp"):  # also if this process rejects its settings
+        stall_seconds = load(paths.PARAMS).machine.stall_seconds if torchrun.this_process().world_size > 1 else None
+        with watchdog.watching(stall_seconds, log.error):
+            yield
 
 
 def run_and_report(

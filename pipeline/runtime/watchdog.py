@@ -9,7 +9,7 @@ import sys
 import time
 import traceback
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 from threading import Event, Thread, get_ident
@@ -20,6 +20,7 @@ CHANGES_RESULTS = False  # see runtime/fingerprint.py
 
 FIRST_EXCHANGE_SECONDS = 300
 EXCHANGE_REMEDY = "try again with NCCL_P2P_DISABLE=1, and check that /dev/shm has free space (Docker: --shm-size)"
+RECONNECT_SECONDS = 30
 REPORT_SECONDS = 3
 """All processes notice a hang within this time. Each reports its position before the first one exits."""
 
@@ -50,12 +51,16 @@ class Watchdog:
     def _relay_heartbeats(self) -> None:
         from torch.distributed import DistError, TCPStore  # type: ignore[attr-defined]
 
-        with suppress(DistError):  # the store ends with the torchrun of the first process
-            store, relayed = TCPStore(os.environ["MASTER_ADDR"], int(os.environ["MASTER_PORT"])), 0
-            while not self.ended.wait(0.5):
+        store, relayed = None, 0
+        while not self.ended.wait(0.5):
+            try:
+                store = store or TCPStore(os.environ["MASTER_ADDR"], int(os.environ["MASTER_PORT"]))
                 own = progress.heartbeats.value
                 self.shared_count = store.add("vid2vid/heartbeats", int(own != relayed))
                 relayed = own
+            except DistError:  # connects again, in case only the connection was lost
+                store = None
+                self.ended.wait(RECONNECT_SECONDS)
 
     def _watch_heartbeats(self) -> None:
         last_counts, idle_seconds = None, 0

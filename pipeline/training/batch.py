@@ -30,7 +30,7 @@ from pipeline.training.windows import COARSE_MAPS, Window, Windows, frame_groups
 MAX_READERS = 16
 """Threads of a process that read windows. More would mostly wait for Python's lock."""
 READ_AHEAD_BYTES = 2_000_000_000
-"""The windows that a process reads ahead take at most this much memory, unless a single one is larger."""
+"""The size of the windows that a process reads ahead, at least one. Pinned, they take up to twice as much."""
 
 
 @dataclass(frozen=True)
@@ -249,20 +249,28 @@ def _halve_flow(stored: Tensor, times: int) -> Float[Tensor, "*b 2 _ _"]:
 
 
 def batches(
-    windows: Windows, numbers: Sequence[int], devices: Devices, *, are_rare: bool = False
+    windows: Windows, numbers: Sequence[int], devices: Devices, *, only_one_ahead: bool = False
 ) -> Iterator[tuple[TrainingStep, Batch]]:
-    """Yields the steps with these numbers, each with its batch. `are_rare`: one window is enough to read ahead."""
+    """Yields the steps with these numbers, each with its batch. `only_one_ahead` is for rare steps."""
     # On a CPU, a reading thread would take a core from one of PyTorch's threads, and the others would wait for it.
     on_gpu = devices.device.type == "cuda"
-    loaded = _read_ahead(windows, numbers, devices, are_rare=are_rare) if on_gpu else map(windows.__getitem__, numbers)
+    loaded = (
+        _read_ahead(windows, numbers, devices, only_one_ahead=only_one_ahead)
+        if on_gpu
+        else map(windows.__getitem__, numbers)
+    )
     for number in numbers:
         step, data_wait = windows.schedule[number], Stopwatch(devices.device)
+        if on_gpu and step.done == 0:  # PyTorch would keep the pinned memory for the windows of the last phase
+            torch._C._host_emptyCache()
         window = next(loaded)
         data_wait.stop()
         yield step, replace(_make_batch(window, step, windows, devices), data_wait=data_wait)
 
 
-def _read_ahead(windows: Windows, numbers: Sequence[int], devices: Devices, *, are_rare: bool) -> Iterator[Window]:
+def _read_ahead(
+    windows: Windows, numbers: Sequence[int], devices: Devices, *, only_one_ahead: bool
+) -> Iterator[Window]:
     """Reads windows into pinned memory, with this process's share of the cores."""
     largest = 0
 
@@ -274,7 +282,7 @@ def _read_ahead(windows: Windows, numbers: Sequence[int], devices: Devices, *, a
         return window
 
     def max_ahead() -> int:
-        return 1 if are_rare or not largest else max(1, READ_AHEAD_BYTES // largest)
+        return 1 if only_one_ahead or not largest else max(1, READ_AHEAD_BYTES // largest)
 
     return map_in_threads(read, numbers, min(MAX_READERS, share_of_cores()), max_ahead)
 
@@ -290,7 +298,9 @@ def _make_batch(window: Window, step: TrainingStep, windows: Windows, devices: D
 
 def sequence_starts(windows: Windows, numbers: Sequence[int], devices: Devices) -> Callable[[], StepInput]:
     """Returns a function that returns `start_of_sequence` of one number after the other. It reads ahead."""
-    starts = batches(windows, [windows.schedule[number].sequence_start for number in numbers], devices, are_rare=True)
+    starts = batches(
+        windows, [windows.schedule[number].sequence_start for number in numbers], devices, only_one_ahead=True
+    )
     return lambda: StepInput(*next(starts), None)
 
 

@@ -128,7 +128,9 @@ def repeated_step(
     def take_late() -> None:
         if late.first_frame and not carried:
             carried.extend(carried_from_first_step())
-        step_input = blank_input(_when_due(late) if with_diagnostics else late, carried[0] if carried else None)
+        step_input = blank_input(
+            _with_diagnostics_due(late) if with_diagnostics else late, carried[0] if carried else None
+        )
         fake, _ = trainer.step(step_input, p, devices)
         if with_diagnostics:  # as in the loop, the step's batch and frames still take memory
             trainer.test_loss(blank_input(first, None, batch_size=1), p)
@@ -141,7 +143,7 @@ def repeated_step(
     return take_late
 
 
-def _when_due(step: TrainingStep) -> TrainingStep:
+def _with_diagnostics_due(step: TrainingStep) -> TrainingStep:
     """Returns the same step with a number at which the diagnostics are due."""
     shift = -step.number % MEASURE_EVERY
     return replace(step, number=step.number + shift, sequence_start=step.sequence_start + shift)

@@ -27,7 +27,6 @@ from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.preprocessing.conditions.tensors import maps_to_picture, tensor_to_frames
 from pipeline.runtime import log, progress
 from pipeline.runtime.machine_variables import setting_name
-from pipeline.runtime.torchrun import share_of_cores
 from pipeline.training import curves, diagnostics
 from pipeline.training.batch import Batch
 from pipeline.training.schedule import Schedule, TrainingStep
@@ -105,7 +104,7 @@ class Monitor:
             self._has_warned_of_data = True
             log.warn(
                 f"warning: {self.name}: a GPU waits for data {times['data_wait_share']:.0%} of the time: "
-                f"give the run more CPU cores than {share_of_cores()} for each GPU, or move the project to a local SSD"
+                "move the project to a local SSD, or, if the CPU is busy, give the run more cores"
             )
 
     @contextmanager

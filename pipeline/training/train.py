@@ -64,9 +64,9 @@ def run(
     if context.device == "cuda" and p.precision == "bfloat16" and gpu_checks.half_precision() != "bfloat16":
         notice("warning: this GPU only emulates bfloat16, which needs far more memory: set train.precision to float16")
     start = restore(settings, devices, context if reader is Windows else replace(context, phases=None))
-    with_room = _probe_memory(p, data, devices, context, start.step, network, image) if reader is Windows else []
+    fitting_phases = _probe_memory(p, data, devices, context, start.step, network, image) if reader is Windows else []
     training = build(settings, data, devices, context.work, image=image, network=network, reader=reader)
-    training = replace(training, phases_without_checkpointing=with_room)
+    training = replace(training, phases_without_checkpointing=fitting_phases)
     state = resume(training, start, context.title)
     with _explain_too_large(p, context.device), training.temporary_files():
         if is_trial:
@@ -120,13 +120,13 @@ def _probe_memory(
         return []
     measure = measure_on_gpu(data.training, data.kind, devices, network=network, image=image and image.generator)
     probe = MemoryProbe(measure, devices, done, section="train_image_generator" if image else "train")
-    with_room = probe.phases_without_checkpointing(p)
+    fitting_phases = probe.phases_without_checkpointing(p)
     if not context.trial:
-        probe.refuse_too_large(p, fitting=with_room)
-    if with_room and devices.is_main:
-        numbers = ", ".join(str(phase + 1) for phase in with_room)
+        probe.refuse_too_large(p, fitting=fitting_phases)
+    if fitting_phases and devices.is_main:
+        numbers = ", ".join(str(phase + 1) for phase in fitting_phases)
         log.say(f"{context.title}: the phases without checkpointing are {numbers}, of {len(p.phases())}")
-    return with_room
+    return fitting_phases
 
 
 def resume(training: Training, start: StartingPoint, stage: str) -> TrainingState:

@@ -11,7 +11,7 @@ import psutil
 import pytest
 
 from pipeline.training.phase_cache import saved_step
-from tests.conftest import change_params
+from tests.conftest import REPOSITORY, change_params
 from tests.flows.tiny_project import DATASET, Project
 from tests.support.clone import free_port
 from tests.support.processes import assert_ended, wait_for
@@ -89,6 +89,15 @@ def test_all_processes_end_if_the_first_refuses_its_settings(project: Project) -
     (project.root / "refuse-settings").touch()
     statuses, printed = torchrun(project, "train")
     assert all(statuses) and "the batch is too small\n" in printed, printed
+
+
+def test_a_process_that_cannot_read_its_settings_tells_the_others(project: Project) -> None:
+    ranks = {"WORLD_SIZE": "2", "LOCAL_WORLD_SIZE": "1", "LOCAL_RANK": "0", "RANK": "1"}
+    variables = {**os.environ, **ranks, "PYTHONPATH": str(REPOSITORY), "V2V_MACHINE_DEVICE": "gpu"}
+    command = [sys.executable, "-m", "flows.stage", "train", "--dataset", "any"]
+    assert subprocess.run(command, cwd=project.root, env=variables, capture_output=True).returncode == 1
+    (failure,) = project.root.glob(".store/tmp/failed-*")
+    assert "V2V_MACHINE_DEVICE" in failure.read_text()
 
 
 WAITS_OR_FAILS = """

@@ -28,6 +28,7 @@ from pipeline.preprocessing import backends
 from pipeline.preprocessing.clips import sources
 from pipeline.runtime import fingerprint, source_code
 from pipeline.runtime.hashing import key_of, keys_with
+from pipeline.runtime.progress import notice
 
 DEVICES = ("cpu", "cuda")
 
@@ -68,7 +69,7 @@ class StageKeys:
         if own_file:  # it may import anything
             self.libraries |= fingerprint.versions_of(["cv2", "torch"])
 
-        self.device = _faster_device(machine, chosen.values())
+        self.device = _faster_device(stage.name, machine, chosen.values())
         self._uses_threads = stage.per == "dataset" or bool(network)
         self.threads = machine.threads if self._uses_threads else 1
         edited = fingerprint.edited_modules(modules)
@@ -173,12 +174,15 @@ def _versions(
     return since(1, 1), since(in_project, all_params.version(f"{stage.name}_{name}", backend_version, unlisted=1))
 
 
-def _faster_device(machine: params.Machine, backend_modules: Iterable[str]) -> str:
+def _faster_device(stage: str, machine: params.Machine, backend_modules: Iterable[str]) -> str:
     """Returns `machine.device`, unless all workers on the CPU are faster than the few that fit on the GPUs."""
     if machine.device == "cpu" or machine.task_runner != "local" or not machine.workers_per_gpu:
         return machine.device
     speedup = min((source_code.read_constant(module, "GPU_SPEEDUP", inf) for module in backend_modules), default=inf)
-    return "cpu" if machine.workers > speedup * machine.devices * machine.workers_per_gpu else machine.device
+    if machine.workers <= speedup * machine.devices * machine.workers_per_gpu:
+        return machine.device
+    notice(f"{stage} uses the CPU: its {machine.workers} workers are faster than those that fit on the GPUs")
+    return "cpu"
 
 
 def machine_in_key(stage: Stage, backend_modules: Iterable[str]) -> bool:

@@ -45,7 +45,7 @@ def start_processes(job: Job, stall_seconds: int | None, context: StageContext) 
 
 
 def _keep_first_error(folder: Path, problem: str) -> None:
-    """Later errors only follow from it."""
+    """Writes only the first error, because the other processes fail as a result of it."""
     with suppress(FileExistsError), (folder / ERROR_FILE).open("x") as file:
         file.write(problem)
 

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import pandas as pd
+import torch
 
 from models.baselines.covst import Covst
 from models.baselines.map_predictor import MapPredictor
@@ -196,6 +197,7 @@ def _generate_together(
     `generate` takes a clip, the folder that has the networks, and the folder for the video.
     """
     devices = Devices(context.device)
+    torch.backends.cudnn.benchmark = False  # as in `synthesize`: each process would choose its own algorithms
     shared = context.work / f"videos-{context.made_by.get('key', '')[:8]}"  # another machine's videos have another key
     if devices.is_main:
         _share_networks(context.out, shared)
