@@ -87,7 +87,7 @@ def test_one_more_test_clip_scores_one_clip_and_workers_give_the_same_scores(mon
     store_admin.prune()
     change(source={"test_clips": 2})
     scores, second = evaluated()
-    assert scores["test"]["clips"] == 2 and len(second.items() - first.items()) == 1
+    assert scores["test"]["clips"] == 2 and len(second.items() - first.items()) == 2  # its scores and label counts
 
     for key in [*stage_outputs.keys_in(paths.stage("smoke", "evaluate")), *(file.parent.name for file in second)]:
         Store(paths.store()).remove(key)

@@ -90,7 +90,8 @@ def test_a_trial_decodes_only_its_sample_and_leaves_only_its_page(project, monke
     shutil.rmtree(paths.REPORTS)
     assert contents(project) == before
     first, last, _ = results_of(findings)["train"].parts
-    assert (first.total_seconds, last.total_seconds) == (1000 * first.cost.seconds, 100_000 * last.cost.seconds)
+    for part, steps in ((first, 1000), (last, 100_000)):  # test losses and previews add to the steps
+        assert steps < part.total_seconds / part.cost.seconds < 10 * steps
 
 
 @pytest.mark.slow

@@ -114,7 +114,7 @@ def in_float64() -> Iterator[None]:
 def steps(windows: Windows) -> Iterator[tuple[dict[str, float], dict[str, torch.Tensor]]]:
     """Yields the weighted loss terms of each step, and all weights after it."""
     p, devices, carried = windows.p, Devices("cpu"), None
-    perceptual = vgg19(narrow_vgg19(), imagenet_norm=p.vgg_imagenet_norm, checkpointing=p.checkpointing)
+    perceptual = vgg19(narrow_vgg19(), imagenet_norm=p.vgg_imagenet_norm, checkpointing=bool(p.checkpointing))
     with mock.patch.object(networks, "load_perceptual", return_value=perceptual):
         trainer = setup.vid2vid_trainer(p, windows.kind, devices)
     weights = trainer.generator.state_dict() | trainer.discriminators.state_dict()
