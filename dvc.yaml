@@ -3,6 +3,8 @@
 #
 # `scan` notes raw files, edited code and versions. A stage that they do not affect finds its results in the store.
 #
+# `deps` lists only direct inputs. The parameters `manifests.*` track the others.
+#
 # DVC deletes the outputs of a stage before it runs the stage. `persist: true` keeps trained networks if it then fails.
 
 stages:
@@ -13,9 +15,6 @@ stages:
       always_changed: true
       outs:
       - data/${key}.files.csv:
-          cache: false
-          persist: true
-      - data/${key}.hashes.yaml:
           cache: false
           persist: true
   clips:
@@ -32,6 +31,7 @@ stages:
         - clips
         - edited_code
         - versions.clips
+        - manifests.clips
       outs:
       - data/${key}/clips
       - data/${key}.clips.csv:
@@ -41,7 +41,6 @@ stages:
     do:
       cmd: python -m flows.stage segmentation_model --dataset ${key}
       deps:
-      - data/${key}.files.csv
       - data/${key}/clips/manifest.csv
       params:
       - machine.device
@@ -54,6 +53,8 @@ stages:
         - segmentation_model
         - edited_code
         - versions.segmentation_model
+        - manifests.scan
+        - manifests.segmentation_model
       outs:
       - data/${key}/segmentation_model:
           persist: true
@@ -72,6 +73,7 @@ stages:
         - segmentation
         - edited_code
         - versions.segmentation
+        - manifests.segmentation
       outs:
       - data/${key}/segmentation
   segmentation_scores:
@@ -79,17 +81,18 @@ stages:
     do:
       cmd: python -m flows.stage segmentation_scores --dataset ${key}
       deps:
-      - data/${key}/clips/manifest.csv
       - data/${key}/segmentation/manifest.csv
       params:
       - data/${key}.hashes.yaml:
         - segmentation_scores
         - edited_code
         - versions.segmentation_scores
+        - manifests.clips
+        - manifests.segmentation_scores
       outs:
       - data/${key}/segmentation_scores/manifest.csv
-      metrics:
-      - data/${key}/segmentation_scores/metrics.json
+      - data/${key}/segmentation_scores/metrics.json:
+          persist: true
   optical_flow:
     foreach: ${datasets}
     do:
@@ -104,6 +107,7 @@ stages:
         - optical_flow
         - edited_code
         - versions.optical_flow
+        - manifests.optical_flow
       outs:
       - data/${key}/optical_flow
   instances:
@@ -111,7 +115,6 @@ stages:
     do:
       cmd: python -m flows.stage instances --dataset ${key}
       deps:
-      - data/${key}/clips/manifest.csv
       - data/${key}/optical_flow/manifest.csv
       - data/${key}/segmentation/manifest.csv
       params:
@@ -122,6 +125,8 @@ stages:
         - instances
         - edited_code
         - versions.instances
+        - manifests.clips
+        - manifests.instances
       outs:
       - data/${key}/instances
   pose:
@@ -138,6 +143,7 @@ stages:
         - pose
         - edited_code
         - versions.pose
+        - manifests.pose
       outs:
       - data/${key}/pose
   edges:
@@ -154,6 +160,7 @@ stages:
         - edges
         - edited_code
         - versions.edges
+        - manifests.edges
       outs:
       - data/${key}/edges
   extra_maps:
@@ -161,15 +168,25 @@ stages:
     do:
       cmd: python -m flows.stage extra_maps --dataset ${key}
       deps:
-      - data/${key}.files.csv
       - data/${key}/clips/manifest.csv
       params:
       - machine.device
-      - datasets.${key}
+      - datasets.${key}.source
+      - datasets.${key}.clips
+      - datasets.${key}.segmentation_model
+      - datasets.${key}.segmentation
+      - datasets.${key}.instances
+      - datasets.${key}.optical_flow
+      - datasets.${key}.pose
+      - datasets.${key}.edges
+      - datasets.${key}.quality_page
+      - datasets.${key}.dataset
       - data/${key}.hashes.yaml:
         - extra_maps
         - edited_code
         - versions.extra_maps
+        - manifests.scan
+        - manifests.extra_maps
       outs:
       - data/${key}/extra_maps
   captions:
@@ -177,15 +194,25 @@ stages:
     do:
       cmd: python -m flows.stage captions --dataset ${key}
       deps:
-      - data/${key}.files.csv
       - data/${key}/clips/manifest.csv
       params:
       - machine.device
-      - datasets.${key}
+      - datasets.${key}.source
+      - datasets.${key}.clips
+      - datasets.${key}.segmentation_model
+      - datasets.${key}.segmentation
+      - datasets.${key}.instances
+      - datasets.${key}.optical_flow
+      - datasets.${key}.pose
+      - datasets.${key}.edges
+      - datasets.${key}.quality_page
+      - datasets.${key}.dataset
       - data/${key}.hashes.yaml:
         - captions
         - edited_code
         - versions.captions
+        - manifests.scan
+        - manifests.captions
       outs:
       - data/${key}/captions
   quality:
@@ -193,19 +220,31 @@ stages:
     do:
       cmd: python -m flows.stage quality --dataset ${key}
       deps:
-      - data/${key}/clips/manifest.csv
       - data/${key}/edges/manifest.csv
       - data/${key}/extra_maps/manifest.csv
       - data/${key}/instances/manifest.csv
-      - data/${key}/optical_flow/manifest.csv
       - data/${key}/pose/manifest.csv
-      - data/${key}/segmentation/manifest.csv
       params:
-      - datasets.${key}
+      - datasets.${key}.source
+      - datasets.${key}.clips
+      - datasets.${key}.segmentation_model
+      - datasets.${key}.segmentation
+      - datasets.${key}.instances
+      - datasets.${key}.optical_flow
+      - datasets.${key}.pose
+      - datasets.${key}.edges
+      - datasets.${key}.quality_page
+      - datasets.${key}.dataset
       - data/${key}.hashes.yaml:
         - quality
+        - extra_maps
+        - captions
         - edited_code
         - versions.quality
+        - manifests.clips
+        - manifests.optical_flow
+        - manifests.segmentation
+        - manifests.quality
       outs:
       - data/${key}/quality
   quality_page:
@@ -213,24 +252,36 @@ stages:
     do:
       cmd: python -m flows.stage quality_page --dataset ${key}
       deps:
-      - data/${key}.files.csv
       - data/${key}/captions/manifest.csv
-      - data/${key}/clips/manifest.csv
-      - data/${key}/edges/manifest.csv
-      - data/${key}/extra_maps/manifest.csv
-      - data/${key}/instances/manifest.csv
-      - data/${key}/optical_flow/manifest.csv
-      - data/${key}/pose/manifest.csv
       - data/${key}/quality/manifest.csv
-      - data/${key}/segmentation/manifest.csv
       params:
       - quality_page
       - dataset
-      - datasets.${key}
+      - datasets.${key}.source
+      - datasets.${key}.clips
+      - datasets.${key}.segmentation_model
+      - datasets.${key}.segmentation
+      - datasets.${key}.instances
+      - datasets.${key}.optical_flow
+      - datasets.${key}.pose
+      - datasets.${key}.edges
+      - datasets.${key}.quality_page
+      - datasets.${key}.dataset
       - data/${key}.hashes.yaml:
         - quality_page
+        - extra_maps
+        - captions
         - edited_code
         - versions.quality_page
+        - manifests.scan
+        - manifests.clips
+        - manifests.optical_flow
+        - manifests.segmentation
+        - manifests.instances
+        - manifests.pose
+        - manifests.edges
+        - manifests.extra_maps
+        - manifests.quality_page
       outs:
       - reports/${key}.quality
   dataset:
@@ -239,13 +290,10 @@ stages:
       cmd: python -m flows.stage dataset --dataset ${key}
       deps:
       - data/${key}/captions/manifest.csv
-      - data/${key}/clips/manifest.csv
       - data/${key}/edges/manifest.csv
       - data/${key}/extra_maps/manifest.csv
       - data/${key}/instances/manifest.csv
-      - data/${key}/optical_flow/manifest.csv
       - data/${key}/pose/manifest.csv
-      - data/${key}/segmentation/manifest.csv
       params:
       - dataset
       - datasets.${key}.dataset
@@ -253,6 +301,10 @@ stages:
         - dataset
         - edited_code
         - versions.dataset
+        - manifests.clips
+        - manifests.optical_flow
+        - manifests.segmentation
+        - manifests.dataset
       outs:
       - data/${key}/dataset
   train:
@@ -260,14 +312,7 @@ stages:
     do:
       cmd: python -m flows.stage train --dataset ${key}
       deps:
-      - data/${key}/clips/manifest.csv
       - data/${key}/dataset/manifest.csv
-      - data/${key}/edges/manifest.csv
-      - data/${key}/extra_maps/manifest.csv
-      - data/${key}/instances/manifest.csv
-      - data/${key}/optical_flow/manifest.csv
-      - data/${key}/pose/manifest.csv
-      - data/${key}/segmentation/manifest.csv
       params:
       - machine.device
       - machine.threads
@@ -277,32 +322,32 @@ stages:
         - train
         - edited_code
         - versions.train
+        - manifests.clips
+        - manifests.optical_flow
+        - manifests.segmentation
+        - manifests.instances
+        - manifests.pose
+        - manifests.edges
+        - manifests.extra_maps
+        - manifests.train
       outs:
       - data/${key}/train/manifest.csv:
           persist: true
       - data/${key}/train/networks:
           persist: true
-      - data/${key}/train/previews:
-          persist: true
       plots:
       - data/${key}/train/losses.csv:
           x: step
-          y: generator_total
-          title: total loss of the generator
+          template: .dvc/plots/losses.json
+          persist: true
+      - data/${key}/train/previews:
           persist: true
   train_image_generator:
     foreach: ${datasets}
     do:
       cmd: python -m flows.stage train_image_generator --dataset ${key}
       deps:
-      - data/${key}/clips/manifest.csv
       - data/${key}/dataset/manifest.csv
-      - data/${key}/edges/manifest.csv
-      - data/${key}/extra_maps/manifest.csv
-      - data/${key}/instances/manifest.csv
-      - data/${key}/optical_flow/manifest.csv
-      - data/${key}/pose/manifest.csv
-      - data/${key}/segmentation/manifest.csv
       params:
       - machine.device
       - machine.threads
@@ -314,6 +359,14 @@ stages:
         - train_image_generator
         - edited_code
         - versions.train_image_generator
+        - manifests.clips
+        - manifests.optical_flow
+        - manifests.segmentation
+        - manifests.instances
+        - manifests.pose
+        - manifests.edges
+        - manifests.extra_maps
+        - manifests.train_image_generator
       outs:
       - data/${key}/train_image_generator:
           persist: true
@@ -322,12 +375,6 @@ stages:
     do:
       cmd: python -m flows.stage synthesize --dataset ${key}
       deps:
-      - data/${key}/clips/manifest.csv
-      - data/${key}/edges/manifest.csv
-      - data/${key}/extra_maps/manifest.csv
-      - data/${key}/instances/manifest.csv
-      - data/${key}/pose/manifest.csv
-      - data/${key}/segmentation/manifest.csv
       - data/${key}/train/manifest.csv
       - data/${key}/train_image_generator/manifest.csv
       params:
@@ -338,6 +385,13 @@ stages:
         - synthesize
         - edited_code
         - versions.synthesize
+        - manifests.clips
+        - manifests.segmentation
+        - manifests.instances
+        - manifests.pose
+        - manifests.edges
+        - manifests.extra_maps
+        - manifests.synthesize
       outs:
       - data/${key}/synthesize
   evaluate:
@@ -345,11 +399,6 @@ stages:
     do:
       cmd: python -m flows.stage evaluate --dataset ${key}
       deps:
-      - data/${item.segmentation.weights_from}/segmentation_model/manifest.csv
-      - data/${key}/clips/manifest.csv
-      - data/${key}/dataset/manifest.csv
-      - data/${key}/optical_flow/manifest.csv
-      - data/${key}/segmentation/manifest.csv
       - data/${key}/synthesize/manifest.csv
       params:
       - machine.device
@@ -360,25 +409,23 @@ stages:
         - evaluate
         - edited_code
         - versions.evaluate
+        - manifests.clips
+        - manifests.segmentation
+        - manifests.optical_flow
+        - manifests.dataset
+        - manifests.evaluate
+      - data/${item.segmentation.weights_from}.hashes.yaml:
+        - manifests.segmentation_model
       outs:
       - data/${key}/evaluate/manifest.csv
-      metrics:
-      - data/${key}/evaluate/metrics.json
+      - data/${key}/evaluate/metrics.json:
+          persist: true
   report:
     foreach: ${datasets}
     do:
       cmd: python -m flows.stage report --dataset ${key}
       deps:
-      - data/${key}/clips/manifest.csv
-      - data/${key}/dataset/manifest.csv
-      - data/${key}/edges/manifest.csv
       - data/${key}/evaluate/manifest.csv
-      - data/${key}/extra_maps/manifest.csv
-      - data/${key}/instances/manifest.csv
-      - data/${key}/pose/manifest.csv
-      - data/${key}/segmentation/manifest.csv
-      - data/${key}/synthesize/manifest.csv
-      - data/${key}/train/manifest.csv
       params:
       - report
       - train
@@ -388,5 +435,24 @@ stages:
         - report
         - edited_code
         - versions.report
+        - manifests.clips
+        - manifests.dataset
+        - manifests.train
+        - manifests.synthesize
+        - manifests.segmentation
+        - manifests.instances
+        - manifests.pose
+        - manifests.edges
+        - manifests.extra_maps
+        - manifests.report
       outs:
       - reports/${key}
+metrics:
+- metrics
+artifacts:
+  sample-street:
+    path: data/sample-street/train/networks
+    type: model
+  smoke:
+    path: data/smoke/train/networks
+    type: model

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 from flows import stage as stage_command
 from flows.last_run import LastRun
 from pipeline import paths
-from pipeline.engine import raw_scan
+from pipeline.engine import main_scores, raw_scan
 from pipeline.engine.cache import file_hashes, stage_outputs
 from pipeline.engine.checks import detector_classes, preflight, size_changes
 from pipeline.engine.declaration import Stage
@@ -160,6 +160,7 @@ def prepare(targets: list[Target], *, allow_training: bool = True) -> PreparedRu
             stage_outputs.adopt_outputs(dataset)
             if project_has_stage(SCAN):
                 file_hashes.write(dataset, all_params.entry(dataset))
+                main_scores.restore(dataset)
         steps = DryRun(all_params, files).steps(stages)
         if any(step.problem for step in steps if step.is_outdated):
             require_runnable(steps, all_params)

@@ -4,8 +4,8 @@ import logging
 import os
 import re
 import shutil
-from collections.abc import Iterator
-from contextlib import contextmanager, nullcontext, suppress
+from collections.abc import Iterable, Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from functools import cache
 from itertools import groupby
 from math import inf
@@ -23,9 +23,12 @@ from dvc.repo import Repo, lock_repo
 from flows import stage_locks
 from flows.stage_locks import DVC_TMP
 from pipeline import paths
-from pipeline.engine.stages import STAGES
+from pipeline.engine import dvc_inputs, main_scores
+from pipeline.engine.stages import SCAN, STAGES
 from pipeline.engine.targets import Target
 from pipeline.errors import InputError, one_line
+from pipeline.io.dvc_lock import MANIFESTS
+from pipeline.params.file import load
 from pipeline.runtime.progress import waiting
 
 REPOSITORY_LOCK, RWLOCK_GUARD = DVC_TMP / "lock", DVC_TMP / "rwlock.lock"
@@ -68,16 +71,31 @@ class Recorder:
         """
         with self._locked():
             stage = self._stage(target)
-            read, written = ([file.fs_path for file in files] for files in (stage.deps, stage.outs))
-        with stage_locks.claiming(target, read, written, self._guarding_rwlock):
+        with self.claiming(target, *([file.fs_path for file in files] for files in (stage.deps, stage.outs))):
             with waiting(f"{target}: DVC is hashing the inputs"), self._locked():
                 stage.save_deps()
             yield
+            md5 = dvc_inputs.update_manifest(target.dataset, target.stage)
+            main_scores.update(target.dataset, target.stage)
             with waiting(f"{target}: DVC is adding the output to its cache"), self._locked():
+                for dependency in stage.deps:
+                    if (own := f"{MANIFESTS}.{target.stage}") in getattr(dependency, "params", ()):
+                        dependency.hash_info.value[own] = md5
                 stage.save_outs()
                 for output in stage.outs:
                     output.commit()
                 self._unwritten.append(stage)
+
+    def claiming(
+        self, target: Target, read: Iterable[str] = (), written: Iterable[str] = (), *, has_lock: bool = False
+    ) -> AbstractContextManager[None]:
+        """Locks these files, and all inputs of the stage. `dvc repro` itself locks only those in `deps`."""
+        inputs = []
+        if target.stage != SCAN:  # a scan writes the table, so none can run meanwhile
+            folders = (earlier.folder for earlier in target.reads(load(paths.PARAMS)))
+            inputs = [paths.files_table(target.dataset), *map(paths.manifest, folders)]
+        read = sorted({*read, *map(os.path.abspath, inputs)})
+        return stage_locks.claiming(target, read, [*written], self._guarding_rwlock, has_lock=has_lock)
 
     def record(self, target: Target) -> None:
         """Records the stage as it is, if it has changed. `write` must follow."""

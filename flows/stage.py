@@ -18,6 +18,7 @@ import psutil  # type: ignore[import-untyped]
 
 from flows import environment, run_queue, stage_locks
 from pipeline import paths
+from pipeline.engine import dvc_inputs, main_scores
 from pipeline.engine.stages import SCAN, STAGES, require_stage
 from pipeline.engine.targets import Target, with_upstream
 from pipeline.engine.unused_stages import skip_if_unused
@@ -53,8 +54,8 @@ def run_command(stage: str, dataset: str) -> int:
                 runner.take_part(stage, dataset)  # computes this process's part of each training batch
             return 0
         if skip_if_unused(stage, dataset):
-            if not parents:  # DVC runs all stages, so this would be a line for each unused one
-                print(f"{target}: not used, see {paths.PARAMS}")
+            print(f"{target}: not used by this dataset")
+            _finish(target)
             return 0
     except InputError as error:
         print(error, file=sys.stderr)
@@ -69,6 +70,8 @@ def run_command(stage: str, dataset: str) -> int:
             ending.prefix = f"{target}: "
             if status := _run_stage(target, abandoned, is_under_dvc=bool(parents)):
                 ending.result = "Failed"
+            else:
+                _finish(target)
     except KeyboardInterrupt:
         return 130
     except SystemExit as stop:  # DVC and torchrun must see which signal has ended it
@@ -87,7 +90,7 @@ def _run_stage(target: Target, abandoned: Callable[[], bool], *, is_under_dvc: b
             _ending_together(),
             _registered(target.dataset),
             stage_locks.using_workspace() if stage_locks.DVC_TMP.parent.is_dir() else nullcontext(),
-            stage_locks.file_lock(target.folder, WAIT_SECONDS) if is_under_dvc else nullcontext(),
+            _locking_files(target) if is_under_dvc else nullcontext(),
         ):
             if _is_kept_without_footage(target, is_under_dvc=is_under_dvc):
                 return 0
@@ -106,6 +109,21 @@ def _run_stage(target: Target, abandoned: Callable[[], bool], *, is_under_dvc: b
     if problem:
         log.error(problem)
     return 1
+
+
+def _finish(target: Target) -> None:
+    """Updates the files in git that describe the output."""
+    dvc_inputs.update_manifest(target.dataset, target.stage)
+    main_scores.update(target.dataset, target.stage)
+
+
+@contextmanager
+def _locking_files(target: Target) -> Iterator[None]:
+    with stage_locks.file_lock(target.folder, WAIT_SECONDS):
+        from flows.dvc_records import Recorder
+
+        with Recorder().claiming(target, has_lock=True):
+            yield
 
 
 @contextmanager
@@ -196,6 +214,7 @@ def _scan(dataset: str) -> int:
 
     raw_scan.scan(dataset)  # it also stores pulled results, before DVC removes any
     file_hashes.write(dataset, load(paths.PARAMS).entry(dataset))
+    main_scores.restore(dataset)
     return 0
 
 

@@ -9,7 +9,7 @@ import json
 import os
 import time
 from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext, suppress
 from math import inf
 from pathlib import Path
 from typing import NamedTuple
@@ -100,11 +100,16 @@ def has_locks() -> bool:
 
 @contextmanager
 def claiming(
-    target: Target, read: list[str], written: list[str], guard: Callable[[], AbstractContextManager[None]]
+    target: Target,
+    read: list[str],
+    written: list[str],
+    guard: Callable[[], AbstractContextManager[None]],
+    *,
+    has_lock: bool = False,
 ) -> Iterator[None]:
     """Claims the files of a stage. Raises FilesInUse if a live process has any. Claims of ended ones are removed.
 
-    `guard` holds DVC's locks, under which rwlock may be changed.
+    `guard` holds DVC's locks, under which rwlock may be changed. `has_lock`: the caller holds the stage's file lock.
     """
     files = [*(("read", path) for path in read), *(("write", path) for path in written)]
     own = [Claim(mode, path, os.getpid(), f"{OWN_COMMAND}{target}") for mode, path in files]
@@ -118,7 +123,7 @@ def claiming(
             if new := [claim for claim in ended if not claim.is_own and claim not in of_dvc]:
                 raise _busy_error(new[0])
             try:
-                held.enter_context(file_lock(target.folder))
+                held.enter_context(nullcontext() if has_lock else file_lock(target.folder))
             except InUse:
                 message = f"another run computes {target}: wait for that to end, or cancel it"
                 raise FilesInUse(f"another run of {target}", message) from None

@@ -4,11 +4,13 @@ from itertools import product
 
 from flows.dvc_records import Recorder
 from pipeline import params, paths
-from pipeline.engine.cache import file_hashes
+from pipeline.engine.cache import file_hashes, stage_outputs
 from pipeline.engine.dry_run import DryRun, StageForecast, table
 from pipeline.engine.stages import SCAN, STAGES
 from pipeline.engine.targets import Target, with_upstream
 from pipeline.engine.unused_stages import skip_if_unused
+from pipeline.errors import format_names
+from pipeline.io.dvc_lock import MANIFESTS
 from pipeline.params.file import Params, load
 from pipeline.preprocessing import backends
 from pipeline.preprocessing.clips import raw_files
@@ -28,6 +30,7 @@ def run() -> int:
         stage_files.write()
         if paths.TABLES_DVC_YAML.exists():
             stage_files.write(paths.TABLES_DVC_YAML)
+    stage_files.write_artifacts()
     all_params = load(paths.PARAMS)
     for dataset, optional in product(all_params.datasets(), params.OPTIONAL_SECTIONS):
         has_later_stage = any(paths.stage(dataset, name).is_dir() for name in ("dataset", "quality_page"))
@@ -42,6 +45,8 @@ def run() -> int:
         if step.is_used and step.target not in current:
             state = "would run again" if step.is_outdated else "is not checked"
             print(f"{step.target} {state}: {step.problem or table.why(step)}")
+    if absent := _absent_older_outputs(all_params):
+        print(f"not here, so `dvc repro` would compute them: {format_names(absent)}; run `dvc pull`, and update again")
     recorder = Recorder()
     for dataset in dict.fromkeys(target.dataset for target in kept):
         file_hashes.write(dataset, all_params.entry(dataset))
@@ -59,6 +64,14 @@ def _finished_stages(all_params: Params) -> list[StageForecast]:
     stages = with_upstream(finished, all_params)
     files = {dataset: raw_files.last_scan(dataset) for dataset in {stage.dataset for stage in stages}}
     return [step for step in DryRun(all_params, files).steps(stages) if step.target in finished]
+
+
+def _absent_older_outputs(all_params: Params) -> list[str]:
+    """Returns the stages that a release before 0.17 has recorded, and that cannot be recorded again."""
+    targets = (Target(stage, dataset) for dataset in all_params.datasets() for stage in STAGES)
+    absent = (target for target in targets if not paths.manifest(target.folder).is_file())
+    locked = {str(target): stage_outputs.lock_entry(STAGES[target.stage], target.dataset) for target in absent}
+    return [name for name, entry in locked.items() if entry and f"{MANIFESTS}." not in str(entry.get("params"))]
 
 
 def _with_installed_versions(text: str) -> str:

@@ -108,6 +108,11 @@ def file_hashes(dataset: str) -> Path:
     return DATA / f"{dataset}.hashes.yaml"
 
 
+def main_scores(dataset: str) -> Path:
+    """Returns the file that `dvc metrics show` lists."""
+    return Path("metrics", f"{dataset}.json")
+
+
 def own_labels(dataset: str) -> Path:
     """Returns the folder of pictures that somebody has labelled, as `images/`, `labels/` and `palette.yaml`."""
     return DATA / f"{dataset}.labels"

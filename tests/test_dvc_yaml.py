@@ -1,6 +1,9 @@
 """dvc.yaml and tables/dvc.yaml are those that the table of stages gives, and their plot suits a training."""
 
+import json
+import shutil
 import subprocess
+import sys
 from typing import get_args
 
 import pandas as pd
@@ -8,11 +11,17 @@ import pytest
 from ruamel.yaml import YAML
 
 from pipeline import params, paths
+from pipeline.engine import main_scores
 from pipeline.engine.checks import preflight
 from pipeline.engine.stages import STAGES
-from pipeline.project import create, stage_files
+from pipeline.io import dvc_lock
+from pipeline.params import yaml_file
+from pipeline.params.metrics import METRICS
+from pipeline.project import create, new_dataset, stage_files
+from pipeline.runtime.graphs import reachable
+from pipeline.training.diagnostics import TEST_LOSS
 from tests.conftest import REPOSITORY
-from tests.support.stored_projects import DRIVE
+from tests.support.stored_projects import RANKS
 from tests.support.tiny_trainings import Folder
 
 MAIN, TABLES = (
@@ -24,30 +33,104 @@ KEY = "${key}"
 
 @pytest.mark.parametrize("file", [paths.DVC_YAML, paths.TABLES_DVC_YAML], ids=str)
 def test_the_files_in_git_are_current(file):
-    is_current = (REPOSITORY / file).read_text() == stage_files.text(file, in_checkout=True)
+    stages = (REPOSITORY / file).read_text().partition("artifacts:\n")[0]
+    is_current = stages == stage_files.text(file, in_checkout=True)
     assert is_current, f"{file} is out of date: run `make dvc-yaml`"
 
 
-def test_a_new_project_has_the_stages_that_the_last_release_wrote():
-    """With other inputs or outputs, DVC would run them again."""
-    texts = (DRIVE.folder / paths.DVC_YAML).read_text(), stage_files.text(paths.DVC_YAML, in_checkout=False)
+def watched(stage):
+    """Returns the files and the parameters that DVC watches. A manifest counts as a file, even if it is a parameter."""
+    fields = stage["do"]
+    files, names = set(fields.get("deps", [])), set()
+    for entry in fields.get("params", []):
+        ((file, tracked),) = entry.items() if isinstance(entry, dict) else [("", [entry])]
+        for name in tracked:
+            if name.startswith("manifests."):
+                owner = file.removeprefix("data/").removesuffix(".hashes.yaml")
+                files.add(dvc_lock.listing(owner, name.removeprefix("manifests.")).as_posix())
+            else:
+                names.add(f"{file}:{name}".lstrip(":"))
+    return files, names
+
+
+def outputs(stage):
+    listed = (one for field in ("outs", "metrics", "plots") for one in stage["do"].get(field, []))
+    return {one if isinstance(one, str) else next(iter(one)) for one in listed}
+
+
+@pytest.mark.parametrize("file", [paths.DVC_YAML, paths.TABLES_DVC_YAML], ids=str)
+def test_dvc_watches_all_that_it_did_when_all_inputs_were_dependencies(file, project):
+    create.create_if_missing()
+    texts = (RANKS.folder / file).read_text(), stage_files.text(file, in_checkout=False)
     old, new = (YAML(typ="safe").load(text)["stages"] for text in texts)
-    del new["extra_maps"], new["captions"], new["scan"]  # `vid2vid update` adds them, and the hashes of the scan
-    for name in ("quality", "quality_page"):  # their versions have risen, and no other stage reads them
-        del old[name], new[name]
-    for stage in (*old.values(), *new.values()):
-        stage["do"]["deps"] = sorted(
-            file for file in stage["do"]["deps"] if "extra_maps" not in file and "captions" not in file
-        )
-        stage["do"]["params"] = sorted(name for name in stage["do"]["params"] if isinstance(name, str))
-    assert new == old
+    assert old.keys() == new.keys()
+    preprocessing = ["source", "clips", "segmentation_model", "segmentation", "instances", "optical_flow", "pose"]
+    preprocessing += ["edges", "quality_page", "dataset"]
+    for name in old.keys() - {"scan"}:
+        (old_files, old_names), (files, names) = watched(old[name]), watched(new[name])
+        assert files == old_files | {dvc_lock.listing(KEY, name).as_posix()}
+        assert outputs(new[name]) == outputs(old[name])
+        if f"datasets.{KEY}" in old_names:  # the whole entry, including `train`
+            old_names ^= {f"datasets.{KEY}", *(f"datasets.{KEY}.{section}" for section in preprocessing)}
+            if name.startswith("quality"):
+                old_names |= {f"data/{KEY}.hashes.yaml:{section}" for section in ("extra_maps", "captions")}
+        assert names == old_names
+
+
+def test_the_graph_is_small_and_each_stage_still_follows_all_that_it_reads():
+    producers = {dvc_lock.listing(KEY, name).as_posix(): name for name in MAIN}
+    owner = "${item.segmentation.weights_from}"
+    arrows = {
+        name: [producers[file.replace(owner, KEY)] for file in stage["do"].get("deps", [])]
+        for name, stage in MAIN.items()
+    }
+    assert sum(map(len, arrows.values())) <= 32
+    for name in MAIN.keys() - {"scan"}:
+        assert {"scan", *STAGES[name].reads()} <= set(reachable([name], arrows.get))
 
 
 def test_the_checkout_has_the_inputs_of_a_project_and_watches_code_and_versions():
     in_project = YAML(typ="safe").load(stage_files.text(paths.DVC_YAML, in_checkout=False))["stages"]
     for name in MAIN.keys() - {"scan"}:
-        assert MAIN[name]["do"]["deps"] == in_project[name]["do"]["deps"]
-        assert {f"data/{KEY}.hashes.yaml": [name, "edited_code", f"versions.{name}"]} in MAIN[name]["do"]["params"]
+        files, names = watched(MAIN[name])
+        assert files == watched(in_project[name])[0]
+        assert {f"data/{KEY}.hashes.yaml:{section}" for section in (name, "edited_code", f"versions.{name}")} <= names
+
+
+def test_an_older_project_keeps_its_metrics(project):
+    shutil.copy(RANKS.folder / paths.DVC_YAML, project)
+    for _ in range(2):
+        stage_files.write()
+        written = YAML(typ="safe").load(paths.DVC_YAML)
+        assert "metrics" not in written
+        assert written["stages"]["evaluate"]["do"]["metrics"] == [f"data/{KEY}/evaluate/metrics.json"]
+
+
+def test_a_new_dataset_gets_an_artifact_and_the_entries_of_the_user_stay(project):
+    create.create_if_missing()
+    own = "artifacts:\n  other: {path: other.pt}\nplots:\n- own.csv"
+    paths.DVC_YAML.write_text(paths.DVC_YAML.read_text() + own)
+    new_dataset.add(
+        "mine",
+        yaml_file.read(REPOSITORY / paths.PARAMS)["datasets"]["smoke"] | {"segmentation": {"weights_from": "mine"}},
+    )
+    written = yaml_file.read(paths.DVC_YAML)
+    model = {"path": "data/mine/train/networks", "type": "model"}
+    assert (written["artifacts"], written["plots"]) == ({"mine": model, "other": {"path": "other.pt"}}, ["own.csv"])
+
+
+def test_the_main_scores_of_cityscapes_fit_a_terminal(project):
+    create.create_if_missing()
+    model = dict.fromkeys((metric.key for metric in METRICS), 12.34567)
+    for stage, scores in {"evaluate": {"vid2vid": model}, "segmentation_scores": {"miou": 0.81235, "iou": {}}}.items():
+        for dataset, content in {"cityscapes": scores, "unscored": {}}.items():
+            paths.stage(dataset, stage).mkdir(parents=True)
+            (paths.stage(dataset, stage) / "metrics.json").write_text(json.dumps(content))
+            main_scores.update(dataset, stage)
+            shutil.rmtree(paths.stage(dataset, stage))  # as in a clone that has not pulled it
+    header, row = subprocess.check_output([sys.executable, "-m", "dvc", "metrics", "show"], text=True).splitlines()
+    assert {"psnr", "video_fid", "miou"} < set(header.split()) and len(header) <= 120
+    assert row.startswith("metrics/cityscapes.json") and "0.81235" in row
 
 
 def test_the_table_has_each_stage_after_those_that_it_reads():
@@ -66,17 +149,20 @@ def test_a_plain_dvc_repro_does_not_train_other_methods():
 
 
 @pytest.mark.parametrize("see", get_args(params.Train.model_fields["discriminators_see"].annotation))
-def test_the_plot_has_a_point_for_each_row_of_the_losses(tmp_path, see):
-    """For a column that is missing, `dvc plots show` writes an empty page. The first phase has no discriminators."""
+def test_each_curve_of_the_plot_is_a_column_of_the_losses(tmp_path, see):
+    """For a column that is missing, `dvc plots show` draws nothing. The first phase has no discriminators."""
     first = {"steps": 1, "window_frames": 1, "sequence_frames": 1, "discriminators": False}
     out = Folder(tmp_path).train(
         "plotted", discriminators_see=see, earlier_phases=[first], steps=1, sequence_frames=2, log_every=1
     )
-    (plots,) = MAIN["train"]["do"]["plots"]
-    plot = plots[paths.losses(paths.stage(KEY, "train")).as_posix()]
-    assert len(pd.read_csv(paths.losses(out))[[plot["x"], plot["y"]]].dropna()) == 2
+    template = (REPOSITORY / stage_files.PLOT_TEMPLATE).read_text()
+    assert template == (REPOSITORY / "pipeline/project/loss_plot.json").read_text()
+    curves, losses = json.loads(template)["transform"][0]["fold"], pd.read_csv(paths.losses(out))
+    assert set(curves) - set(losses) == {TEST_LOSS}  # it is not due yet
+    assert losses["generator_total"].count() == 2
 
 
-def test_git_ignores_the_page_of_plots_in_a_new_project(project):
+def test_git_ignores_the_page_of_plots_and_the_remarks_in_a_new_project(project):
     create.create_if_missing()
     assert subprocess.run(["git", "check-ignore", "--quiet", "dvc_plots/index.html"]).returncode == 0
+    assert subprocess.run(["git", "check-ignore", "--quiet", "data/mine/train/remarks.txt"]).returncode == 0

@@ -1,6 +1,7 @@
 """`dvc repro` and DVC's experiments on the dataset `smoke`."""
 
 import csv
+import filecmp
 import json
 import os
 import re
@@ -8,11 +9,15 @@ import shutil
 import signal
 import subprocess
 import time
+from contextlib import chdir
 from pathlib import Path
 
 import pytest
 import torch
 
+import vid2vid
+from flows.dvc_records import Recorder
+from pipeline.engine.targets import Target
 from pipeline.params import yaml_file
 from tests.conftest import IN_PROCESS, change_params
 from tests.support.clone import Clone
@@ -20,7 +25,8 @@ from tests.support.processes import wait_for
 
 pytestmark = pytest.mark.slow
 
-STEPS, METRIC = "datasets.smoke.train.steps", "vid2vid.psnr"
+STEPS, METRIC = "datasets.smoke.train.steps", "psnr"
+NETWORKS = "data/smoke/train/networks"
 
 
 @pytest.fixture(scope="module")
@@ -38,7 +44,8 @@ def finished(tmp_path_factory: pytest.TempPathFactory) -> Clone:
         clone.run("git", "config", name, value)
     clone.run("git", "commit", "-qam", "Keep only smoke")
     clone.run("python", "-m", "pipeline", "run", "smoke", "--stage", "dataset")
-    assert "Stage 'dataset@smoke' didn't change" in clone.run("dvc", "repro", "report@smoke")
+    printed = clone.run("dvc", "repro", "report@smoke")
+    assert "Stage 'dataset@smoke' didn't change" in printed and "train_image_generator@smoke: not used" in printed
     return clone
 
 
@@ -71,7 +78,7 @@ def started(printed: str) -> list[str]:
 def test_a_second_run_does_nothing_and_files_are_stored_only_once(finished):
     assert started(finished.run("dvc", "repro", "report@smoke")) == ["scan"]
     assert json.loads(finished.run("dvc", "status", "--json", "report@smoke")) == {}
-    assert "vid2vid" in finished.run("dvc", "metrics", "show")
+    assert "metrics/smoke.json" in finished.run("dvc", "metrics", "show")
     (frames,) = (finished.root / "data/smoke/clips").glob("test-*/frames.zip")
     links = [path for path in finished.root.rglob("*") if path.is_file() and path.samefile(frames)]
     assert {path.relative_to(finished.root).parts[0] for path in links} == {"data", ".store", ".dvc"}
@@ -83,6 +90,15 @@ def test_a_new_test_clip_is_the_only_clip_that_is_computed(project):
     assert [counts(printed, stage) for stage in ("clips", "segmentation", "optical_flow", "instances")] == [(1, 3)] * 4
     assert [counts(printed, stage) for stage in ("segmentation_model", "train")] == [(0, 1)] * 2
     assert counts(printed, "synthesize") == (1, 1)
+
+
+def test_dvc_repro_locks_inputs_that_are_not_dependencies(project):
+    change_params(project.root / "params.yaml", {"datasets": {"smoke": {"synthesize": {"crf": 30}}}})
+    manifest = str(project.root / "data/smoke/clips/manifest.csv")
+    with chdir(project.root), Recorder().claiming(Target("clips", "smoke"), written=[manifest]):
+        printed = project.run("dvc", "repro", "-s", "synthesize@smoke", succeeds=False)
+    assert "data/smoke/clips/manifest.csv is busy" in printed
+    assert (project.root / "data/smoke/synthesize/manifest.csv").is_file()
 
 
 def test_a_run_changes_no_file_that_git_tracks(finished):
@@ -145,14 +161,23 @@ def check_typos(clone: Clone) -> None:
 
 def test_typos_in_settings_lose_no_results_and_experiments_can_be_compared(project):
     check_typos(project)
-    project.run("git", "add", "dvc.lock", "data")
+    project.run("git", "add", "dvc.lock", "data", "metrics")
     project.run("git", "commit", "-q", "-m", "smoke")
+    project.run("git", "tag", "-a", "smoke@v1.0.0", "-m", "First model")
 
     printed = project.run("dvc", "exp", "run", "--name", "two", "-S", f"{STEPS}=2", "evaluate@smoke")
-    assert "Running stage 'train@smoke'" in printed and "Stage 'dataset@smoke' didn't change, skipping" in printed
+    assert set(started(printed)) == {"scan", "train", "train_image_generator", "synthesize", "evaluate"}
+    project.run("dvc", "artifacts", "get", ".", "smoke", "--rev", "v1.0.0", "-o", "../tagged")
+    assert vid2vid.load(project.root.parent / "tagged")
+    scores_of_experiment = (project.root / "metrics/smoke.json").read_text()
     project.run("git", "checkout", "-q", ".")
     project.run("dvc", "checkout", "--with-deps", "report@smoke")
 
+    (project.root / "metrics/smoke.json").write_text(scores_of_experiment)  # as if git had restored only dvc.lock
+    assert started(project.run("dvc", "repro", "report@smoke")) == ["scan"]
+    assert project.run("git", "diff", "HEAD") == ""
+    weights = (folder / "generator.safetensors" for folder in (project.root.parent / "tagged", project.root / NETWORKS))
+    assert filecmp.cmp(*weights, shallow=False)
     rows = experiments(project)
     assert [int(rows[name][STEPS]) for name in ("workspace", "two")] == [4, 2]
     assert float(rows["two"][METRIC]) != float(rows["workspace"][METRIC]) > 0

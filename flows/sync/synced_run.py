@@ -29,7 +29,8 @@ DATASET_LISTS = (paths.files_table, paths.file_hashes, paths.clip_list)
 OWN_FILES = (
     *LOCK_FILES,
     paths.TABLES_DVC_YAML,
-    paths.stage("*", "train") / "remarks.txt",  # the report shows it, but it is not a DVC output
+    paths.stage("*", "train") / "remarks.txt",  # before 0.17, only git shared it
+    paths.main_scores("*"),
     *(table("*") for table in DATASET_LISTS),
     *(folder / ".gitignore" for folder in (paths.DATA / "*", paths.stage("*", "*"), paths.REPORTS)),
 )

@@ -95,9 +95,9 @@ class Stage:
     files: tuple[str, ...] = ()
     """Files without which a result is incomplete, if it has several."""
     is_main_model: bool = False
-    """Whether its result is the dataset's model, which gets a record and a plot in DVC."""
+    """Whether its result is the dataset's model, which gets a record, and plots and an artifact in DVC."""
     has_metrics: bool = False
-    """Whether it writes metrics.json, which `dvc metrics` shows."""
+    """Whether it writes metrics.json. main_scores.py chooses what `dvc metrics` shows of it."""
     has_notes: bool = False
     """Whether its output gets the captions, outside of its key: see page_notes.py."""
     page_title: str = ""
@@ -130,6 +130,10 @@ class Stage:
     @property
     def clip_by_clip(self) -> bool:
         return self.per in ("sequence", "clip", "caption", "map")
+
+    @property
+    def reads_raw_files(self) -> bool:
+        return self.per in ("sequence", "caption", "map") or Need.OWN_LABELS in self.needs or self.has_notes
 
     @property
     def module(self) -> str:

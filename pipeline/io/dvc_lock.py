@@ -8,6 +8,14 @@ from typing import Any
 from pipeline import paths
 from pipeline.params import yaml_file
 
+MANIFESTS = "manifests"
+"""The section of data/NAME.hashes.yaml with the md5 of each stage's `listing`: see engine/dvc_inputs.py."""
+
+
+def listing(dataset: str, stage: str) -> Path:
+    """Returns the file that later stages depend on: a manifest, or the table of raw files."""
+    return paths.files_table(dataset) if stage == "scan" else paths.manifest(paths.stage(dataset, stage))
+
 
 def read_entry(lock: Path, stage: str, dataset: str) -> dict[str, Any]:
     """Returns the `deps`, `params` and `outs` of the last run, or nothing. Raises InputError if the file is no YAML."""
@@ -19,6 +27,11 @@ def read_entry(lock: Path, stage: str, dataset: str) -> dict[str, Any]:
 def input_hashes(locked: dict[str, Any]) -> dict[Path, str]:
     """Returns the md5 of each manifest and table of raw files that the stage has read. `locked`: see `read_entry`."""
     hashes = {Path(dependency["path"]): dependency.get("md5", "") for dependency in locked.get("deps", [])}
+    for file, values in locked.get("params", {}).items():
+        for name in (name for name in values if name.startswith(f"{MANIFESTS}.")):
+            read = listing(Path(file).name.partition(".")[0], name.partition(".")[2])
+            if not any(read.is_relative_to(output["path"]) for output in locked.get("outs", [])):
+                hashes[read] = values[name]
     return {path: md5 for path, md5 in hashes.items() if path.is_relative_to(paths.DATA)}
 
 

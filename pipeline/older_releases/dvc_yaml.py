@@ -1,4 +1,4 @@
-"""Tells which stages the dvc.yaml of an older project lacks."""
+"""Tells what the dvc.yaml of an older project lacks."""
 
 from pipeline import params, paths
 
@@ -8,3 +8,13 @@ def project_has_stage(stage: str) -> bool:
     if stage not in (*params.OPTIONAL_SECTIONS, "scan") or not paths.DVC_YAML.is_file():
         return True
     return f" {stage}:".encode() in paths.DVC_YAML.read_bytes()
+
+
+def project_tracks_manifests() -> bool:
+    """Returns whether dvc.yaml is as engine/dvc_inputs.py describes. Before 0.17, all inputs were in `deps`."""
+    return paths.DVC_YAML.is_file() and b"- manifests." in paths.DVC_YAML.read_bytes()
+
+
+def project_has_main_scores() -> bool:
+    """Returns whether DVC shows metrics/NAME.json. A project from before 0.17 keeps the metrics of its stages."""
+    return paths.DVC_YAML.is_file() and b"- metrics" in paths.DVC_YAML.read_bytes().splitlines()

@@ -13,7 +13,15 @@ from pipeline.preprocessing.backends import raised_versions
 from pipeline.project import machine, stage_files
 from pipeline.runtime import log
 
-IGNORED_BY_GIT = ("/.prefect/", "/.store", "/dvc_plots/", "/reports/*.backends/", "/runs/", ".env")
+IGNORED_BY_GIT = (
+    "/.prefect/",
+    "/.store",
+    "/data/*/train/remarks.txt",
+    "/dvc_plots/",
+    "/reports/*.backends/",
+    "/runs/",
+    ".env",
+)
 IGNORED_BY_DVC = ("/.prefect", "/.store", "/runs")
 DVC_CONFIG = (
     "[core]\n    analytics = false\n    autostage = false\n    check_update = false\n[cache]\n    type = "
@@ -62,7 +70,9 @@ def create_if_missing() -> None:
     stage_files.write()
     paths.PARAMS.write_text(new_params(), encoding="utf-8")
     if new_repository:
-        problem = _commit([str(paths.PARAMS), str(paths.DVC_YAML), ".gitignore", ".dvcignore", *new])
+        problem = _commit(
+            [*map(str, (paths.PARAMS, paths.DVC_YAML, stage_files.PLOT_TEMPLATE)), ".gitignore", ".dvcignore", *new]
+        )
     log.say(f"Created a project in {Path.cwd()}")
     if problem:
         log.warn(f"Only `dvc exp run` does not work yet, because it needs a commit. git says:\n{problem}")

@@ -224,7 +224,9 @@ def _write_remarks(state: TrainingState, p: params.Train, context: TrainingConte
     warnings, remarks = diagnostics.rise_remarks(losses, p), diagnostics.remarks(losses, p)
     if state.step < p.total_steps:
         remarks.insert(0, f"This is the model of step {state.step} of {p.total_steps}, as train.stop_at says.")
-    (context.out / "remarks.txt").write_text("".join(f"{remark}\n" for remark in (*warnings, *remarks)))
+    for folder in (context.out, paths.networks(context.out)):  # DVC shares only the second
+        folder.mkdir(exist_ok=True)
+        (folder / "remarks.txt").write_text("".join(f"{remark}\n" for remark in (*warnings, *remarks)))
     loop.warn(warnings, context.title)
     for remark in remarks:
         log.say(f"{context.title}: {remark}")

@@ -1,20 +1,21 @@
 """Writes data/NAME.hashes.yaml, by which DVC notices edited weights, backends, palettes and code.
 
 It has a section for each stage, with the sha256 of each file that the stage's settings name.
-A section also has the stage's `recompute` number, because DVC cannot track a setting that may be missing.
+A section also has the stage's `recompute` number and its optional settings, because DVC cannot track a setting that
+may be missing. dvc_inputs.py explains the section `manifests`.
 """
 
 from collections.abc import Iterator
-from io import StringIO
 from pathlib import Path
 from typing import Any
 
-from ruamel.yaml import YAML
-
 from pipeline import params, paths, weights
+from pipeline.engine import dvc_inputs
+from pipeline.engine.declaration import Stage
 from pipeline.engine.needed_weights import weight_settings
 from pipeline.engine.stages import STAGES
-from pipeline.io import outputs
+from pipeline.io.dvc_lock import MANIFESTS
+from pipeline.older_releases.dvc_yaml import project_tracks_manifests
 from pipeline.params import yaml_file
 from pipeline.params.file import load
 from pipeline.preprocessing.backends import raised_versions
@@ -27,6 +28,8 @@ VERSIONS = "versions"
 """The section with the versions of each stage and its backends, if params.yaml has none, as in a clone."""
 RECOMPUTE = "--recompute"
 """The key of the `recompute` number in a section. It cannot clash with a file name."""
+SETTINGS = "--settings"
+"""The key of the stage's settings, if they are one of OPTIONAL_SECTIONS."""
 
 
 def write(dataset: str, entry: params.Entry) -> None:
@@ -34,28 +37,33 @@ def write(dataset: str, entry: params.Entry) -> None:
 
     A file that is missing here keeps its hash, because its results may have been pulled.
     """
-    table = paths.file_hashes(dataset)
-    before = yaml_file.read(table) if table.is_file() else None
-    hashes: dict[str, dict[str, Any]] = {}
-    for stage in STAGES.values():
-        known = (before or {}).get(stage.name) or {}
-        files = {name: file for section in stage.section_names() for name, file in named_files(entry, section)}
-        current = {name: _sha256(file) if file.exists() else known.get(name) for name, file in files.items()}
-        # those with a name in weights.csv are checked against it
-        hashes[stage.name] = {
-            name: sha256 for name, sha256 in current.items() if sha256 and name not in weights.table()
-        }
-        if entry.recompute.get(stage.name):
-            hashes[stage.name][RECOMPUTE] = str(entry.recompute[stage.name])
+    known = yaml_file.read(table) or {} if (table := paths.file_hashes(dataset)).is_file() else {}
+    hashes = {name: _section(stage, entry, known.get(name) or {}) for name, stage in STAGES.items()}
     hashes[CODE] = fingerprint.edited_modules(source_code.all_modules())
     if not load(paths.PARAMS).has_versions:
         hashes[VERSIONS] = _installed_versions()
-    if hashes != before:
-        yaml, text = YAML(typ="safe"), StringIO()
-        yaml.default_flow_style = False
-        yaml.dump(hashes, text)
-        with outputs.replacing(table) as new:
-            new.write_text(text.getvalue(), encoding="utf-8")
+    with dvc_inputs.editing_hashes(dataset) as stored:
+        if project_tracks_manifests():
+            hashes[MANIFESTS] = dvc_inputs.recorded_manifests(dataset, stored.get(MANIFESTS, {}))
+        stored.clear()
+        stored.update(hashes)
+
+
+def _section(stage: Stage, entry: params.Entry, known: dict[str, Any]) -> dict[str, Any]:
+    files = {name: file for section in stage.section_names() for name, file in named_files(entry, section)}
+    current = {name: _sha256(file) if file.exists() else known.get(name) for name, file in files.items()}
+    # those with a name in weights.csv are checked against it
+    section = {name: sha256 for name, sha256 in current.items() if sha256 and name not in weights.table()}
+    if entry.recompute.get(stage.name):
+        section[RECOMPUTE] = str(entry.recompute[stage.name])
+    if stage.name in params.OPTIONAL_SECTIONS and entry.has_set(stage.name) and project_tracks_manifests():
+        section[SETTINGS] = entry.model_dump(mode="json", include={stage.name}, exclude_unset=True)[stage.name]
+    return section
+
+
+def has_same_files(old: dict[str, Any], new: dict[str, Any], stage: str) -> bool:
+    """Compares the section of a stage, without the settings, which a record from before 0.17 lacks."""
+    return {**old.get(stage, {}), SETTINGS: None} == {**new.get(stage, {}), SETTINGS: None}
 
 
 def _installed_versions() -> dict[str, dict[str, int]]:

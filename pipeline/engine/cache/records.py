@@ -74,7 +74,13 @@ def locked_settings(lock_entry: dict[str, Any], sections: list[str], dataset: st
     """Returns the sections with which a stage has last run, according to its entry in dvc.lock."""
     locked = lock_entry.get("params", {}).get(str(paths.PARAMS), {})
     own = {name: locked.get(f"datasets.{dataset}.{name}") for name in sections}
-    if whole_entry := locked.get(f"datasets.{dataset}"):  # DVC watches it in place of an optional section
+    hashes = lock_entry.get("params", {}).get(paths.file_hashes(dataset).as_posix(), {})
+    own |= {
+        name: hashes[name].get(file_hashes.SETTINGS, {})
+        for name in params.OPTIONAL_SECTIONS
+        if name in own.keys() & hashes
+    }
+    if whole_entry := locked.get(f"datasets.{dataset}"):  # before 0.17, DVC watched it in place of an optional section
         own = {name: whole_entry.get(name) or {} for name in own}
     return {name: merge(locked.get(name), values) for name, values in own.items() if values is not None}
 

@@ -41,9 +41,9 @@ def lock_has_own_results(dataset: str, fetch: Callable[[Path], Path] = Path) -> 
     for stage in RESULTS:
         if not (locked := dvc_lock.read_entry(lock, stage, dataset)):
             return False
-        for recorded in (file for file in locked["deps"] + locked["outs"] if Path(file["path"]) in chain):
-            file = fetch(Path(recorded["path"]))
-            if not file.is_file() or dvc_lock.file_md5(file) != recorded["md5"]:
+        recorded = dvc_lock.input_hashes(locked) | {Path(output["path"]): output["md5"] for output in locked["outs"]}
+        for path in chain & recorded.keys():
+            if not (file := fetch(path)).is_file() or dvc_lock.file_md5(file) != recorded[path]:
                 return False
     return True
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from pipeline import applications, paths
 from pipeline.engine import absent_footage
-from pipeline.engine.cache import stage_outputs
+from pipeline.engine.cache import file_hashes, stage_outputs
 from pipeline.engine.cache.keys import StageKeys
 from pipeline.engine.cache.records import RunRecord
 from pipeline.engine.cache.training_keys import keys_for
@@ -167,7 +167,11 @@ class DryRun:
         if (old := locked_values.get(str(paths.PARAMS), {}).get(f"versions.{stage.name}", version)) != version:
             return [f"its version is {version} (was {old})"]
         recorded = locked_values.get(hashes.as_posix())  # a colleague may have committed other weights
-        if recorded and hashes.is_file() and recorded.get(stage.name) != yaml_file.read(hashes).get(stage.name):
+        if (
+            recorded
+            and hashes.is_file()
+            and not file_hashes.has_same_files(recorded, yaml_file.read(hashes), stage.name)
+        ):
             return [f"{hashes} has changed"]
         reads_table = paths.files_table(dataset) in dvc_lock.input_hashes(locked)  # a dry run does not write it
         has_new_scan = raw_files.raw_and_label_hashes(raw_files.last_scan(dataset)) != self._hashes[dataset]

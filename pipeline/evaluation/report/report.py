@@ -111,7 +111,9 @@ def score_values(evaluate: Path, real: str, *, is_custom: bool = False) -> dict[
 def training_values(train: Path, p: params.Train, media: Path) -> dict[str, Any]:
     """Returns the values for training.html.j2."""
     record = provenance.read(paths.networks(train))
-    remarks = train / "remarks.txt"
+    remarks = paths.networks(train) / "remarks.txt"
+    if not remarks.is_file():  # before 0.17
+        remarks = train / "remarks.txt"
     return {
         "remarks": remarks.read_text().splitlines() if remarks.is_file() else [],
         "curves": loss_curves(pd.read_csv(paths.losses(train))),

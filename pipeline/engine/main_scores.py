@@ -1,0 +1,37 @@
+"""Writes metrics/NAME.json, the few scores of a dataset that `dvc metrics show` lists."""
+
+import json
+
+from pipeline import paths
+from pipeline.io import dvc_lock, outputs
+from pipeline.older_releases.dvc_yaml import project_has_main_scores
+from pipeline.params.metrics import METRICS
+
+SCORES = {
+    "evaluate": [*(metric.key for metric in METRICS if metric.is_main and metric.when == "always"), "video_fid"],
+    "segmentation_scores": ["miou"],
+}
+
+
+def update(dataset: str, stage: str) -> None:
+    """Takes the scores of a stage that has just finished. Those of the other stay, because it may not be pulled."""
+    if not (stage in SCORES and project_has_main_scores()):
+        return
+    file, scores = paths.main_scores(dataset), json.loads((paths.stage(dataset, stage) / "metrics.json").read_bytes())
+    before = json.loads(file.read_bytes()) if file.is_file() else {}
+    known = before | {key: scores.get("vid2vid", scores).get(key) for key in SCORES[stage]}
+    main = {key: known[key] for keys in SCORES.values() for key in keys if known.get(key) is not None}
+    if not main:  # DVC would show an empty row
+        file.unlink(missing_ok=True)
+    elif main != before:
+        with outputs.replacing(file) as new:
+            new.write_text(json.dumps(main, indent=1) + "\n")
+
+
+def restore(dataset: str) -> None:
+    """Takes the scores of the outputs that are those in dvc.lock. Git may have changed only that file."""
+    for stage in SCORES if project_has_main_scores() else ():
+        file = paths.stage(dataset, stage) / "metrics.json"
+        locked = dvc_lock.read_entry(paths.DVC_LOCK, stage, dataset).get("outs", [])
+        if file.is_file() and dvc_lock.file_md5(file) in (output["md5"] for output in locked):
+            update(dataset, stage)
