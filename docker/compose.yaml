@@ -46,7 +46,7 @@ services:
           server.request("GET", "/api/health")
           assert server.getresponse().status == 200
       start_period: 5m
-    stop_grace_period: 60s  # time to stop running stages
+    stop_grace_period: 180s  # time for a training run to save its checkpoint
     shm_size: 8gb  # GPUs that train together exchange data through shared memory
   gpu:
     extends: vid2vid

@@ -6,10 +6,8 @@ Datasets that are added later get theirs within seconds.
 
 import asyncio
 import re
-import signal
 import socket
 import sys
-import tempfile
 from dataclasses import dataclass
 from datetime import timedelta
 from pathlib import Path
@@ -33,6 +31,7 @@ from flows import environment
 from flows.deployments import evaluate, preprocess, train
 from flows.logged_run import DRY_RUN, SUPERSEDED, TRIAL
 from flows.run_display import HEARTBEAT
+from flows.runner import ProjectRunner
 from pipeline import paths
 from pipeline.errors import InputError, one_line
 from pipeline.params.file import load
@@ -85,11 +84,7 @@ async def serve(names: DeploymentNaming, command: str) -> None:
     `command` is how the user calls Prefect for this server.
     """
     await _add_crash_detection()
-    runner = Runner(pause_on_shutdown=False, query_seconds=POLL_SECONDS, limit=None)  # waiting runs would count
-    # Prefect's default folder is writable only by the first user of this host. Prefect removes ours at exit.
-    runner._tmp_dir = Path(tempfile.mkdtemp(prefix="vid2vid-runner-"))
-    # SIGTERM has the effect of Ctrl-C, so that the flow runs are cancelled: see below.
-    runner.handle_sigterm = lambda *_: signal.raise_signal(signal.SIGINT)  # type: ignore[method-assign]
+    runner = ProjectRunner(POLL_SECONDS)
     deployed: list[str] = []  # names of datasets
     await deploy_new(runner, deployed, names)
     print(
@@ -102,7 +97,7 @@ async def serve(names: DeploymentNaming, command: str) -> None:
         await asyncio.shield(running)
     except asyncio.CancelledError:  # Ctrl-C
         watching.cancel()
-        await runner.astop()  # cancels the flow runs while the server can still record it
+        await runner.stop_runs()  # while the server can still record their end
         raise
 
 

@@ -32,6 +32,8 @@ T = TypeVar("T")
 
 TICKETS = DVC_TMP / "vid2vid-queue"
 RETRY_SECONDS = 3.0
+GPU_LOCKS = Path("/tmp")
+"""All projects of a host must use the same folder, so TMPDIR counts only if this one is read-only."""
 
 
 @dataclass(frozen=True)
@@ -42,6 +44,8 @@ class Ticket:
     waits: bool = False
     dvc_process: str = ""
     """Identifies the process of `dvc repro`. The ticket stays valid between its stages, when nobody holds the lock."""
+    flow_run: str = ""
+    """The ID of a deployment's run."""
 
     def is_alive(self, number: int) -> bool:
         with suppress(psutil.Error, ValueError):
@@ -68,10 +72,16 @@ def taking_turn(dataset: str, deployment: str, display: "RunDisplay") -> Iterato
                 if other.dataset == dataset and (number < own_number or not other.waits):
                     raise Busy(other.run)
 
-    with _holding(Ticket(dataset, f"a run of {deployment}", waits=True)) as own_number:
+    with _holding(Ticket(dataset, f"a run of {deployment}", waits=True, flow_run=str(display.flow_run))) as own_number:
         if own_number:
             when_free(lambda: require_turn(own_number), display)
         yield
+
+
+def has_ticket(flow_run: str) -> bool:
+    with suppress(FileNotFoundError):  # another run has just ended
+        return any(flow_run in file.read_text() for file in TICKETS.glob("*"))
+    return False
 
 
 def when_free(attempt: Callable[[], T], display: "RunDisplay | None", stage: Target | None = None) -> T:
@@ -98,10 +108,11 @@ def holding_gpus(machine: params.Machine) -> Iterator[None]:
     """Locks the GPUs of these settings for all projects and users of this host. Raises Busy if one is locked."""
     from pipeline.engine.workers.pool import visible_gpu  # DVC's unused stages must not wait for this import
 
+    parent = GPU_LOCKS if os.access(GPU_LOCKS, os.W_OK) else Path(tempfile.gettempdir())
     with ExitStack() as locks:
         for gpu in sorted({gpu for index in range(machine.devices) if (gpu := visible_gpu(index, machine))}):
             # The lock is on a folder, which other users can open although they may not write to it.
-            folder = Path(tempfile.gettempdir(), f"vid2vid-gpu-{quote(gpu, safe='')}.lock")
+            folder = parent / f"vid2vid-gpu-{quote(gpu, safe='')}.lock"
             with suppress(FileExistsError):
                 folder.mkdir()
                 folder.chmod(0o755)

@@ -34,6 +34,8 @@ MAX_START_SECONDS = 300.0
 """How long to wait until the Prefect server answers."""
 WATCHDOG_SECONDS = 2.0
 """How often to check that the Prefect server is still running."""
+RETRIED_STATUSES = "PREFECT_CLIENT_RETRY_EXTRA_CODES"
+"""Without its database, the API answers 500. A run that is just starting would crash, unless Prefect retries that."""
 
 
 def serve(port: int, host: str, existing: bool = False, prefix: str = "", only: str | None = None) -> None:
@@ -56,6 +58,8 @@ def serve(port: int, host: str, existing: bool = False, prefix: str = "", only: 
     command = _prefect_command(url, password)
     credentials = {CLIENT_PASSWORD: password} if password else {}
     os.environ.update(environment.variables(**{API_URL: url, REPORTS_URL: reports_url}, **credentials))
+    if not environment.configured(RETRIED_STATUSES, "client.retry_extra_codes"):
+        os.environ[RETRIED_STATUSES] = "500"
     _start_reports(host, port + 1, reports_url, password, has_own_server=not existing)
     with suppress(KeyboardInterrupt), nullcontext() if existing else _prefect_server(port, host, password):
         from flows import connection, run_deployments  # they import Prefect, which reads the environment

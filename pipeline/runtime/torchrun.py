@@ -12,8 +12,8 @@ from pipeline.errors import one_line
 from pipeline.runtime import log
 from pipeline.runtime.hashing import key_of
 
-SAVE_SECONDS = 60
-"""After SIGTERM, a training has this long to finish a step and save a checkpoint."""
+SAVE_SECONDS = 110
+"""After SIGTERM, a training has this long to finish a step and save. The Slurm scripts and the server allow 120."""
 
 
 @dataclass(frozen=True)

@@ -26,7 +26,7 @@ MACHINE = load(REPOSITORY / paths.PARAMS).machine.model_copy(update={"device": "
 def empty_project(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(run_queue, "RETRY_SECONDS", 0.0)
-    monkeypatch.setattr(tempfile, "tempdir", str(tmp_path))
+    monkeypatch.setattr(run_queue, "GPU_LOCKS", tmp_path)
     monkeypatch.delenv("CUDA_VISIBLE_DEVICES", raising=False)
     paths.PARAMS.touch()
     DVC_TMP.mkdir(parents=True)
@@ -100,6 +100,7 @@ def test_only_the_same_gpus_exclude_each_other(monkeypatch):
         with run_queue.holding_gpus(MACHINE):
             pass
         monkeypatch.setenv("CUDA_VISIBLE_DEVICES", "2,1")
+        monkeypatch.setattr(tempfile, "tempdir", str(DVC_TMP))  # as with another TMPDIR
         with pytest.raises(Busy, match="GPU 1"), run_queue.holding_gpus(MACHINE):
             pass
 

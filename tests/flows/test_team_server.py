@@ -5,6 +5,7 @@ import logging
 import shutil
 import signal
 import subprocess
+import time
 from contextlib import nullcontext, suppress
 from functools import partial
 from pathlib import Path
@@ -22,7 +23,9 @@ from websockets import ConnectionClosed
 from websockets.sync.client import connect
 
 from flows import environment
+from flows.run_deployments import POLL_SECONDS
 from flows.run_display import RunDisplay
+from flows.run_queue import TICKETS
 from flows.stage_flow import StageDisplay
 from tests.at_start import fork_server
 from tests.flows.deployment_run import wait_for_slow_clip, write_slow_clip
@@ -113,20 +116,21 @@ def test_deployments_are_served_there_and_its_end_costs_only_the_display(project
 
 
 @pytest.mark.server
-def test_a_password_and_edits_in_the_ui_survive_a_kill_on_postgresql(postgresql, project, start, tmp_path):  # noqa: F811
+def test_a_server_on_postgresql_survives_a_kill_and_an_outage_and_stops_its_runs(postgresql, project, start, tmp_path):  # noqa: F811
     port, password = free_port(), "team:dummy-secret"
     url, reports = f"http://127.0.0.1:{port}/api", f"http://127.0.0.1:{port + 1}/"
-    settings = {environment.SERVER_PASSWORD: password, "PREFECT_SERVER_DATABASE_CONNECTION_URL": postgresql}
+    settings = {environment.SERVER_PASSWORD: password, "PREFECT_SERVER_DATABASE_CONNECTION_URL": postgresql.url}
     (project.root / ".env").write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
     project.variables |= {"PREFECT_HOME": str(tmp_path / "home"), fork_server.ADDRESS: ""}
 
-    def serve():
-        serving, printed = start(project, "flows.server", "--port", str(port), "--only", IN_CATALOG)
+    def serve(*options):
+        serving, printed = start(project, "flows.server", "--port", str(port), *options)
         wait_for(lambda: "Ready" in printed() or serving.poll() is not None, message=printed)
         assert "Ready" in printed() and "dummy-secret" not in printed(), printed()
-        return serving, printed().partition("terminal: ")[2].partition(" --watch")[0]
+        return serving, printed
 
-    serving, command = serve()
+    serving, printed = serve("--only", IN_CATALOG)
+    command = printed().partition("terminal: ")[2].partition(" --watch")[0]
     assert not list((tmp_path / "home").glob("*.db"))
     assert httpx.post(f"{url}/deployments/filter").status_code == httpx.get(reports).status_code == 401
     assert httpx.get(reports, auth=tuple(password.split(":"))).is_success
@@ -150,7 +154,8 @@ def test_a_password_and_edits_in_the_ui_survive_a_kill_on_postgresql(postgresql,
     serving.kill()
     assert_ended(children)
 
-    serve()
+    project.variables["PREFECT_CLIENT_MAX_RETRIES"] = "0"  # its retries would hide a short outage
+    serving, printed = serve()
     assert edited() == before and before[:4] == tuple(edits.values()) and len(before[4]) == 2
     planned_runs = partial(client.read_flow_runs, deployment_filter=DeploymentFilter(id={"any_": [deployment]}))
     wait_for(planned_runs, 120)
@@ -164,6 +169,37 @@ def test_a_password_and_edits_in_the_ui_survive_a_kill_on_postgresql(postgresql,
         with suppress(ConnectionClosed):
             list(events)
     assert "dummy-secret" not in (tmp_path / "home/server.log").read_text() + "".join(project.logs())
+    check_outage_and_stop(project, client, postgresql, serving, printed)
+
+
+def check_outage_and_stop(project, client, database, serving, printed):
+    """Three runs are ordered at once, and the last would change the settings. The database stops during the first."""
+    write_slow_clip(project)
+    settings, deployment = (project.root / "params.yaml").read_text(), f"preprocess/{DATASET}"
+    order = partial(client.create_flow_run_from_deployment, client.read_deployment_by_name(deployment).id)
+    runs = [order(parameters=parameters).id for parameters in ({}, {}, {"recompute": "clips"})]
+
+    def queue():
+        tickets = sorted((project.root / TICKETS).glob("*"))
+        return [json.loads(file.read_text() or "{}").get("flow_run") for file in tickets]
+
+    wait_for(lambda: queue() == [*map(str, runs)], message=printed)
+    wait_for_slow_clip(project)
+    database.stop()
+    wait_for(lambda: "runs continue, and new ones start when it is back" in printed(), message=printed)
+    time.sleep(2.5 * POLL_SECONDS)  # Prefect's runner gives up at the third poll
+    database.start()
+    assert serving.poll() is None and queue() == [*map(str, runs)], printed()
+
+    def states():
+        with suppress(httpx.HTTPStatusError):  # the server may have a broken connection left
+            return {client.read_flow_run(run).state.name for run in runs}
+
+    wait_for(lambda: states() == {"Running"}, message=printed)
+    serving.terminate()
+    assert serving.wait(100) == 0 and (project.root / "params.yaml").read_text() == settings
+    ids = ", ".join(f"'{run}'" for run in runs)
+    assert database.query(f"SELECT DISTINCT state_name FROM flow_run WHERE id IN ({ids})") == ["Cancelled"], printed()
 
 
 def show_whole_stage(url: str) -> None:
