@@ -3,6 +3,8 @@
 All lengths are in shoulder widths.
 """
 
+from dataclasses import dataclass
+
 import cv2
 import numpy as np
 import scipy  # loads ndimage on first use, which is slow
@@ -37,6 +39,23 @@ SKIN_TINT = 0.5
 CHEEKS = [2, 28, 14, 33]
 
 
+@dataclass(frozen=True)
+class TrunkGrid:
+    """The position of each pixel relative to the trunk's axis, which runs from the neck to the hips."""
+
+    down: np.ndarray
+    aside: np.ndarray
+    is_central: Area
+    """So near the axis that even the narrowest trunk covers it."""
+    length: float
+    end: float
+    """Where the legs take over. Without legs, the trunk reaches the frame's border."""
+
+    @property
+    def beside_axis(self) -> Area:
+        return (self.down > 0) & (self.down < self.length)
+
+
 class BodyLayers:
     def __init__(self, rgb: Picture, points: Points, *, fills_texture: bool) -> None:
         """With `fills_texture`, the background is filled with patches. That is sharper, but takes a second."""
@@ -62,11 +81,12 @@ class BodyLayers:
             background = textured_fill(self._colours, ~is_background, is_background)
         self.background = _with_coverage(background, is_background | fills_texture)  # a network blurs uncovered parts
 
+        self._grid = self._trunk_grid()
         visible, whole = self._trunk_areas(on_arms, on_hands, like_background)
         may_be_cloth = self._person & ~on_hands & ~grown(like_background, 2)
         self.trunk = self._filled_trunk(visible & ~like_forearms, whole, may_be_cloth)
         self.trunk_opacity = cv2.GaussianBlur(whole.astype(np.float32), (0, 0), 1)
-        del self._colours, self._person  # a data loader keeps dozens of references
+        del self._colours, self._person, self._grid  # a data loader keeps dozens of references
 
     def _pixels(self, length: float) -> int:
         return max(1, round(length * self.size))
@@ -134,51 +154,78 @@ class BodyLayers:
                     similar[part.slices] |= is_similar & (n > 0)
         return covered, grown(similar, self._pixels(MARGIN / 2))
 
-    def _trunk_coordinates(self) -> tuple[np.ndarray, np.ndarray, float]:
-        """Returns how far each pixel is below the neck and beside the trunk's axis, and the length of that axis."""
+    def _trunk_grid(self) -> TrunkGrid:
         neck, hips = self.points[[NECK, MIDDLE_OF_HIPS]]
         to_local = np.complex64(np.exp(-1j * np.angle(hips - neck)) / self.size)
         local = (geometry.pixels(self.box) - np.complex64(neck)) * to_local
-        return local.real, np.abs(local.imag), abs(hips - neck) / self.size
+        length = abs(hips - neck) / self.size
+        end = length + (LEG_RADII[0] if all(self.legs) else np.inf)
+        right, left = self.points[list(SHOULDERS)]
+        is_central = np.abs(local.imag) < MIN_HALF_WIDTH * abs(left - right) / self.size
+        return TrunkGrid(local.real, np.abs(local.imag), is_central, length, end)
 
     def _trunk_areas(self, on_arms: Area, on_hands: Area, like_background: Area) -> tuple[Area, Area]:
         """Returns the visible part of trunk and head, and their whole area, which continues behind the arms."""
-        (down, aside, length), person = self._trunk_coordinates(), self._person
-        end = length + (LEG_RADII[0] if all(self.legs) else np.inf)  # without legs, it reaches the frame's border
-        beside_axis = (down > 0) & (down < length)
-        shoulders = self.points[list(SHOULDERS)]
-        is_central = aside < MIN_HALF_WIDTH * abs(shoulders[1] - shoulders[0]) / self.size
-        on_shoulders = np.zeros_like(person)
-        for shoulder, (upper_arm, _) in zip(shoulders, self.arms, strict=True):
-            on_shoulders |= np.abs(geometry.pixels(self.box) - shoulder) < upper_arm.first_radius
+        grid = self._grid
+        gaps = like_background & ~grid.is_central & (grid.down > ARMPITS)  # the outline includes those beside the arms
+        solid = self._without_gaps(gaps)
+        uncovered = self._uncovered_trunk(on_arms, excluded=gaps | on_hands)
+        core = grid.is_central & (grid.beside_axis | (self._person & (grid.down > 0) & (grid.down < grid.end)))
+        lower = self._lower_trunk(core | (uncovered & (grid.down > ARMPITS)), gaps, solid)
+        upper = self._opened(solid & self._shoulders_and_covered_head(on_arms))
+        whole = self._smooth_sides(scipy.ndimage.binary_fill_holes(uncovered | core | lower | upper))
+        return self._visible_trunk(whole, uncovered, on_arms, gaps), whole
 
-        # The outline includes the narrow gaps between arms and trunk.
-        is_gap = like_background & ~is_central & (down > ARMPITS)
-        is_limb = (on_arms | (beside_axis & (aside > MAX_HALF_WIDTH))) & ~on_shoulders
-        free = self._opened(person & ~(is_gap | is_limb | on_hands) & (down < end))
+    def _without_gaps(self, gaps: Area) -> Area:
+        """Returns the person without the upright gaps. A horizontal stripe in the background's colour is no gap."""
+        upright = np.ones((self._pixels(SIDE), 1), np.uint8)
+        return self._person & (cv2.morphologyEx(gaps.astype(np.uint8), cv2.MORPH_OPEN, upright) == 0)
 
-        # Below the armpits, the trunk is taken to be convex.
-        core = is_central & (beside_axis | (person & (down > 0) & (down < end)))
-        usual = person & ~is_gap & beside_axis & (aside < np.interp(down, (0, length), USUAL_HALF_WIDTHS))
-        convex = geometry.convex_area(core | usual | (free & (down > ARMPITS)))
-        convex |= np.maximum.accumulate(convex & (down > length), axis=0) & (down < end)  # hands hang beside the hips
-        upright = np.ones((self._pixels(SIDE), 1), np.uint8)  # a stripe in the background's colour is no gap
-        solid = person & (cv2.morphologyEx(is_gap.astype(np.uint8), cv2.MORPH_OPEN, upright) == 0)
+    def _shoulder_area(self) -> Area:
+        """Returns a disc around each shoulder, as wide as the arm. The trunk keeps these when the arms move."""
+        area = np.zeros_like(self._person)
+        for shoulder, (upper_arm, _) in zip(self.points[list(SHOULDERS)], self.arms, strict=True):
+            area |= np.abs(geometry.pixels(self.box) - shoulder) < upper_arm.first_radius
+        return area
+
+    def _uncovered_trunk(self, on_arms: Area, excluded: Area) -> Area:
+        """Returns what remains of the person without the limbs."""
+        grid = self._grid
+        too_far = grid.beside_axis & (grid.aside > MAX_HALF_WIDTH)
+        is_arm = (on_arms | too_far) & ~self._shoulder_area()
+        return self._opened(self._person & ~is_arm & ~excluded & (grid.down < grid.end))
+
+    def _lower_trunk(self, known: Area, gaps: Area, solid: Area) -> Area:
+        """Continues the known trunk behind the arms. It is taken to be convex, and at least as wide as usual."""
+        grid = self._grid
+        usual = grid.beside_axis & (grid.aside < np.interp(grid.down, (0, grid.length), USUAL_HALF_WIDTHS))
+        convex = geometry.convex_area(known | (usual & self._person & ~gaps))
+        below_hips = np.maximum.accumulate(convex & (grid.down > grid.length), axis=0)  # hands hang beside the hips
+        inner = self._opened((convex | (below_hips & (grid.down < grid.end))) & solid)
         # It takes back the margin of the arms, but not across a gap.
-        body = scipy.ndimage.binary_dilation(self._opened(convex & solid), iterations=self._pixels(MARGIN), mask=solid)
-        behind_hands = on_arms & (self._head_area() | ((down > COLLAR) & (down < 0) & (aside < USUAL_HALF_WIDTHS[0])))
-        whole = scipy.ndimage.binary_fill_holes(
-            free | core | body | self._opened(solid & (on_shoulders | behind_hands))
-        )
-        without_steps = cv2.blur(whole.astype(np.float32), (3, self._pixels(3 * SIDE) | 1)) > 0.7
-        whole = np.where((down > 2 * ARMPITS) & (down < end - 1.5 * SIDE), without_steps, whole)
+        return np.asarray(scipy.ndimage.binary_dilation(inner, iterations=self._pixels(MARGIN), mask=solid))
+
+    def _shoulders_and_covered_head(self, on_arms: Area) -> Area:
+        grid = self._grid
+        collar = (grid.down > COLLAR) & (grid.down < 0) & (grid.aside < USUAL_HALF_WIDTHS[0])
+        return self._shoulder_area() | (on_arms & (self._head_area() | collar))
+
+    def _smooth_sides(self, trunk: Area) -> Area:
+        """Removes the steps that the arms leave in the outline below the chest."""
+        grid = self._grid
+        smooth = cv2.blur(trunk.astype(np.float32), (3, self._pixels(3 * SIDE) | 1)) > 0.7
+        return np.where((grid.down > 2 * ARMPITS) & (grid.down < grid.end - 1.5 * SIDE), smooth, trunk)
+
+    def _visible_trunk(self, whole: Area, uncovered: Area, on_arms: Area, gaps: Area) -> Area:
+        """Returns the pixels that surely show the trunk, and neither an arm nor the background."""
         depth = distance_to(~whole) / self.size
-        visible = (free | (~on_arms & (depth > 2 * MARGIN))) & ~(grown(is_gap, 2) & (depth < SIDE))
-        return visible & (eroded(person.astype(np.uint8), 1) > 0), whole
+        interior = ~on_arms & (depth > 2 * MARGIN)
+        beside_gaps = grown(gaps, 2) & (depth < SIDE)
+        return (uncovered | interior) & ~beside_gaps & (eroded(self._person.astype(np.uint8), 1) > 0)
 
     def _filled_trunk(self, visible: Area, whole: Area, may_be_cloth: Area) -> Layer:
         """Fills the clothes only from clothes, so that no skin spreads over them. Patches would repeat their prints."""
-        colours, is_clothed = self._colours, self._trunk_coordinates()[0] > COLLAR
+        colours, is_clothed = self._colours, self._grid.down > COLLAR
         clothes = smooth_fill(colours, visible & is_clothed)
         # A sleeve of the same cloth can stand in for the side of the trunk that it hides.
         is_side = whole & is_clothed & (distance_to(~whole) < SIDE * self.size)

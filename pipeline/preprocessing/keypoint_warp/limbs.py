@@ -9,7 +9,7 @@ from dataclasses import dataclass
 import cv2
 import numpy as np
 import scipy  # loads ndimage on first use, which is slow
-from jaxtyping import Float32
+from jaxtyping import Float, Float32
 
 from pipeline.preprocessing.keypoint_warp.geometry import (
     Colour,
@@ -57,9 +57,7 @@ class BoneStrip:
         inside, is_hidden = (sample_at(a.astype(np.uint8), places, cv2.INTER_NEAREST) > 0 for a in (person, hidden))
         is_hidden |= (places < 0).any(axis=-1) | (places > np.subtract(person.shape[::-1], 1)).any(axis=-1)
         usual = np.interp(along, (0, length), radii)
-        # The distance to the background on each side, where that is near.
-        measured = np.stack([inside[:, margin::-1].cumprod(axis=1), inside[:, margin:].cumprod(axis=1)]).sum(axis=2)
-        ratios = (measured - 0.5) / usual
+        ratios = _distances_to_edges(inside) / usual
         is_edge = (ratios > 0.3) & (ratios < THICKNESSES[1]) & ~is_hidden[:, margin] & (along >= 0) & (along <= length)
         ratios = np.stack([_smooth_ratios(*side, max(radii)) for side in zip(ratios, is_edge, strict=True)])
         is_guess = is_edge.sum(axis=1, keepdims=True) < max(radii)
@@ -107,6 +105,14 @@ class BoneStrip:
             if fades_in:
                 opacity *= (0.5 + along / self.first_radius).clip(0, 1)
             paint(canvas[..., :4], box, part, np.dstack([colours, np.full_like(opacity, COVERAGE)]), opacity)
+
+
+def _distances_to_edges(inside: Area) -> Float[np.ndarray, "2 rows"]:
+    """Returns how far the person reaches from the middle column of a strip, to the left and to the right."""
+    middle = inside.shape[1] // 2
+    leftwards, rightwards = np.fliplr(inside[:, : middle + 1]), inside[:, middle:]
+    run_lengths = [np.logical_and.accumulate(half, axis=1).sum(axis=1) for half in (leftwards, rightwards)]
+    return np.stack(run_lengths) - 0.5  # from the centre of the middle pixel
 
 
 def _smooth_ratios(ratios: np.ndarray, is_edge: np.ndarray, radius: float) -> np.ndarray:
