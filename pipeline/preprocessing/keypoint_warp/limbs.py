@@ -57,9 +57,11 @@ class BoneStrip:
         inside, is_hidden = (sample_at(a.astype(np.uint8), places, cv2.INTER_NEAREST) > 0 for a in (person, hidden))
         is_hidden |= (places < 0).any(axis=-1) | (places > np.subtract(person.shape[::-1], 1)).any(axis=-1)
         usual = np.interp(along, (0, length), radii)
-        ratios = _distances_to_edges(inside) / usual
-        is_edge = (ratios > 0.3) & (ratios < THICKNESSES[1]) & ~is_hidden[:, margin] & (along >= 0) & (along <= length)
-        ratios = np.stack([_smooth_ratios(*side, max(radii)) for side in zip(ratios, is_edge, strict=True)])
+        distances = _distances_to_edges(inside)
+        is_clear = distances == _distances_to_edges(inside & ~is_hidden)  # a hand beside a thigh is not its edge
+        ratios = distances / usual
+        is_edge = is_clear & (ratios > 0.3) & (ratios < THICKNESSES[1]) & (along >= 0) & (along <= length)
+        ratios = np.stack([_smooth_ratios(*side, usual) for side in zip(ratios, is_edge, strict=True)])
         is_guess = is_edge.sum(axis=1, keepdims=True) < max(radii)
         ratios = np.where(is_guess, ratios.max(axis=0), ratios)  # a side that touches the body is as thick as the other
         sides = (ratios * usual).astype(np.float32)
@@ -115,10 +117,12 @@ def _distances_to_edges(inside: Area) -> Float[np.ndarray, "2 rows"]:
     return np.stack(run_lengths) - 0.5  # from the centre of the middle pixel
 
 
-def _smooth_ratios(ratios: np.ndarray, is_edge: np.ndarray, radius: float) -> np.ndarray:
+def _smooth_ratios(ratios: np.ndarray, is_edge: np.ndarray, usual: np.ndarray) -> np.ndarray:
     """Continues the measured radii of one side, relative to the usual ones, over the rows without a visible edge."""
+    radius = usual.max()
     if is_edge.sum() < radius:
         return np.ones_like(ratios)
     rows = np.flatnonzero(is_edge)
     filled = np.interp(range(len(ratios)), rows, scipy.ndimage.median_filter(ratios[rows], round(radius) | 1))
+    filled *= np.minimum(usual[rows[0]] / usual, 1)  # a hidden hip is no wider than the thigh below it
     return np.asarray(scipy.ndimage.gaussian_filter1d(filled, radius / 3, mode="nearest").clip(*THICKNESSES))

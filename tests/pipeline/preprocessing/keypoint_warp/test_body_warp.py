@@ -6,6 +6,7 @@ import pytest
 
 from pipeline.io.keypoints import FACE, LEFT_HAND
 from pipeline.preprocessing.keypoint_warp import body_layers, keypoints, tracks
+from pipeline.preprocessing.keypoint_warp.limbs import BoneStrip
 from pipeline.preprocessing.keypoint_warp.retargeting import retargeted
 from pipeline.vision.boxes import Box
 from pipeline.vision.masks import dilated, eroded
@@ -43,6 +44,14 @@ def test_a_posed_person_has_no_holes_and_leaves_no_ghost(before, after, monkeypa
     assert not is_wall[eroded(outline, 4) > 0].any()
     x = round(target.points[1].real)
     assert np.abs(guidance[70:100, x - 5 : x + 5, :3] - np.array(puppet.COLOURS[1])).mean() < 10
+
+
+def test_a_hand_beside_the_hip_does_not_widen_the_thigh():
+    thigh, hand = np.zeros((2, 200, 120), bool)
+    thigh[:, 40:81], hand[20:90, 81:93] = True, True
+    rgb, joints = np.zeros((200, 120, 3), np.float32), np.array([60 + 40j, 60 + 160j])
+    strip = BoneStrip.cut_out(rgb, joints, (27, 19), thigh | hand, hand, rgb[0, 0])
+    assert np.abs(strip.sides - 20.5).max() < 1
 
 
 def test_a_crop_is_a_part_of_the_whole_frame(monkeypatch):
