@@ -1,5 +1,7 @@
 """Poses the layers of a person, from back to front: the background, the legs, the trunk with the head, and the arms."""
 
+from itertools import pairwise
+
 import cv2
 import numpy as np
 
@@ -9,8 +11,18 @@ from pipeline.preprocessing.conditions.reference import NEUTRAL, Guidance
 from pipeline.preprocessing.keypoint_warp import face, geometry
 from pipeline.preprocessing.keypoint_warp.body_layers import BodyLayers
 from pipeline.preprocessing.keypoint_warp.geometry import Points, without_noise
-from pipeline.preprocessing.keypoint_warp.keypoints import ARMS, HANDS, HEAD, LEGS_AND_TOES, TRUNK, has_all
+from pipeline.preprocessing.keypoint_warp.hands import hand_points
+from pipeline.preprocessing.keypoint_warp.keypoints import (
+    ARMS,
+    HANDS,
+    HEAD,
+    LEGS_AND_TOES,
+    TRUNK,
+    has_all,
+    has_guessed_wrist,
+)
 from pipeline.vision.boxes import Box
+from pipeline.vision.masks import composited
 from pipeline.vision.warping import sample_at
 
 SCALE_NOISE, ANGLE_NOISE = 0.1, 0.08
@@ -23,12 +35,19 @@ HEAD_SCALES = 0.9, 1.1
 """The limits of the head's size, relative to the trunk's. Landmarks shrink when a head turns away."""
 AROUND_TRUNK, AROUND_HEAD = 2 * np.exp(1j * np.linspace(-0.5, np.pi + 0.5, 6)), 0.35 * geometry.CIRCLE
 """Further control points, in shoulder widths from the centre of each."""
+STILL = 0.01, 0.05
+"""In shoulder widths. The reference fades into the layers while a part moves this far from its place."""
+LIMB_REACH = 0.35, 0.5
+"""In shoulder widths. Between these distances, a limb loses its effect on the fade."""
+BONES = [[*bone] for limb in (*ARMS, *LEGS_AND_TOES) for bone in pairwise(limb)]
+MAX_BEND = 0.5
+"""In radians. An arm of the reference that is bent less keeps its shape while its wrist is missing."""
 
 
 def pose_body(layers: BodyLayers, points: Points, box: Box) -> Guidance:
     """Returns the guidance for these points, in a box."""
     before, after, scale = _trunk_points(layers, points)
-    points = _steadied(layers, points, after[: len(TRUNK)])
+    points = _steadied(layers, _with_own_forearms(layers.points, points), after[: len(TRUNK)])
     head_before, head_after = _head_points(layers, points, scale)
     places = geometry.sources(np.append(before, head_before), np.append(after, head_after), box)
     canvas = np.dstack([layers.background[box.slices], np.full((box.height, box.width), NEUTRAL, np.float32)])
@@ -40,9 +59,27 @@ def pose_body(layers: BodyLayers, points: Points, box: Box) -> Guidance:
     for n in (0, 1):  # the forearms are in front of both upper arms
         for bones, arm in zip(layers.arms, ARMS, strict=True):
             bones[n].draw(canvas, box, points[arm[n : n + 2]], scale, fades_in=n == 0)
+    _restore_still_parts(canvas, layers, points, places, box)
     for hand in reversed(layers.hands):
         hand.draw(canvas, box, points, scale, layers.skin)
     return round_to_uint8(canvas)
+
+
+def _restore_still_parts(canvas: np.ndarray, layers: BodyLayers, points: Points, places: np.ndarray, box: Box) -> None:
+    """Paints the reference itself where nothing has moved, because the layers only approximate it."""
+    trunk_motion = np.hypot(*cv2.split(places - geometry.as_xy(geometry.pixels(box)))) / layers.size
+    stillness = np.interp(trunk_motion, STILL, (1, 0)).astype(np.float32)
+    bones = [(layers.points[bone], points[bone]) for bone in BONES]
+    hands = [(hand_points(layers.points, n, layers.size), hand_points(points, n, layers.size)) for n in (0, 1)]
+    for before, after in bones + hands:
+        moved = np.interp(np.nan_to_num(np.abs(after - before).max()) / layers.size, STILL, (0, 1))
+        for ends in (before[[0, -1]], after[[0, -1]]):
+            if moved and (part := geometry.part_around(ends, LIMB_REACH[1] * layers.size, box)):
+                distance = geometry.distance_to_bone(geometry.pixels(part), *ends) / layers.size
+                stillness[part.moved(-box.left, -box.top).slices] *= 1 - moved * np.interp(distance, LIMB_REACH, (1, 0))
+    person = sample_at(layers.reference, places, cv2.INTER_CUBIC)  # it follows the small movements of the trunk
+    still = composited(layers.reference[box.slices][..., :3], person[..., :3], person[..., 3])
+    geometry.paint(canvas[..., :3], box, box, still, stillness)
 
 
 def _trunk_points(layers: BodyLayers, points: Points) -> tuple[Points, Points, float]:
@@ -71,6 +108,16 @@ def _head_points(layers: BodyLayers, points: Points, scale: float) -> tuple[Poin
         return np.empty(0, complex), np.empty(0, complex)
     before = own[seen].mean() + layers.size * AROUND_HEAD
     return before, points[seen].mean() + scale * layers.size * AROUND_HEAD
+
+
+def _with_own_forearms(reference: Points, points: Points) -> Points:
+    """Replaces each guessed forearm by that of the reference, if the arm is about straight there."""
+    points = points.copy()
+    for arm in ARMS:
+        upper_arm, forearm = np.diff(reference[arm])
+        if has_guessed_wrist(points[arm]) and abs(np.angle(forearm * upper_arm.conjugate())) < MAX_BEND:
+            points[arm[2:]] = geometry.carried(reference[arm[2:]], reference[arm[:2]], points[arm[:2]])
+    return points
 
 
 def _steadied(layers: BodyLayers, points: Points, trunk: Points) -> Points:

@@ -16,7 +16,7 @@ from pipeline.preprocessing.keypoint_warp import geometry, hands
 from pipeline.preprocessing.keypoint_warp.geometry import Colour, Layer, Points, as_xy, hull, is_same_colour, polygon
 from pipeline.preprocessing.keypoint_warp.keypoints import ARMS, HANDS, HEAD, LEGS, LEGS_AND_TOES, body_size, has_all
 from pipeline.preprocessing.keypoint_warp.limbs import BoneStrip
-from pipeline.preprocessing.keypoint_warp.outline import find_outline
+from pipeline.preprocessing.keypoint_warp.outline import find_outline, with_fitted_wrists
 from pipeline.vision.boxes import Box
 from pipeline.vision.inpainting import smooth_fill, textured_fill
 from pipeline.vision.masks import Area, Colours, dilated, distance_to, eroded, grown
@@ -36,6 +36,8 @@ SIDE = 0.15
 """An arm that hangs down hides this much of the trunk."""
 SKIN_TINT = 0.5
 """Near a hand, a colour with this share of the skin's tint is taken for its motion blur."""
+MAX_GAP_SHARE = 0.05
+"""If more of the arms' bones has the background's colour, that colour does not mark gaps."""
 CHEEKS = [2, 28, 14, 33]
 
 
@@ -59,27 +61,34 @@ class TrunkGrid:
 class BodyLayers:
     def __init__(self, rgb: Picture, points: Points, *, fills_texture: bool) -> None:
         """With `fills_texture`, the background is filled with patches. That is sharper, but takes a second."""
-        self.points, self.size, self.box = points, body_size(points), Box(0, 0, *rgb.shape[1::-1])
+        self.size, self.box = body_size(points), Box(0, 0, *rgb.shape[1::-1])
         self._colours, self._person = rgb.astype(np.float32), find_outline(rgb, points)
+        self.points = points = with_fitted_wrists(points, self._person)
         self.skin = self._skin_colour()
         to_hands, on_skin = self._hand_areas()
         only_hands = (to_hands == 0) | on_skin
         on_hands = (to_hands < hands.MARGIN) | grown(on_skin, self._pixels(MARGIN))
         self.hands = [hands.Hand.cut_out(self._colours, points, side, self._person & only_hands) for side in (0, 1)]
+        is_background = ~grown(self._person | on_hands, self._pixels(MARGIN))
+        background = smooth_fill(self._colours, is_background)
+        like_background = is_same_colour(self._colours, background)
         hidden = [on_hands | self._forearm_area(), to_hands < MARGIN]
-        right, left = (self._cut_out(points[arm], ARM_RADII, hidden) for arm in ARMS)
+        outline = self._arm_outline(like_background)
+        right, left = (self._cut_out(points[arm], ARM_RADII, outline, hidden) for arm in ARMS)
         self.arms = [_with_stand_ins(right, left), _with_stand_ins(left, right)]
         on_arms, like_forearms = self._arm_areas([right, left])
         on_arms |= on_hands
         has_legs = has_all(points[np.ravel(LEGS)])
-        self.legs = [self._cut_out(points[leg], LEG_RADII, [on_arms] * 3) if has_legs else [] for leg in LEGS_AND_TOES]
+        self.legs = [
+            self._cut_out(points[leg], LEG_RADII, self._person, [on_arms] * 3) if has_legs else []
+            for leg in LEGS_AND_TOES
+        ]
 
-        is_background = ~grown(self._person | on_hands, self._pixels(MARGIN))
-        background = smooth_fill(self._colours, is_background)
-        like_background = is_same_colour(self._colours, background)
         if fills_texture:
             background = textured_fill(self._colours, ~is_background, is_background)
         self.background = _with_coverage(background, is_background | fills_texture)  # a network blurs uncovered parts
+        self.reference = np.dstack([rgb, cv2.blur(~is_background * np.uint8(255), (5, 5))])
+        """RGB, and a matte of the person with a margin."""
 
         self._grid = self._trunk_grid()
         visible, whole = self._trunk_areas(on_arms, on_hands, like_background)
@@ -127,14 +136,22 @@ class BodyLayers:
             cv2.polylines(area, [ends], False, 1, self._pixels(2 * ARM_RADII[1]))
         return area > 0
 
-    def _cut_out(self, joints: Points, radii: tuple[float, ...], hidden: list[Area]) -> list[BoneStrip]:
+    def _arm_outline(self, like_background: Area) -> Area:
+        """Returns the person without the gaps beside the arms, unless the arms have the background's colour."""
+        solid = self._without_gaps(like_background)
+        bones = np.zeros(solid.shape, np.uint8)
+        cv2.polylines(bones, [as_xy(self.points[arm]).astype(np.int32) for arm in ARMS], False, 1)
+        on_bones = self._person & (bones > 0)
+        return solid if (on_bones & ~solid).sum() < MAX_GAP_SHARE * on_bones.sum() else self._person
+
+    def _cut_out(self, joints: Points, radii: tuple[float, ...], outline: Area, hidden: list[Area]) -> list[BoneStrip]:
         """Returns the bones of a limb, up to the first missing joint. `hidden`: what covers each of them."""
         bones: list[BoneStrip] = []
         for n in range(np.isfinite(joints).cumprod().sum() - 1):
             size = max(self.size, bones[-1].last_radius / radii[n]) if bones else self.size  # a thick limb stays thick
             usual = radii[n] * size, radii[n + 1] * size
             fallback = bones[-1].last_colour if bones else self.skin
-            bones.append(BoneStrip.cut_out(self._colours, joints[n : n + 2], usual, self._person, hidden[n], fallback))
+            bones.append(BoneStrip.cut_out(self._colours, joints[n : n + 2], usual, outline, hidden[n], fallback))
         return bones
 
     def _arm_areas(self, arms: list[list[BoneStrip]]) -> tuple[Area, Area]:

@@ -48,6 +48,12 @@ def has_all(points: Points | complex) -> bool:
     return bool(np.isfinite(points).all())
 
 
+def has_guessed_wrist(arm: Points) -> bool:
+    """Returns whether `completed` has made up the forearm. `arm`: shoulder, elbow and wrist."""
+    upper_arm, forearm = np.diff(arm)
+    return bool(abs(forearm - EXTENSION * upper_arm) < 1e-3 * abs(upper_arm))
+
+
 def completed(keypoints: Float32[np.ndarray, "t 137 3"]) -> Poses:
     """Returns the points of one shot. All are NaN if no frame shows both shoulders."""
     places = as_complex(keypoints[..., :2])

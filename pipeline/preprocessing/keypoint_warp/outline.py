@@ -8,9 +8,10 @@ import numpy as np
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.io.keypoints import MIDDLE_OF_HIPS, NECK
 from pipeline.preprocessing.keypoint_warp.geometry import Points, as_xy
-from pipeline.preprocessing.keypoint_warp.keypoints import body_size
+from pipeline.preprocessing.keypoint_warp.keypoints import ARMS, body_size, has_guessed_wrist
 from pipeline.vision.boxes import Box
 from pipeline.vision.masks import Area, dilated, distance_to, eroded
+from pipeline.vision.warping import sample_at
 from pipeline.weights.networks.mediapipe import Square, network
 
 REGION = 2.1
@@ -19,6 +20,10 @@ UNSURE = 0.08
 """In shoulder widths. Within this distance of the network's coarse outline, the colours decide."""
 MAX_SIZE = 100
 """For that, the image is downscaled until the shoulders are at most this many pixels wide."""
+FOREARM_RADIUS = 0.1
+"""In shoulder widths."""
+BENDS = np.array(sorted(np.linspace(-0.4, 0.4, 17), key=abs))
+"""In radians: the angles that are tried for a guessed forearm."""
 
 _LOCK = threading.Lock()
 """The threads of a data loader share the network."""
@@ -34,6 +39,17 @@ def find_outline(rgb: Picture, points: Points) -> Area:
     flags = cv2.WARP_INVERSE_MAP | cv2.INTER_LINEAR
     coarse = cv2.warpAffine(logits, to_input, rgb.shape[1::-1], flags=flags, borderValue=-20) > 0
     return _along_colours(rgb, coarse, body_size(points)) if coarse.any() else coarse
+
+
+def with_fitted_wrists(points: Points, person: Area) -> Points:
+    """Turns each guessed forearm by the smallest angle that puts it inside the person."""
+    fitted, depth = points.copy(), (distance_to(~person) / body_size(points)).clip(max=FOREARM_RADIUS)
+    for arm in (arm for arm in ARMS if has_guessed_wrist(points[arm])):
+        elbow, wrist = points[arm[1:]]
+        forearms = (wrist - elbow) * np.exp(1j * BENDS)
+        samples = as_xy(elbow + np.outer(forearms, np.linspace(0, 1, 16)))
+        fitted[arm[2]] = elbow + forearms[sample_at(depth, samples).round(2).sum(axis=1).argmax()]
+    return fitted
 
 
 def _along_colours(rgb: Picture, coarse: Area, size: float) -> Area:

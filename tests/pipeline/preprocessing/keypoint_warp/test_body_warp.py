@@ -46,12 +46,46 @@ def test_a_posed_person_has_no_holes_and_leaves_no_ghost(before, after, monkeypa
     assert np.abs(guidance[70:100, x - 5 : x + 5, :3] - np.array(puppet.COLOURS[1])).mean() < 10
 
 
+def test_in_its_own_pose_the_warp_is_the_photograph(monkeypatch):
+    person = puppet.pose()
+    rgb, (points,) = photographed(person), track_of(person)
+    rgb[100:150, 70:110] = 10, 120, 10  # a skirt, which no layer has
+    monkeypatch.setattr(body_layers, "find_outline", lambda *_: (rgb != WALL).any(axis=-1))
+    guidance = tracks.make_warp(rgb, points)(points, WHOLE)
+    assert np.abs(guidance[..., :3].astype(int) - rgb)[guidance[..., 4] == 128].max() <= 1
+
+
+def test_a_missing_wrist_is_found_in_the_outline_and_stays_there(monkeypatch):
+    person = puppet.pose(arm=1.2)
+    elbow, wrist = person.points[[6, 7]]
+    person.points[7] = elbow + 1.2 * (wrist - elbow) * np.exp(0.35j)
+    stored = puppet.keypoints(person)
+    stored[7] = 0
+    (points,) = keypoints.completed(stored[None])
+    monkeypatch.setattr(body_layers, "find_outline", lambda *_: puppet.drawn(person)[..., 3] > 0)
+    rgb = np.where(puppet.drawn(person)[..., 3:], puppet.drawn(person)[..., :3], WALL).astype(np.uint8)
+    layers = body_layers.BodyLayers(rgb, points, fills_texture=False)
+    assert abs(layers.points[7] - person.points[7]) < 6 < 11 < abs(points[7] - person.points[7])
+    guidance = tracks.make_warp(rgb, points)(points, WHOLE)
+    assert np.abs(guidance[..., :3].astype(int) - rgb)[guidance[..., 4] == 128].max() <= 1
+
+
 def test_a_hand_beside_the_hip_does_not_widen_the_thigh():
     thigh, hand = np.zeros((2, 200, 120), bool)
     thigh[:, 40:81], hand[20:90, 81:93] = True, True
     rgb, joints = np.zeros((200, 120, 3), np.float32), np.array([60 + 40j, 60 + 160j])
     strip = BoneStrip.cut_out(rgb, joints, (27, 19), thigh | hand, hand, rgb[0, 0])
     assert np.abs(strip.sides - 20.5).max() < 1
+
+
+def test_an_arm_does_not_carry_the_wall_between_it_and_the_trunk(monkeypatch):
+    rgb, (points,) = np.full((*puppet.SHAPE, 3), WALL, np.uint8), track_of(puppet.pose(arm=0.0))
+    rgb[20:200, 60:101], rgb[50:120, 105:116] = puppet.COLOURS[1], puppet.COLOURS[3]
+    outline = (rgb != WALL).any(axis=-1)
+    outline[50:120, 101:105] = True
+    monkeypatch.setattr(body_layers, "find_outline", lambda *_: outline)
+    forearm = body_layers.BodyLayers(rgb, points, fills_texture=False).arms[1][1]
+    assert forearm.sides[1, forearm.margin : -forearm.margin].max() < 4  # the wall begins 3.5 pixels from the bone
 
 
 def test_a_crop_is_a_part_of_the_whole_frame(monkeypatch):
