@@ -54,7 +54,7 @@ def carried(points: Points, before: Points, after: Points) -> Points:
     return np.asarray(after.mean() + (points - before.mean()) * rotation_and_scale(before, after))
 
 
-def without_noise(change: Points | complex, noise: float) -> np.ndarray:
+def without_noise(change: np.ndarray | complex, noise: float) -> np.ndarray:
     """Returns about 0 for a change below the noise, and about the change for one far above it."""
     squared = np.abs(change) ** 2
     return np.asarray(change * squared / (squared + noise**2))

@@ -142,6 +142,27 @@ def test_a_driver_of_another_build_is_fitted_to_the_photograph():
     assert np.abs(moved - own)[:, [*range(15), *range(25, 93)]].max() < 0.2
 
 
+@pytest.mark.parametrize("last_zoom", [2.0, 0.5])
+def test_a_driver_who_comes_closer_or_steps_back_changes_neither_size_nor_place(last_zoom):
+    (own,) = track_of(puppet.pose())
+    zooms, centre = np.pad(np.geomspace(1, last_zoom, 40), 8, "edge")[:, None], 120 + 10j
+    moved = retargeted(centre + zooms * (own - centre), own, 180)
+    assert np.abs(moved - own)[:, :25][:, np.isfinite(own[:25])].max() < 0.04 * puppet.HEIGHT
+
+
+def test_a_driver_who_turns_is_not_taken_to_step_back():
+    (own,) = track_of(puppet.pose())
+    driver = 90 + np.linspace(1, 0.5, 20)[:, None] * (own.real - 90) + 1j * own.imag
+    assert np.allclose(retargeted(driver, own, 180)[:, :15], driver[:, :15], atol=0.1)
+
+
+def test_a_wrist_that_only_the_driver_lacks_does_not_shorten_the_arms():
+    stored = puppet.keypoints(puppet.pose())[None]
+    (own,) = keypoints.completed(stored)
+    stored[:, 7] = 0
+    assert np.abs(retargeted(keypoints.completed(stored), own, 180) - own)[:, 2:7].max() < 0.01
+
+
 def test_legs_rest_if_the_frame_cuts_off_those_of_the_driver():
     stored = np.stack([puppet.keypoints(puppet.pose())] * 9)
     stored[3:, [10, 11, 13, 14]] = 0
