@@ -10,13 +10,13 @@ from pipeline.errors import InputError
 from pipeline.inference import video_maps
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
-from pipeline.io.keypoints import MIDDLE_OF_HIPS, SHOULDERS
+from pipeline.io.keypoints import EYES, MIDDLE_OF_HIPS, SHOULDERS
 from pipeline.preprocessing import pose_tracking
 from pipeline.preprocessing.clips.fit import fit_picture
 from pipeline.preprocessing.clips.sources.faceforensics import crop_boxes
 from pipeline.preprocessing.conditions.condition import Condition
 from pipeline.preprocessing.conditions.preprocessing import Preprocessing
-from pipeline.preprocessing.keypoint_warp import keypoints, tracks
+from pipeline.preprocessing.keypoint_warp import hands, keypoints, tracks
 from pipeline.preprocessing.keypoint_warp.geometry import Points
 from pipeline.runtime.progress import notice, transient_bars
 from pipeline.vision import face_tracking
@@ -25,6 +25,8 @@ MAX_UPSCALING = 2.5
 """A smaller photograph gets a warning."""
 MIN_SHOULDER_WIDTH = 0.65
 """Relative to the width that the trunk's length suggests. A person with narrower shoulders has turned away."""
+FOREHEAD, MIN_RISE = 0.35, 0.05
+"""In shoulder widths: from the eyes to the top of the head, and how much of a head may be cut off unnoticed."""
 
 
 @dataclass(frozen=True)
@@ -53,7 +55,7 @@ class Photograph:
             raise InputError(f"{name}: the face is not clear enough: use a sharp photograph, taken from the front")
         if (factor := len(rgb) / own_height) > MAX_UPSCALING:
             notice(f"warning: {name} is upscaled {factor:.0f} times, so the result will be blurred: use a larger image")
-        if tracks.is_body(points) and (problem := pose_problem(points)):
+        if tracks.is_body(points) and (problem := pose_problem(points, len(rgb))):
             notice(f"warning: {name}: {problem}")
         return cls(rgb, points)
 
@@ -66,15 +68,29 @@ def _find_points(clip: Path, name: str, preprocessing: Preprocessing, device: st
     return keypoints.completed(people[0].keypoints[None])[0]
 
 
-def pose_problem(points: Points) -> str | None:
+def pose_problem(points: Points, height: int) -> str | None:
     """Returns why a person in this pose will be animated badly, and what to do."""
     left, right = sorted(points[list(SHOULDERS)].real)
-    if right - left < MIN_SHOULDER_WIDTH * keypoints.body_size(points):
+    size = keypoints.body_size(points)
+    if right - left < MIN_SHOULDER_WIDTH * size:
         return "the person is seen from the side, so the body will be distorted: use a photograph taken from the front"
-    hands = points[np.r_[[wrist for *_, wrist in keypoints.ARMS], *keypoints.HANDS]]
-    if ((left < hands.real) & (hands.real < right) & (hands.imag < points[MIDDLE_OF_HIPS].imag)).any():
+    # Wrists do not count, because a detector puts those that are outside the image at its border.
+    fingers = np.concatenate([hands.hand_points(points, side, size)[1:] for side in (0, 1)])
+    bottom = min(points[MIDDLE_OF_HIPS].imag, height)
+    if ((left < fingers.real) & (fingers.real < right) & (fingers.imag < bottom)).any():
         return "a hand covers the body, so that part is guessed: keep the arms beside the body"
     return None
+
+
+def lacks_headroom(photograph: Points, moved: Points, driver: Points) -> bool:
+    """Returns whether the moved head crosses the top of a frame, although the driver's head does not."""
+    if not tracks.is_body(photograph):
+        return False
+    own_top, moved_top, driver_top = (
+        points[list(EYES)].imag.mean() - FOREHEAD * keypoints.body_size(points)
+        for points in (photograph, moved, driver)
+    )
+    return bool(driver_top >= 0 and moved_top < min(0, own_top) - MIN_RISE * keypoints.body_size(photograph))
 
 
 def _require_one(count: int, name: str, singular: str, plural: str) -> None:

@@ -9,7 +9,7 @@ from pipeline.errors import InputError
 from pipeline.inference.generate import FrameMaps
 from pipeline.inference.map_model import MapModel
 from pipeline.inference.model import GivenMaps, StoredClip
-from pipeline.inference.photograph import Photograph
+from pipeline.inference.photograph import Photograph, lacks_headroom
 from pipeline.inference.references import GUIDANCE, GivenReference, unwarped
 from pipeline.inference.segment_extraction import SegmentExtractor
 from pipeline.inference.segments import InferenceState, MapStream, WorkFolder, report_missing
@@ -68,6 +68,12 @@ class PhotographModel(MapModel):
             raise InputError(f"{name}: no frame shows both shoulders of the person: use a wider shot")
         track = np.concatenate([retargeted(shot, photograph.points, width) for shot in shots])
         notice(f"the movements of {name} are fitted to the person in the photograph")
+        frames = zip(track, np.concatenate(shots), strict=True)
+        if count := sum(lacks_headroom(photograph.points, moved, driving) for moved, driving in frames):
+            notice(
+                f"warning: {name} moves the head out of the image in {count} of {len(track)} frames: "
+                "use a photograph with more room above the head"
+            )
         warp = tracks.make_warp(photograph.rgb, photograph.points)
         reference = unwarped(photograph.rgb, tracks.draw_maps(photograph.points, height, width))
 

@@ -15,7 +15,7 @@ from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.errors import InputError
 from pipeline.inference import segments
-from pipeline.inference.photograph import pose_problem
+from pipeline.inference.photograph import lacks_headroom, pose_problem
 from pipeline.inference.references import GUIDANCE
 from pipeline.io import arrays, video
 from pipeline.io.split_table import read_index
@@ -55,12 +55,23 @@ def test_a_target_is_aligned_to_the_guidance():
 
 
 def test_a_pose_that_cannot_be_animated_well_is_named():
-    def problem(person, width=1.0):
-        return pose_problem(completed((puppet.keypoints(person) * np.float32([width, 1, 1]))[None])[0])
+    def problem(person, width=1.0, height=240):
+        return pose_problem(completed((puppet.keypoints(person) * np.float32([width, 1, 1]))[None])[0], height)
 
     assert problem(puppet.pose()) is None
     assert "from the side" in problem(puppet.pose(), width=0.4)
     assert "a hand covers the body" in problem(puppet.pose(arm=-0.6))
+    assert problem(puppet.pose(arm=-0.6), height=102) is None  # the wrist is at the border, and the hand beyond it
+
+
+@pytest.mark.parametrize(
+    ("photograph", "moved", "driver", "expected"),
+    [(0, -10, 50, False), (0, -25, 50, True), (0, -25, -25, False), (-25, -25, 50, False)],
+    ids=["inside", "outside", "like the driver", "like the photograph"],
+)
+def test_a_head_that_leaves_the_frame_is_noticed(photograph, moved, driver, expected):
+    (points,) = completed(puppet.keypoints(puppet.pose())[None])  # the head begins at y = 15
+    assert lacks_headroom(*(points + 1j * y for y in (photograph, moved, driver))) == expected
 
 
 @pytest.mark.parametrize(
