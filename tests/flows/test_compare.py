@@ -82,6 +82,33 @@ def test_late_and_cropped_results_are_named_and_then_get_their_true_scores(capsy
     assert "A 1-frame delay in the videos of late is corrected" in caption and "are scored for cut, without" in caption
 
 
+def save_with_a_copy(label, offset, start):
+    """Frame `start` of each clip is copied. In all others, each value is 16 levels off."""
+    for clip in other_methods.scored_clips("base", 0):
+        for number, t in enumerate(range(offset, len(clip.times))):
+            visualize.save(Path(f"{label}/{clip.name}/{number}.png"), clip.rgb(max(t, 0)) ^ (1 if t == start else 16))
+
+
+def test_the_advice_removes_a_copied_frame_after_an_offset(capsys):
+    main(["scan", "base"])
+    save_with_a_copy("a", offset=2, start=2)
+    save_with_a_copy("b", offset=0, start=0)
+    command = "compare base a=a b=b --offset a=2 --offset b=0"
+    text = printed(capsys, command)
+    assert "add --given-frames 3" in text and "scores of a include 1 copied real frame" in text
+    assert "scores of b include" not in text  # the offset of a skips that copy
+    assert "copied" not in printed(capsys, f"{command} --given-frames 3")
+    assert clip_scores("a")["psnr"].to_numpy() == pytest.approx(20 * np.log10(255 / 16), abs=1e-3)
+
+
+@pytest.mark.parametrize(("offset", "given", "copy"), [(2, 0, 2), (2, 1, 2), (2, 2, 2), (1, 3, 3), (-2, 0, 0)])
+def test_a_copy_is_found_at_any_offset(offset, given, copy):
+    save_with_a_copy("a", offset, copy)
+    chosen = PairingOptions(offset=offset, given=given)
+    method, _ = other_methods.open_folder("a", Path("a"), other_methods.scored_clips("base", given), chosen)
+    assert [*method.copies] == [copy]
+
+
 @pytest.mark.parametrize("option", ["--offset 1", "--offset base=1", "--offset other=nan", "--fit other=zoom"])
 def test_a_wrong_pairing_option_is_named(option):
     with pytest.raises(SystemExit, match=f"{option}: "):

@@ -13,7 +13,7 @@ from pipeline.commands.score.colour_matrix import with_fitting_matrix
 from pipeline.commands.score.frame_pairing import Pair, Pairing
 from pipeline.commands.score.pairing_check import Paired, PairingOptions, checked_pairing, usual_copies, warn_of_copies
 from pipeline.commands.score.scored_files import ScoredVideo, find_scored_videos, match_names
-from pipeline.errors import InputError, format_names, with_unit
+from pipeline.errors import InputError, format_names
 from pipeline.evaluation import evaluate
 from pipeline.evaluation.map_scores import true_labels
 from pipeline.evaluation.real_clips import ReadFrame, RealClip, Videos, real_clips
@@ -45,6 +45,11 @@ class PairedClip:
     @property
     def is_cropped(self) -> bool:
         return self.pair.real_size(self.pairing.fit) != self.pair.real.size
+
+    def pairing_from(self, start: int) -> Pairing:
+        """Returns the pairing without the fake frames that belong before the frame `start` of the test clip."""
+        real, fake = self.pair.numbers(self.pairing)
+        return replace(self.pairing, given=int(fake[real >= self.first + start][0]))
 
     def open_video(self) -> ReadFrame:
         """Opens the video by the frame numbers of the test clip. Beyond its ends, the nearest frame is repeated."""
@@ -83,16 +88,21 @@ def open_folder(
     ]
     paired, notes = with_fitting_matrix([(one.pair, one.pairing) for one in opened], subject)
     videos = {pair.name: replace(one, pair=pair) for one, (pair, _) in zip(opened, paired, strict=True)}
-    scored = [
-        (videos[clip.name].pair, replace(one.pairing, given=one.first + clip.given))
-        for clip, one in zip(clips, opened, strict=True)
-    ]
-    if copies := warn_of_copies(scored, subject) if chosen.given is None else usual_copies(scored):
-        notes.append(f"The scores of {label} include {with_unit(copies, 'copied real frame')} of each clip.")
+    copies = _copied_frames(clips, videos)
+    if copies and chosen.given is None:
+        warn_of_copies(subject, len(copies), given=copies.stop)
     notes += _unequal_conditions(label, paired, chosen)
     is_cropped = any(video.is_cropped for video in videos.values())
     method = ComparedMethod(label, lambda clip: videos[clip].open_video(), note=" ".join(notes), is_cropped=is_cropped)
-    return method, videos
+    return replace(method, copies=copies), videos
+
+
+def _copied_frames(clips: list[RealClip], videos: Mapping[str, PairedClip]) -> range:
+    """Returns the frames of a test clip that are copies. In `compare`, --given-frames counts these, not fake frames."""
+    starts = {clip.name: covered_part(clip, [videos[clip.name]]).given for clip in clips}
+    count = usual_copies([(videos[name].pair, videos[name].pairing_from(start)) for name, start in starts.items()])
+    start = max(starts.values())
+    return range(start, start + count)
 
 
 def _unequal_conditions(label: str, paired: Paired, chosen: PairingOptions) -> list[str]:

@@ -122,15 +122,12 @@ def usual_copies(paired: Paired) -> int:
     return median_high(count_copies(pair, pairing) for pair, pairing in sample)
 
 
-def warn_of_copies(paired: Paired, subject: str) -> int:
-    """Warns if the compared frames begin with real ones, and returns their number. `subject` names the fake videos."""
-    if copies := usual_copies(paired):
-        total = copies + min(pairing.given for _, pairing in paired)
-        notice(
-            f"warning: {subject} begin with {with_unit(total, 'frame')} of the real ones, as image-to-video "
-            f"models do, which flatters the scores: add --given-frames {total} to leave that out, or --given-frames 0"
-        )
-    return copies
+def warn_of_copies(subject: str, copies: int, *, given: int) -> None:
+    """`subject` names the fake videos. `given`: the value of --given-frames that skips their copies."""
+    notice(
+        f"warning: {subject} begin with {with_unit(copies, 'frame')} of the real ones, as image-to-video "
+        f"models do, which flatters the scores: add --given-frames {given} to leave that out, or --given-frames 0"
+    )
 
 
 def warn_of_short_videos(paired: Paired) -> None:

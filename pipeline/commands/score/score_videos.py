@@ -23,6 +23,7 @@ from pipeline.commands.score.pairing_check import (
     PairingOptions,
     checked_pairing,
     describe_pairing,
+    usual_copies,
     warn_of_copies,
     warn_of_short_videos,
 )
@@ -186,8 +187,9 @@ def _pair_videos(files: dict[str, tuple[list[Path], list[Path]]], chosen: Pairin
         by = record["by"] if record["by"].isalpha() else f"steps of {record['by']}"
         notice(f"paired by {by}: {record['example']}{others}: {record['frames']}")
     paired, _ = with_fitting_matrix(paired, "the fake videos")
-    if chosen.given is None:
-        warn_of_copies(paired, "the fake videos")
+    if chosen.given is None and (copies := usual_copies(paired)):
+        last_copy = max(pair.numbers(pairing)[1][:copies][-1] for pair, pairing in paired)
+        warn_of_copies("the fake videos", copies, given=int(last_copy) + 1)
     warn_of_short_videos(paired)
     return paired
 

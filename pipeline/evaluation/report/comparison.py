@@ -53,6 +53,8 @@ class ComparedMethod:
     """The page plays no video of a baseline."""
     is_cropped: bool = False
     """A cropped method is scored on other pixels, so it is never marked as the best."""
+    copies: range = range(0)
+    """The frames of each test clip that it has copied from the real ones. Its scores may begin after them."""
 
     def baselines(self) -> list["ComparedMethod"]:
         """Returns the trivial methods that were scored together with this one."""
@@ -130,6 +132,10 @@ def _with_intervals(row: TableRow, clip_scores: list[pd.DataFrame]) -> TableRow:
 def _notes(methods: Sequence[ComparedMethod], rows: list[TableRow], test: dict[str, Any], num_groups: int) -> list[str]:
     """Returns the sentences that explain the table."""
     of_methods = [*dict.fromkeys(method.note for method in methods if method.note)]
+    for method in methods:
+        if copies := sum(t >= _given(method.scores["test"]) for t in method.copies):
+            copied = with_unit(copies, "copied real frame")
+            of_methods.append(f"The scores of {method.label} include {copied} of each clip.")
     conditions = [
         {"the number of skipped first frames": _given(one.scores["test"])} | one.scored_with for one in methods
     ]

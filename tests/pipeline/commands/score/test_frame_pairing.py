@@ -225,3 +225,11 @@ def test_copied_first_frames_are_named_and_can_be_left_out(project, capsys, copi
     assert ending or scores["fake"]["psnr"] == pytest.approx(20 * np.log10(255 / 16), abs=0.01)
     with pytest.raises(SystemExit, match="has only 10 frames"):
         main([*command, "--given-frames", "10"])
+
+
+def test_the_advice_for_copies_counts_the_fake_frames_without_a_partner(project, capsys):
+    real = shot(8)
+    save("real/a", real)
+    save("fake/a", np.concatenate([real[[0, 0, 0]], real[1:] ^ 16]))
+    main(["score", "real", "fake", "--only", "psnr", "--pair-by", "number", "--offset", "-2"])
+    assert "add --given-frames 3" in capsys.readouterr().err
