@@ -17,7 +17,7 @@ from jaxtyping import Float, Float32
 
 from pipeline.commands.score.frame_pairing import FITS, RULES, Fit, Numbers, Pair, Pairing, frames_at
 from pipeline.errors import InputError, format_names, with_unit
-from pipeline.io.images.pixels import Picture
+from pipeline.io.images.pixels import Picture, resized
 from pipeline.runtime.progress import notice
 
 SIDE = 64
@@ -37,8 +37,15 @@ NOISE = 1e-6
 FOLLOWS = 1.5
 """A pairing must have at most this many times the error of the nearest real frames.
 A frozen or shuffled video is near some real frames, but no pairing leads to them."""
+AS_GOOD = 1.05
+"""A simpler pairing is preferred if it has up to this many times the error."""
 OTHER_SHAPE = 1.1
 """If the aspect ratios differ by a larger factor, only the user can say what a fake frame shows."""
+
+CROP_FRAMES = slice(0, 12, 4)
+"""These fake frames are searched for in the real ones, at full size: thumbnails hide a shift of a few pixels."""
+MATCH_NOISE, CROP_ERROR = 1e-4, 0.1
+"""As 1 - correlation. Smaller errors than the first are rounding. Matches with more than the second may be chance."""
 
 FIRST_FRAMES = 32
 """Copies are looked for among so many frames."""
@@ -97,7 +104,12 @@ def checked_pairing(pair: Pair, chosen: PairingOptions, default: Pairing | None 
         for candidate in _candidates(pair, chosen, samples, errors, replace(pairing, fit=fit))
     ]
     best = _simplest_of_best(candidates) or pairing
-    if _is_clearly_better(pair, samples, errors, best, pairing):
+    if not _is_clearly_better(pair, samples, errors, best, pairing):
+        best = pairing
+    position = _find_unscaled_crop(pair, pairing, best)
+    if position and _unscaled_fits(pair).get(position) != best.fit:
+        best = _pairing_for_crop(pair, position, pairing, chosen)
+    if best != pairing:
         differing = [option for option, value in best.options().items() if value != pairing.options()[option]]
         better = " ".join(f"{name} {shlex.quote(chosen.prefix + best.options()[name])}" for name in differing)
         usual = " ".join(f"{name} {shlex.quote(chosen.prefix + pairing.options()[name])}" for name in differing)
@@ -114,6 +126,47 @@ def checked_pairing(pair: Pair, chosen: PairingOptions, default: Pairing | None 
             "crop both to the same view, say with --fit crop or --fit squeeze how it was made, or add --unpaired"
         )
     return pairing
+
+
+def _find_unscaled_crop(pair: Pair, usual: Pairing, best: Pairing) -> tuple[int, int] | None:
+    """Returns the left and top of the fake frames in the real ones, if that explains them better than both pairings."""
+    if pair.fake.size == pair.real.size or min(np.subtract(pair.real.size, pair.fake.size)) < 0:
+        return None
+    least, _, position, _ = cv2.minMaxLoc(_match_errors(pair, usual, anywhere=True))
+    if least > CROP_ERROR or least >= CLEARLY_BETTER * _match_errors(pair, usual).item():
+        return None
+    # In a pan, a shifted crop looks like an offset. If both fit, the crop wins, because it loses no frames.
+    margin = AS_GOOD if best.offset != usual.offset else CLEARLY_BETTER
+    return (position[0], position[1]) if least < margin * _match_errors(pair, best).item() else None
+
+
+def _match_errors(pair: Pair, pairing: Pairing, *, anywhere: bool = False) -> Float32[np.ndarray, "top left"]:
+    """Returns 1 - correlation of a few frames: with the region of the fit, or at each position in the real frames."""
+    real, fake = (numbers[CROP_FRAMES] for numbers in pair.numbers(pairing))
+    correlations = []
+    for rgb, template in zip(frames_at(pair.real, real), frames_at(pair.fake, fake), strict=True):
+        searched = rgb if anywhere else resized(pair.real_region(rgb, pairing.fit), pair.fake.size)
+        correlations.append(cv2.matchTemplate(searched, template, cv2.TM_CCOEFF_NORMED))
+    return (1 - np.mean(correlations, axis=0)).clip(MATCH_NOISE)
+
+
+def _unscaled_fits(pair: Pair) -> dict[tuple[int, int], Fit]:
+    """Returns the fits that do not scale, by the left and top of their region."""
+    left, top = (np.subtract(pair.real.size, pair.fake.size) // 2).tolist()
+    return {(0, 0): "corner", (left, top): "middle"}
+
+
+def _pairing_for_crop(pair: Pair, position: tuple[int, int], usual: Pairing, chosen: PairingOptions) -> Pairing:
+    """Returns the pairing to advise. Raises InputError if no fit has this position, or warns if the user chose one."""
+    fits = _unscaled_fits(pair)
+    problem = "the fake frames are an unscaled crop at x={}, y={} of the real ones".format(*position)
+    if chosen.fit:
+        notice(f"warning: {problem}, which --fit {chosen.prefix}{chosen.fit} does not match, so the scores are too low")
+        return usual
+    if position not in fits:
+        option = f"--fit {shlex.quote(chosen.prefix + 'middle')}"
+        raise InputError(f"{pair.name}: {problem}, off centre: crop the middle, or add {option} to accept lower scores")
+    return replace(usual, fit=fits[position])
 
 
 def usual_copies(paired: Paired) -> int:
@@ -228,9 +281,8 @@ def _simplest_of_best(candidates: list[PairingCandidate]) -> Pairing | None:
     """Returns the first of those that are as good as the best one. One without an offset loses no frames."""
     candidates = sorted(candidates, key=lambda candidate: candidate.pairing.offset != 0)
     least = min(candidate.excess for candidate in candidates)
-    return next(
-        (candidate.pairing for candidate in candidates if candidate.excess <= 1.05 * least and np.isfinite(least)), None
-    )
+    as_good = (candidate.pairing for candidate in candidates if candidate.excess <= AS_GOOD * least)
+    return next(as_good) if np.isfinite(least) else None
 
 
 def _is_clearly_better(pair: Pair, samples: Numbers, errors: dict[Fit, Errors], best: Pairing, usual: Pairing) -> bool:

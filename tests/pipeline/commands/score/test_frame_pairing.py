@@ -99,6 +99,27 @@ def test_a_choice_is_not_questioned_and_another_shape_needs_one():
     np.testing.assert_array_equal(list(square.real_frames(pairing)), list(square.fake_frames(pairing)))
 
 
+@pytest.mark.parametrize(
+    ("left", "top", "width", "height"), [(2, 3, 92, 60), (2, 1, 92, 60), (3, 0, 92, 64), (40, 6, 48, 32)]
+)
+def test_a_crop_off_centre_is_named_and_gets_no_offset(left, top, width, height, capsys):
+    real = np.stack([PHOTO[t : t + 64, 40:136] for t in range(20)])
+    pair = pair_of(real, real[:, top : top + height, left : left + width] ^ 2)
+    with pytest.raises(InputError, match=f"crop at x={left}, y={top} .* --fit middle to accept"):
+        checked_pairing(pair, PairingOptions())
+    assert checked_pairing(pair, PairingOptions(fit="middle")) == Pairing("number", fit="middle")
+    assert f"warning: the fake frames are an unscaled crop at x={left}, y={top}" in capsys.readouterr().err
+
+
+def test_a_crop_of_a_few_pixels_is_not_taken_for_a_scaled_frame():
+    real = np.stack([data.astronaut()[t : t + 384] for t in range(4)])
+    with pytest.raises(InputError, match="better with --fit middle"):
+        checked_pairing(pair_of(real, real[:, 1:-1, 1:-1] ^ 8), PairingOptions(offset=0))
+    scaled = np.stack([cv2.resize(rgb, (510, 382)) for rgb in real])
+    squeezed = Pairing("number", fit="squeeze")
+    assert checked_pairing(pair_of(real, scaled ^ 8), PairingOptions(), squeezed) == squeezed
+
+
 @pytest.mark.parametrize(("rate", "slower"), [(30, 16), (25, 10), (30, 15), (30, 24)])
 def test_by_time_takes_the_frames_of_a_conversion_to_the_lower_rate(tmp_path, rate, slower):
     video.write_mp4(tmp_path / "a.mp4", shot(40), f"{rate}/1", crf=30)
