@@ -4,6 +4,7 @@ import json
 import shutil
 from pathlib import Path
 
+import av
 import numpy as np
 import pandas as pd
 import pytest
@@ -131,6 +132,23 @@ def test_lossy_files_are_named_in_the_caption(name, note):
     clip = RealClip("walk", range(3), 0, Path(), None)
     method, _ = other_methods.open_folder("other", Path("results"), [clip], PairingOptions())
     assert note in method.note and bool(method.note) == bool(note)
+
+
+@pytest.mark.parametrize(
+    ("codec", "pixels", "crf", "note"),
+    [("libx264rgb", "rgb24", 0, ""), ("libx264", "yuv420p", 0, "as YUV"), ("libx264rgb", "rgb24", 1, "can be lossy")],
+)
+def test_lossless_h264_is_not_called_lossy(codec, pixels, crf, note):
+    frames = [np.full((16, 16, 3), 40 * t, np.uint8) for t in range(3)]
+    arrays.write(Path("frames.zip"), {}, rgb=frames)
+    Path("results").mkdir()
+    with av.open("results/walk.mp4", "w") as file:
+        stream = file.add_stream(codec, 25, {"crf": str(crf)}, width=16, height=16, pix_fmt=pixels)
+        for frame in [*map(av.VideoFrame.from_ndarray, frames), None]:
+            file.mux(stream.encode(frame))
+    clip = RealClip("walk", range(3), 0, Path(), None)
+    method, _ = other_methods.open_folder("other", Path("results"), [clip], PairingOptions())
+    assert note in method.note and bool(method.note) == bool(note) and ("lossy" in method.note) == bool(crf)
 
 
 def test_a_model_that_starts_from_real_frames_is_marked():

@@ -116,6 +116,9 @@ def _unequal_conditions(label: str, paired: Paired, chosen: PairingOptions) -> l
     if lossy := format_names(sorted({pair.fake.lossy_format for pair in pairs} - {""})):
         notice(f"{label}: {lossy} files can be lossy, which affects the scores: prefer PNG images")
         notes.append(f"The videos of {label} are {lossy} files, which can be lossy.")
+    elif any(pair.fake.matrix is not None for pair in pairs):
+        notice(f"{label}: the conversion to YUV affects the scores: prefer PNG images")
+        notes.append(f"The videos of {label} are stored as YUV, which rounds their colours.")
     if chosen.offset:
         frames, direction = f"{abs(chosen.offset):g}-frame", "delay" if chosen.offset < 0 else "lead"
         notes.append(f"A {frames} {direction} in the videos of {label} is corrected.")

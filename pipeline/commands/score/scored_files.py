@@ -10,6 +10,7 @@ from functools import cache, partial
 from itertools import product, takewhile
 from pathlib import Path
 
+import av
 import numpy as np
 
 from pipeline.commands.score.image_series import split_series
@@ -76,7 +77,7 @@ class ScoredVideo:
         opened = cls((file,), found.num_frames, (found.width, found.height), Fraction(found.frames_per_second))
         with decoding.open_video(file) as (container, stream):
             first = decoding.first_frame(file, decoding.decode(container, stream))
-            if stream.codec_context.codec.lossy or not first.format.is_rgb:
+            if stream.codec_context.codec.lossy and not _is_lossless_h264(first):
                 opened = replace(opened, lossy_format=file.suffix[1:].upper())
             if not is_yuv(first):
                 return opened
@@ -144,6 +145,11 @@ def _video_files(path: Path, files: list[str]) -> dict[str, list[Path]]:
             videos.pop(file.with_suffix("").as_posix(), None)  # frames.mp4 is a part of the archive
             videos[name] = path / file
     return {name: [file] for name, file in videos.items()}
+
+
+def _is_lossless_h264(first: av.VideoFrame) -> bool:
+    """x264 stores its settings in the first frame. Only a constant quantizer of 0 is lossless."""
+    return any(re.search(rb"x264 - core .* qp=0\b", bytes(data)) for data in first.side_data)
 
 
 def _has_frames_of(archive: Path, lossy: Path) -> bool:
