@@ -94,7 +94,7 @@ def write(
     notes = _notes(methods, scores, test, num_groups=clip_scores[0]["group"].nunique() if groups else 0)
     shown = clips[:: max(1, len(clips) // SHOWN_CLIPS)][:SHOWN_CLIPS]
     out.mkdir()
-    _write_table(out / TABLE, labels, [*settings, *unrounded])
+    _write_table(out / TABLE, labels, [*settings, *unrounded], " ".join(notes))
     _write_csv(out / CLIP_SCORES, pd.concat(clip_scores).map(escape_formula).to_csv(index=False))
     (out / LATEX).write_text(as_latex(labels, scores, " ".join(notes)), encoding="utf-8")
     values = {
@@ -171,10 +171,12 @@ def _given(test: dict[str, Any]) -> int:
     return int(test["given_frames"] // test["clips"])
 
 
-def _write_table(file: Path, labels: list[str], rows: list[TableRow]) -> None:
+def _write_table(file: Path, labels: list[str], rows: list[TableRow], caption: str) -> None:
+    """The caption has a last column of its own, because a row of text would turn the scores into text for pandas."""
     table = [["", *labels], *([row.name, *row.cells] for row in rows)]
     table += ([f"{row.name}, interval of the difference", *row.uncertainties] for row in rows if row.uncertainties)
-    _write_csv(file, pd.DataFrame(table).map(_escape_cell).to_csv(header=False, index=False))
+    cells = pd.DataFrame(table).assign(notes=pd.Series(["notes", caption])).fillna("")
+    _write_csv(file, cells.map(_escape_cell).to_csv(header=False, index=False))
 
 
 def _write_csv(file: Path, text: str) -> None:

@@ -40,8 +40,11 @@ def test_means_get_intervals_and_names_stay_text(tmp_path):
 def test_the_csv_is_unrounded_and_opens_in_excel(tmp_path):
     methods = [method("a", [20] * 12, 90.1234), method("b", [19] * 12, 1234.56)]
     comparison.write(methods, tmp_path / "out", clips=[], groups={})
-    assert (file := tmp_path / "out/comparison.csv").read_bytes().startswith(b"\xef\xbb\xbf")
-    assert pd.read_csv(file, index_col=0).loc["FVD ↓"].tolist() == [90.1234, 1234.56]
+    file = tmp_path / "out/comparison.csv"
+    assert file.read_bytes().startswith(b"\xef\xbb\xbf")
+    table = pd.read_csv(file, index_col=0)
+    assert [*table] == ["a", "b", "notes"] and table.loc["FVD ↓", ["a", "b"]].tolist() == [90.1234, 1234.56]
+    assert table["notes"].dropna().tolist() == ["The test clips differ, so the scores cannot be compared."]
 
 
 def test_the_caption_names_unequal_conditions_and_symbols_are_escaped(tmp_path):
