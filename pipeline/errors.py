@@ -25,6 +25,10 @@ class BadFootage(InputError):
     """A video or sequence is damaged, empty or too short. A dataset may leave it out: see `clips.max_left_out`."""
 
 
+class NoUsableClips(InputError):
+    """All clips of a dataset, or of one of its splits, are left out."""
+
+
 class Interrupted(InputError):
     """A stage was cancelled."""
 

@@ -10,14 +10,14 @@ from pipeline import params, paths
 from pipeline.engine.plan import StagePlan
 from pipeline.engine.sequence_jobs import SequenceJobs
 from pipeline.engine.workers.worker import Outcome
-from pipeline.errors import InputError
+from pipeline.errors import NoUsableClips
 from pipeline.io import manifest
 from pipeline.io.manifest import Row
 from pipeline.io.outputs import UNFINISHED
 from pipeline.preprocessing.clips import filters
 
 
-class AllLeftOut(InputError):
+class AllLeftOut(NoUsableClips):
     def __init__(self, rows: list[Row]) -> None:
         # without `frames 0 to 29: `
         reasons = Counter(row["reason"].partition(": ")[2] or row["reason"] for row in rows)

@@ -56,7 +56,7 @@ def run(dataset: str, stages: list[str], say: Callable[[str], None] = lambda lin
                 if lacks_clips and attempt < len(GROWTH):
                     notice("the sample has too few usable clips: trying a larger one")
                     break
-                if lacks_clips and "left out" in results[-1].problem:
+                if lacks_clips and results[-1].has_no_usable_clips:
                     only_sample = "this holds only for the first frames, which a trial takes: the run may succeed"
                     results[-1] = replace(results[-1], problem=f"{results[-1].problem}; {only_sample}")
             else:
@@ -129,7 +129,7 @@ def _fit_settings_to_sample(trial: Trial, plans: list[PlannedSequence]) -> None:
 def _lacks_clips(trial: Trial, stage: str, last: StageResult, plans: list[PlannedSequence]) -> bool:
     """Returns whether this stage has shown that the sample is too small, and not the dataset."""
     if stage == "dataset":
-        return "clips are left out" in last.problem
+        return last.has_no_usable_clips
     if stage != "clips":
         return False
     if last.problem and "clips" not in trial.outputs:

@@ -21,7 +21,7 @@ from pipeline.engine.trial.workload import FrameCounts
 from pipeline.engine.unused_stages import is_unused
 from pipeline.engine.workers import pool
 from pipeline.engine.workers.subjobs import FEW_PIXELS
-from pipeline.errors import InputError
+from pipeline.errors import InputError, NoUsableClips
 from pipeline.evaluation.report import trial_page
 from pipeline.evaluation.report.trial_page import Findings, StageResult
 from pipeline.io import arrays, captions, manifest, outputs
@@ -151,7 +151,8 @@ class Trial:
                 failed.outcome, stage, name, part=unfinished, dataset=self.dataset, machine=machine
             )
             finished = [part for part in parts if part.cost]
-            return replace(result, parts=finished, problem=problem, trace=failed.outcome.trace)
+            result = replace(result, parts=finished, problem=problem, trace=failed.outcome.trace)
+            return replace(result, has_no_usable_clips=failed.outcome.has_no_usable_clips)
 
     # Planning
 
@@ -234,8 +235,8 @@ class Trial:
     def _publish_result(self, result: StageResult, stage: str) -> StageResult:
         try:
             folder = self._publish(stage)
-        except InputError as error:  # all clips are left out
-            return replace(result, problem=str(error))
+        except InputError as error:
+            return replace(result, problem=str(error), has_no_usable_clips=isinstance(error, NoUsableClips))
         if STAGES[stage].per == "caption":
             first = folder / manifest.read(folder)[0]["clip"] / captions.OF_CLIP
             return replace(result, caption=first.read_text(encoding="utf-8").strip())

@@ -11,7 +11,7 @@ from pathlib import Path
 from pipeline import paths
 from pipeline.engine.declaration import Stage
 from pipeline.engine.plan import Job
-from pipeline.errors import BadFootage, InputError, prefix_name, storage_problem
+from pipeline.errors import BadFootage, InputError, NoUsableClips, prefix_name, storage_problem
 from pipeline.io.manifest import WHOLE
 from pipeline.io.store import InUse
 from pipeline.preprocessing.backends import own_hash
@@ -40,6 +40,7 @@ class Outcome:
     trace: str = ""
     """The traceback. Empty for errors in the input."""
     is_bad_footage: bool = False
+    has_no_usable_clips: bool = False
     cost: Cost = field(default=Cost(), compare=False)
     subjobs: SubjobsMissing | None = None
 
@@ -77,7 +78,7 @@ def failure(job: Job, error: Exception) -> Outcome:
         return Outcome(job.name, "failed", f"{job.stage.name} is being computed by another run: wait for it to end")
     problem = str(error) if isinstance(error, InputError) else storage_problem(error, job.store.root)
     if problem:
-        return Outcome(job.name, "failed", problem)
+        return Outcome(job.name, "failed", problem, has_no_usable_clips=isinstance(error, NoUsableClips))
     own_file = getattr(job.arguments.get("p"), "own_file", None)
     problem = user_code.describe_error(error, own_file) if own_file else f"{type(error).__name__}: {error}"
     return Outcome(job.name, "failed", problem, "".join(traceback.format_exception(error)))

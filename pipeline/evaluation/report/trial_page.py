@@ -34,6 +34,8 @@ class StageResult:
     parts: list[CostEstimate] = field(default_factory=list)
     """Such as the phases of a training."""
     problem: str = ""
+    has_no_usable_clips: bool = False
+    """Whether the problem is that all clips are left out."""
     trace: str = ""
     note: str = ""
     maps: Path | None = None

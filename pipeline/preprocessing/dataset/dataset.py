@@ -13,7 +13,7 @@ import pandas as pd
 
 from pipeline import params, paths
 from pipeline.context import StageContext
-from pipeline.errors import InputError
+from pipeline.errors import InputError, NoUsableClips
 from pipeline.io import arrays, manifest, outputs, palettes
 from pipeline.io.palettes import Palette
 from pipeline.preprocessing.conditions import reference
@@ -39,7 +39,7 @@ def run_split(
     if left_out:
         pd.DataFrame(left_out).to_csv(paths.clips_left_out(context.out), index=False, lineterminator="\n")
     if not rows:
-        raise InputError(
+        raise NoUsableClips(
             f"dataset: all {split} clips are left out; the first is {left_out[0]['clip']}: {left_out[0]['reason']}"
         )
     kind = maps.for_clip(rows[0]["clip"]).kind

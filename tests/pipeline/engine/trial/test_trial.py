@@ -5,6 +5,7 @@ import shutil
 import subprocess
 import sys
 from pathlib import Path
+from unittest.mock import Mock
 
 import numpy as np
 import pytest
@@ -15,11 +16,12 @@ from pipeline import paths, sample_world
 from pipeline.engine import raw_scan, runner
 from pipeline.engine.checks import disk_space
 from pipeline.engine.trial import command
-from pipeline.errors import InputError
+from pipeline.errors import InputError, NoUsableClips
 from pipeline.io import video
 from pipeline.params import yaml_file
 from pipeline.preprocessing.clips.sources.cityscapes import ANNOTATED, SNIPPET, TRAIN, VAL
 from pipeline.project import new_dataset
+from pipeline.runtime.progress import notice
 from pipeline.training.trainer import Trainer
 from tests.conftest import AT_START, IN_PROCESS, PARAMS_TEXT, REPOSITORY, change_params
 from tests.support.streets import frame, label, write
@@ -150,6 +152,18 @@ def test_a_sample_without_any_clip_does_not_condemn_the_run(project):
     add_video([frame(0)] * 400 + street(40), clips={"max_repeated": 0.6})
     (failure,) = command.run("x", ["clips"]).failures
     assert "every clip is left out" in failure and "the run may succeed" in failure
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("error", "is_retried"), [(NoUsableClips("nothing remains"), True), (InputError("clips are left out"), False)]
+)
+def test_the_type_of_an_error_decides_on_a_larger_sample(project, monkeypatch, capsys, error, is_retried):
+    add_video(street(24))
+    notice.cache_clear()
+    monkeypatch.setattr("pipeline.preprocessing.dataset.dataset._select_frames", Mock(side_effect=error))
+    (failure,) = command.run("x", ["dataset"]).failures
+    assert ("trying a larger one" in capsys.readouterr().err) == ("the run may succeed" in failure) == is_retried
 
 
 @pytest.mark.slow
