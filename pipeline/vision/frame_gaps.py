@@ -26,10 +26,10 @@ def refuse_gaps(missing: list[int], clip: str, p: params.Gaps) -> None:
 def fill_gaps(points: Float32[np.ndarray, "t n c"], max_gap: int) -> Float32[np.ndarray, "t n c"]:
     """Interpolates gaps of up to `max_gap` frames. In a gap at the start or end, the nearest frame is repeated."""
     filled = points.copy()
-    known = np.flatnonzero(has_all_points(points))
     for gap in consecutive_ranges(np.flatnonzero(~has_all_points(points)).tolist()):
-        if len(known) and len(gap) <= max_gap:
-            values = [np.interp(gap, known, value) for value in points[known].reshape(len(known), -1).T]
+        neighbours = [t for t in (gap.start - 1, gap.stop) if 0 <= t < len(points)]
+        if neighbours and len(gap) <= max_gap:
+            values = [np.interp(gap, neighbours, value) for value in points[neighbours].reshape(len(neighbours), -1).T]
             filled[gap] = np.stack(values, axis=-1).reshape(len(gap), *points.shape[1:])
     return filled
 
