@@ -1,4 +1,4 @@
-"""The types and meanings of all settings in params.yaml, whose sections entry.py lists.
+"""The types and meanings of all settings in params.yaml, whose sections entry_fields.py lists.
 
 Only settings that are newer than the first release have a default here: see `Section.key_fields`.
 """
@@ -7,7 +7,8 @@ Only settings that are newer than the first release have a default here: see `Se
 from pipeline.params.captions import Captions
 from pipeline.params.clips import STATISTICS, Clips, Filters
 from pipeline.params.edits import Carry, Edit, PaintLimit, Thing
-from pipeline.params.entry import MAPS, OPTIONAL_SECTIONS, SECTION_NAMES, SECTIONS, SHARED_SECTIONS, Entry, section_name
+from pipeline.params.entry import Entry
+from pipeline.params.entry_fields import MAPS, OPTIONAL_SECTIONS, SECTION_NAMES, SECTIONS, SHARED_SECTIONS, section_name
 from pipeline.params.extra_maps import DEPTH_MAPS, TAKEN_NAMES, ExtraMap, checked_map_name
 from pipeline.params.image_sources import Frames, Packing, Stills
 from pipeline.params.losses import Weights
