@@ -99,10 +99,19 @@ def _read_planned(footage: Footage, planned: Planned, p: params.Clips) -> Number
     if not footage.read_part:
         return enumerate(footage.covering(*size) if footage.covering and size else footage.frames)
     used = _used_frames(planned)
-    # Training clips come before test clips, so these are the first of the used frames.
-    unconverted = {t for split, frames in planned if p.video_format_of(split) == YUV_FORMAT for t in frames}
-    numbers = footage.numbers or range(footage.num_frames)
-    return zip(used, footage.read_part([numbers[t] for t in used], size, len(unconverted)), strict=False)
+    frames = footage.read_part(_numbers_in_file(footage, used), size, _count_leading_yuv_frames(planned, p))
+    return zip(used, frames, strict=False)
+
+
+def _numbers_in_file(footage: Footage, frames: list[int]) -> list[int]:
+    """Converts indices in the footage to frame numbers in its file, which also count the frames that are left out."""
+    return [footage.numbers[t] for t in frames] if footage.numbers else frames
+
+
+def _count_leading_yuv_frames(planned: Planned, p: params.Clips) -> int:
+    """Counts the used frames that are stored as YUV. They come first, because training clips precede test clips."""
+    yuv_clips = [(split, frames) for split, frames in planned if p.video_format_of(split) == YUV_FORMAT]
+    return len(_used_frames(yuv_clips))
 
 
 def _used_frames(planned: Planned) -> list[int]:
@@ -111,7 +120,6 @@ def _used_frames(planned: Planned) -> list[int]:
 
 def _divide_into_parts(footage: Footage, planned: Planned) -> Iterator[tuple[dict[str, Any], Planned]]:
     """Yields the fields of each part's Footage, which has only the frames of its clips, and these clips in it."""
-    numbers = footage.numbers or range(footage.num_frames)
     starts = [part.start for part in divide(range(footage.num_frames))]
     shared = {name: getattr(footage, name) for name in ("frames_per_second", "picture", "bars", "read_part")}
     for _, of_part in groupby(planned, lambda clip: bisect(starts, clip[1].start)):
@@ -119,7 +127,7 @@ def _divide_into_parts(footage: Footage, planned: Planned) -> Iterator[tuple[dic
         used = _used_frames(clips)
         # In the part, a frame's index is its position among the used frames.
         renumbered = [(split, range(bisect_left(used, clip.start), bisect(used, clip[-1]))) for split, clip in clips]
-        yield shared | {"num_frames": len(used), "numbers": [numbers[t] for t in used]}, renumbered
+        yield shared | {"num_frames": len(used), "numbers": _numbers_in_file(footage, used)}, renumbered
 
 
 def _write_part(
