@@ -53,7 +53,7 @@ from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.preprocessing.conditions.preprocessing import Preprocessing
 from pipeline.runtime import allocator
 from pipeline.runtime.prefetch import background_writer
-from pipeline.runtime.progress import notice, track
+from pipeline.runtime.progress import notice, track_frames
 from pipeline.weights import load_once
 
 LARGE_FRAME = 4_000_000
@@ -103,7 +103,7 @@ class MapModel(Model):
             if self.works_in_segments:
                 stream = self.open_maps(frames, WorkFolder(temporary), "the video", options.face)
                 generated = chain.from_iterable(self.generate_segments(stream, InferenceState(options.seed)))
-                yield from track(generated, "generating", stream.num_frames)
+                yield from track_frames(generated, "generating", stream.num_frames)
                 return
             maps = self.find_maps(frames, temporary, options.face)
             yield from self.generate_from_stored(
@@ -224,7 +224,7 @@ class MapModel(Model):
         self.folder.training_statistics(self.kind)  # report a damaged file before the work
         video = video_maps.ScaledVideo(frames, self.kind, preprocessing, out, face=face, full_size=self.full_size)
         video_maps.write_frames(
-            track(video.read(0), "reading the video", video.num_frames), out, video.frames_per_second
+            track_frames(video.read(0), "reading the video", video.num_frames), out, video.frames_per_second
         )
         maps = video_maps.find_maps(out, preprocessing, self.folder.labeller, self.device)
         is_found = len(maps.missing()) < len(maps)
@@ -253,7 +253,7 @@ class MapModel(Model):
         require_suitable(maps, self.generator, name)
         report_missing(maps, name)
         shots = shot_ranges(cuts, len(maps))
-        return track(self._generate_video(maps, shots, seed, first_frames), "generating", len(maps))
+        return track_frames(self._generate_video(maps, shots, seed, first_frames), "generating", len(maps))
 
     def _generate_video(
         self, maps: Maps, shots: list[range], seed: int, first_frames: np.ndarray | None

@@ -107,7 +107,7 @@ class SegmentExtractor:
         return find_maps(out, p, self.labeller, self.device, stages=continued, carried=state.carried)
 
     def _detect_people(self, clip: SegmentClip) -> pose_tracking.Detections:
-        context = StageContext(clip.folder, device=self.device, bar="this segment")
+        context = StageContext(clip.folder, device=self.device, bar="detecting people")
         found = pose_tracking.detect(clip.folder, self.preprocessing.section("pose"), context)
         return replace(found, by_frame=[found.by_frame[t] for t in clip.own])
 
@@ -123,7 +123,7 @@ class SegmentExtractor:
         start, total = len(results) * segments.SEGMENT_FRAMES, self.video.num_frames
         if total and start >= total:
             return results
-        with Bar(title, total, start) as bar, transient_bars():
+        with Bar(title, total, start, unit="frame") as bar, transient_bars():
             for clip in self._write_clips(start):
                 results.append(detect(clip))
                 self.work.save(f"keypoints-{len(results) - 1}", results[-1])

@@ -25,7 +25,7 @@ from pipeline.preprocessing.clips.changes import LONGEST
 from pipeline.preprocessing.clips.fit import covering_size, fit_picture, notice_crop
 from pipeline.preprocessing.conditions.maps import MapKind, Maps
 from pipeline.preprocessing.conditions.preprocessing import CHANGED, Preprocessing
-from pipeline.runtime.progress import notice, track
+from pipeline.runtime.progress import notice, track_frames
 from pipeline.vision.boxes import Box
 
 T = TypeVar("T")
@@ -96,7 +96,7 @@ class ScaledVideo:
         return ((rgb, t in cuts) for t, rgb in enumerate(self._scaled(start), start))
 
     def _scan(self, what: str) -> Iterator[Picture]:
-        return checked_frames(track(self._frames, f"finding {what}", self.num_frames))
+        return checked_frames(track_frames(self._frames, f"finding {what}", self.num_frames))
 
     def _find_bars(self) -> Box | None:
         trim = trimming.find(self._scan("bars"))
@@ -150,7 +150,7 @@ def rereadable(frames: Iterable[Picture], folder: Path) -> Iterable[Picture]:
     """Returns frames that can be read several times. Those of an iterator are kept in a file in `folder`."""
     if not isinstance(frames, Iterator):
         return frames
-    arrays.write(folder / "given.zip", {}, rgb=checked_frames(track(frames, "storing the frames", None)))
+    arrays.write(folder / "given.zip", {}, rgb=checked_frames(track_frames(frames, "storing the frames", None)))
     return arrays.reading(folder / "given.zip")["rgb"]
 
 

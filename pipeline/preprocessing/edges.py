@@ -17,7 +17,7 @@ from pipeline.preprocessing import backends, eyes, face_sketch
 from pipeline.preprocessing.backends.edges import Draw, LandmarkDetector
 from pipeline.preprocessing.clips import scene_cuts
 from pipeline.runtime.prefetch import background_writer, read_ahead
-from pipeline.runtime.progress import RereadableProgress, track
+from pipeline.runtime.progress import RereadableProgress, track_frames
 from pipeline.vision.frame_gaps import fill_gaps, has_all_points, refuse_gaps
 
 
@@ -42,7 +42,7 @@ def run_clip(clips: Path, p: params.Edges, context: StageContext) -> None:
         arrays.writing(context.out / "edges.zip", context.made_by) as writer,
         background_writer(writer.append) as append,
     ):
-        for rgb in track(read_ahead(frames["rgb"]), context.bar, len(frames["rgb"])):
+        for rgb in track_frames(read_ahead(frames["rgb"]), context.bar, len(frames["rgb"])):
             append("edge", backend(rgb))
 
 
@@ -63,7 +63,9 @@ def _write_faces(
         height, width = frames["rgb"].shape[1:3]
         return arrays.write(file, {**attributes, "width": width, "height": height}, landmarks=landmarks)
     with arrays.writing(file, attributes) as writer, background_writer(writer.append) as append:
-        for rgb, points in zip(track(read_ahead(frames["rgb"]), context.bar, len(landmarks)), landmarks, strict=True):
+        for rgb, points in zip(
+            track_frames(read_ahead(frames["rgb"]), context.bar, len(landmarks)), landmarks, strict=True
+        ):
             around = np.zeros(rgb.shape[:2], np.uint8) if p.face_only else face_sketch.edges(rgb)
             append("edge", face_sketch.draw_over(around, points))
             for array, values in eyes.as_arrays(points).items():

@@ -17,7 +17,7 @@ from pipeline.io import arrays
 from pipeline.preprocessing import backends
 from pipeline.preprocessing.clips.given_maps import GivenMap
 from pipeline.runtime.prefetch import read_ahead
-from pipeline.runtime.progress import track
+from pipeline.runtime.progress import track_frames
 
 NEAREST_SHARE = 0.01
 """A few wrong pixels near the camera would make all other inverse distances dark."""
@@ -29,7 +29,7 @@ def run_clip(clips: Path, p: params.ExtraMap, name: str, context: StageContext, 
     if callable(maps):
         frames = arrays.reading(clips / "frames.zip")
         batches = map(maps, read_ahead(frames.batches("rgb", p.batch_size)))
-        maps = track(chain.from_iterable(batches), context.bar, len(frames["rgb"]))
+        maps = track_frames(chain.from_iterable(batches), context.bar, len(frames["rgb"]))
     write(context.out, name, maps, context.made_by | {"is_distance": bool(given and given.holds_distances())})
 
 

@@ -13,7 +13,7 @@ from pipeline.preprocessing.backends import _source_maps
 from pipeline.preprocessing.backends.instances import Find
 from pipeline.preprocessing.instance_tracking import InstanceTracker
 from pipeline.runtime.prefetch import background_writer, read_ahead
-from pipeline.runtime.progress import track
+from pipeline.runtime.progress import track_frames
 
 
 def run_clip(clips: Path, segmentation: Path, optical_flow: Path, p: params.Instances, context: StageContext) -> None:
@@ -44,7 +44,7 @@ def run_clip(clips: Path, segmentation: Path, optical_flow: Path, p: params.Inst
         arrays.writing(context.out / "instances.zip", attributes) as writer,
         background_writer(writer.append) as append,
     ):
-        for rgb, label, flow_to_previous in track(
+        for rgb, label, flow_to_previous in track_frames(
             read_ahead(zip(*batches, strict=True)), context.bar, len(frames["rgb"]), p.batch_size
         ):
             for objects, motion in zip(find(rgb, label), flow_to_previous, strict=True):

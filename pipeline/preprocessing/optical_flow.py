@@ -21,7 +21,7 @@ from pipeline.io.images.pixels import resized
 from pipeline.preprocessing import backends
 from pipeline.preprocessing.backends.optical_flow import KnownMotion, Measure, Motion
 from pipeline.runtime.prefetch import background_writer, read_ahead
-from pipeline.runtime.progress import track
+from pipeline.runtime.progress import track_frames
 from pipeline.vision.warping import bands, pixel_grid, sample_at
 
 ROUNDING = 1 / 16
@@ -47,10 +47,10 @@ def run_clip(clips: Path, p: params.OpticalFlow, context: StageContext) -> None:
     elif p.store_scaled and p.scale < 1 and clip.attributes.get("split") == "train":
         small = _scaled_size(size, p.scale)
         frames = (resized(rgb.take_for_size([t], small)[0], small) for t in range(len(rgb)))
-        motions = _in_pixels_of(size, measure_all(backend, track(read_ahead(frames), context.bar, len(rgb))))
+        motions = _in_pixels_of(size, measure_all(backend, track_frames(read_ahead(frames), context.bar, len(rgb))))
         attributes["upscale_to"] = size
     else:
-        motions = measure_all(scaled_measure(backend, p.scale), track(read_ahead(rgb), context.bar, len(rgb)))
+        motions = measure_all(scaled_measure(backend, p.scale), track_frames(read_ahead(rgb), context.bar, len(rgb)))
     with (
         arrays.writing(context.out / "optical_flow.zip", attributes) as writer,
         background_writer(writer.append) as append,

@@ -63,7 +63,7 @@ def detect(clips: Path, p: params.Pose, context: StageContext) -> Detections:
     frames = arrays.reading(clips / "frames.zip")
     height, width = frames["rgb"].shape[1:3]
     detections: list[list[DetectedPerson]] = []
-    for rgb in progress.track(
+    for rgb in progress.track_frames(
         read_ahead(frames.batches("rgb", p.batch_size)), context.bar, len(frames["rgb"]), p.batch_size
     ):
         for people in poses.find(rgb):

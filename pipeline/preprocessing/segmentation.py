@@ -16,7 +16,7 @@ from pipeline.preprocessing.backends import _source_maps
 from pipeline.preprocessing.backends.segmentation import Labels
 from pipeline.preprocessing.clips.scene_cuts import shots_of_clip
 from pipeline.runtime.prefetch import background_writer, read_ahead
-from pipeline.runtime.progress import track
+from pipeline.runtime.progress import track_frames
 from pipeline.vision.label_scaling import limit_frame, upscale_labels
 from pipeline.vision.label_votes import Label, steady_labels
 
@@ -37,7 +37,7 @@ def run_clip(clips: Path, segmentation_model: Path, p: params.Segmentation, cont
     predicted_file = context.out / ("predicted.zip" if keeps_given else "segmentation.zip")
     with arrays.writing(predicted_file, attributes) as writer, background_writer(writer.append) as append:
         shots = (_label_shot(labels, frames["rgb"], shot, p) for shot in shots_of_clip(frames))
-        for label in track(chain.from_iterable(shots), context.bar, len(frames["rgb"])):
+        for label in track_frames(chain.from_iterable(shots), context.bar, len(frames["rgb"])):
             append("label", label)
     if keeps_given:
         true, predicted = arrays.ArrayFile(given), arrays.ArrayFile(predicted_file)

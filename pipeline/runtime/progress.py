@@ -236,24 +236,28 @@ def open_bars() -> list[str]:
 tqdm.set_lock(RLock())  # its own lock is a semaphore, and Python warns about each one that a terminated worker leaves
 
 
-def track(items: Iterable[T], name: str, total: int | None, step: int = 1) -> Iterator[T]:
+def track(items: Iterable[T], name: str, total: int | None, step: int = 1, *, unit: str = "it") -> Iterator[T]:
     """Yields the items and shows how many are done, unless `name` is empty.
 
     Each counts as `step`, such as the frames of a batch.
     """
-    with Bar(name, total if name else 0) as bar:
+    with Bar(name, total if name else 0, unit=unit) as bar:
         for item in items:
             yield item
             bar.update(step if total is None else min(step, total - bar.n))
 
 
+def track_frames(items: Iterable[T], name: str, total: int | None, step: int = 1) -> Iterator[T]:
+    return track(items, name, total, step, unit="frame")
+
+
 @dataclass(frozen=True)
 class RereadableProgress(Generic[T]):
-    """Like `track`, for items that are read several times."""
+    """Like `track_frames`, for frames that are read several times."""
 
     items: Iterable[T]
     name: str
     total: int
 
     def __iter__(self) -> Iterator[T]:
-        return track(self.items, self.name, self.total)
+        return track_frames(self.items, self.name, self.total)

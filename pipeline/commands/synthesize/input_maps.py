@@ -41,7 +41,7 @@ from pipeline.preprocessing.clips.given_maps.reading import MapFiles
 from pipeline.preprocessing.clips.sources import image_files
 from pipeline.preprocessing.conditions.extra import ExtraMapCondition
 from pipeline.preprocessing.conditions.maps import Maps
-from pipeline.runtime.progress import notice, track
+from pipeline.runtime.progress import notice, track_frames
 
 FAR_SIZE = 1.5
 """Maps that are this many times as large or as small as those of the training get a warning."""
@@ -105,7 +105,7 @@ def store_whole(
     maps = open_map_files(model, request, folder).store_next(folder)
     if not isinstance(model, PhotographModel):  # it draws the keypoints again, at the size of the photograph
         _warn_of_unusual_maps(model, maps)
-    pictures = track(map(maps.picture, range(len(maps))), "finding cuts", len(maps))
+    pictures = track_frames(map(maps.picture, range(len(maps))), "finding cuts", len(maps))
     return maps, np.flatnonzero([*transitions.mark_hard_cuts(pictures, scene_cuts.USUAL_THRESHOLD)]).tolist()
 
 
@@ -126,7 +126,7 @@ def _stream_map_files(model: MapModel, request: Request, work: WorkFolder) -> Ma
 
     def read_from(seed: int, start: int) -> Iterator[FrameMaps]:
         maps = convert(seed)
-        for _ in track(range(start), "reading the finished maps", start):
+        for _ in track_frames(range(start), "reading the finished maps", start):
             next(maps)
         return maps
 

@@ -95,7 +95,7 @@ def write(
     elif images:
         shutil.rmtree(images, ignore_errors=True)
     num_saved = state.num_frames
-    with Bar("generating", num_frames, state.num_frames, unit=" frames") as bar, transient_bars():
+    with Bar("generating", num_frames, state.num_frames, unit="frame") as bar, transient_bars():
         try:
             for frames in generate(state):
                 if images:

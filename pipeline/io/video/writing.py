@@ -132,7 +132,7 @@ class SegmentWriter:
             first = stack.enter_context(av.open(str(segments[0]))).streams.video[0]
             options: dict[str, Any] = {"format": self._format, "seconds": seconds, "sound": tracks, "copied": first}
             append = stack.enter_context(encoding(unfinished, self._rate, self._crf, generated=True, **options))
-            for segment in track(segments, "joining segments", len(segments)):
+            for segment in track(segments, "joining segments", len(segments), unit="segment"):
                 with as_input_error(f"{segment} is damaged: remove its folder"), av.open(str(segment)) as container:
                     for packet in container.demux():
                         if packet.size:

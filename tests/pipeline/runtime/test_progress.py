@@ -110,3 +110,8 @@ def test_a_bar_logs_a_line_twice_a_minute_without_printing_it(monkeypatch, capsy
             bar.advance("loss 2")
     assert [line.partition(",")[0] for line in logged] == ["train: 3/10", "train: 6/10"]
     assert logged[0].endswith(" left, loss 2") and "3/10" not in capsys.readouterr().err
+
+
+def test_frames_are_counted_in_frames():
+    for _ in progress.track_frames(range(1), "finding edges", 1):
+        assert "finding edges: 0/1, ?frame/s, ? left" in progress.open_bars()
