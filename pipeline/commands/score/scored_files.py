@@ -9,8 +9,8 @@ from fractions import Fraction
 from functools import cache, partial
 from itertools import product, takewhile
 from pathlib import Path
+from typing import Any
 
-import av
 import numpy as np
 
 from pipeline.commands.score.image_series import split_series
@@ -147,7 +147,7 @@ def _video_files(path: Path, files: list[str]) -> dict[str, list[Path]]:
     return {name: [file] for name, file in videos.items()}
 
 
-def _is_lossless_h264(first: av.VideoFrame) -> bool:
+def _is_lossless_h264(first: Any) -> bool:
     """x264 stores its settings in the first frame. Only a constant quantizer of 0 is lossless."""
     return any(re.search(rb"x264 - core .* qp=0\b", bytes(data)) for data in first.side_data)
 
