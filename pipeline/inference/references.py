@@ -11,7 +11,7 @@ import numpy as np
 from pipeline.errors import InputError
 from pipeline.io import folders, images
 from pipeline.io.file_order import likeliest_numbers
-from pipeline.io.images.files import filter_images
+from pipeline.io.images.files import filter_images, notice_other_photos
 from pipeline.io.images.pixels import Picture
 from pipeline.params.clips import has_similar_shape
 from pipeline.preprocessing.clips.fit import fit_picture
@@ -104,7 +104,9 @@ def by_frame(given: GivenReference, numbers: Sequence[int] | None = None) -> Ref
 
 def _in_folder(folder: Path, numbers: Sequence[int] | None) -> dict[int, np.ndarray | Path]:
     references: dict[int, np.ndarray | Path] = {}
-    for name in filter_images(folders.list_files(folder)):
+    names = folders.list_files(folder)
+    notice_other_photos(folder, names)
+    for name in filter_images(names):
         number = next(iter(likeliest_numbers(name)), None)
         if number is None:
             raise InputError(f"{folder / name}: a reference needs the number of its frame, as in frame_0050.png")

@@ -23,7 +23,7 @@ from pipeline import params, paths
 from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.io import arrays, folders, manifest
-from pipeline.io.images.files import filter_images
+from pipeline.io.images.files import filter_images, notice_other_photos
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.io.recording import Recording, open_recording, read_frame, recording_files
 from pipeline.io.video import Video
@@ -50,7 +50,9 @@ def find_sequences(source: params.Edit, files: list[str]) -> list[SourceSequence
     """Returns the footage as the only sequence, with the files of its keyframes, masks and truth."""
     in_order = partial(recording_files, natural_order=source.natural_order)
     footage_files = in_order([file for file in files if not file.startswith("/")])
-    keyframes = filter_images([file.removeprefix("/keys/") for file in files if file.startswith("/keys/")])
+    in_keys = [file.removeprefix("/keys/") for file in files if file.startswith("/keys/")]
+    notice_other_photos(Path(source.keys or ""), in_keys)
+    keyframes = filter_images(in_keys)
     truth = in_order([file.removeprefix("/truth/") for file in files if file.startswith("/truth/")])
     parameters = copy_settings(source, {"truth_keys", "frames_per_second", "scene_threshold"})
     parameters |= copy_settings(

@@ -23,7 +23,7 @@ from pipeline.errors import InputError
 from pipeline.io.file_order import sort_by_number
 from pipeline.io.folders import is_hidden
 from pipeline.io.images import read_layer
-from pipeline.io.images.files import IMAGES, filter_images
+from pipeline.io.images.files import IMAGES, filter_images, notice_other_photos
 from pipeline.io.images.pixels import Picture
 from pipeline.preprocessing.clips.sources import pairing
 from pipeline.preprocessing.conditions.edges import EdgeCondition
@@ -92,7 +92,9 @@ def unpack_saved(files: Files, trained_on: MapKind, out: Path) -> Files:
 
 def sorted_files(folder: Path, endings: tuple[str, ...]) -> list[Path]:
     """Returns the files with these endings, sorted by the numbers in their names."""
-    files = [path.name for path in folder.glob("*") if path.suffix.lower() in endings and not is_hidden(path.name)]
+    names = [path.name for path in folder.glob("*") if not is_hidden(path.name)]
+    notice_other_photos(folder, names)
+    files = [name for name in names if Path(name).suffix.lower() in endings]
     if not files:
         raise InputError(f"{folder}: found no files that end in {', '.join(endings)}")
     return [folder / name for name in sort_by_number(files)]

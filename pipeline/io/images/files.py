@@ -50,8 +50,22 @@ def group_by_folder(
         others = [file for file in others if suffixes[file] != ".exr"]
     notice_left_out(Path(below), others, "convert these images to PNG")
     if missing := photos.keys() - copied:
-        raise InputError(f"{photos[min(missing)]}: this format cannot be read: convert the photos to JPEG or PNG")
+        photo = photos[min(missing)]
+        raise InputError(f"{photo}: {conversion_advice(suffixes[photo])}")
     return folders
+
+
+def conversion_advice(ending: str) -> str:
+    """Takes one of OTHER_PHOTOS."""
+    return f"{ending[1:].upper()} photos cannot be read: convert them to JPEG or PNG, as in `magick IN{ending} OUT.png`"
+
+
+def notice_other_photos(folder: Path, names: list[str]) -> None:
+    """Names the photos that cannot be read, unless there is an image of the same name."""
+    copied = {Path(name).stem for name in filter_images(names)}
+    for ending in OTHER_PHOTOS:
+        photos = [name for name in names if name.lower().endswith(ending) and Path(name).stem not in copied]
+        notice_left_out(folder, photos, conversion_advice(ending))
 
 
 def subfolder(path: str, below: str, stars: int | None = None) -> str | None:

@@ -9,6 +9,7 @@ from PIL import ExifTags, Image, ImageFile, UnidentifiedImageError
 from pipeline.errors import BadFootage, InputError, as_input_error
 from pipeline.io.images.colour_profiles import is_other_than_srgb
 from pipeline.io.images.deep import has_float_colours
+from pipeline.io.images.files import OTHER_PHOTOS, conversion_advice
 from pipeline.runtime.progress import heartbeat
 
 MOST_PIXELS = 2**28
@@ -16,6 +17,8 @@ MOST_PIXELS = 2**28
 
 LOSSY = frozenset({"JPEG", "MPO", "JPEG2000", "WEBP"})
 """Formats and compressions that change the values of pixels a little."""
+
+HEIC_SIGNATURE = b"ftypheic"
 
 SUBFILE_TYPE = 254
 """The number of the TIFF tag that says what kind of image a page is."""
@@ -43,6 +46,9 @@ def _identify(path: Path) -> ImageFile.ImageFile:
     try:
         return Image.open(path)
     except UnidentifiedImageError:
+        is_heic = path.read_bytes()[4:12] == HEIC_SIGNATURE  # some are named .jpg
+        if (ending := ".heic" if is_heic else path.suffix.lower()) in OTHER_PHOTOS:
+            raise BadFootage(f"{path}: {conversion_advice(ending)}") from None
         if has_float_colours(path):
             raise InputError(
                 f"{path}: has floating-point colours, whose brightness is not defined: save it with 8 or 16 bits"

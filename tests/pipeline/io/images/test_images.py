@@ -8,6 +8,7 @@ import pytest
 from PIL import Image, ImageCms
 
 from pipeline.errors import InputError
+from pipeline.inference.references import by_frame
 from pipeline.io.images import read_exact, read_frames, read_size
 from pipeline.older_releases.conversions import image_conversion
 
@@ -196,3 +197,18 @@ def test_huge_image_is_refused_by_its_header(tmp_path, monkeypatch):
     monkeypatch.setattr("pipeline.io.images.headers.MOST_PIXELS", 1499)
     with pytest.raises(InputError, match=r"a\.png: has 50x30 pixels, more than 1,499: scale it down"):
         read_size(tmp_path / "a.png")
+
+
+@pytest.mark.parametrize("name", ["phone.HEIC", "renamed.jpg"])
+def test_a_heic_photo_is_named_with_a_way_to_convert_it(tmp_path, name):
+    (tmp_path / name).write_bytes(b"\0\0\0\x18ftypheic\0\0\0\0mif1heic")
+    with pytest.raises(InputError, match=f"{name}: HEIC photos cannot be read: .* `magick IN.heic OUT.png`"):
+        read_size(tmp_path / name)
+
+
+def test_a_heic_photo_among_references_is_named_unless_it_has_a_copy(tmp_path, capsys):
+    Image.new("RGB", (2, 2)).save(tmp_path / "0.png")
+    (tmp_path / "0.heic").touch()
+    (tmp_path / "5.heic").touch()
+    assert [*by_frame(tmp_path).images] == [0]
+    assert "left out 5.heic: HEIC photos cannot be read" in capsys.readouterr().err

@@ -213,7 +213,5 @@ def test_photos_in_other_formats_are_refused_if_there_is_no_copy(tmp_path):
     write(tmp_path, {"images/0.png": grey(0), "images/0.HEIC": "", "labels/0.png": ids(0)})
     assert sequences_by_name(source(), tmp_path)["images"].files == ("images/0.png",)
     write(tmp_path, {"images/1.HEIC": ""})
-    with pytest.raises(
-        InputError, match=r"images/1\.HEIC: this format cannot be read: convert the photos to JPEG or PNG"
-    ):
+    with pytest.raises(InputError, match=r"images/1\.HEIC: HEIC photos cannot be read: convert them to JPEG or PNG"):
         sequences_by_name(source(), tmp_path)
