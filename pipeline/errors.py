@@ -29,6 +29,10 @@ class NoUsableClips(InputError):
     """All clips of a dataset, or of one of its splits, are left out."""
 
 
+class NobodyFound(InputError):
+    """No frame of a video shows the face or person that a model needs. Resuming the run cannot help."""
+
+
 class Interrupted(InputError):
     """A stage was cancelled."""
 

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import numpy as np
 
-from pipeline.errors import InputError
+from pipeline.errors import InputError, NobodyFound
 from pipeline.inference.generate import FrameMaps
 from pipeline.inference.map_model import MapModel
 from pipeline.inference.model import GivenMaps, StoredClip
@@ -56,7 +56,10 @@ class PhotographModel(MapModel):
         video = ScaledVideo(frames, self.kind, preprocessing, work.path, face=face, remember=work.remember)
         extractor = SegmentExtractor(video, preprocessing, Path(), self.device, work)
         work.remember("tracked", lambda: len(extractor.extract_keypoints()))
-        return self.driven_by(Maps.in_folder(extractor.keypoints), video.cuts or (), name)
+        try:
+            return self.driven_by(Maps.in_folder(extractor.keypoints), video.cuts or (), name)
+        except NobodyFound as error:
+            raise NobodyFound(f"{error}; the video must show a filmed person, not a rendered skeleton") from None
 
     def driven_by(self, driver: Maps, cuts: Sequence[int], name: str) -> MapStream:
         """Returns the maps and the guidance of the photograph's person, who moves as in the stored maps `name`."""
@@ -65,7 +68,7 @@ class PhotographModel(MapModel):
         report_missing(driver, name)
         shots = [tracks.read_track(driver, shot) for shot in shot_ranges(cuts, len(driver))]
         if not any(tracks.is_usable(shot[0]) for shot in shots):
-            raise InputError(f"{name}: no frame shows both shoulders of the person: use a wider shot")
+            raise NobodyFound(f"{name}: no frame shows both shoulders of the person: use a wider shot")
         track = np.concatenate([retargeted(shot, photograph.points, width) for shot in shots])
         notice(f"the movements of {name} are fitted to the person in the photograph")
         frames = zip(track, np.concatenate(shots), strict=True)

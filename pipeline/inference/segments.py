@@ -14,7 +14,7 @@ from typing import Any, TypeVar
 import numpy as np
 import torch
 
-from pipeline.errors import InputError
+from pipeline.errors import NobodyFound
 from pipeline.inference.generate import FrameMaps, ShotState, require_suitable, with_appearances
 from pipeline.inference.generator import TrainedGenerator
 from pipeline.inference.shot_guide import ActiveReference, MappedFrame, ShotGuide
@@ -55,7 +55,7 @@ class InferenceState:
         missing = [start + t for t in maps.missing()]
         self.num_missing += len(missing)
         if self.num_missing == total:
-            raise InputError(f"{name}: a face or person is missing in every frame")
+            raise NobodyFound(f"{name}: a face or person is missing in every frame")
         if missing:
             result = "the maps are empty" if self.num_missing == start + len(maps) else "the last one is held"
             notice(f"{name}: no face or person was found in frames {format_frames(missing, most=10)}, so {result}")

@@ -15,7 +15,7 @@ from tempfile import TemporaryDirectory
 from typing import IO
 
 from pipeline.commands.synthesize.request import Request, Result
-from pipeline.errors import BadFootage, InputError
+from pipeline.errors import BadFootage, InputError, NobodyFound
 from pipeline.inference import segments
 from pipeline.inference.segments import InferenceState, WorkFolder
 from pipeline.io import arrays, folders, outputs
@@ -53,7 +53,7 @@ def open_work(request: Request) -> Iterator[WorkFolder]:
                 shutil.rmtree(leftover)
             yield work
         except BaseException as error:
-            if not _has_progress(work):
+            if isinstance(error, NobodyFound) or not _has_progress(work):
                 _clear(work)
             elif isinstance(error, BadFootage):
                 notice(f"{request.out} is unfinished: its work is kept in {work.path.name}/")
