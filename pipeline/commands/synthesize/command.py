@@ -122,8 +122,9 @@ def _synthesize(model: Model, request: Request, on_finish: Callable[[], None] = 
             stream = input_maps.open_stream(model, request, video, work)
             first_frames = partial(input_maps.first_frames, model, request)
             generate = partial(model.generate_segments, stream, first_frames=first_frames)
+            is_srgb = isinstance(model, PhotographModel)
             for result in request.results():
-                writer = SegmentWriter(result.video, original, rate, request.crf)
+                writer = SegmentWriter(result.video, original, rate, request.crf, is_srgb=is_srgb)
                 resuming.write(
                     result, generate, request=request, writer=writer, work=work, num_frames=stream.num_frames
                 )

@@ -106,12 +106,17 @@ def writing_video(
 class SegmentWriter:
     """Encodes the segments of a generated video to files of their own, and joins these without encoding them again."""
 
-    def __init__(self, path: Path, original: Recording | None, frames_per_second: float | None, crf: int) -> None:
-        """Chooses the frame rate and format of the final video `path`. See `write_video` for the other arguments."""
+    def __init__(
+        self, path: Path, original: Recording | None, frames_per_second: float | None, crf: int, *, is_srgb: bool
+    ) -> None:
+        """Chooses the frame rate and format of the final video `path`. See `write_video` for the other arguments.
+
+        `is_srgb`: the frames have the colours of an image, so they get BT.709 and not the tags of the original.
+        """
         self._path, self.original, self._crf = path, original, crf
         self._rate = _output_rate(path, frames_per_second, original)
         self._has_new_rate = frames_per_second is not None
-        self._format = _plain_format(path, original)
+        self._format = _plain_format(path, None if is_srgb else original)
 
     def write(self, segment: Path, frames: Iterable[np.ndarray]) -> None:
         with (
