@@ -91,7 +91,7 @@ class Recorder:
     ) -> AbstractContextManager[None]:
         """Locks these files, and all inputs of the stage. `dvc repro` itself locks only those in `deps`."""
         inputs = []
-        if target.stage != SCAN:  # a scan writes the table, so none can run meanwhile
+        if target.stage != SCAN:  # locking NAME.files.csv keeps a scan from running during the stage
             folders = (earlier.folder for earlier in target.reads(load(paths.PARAMS)))
             inputs = [paths.files_table(target.dataset), *map(paths.manifest, folders)]
         read = sorted({*read, *map(os.path.abspath, inputs)})

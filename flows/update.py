@@ -46,7 +46,10 @@ def run() -> int:
             state = "would run again" if step.is_outdated else "is not checked"
             print(f"{step.target} {state}: {step.problem or table.why(step)}")
     if absent := _absent_older_outputs(all_params):
-        print(f"not here, so `dvc repro` would compute them: {format_names(absent)}; run `dvc pull`, and update again")
+        print(
+            f"the outputs of {format_names(absent)} are missing, so `dvc repro` would compute them: "
+            "run `dvc pull`, and then `vid2vid update` again"
+        )
     recorder = Recorder()
     for dataset in dict.fromkeys(target.dataset for target in kept):
         file_hashes.write(dataset, all_params.entry(dataset))

@@ -121,6 +121,8 @@ def test_a_new_dataset_gets_an_artifact_and_the_entries_of_the_user_stay(project
 
 def test_the_main_scores_of_cityscapes_fit_a_terminal(project):
     create.create_if_missing()
+    paths.main_scores("cityscapes").parent.mkdir()
+    paths.main_scores("cityscapes").write_text("<<<<<<< HEAD\n")  # a merge conflict
     model = dict.fromkeys((metric.key for metric in METRICS), 12.34567)
     for stage, scores in {"evaluate": {"vid2vid": model}, "segmentation_scores": {"miou": 0.81235, "iou": {}}}.items():
         for dataset, content in {"cityscapes": scores, "unscored": {}}.items():

@@ -29,7 +29,7 @@ DATASET_LISTS = (paths.files_table, paths.file_hashes, paths.clip_list)
 OWN_FILES = (
     *LOCK_FILES,
     paths.TABLES_DVC_YAML,
-    paths.stage("*", "train") / "remarks.txt",  # before 0.17, only git shared it
+    paths.stage("*", "train") / "remarks.txt",  # projects from before 0.17 have it in git
     paths.main_scores("*"),
     *(table("*") for table in DATASET_LISTS),
     *(folder / ".gitignore" for folder in (paths.DATA / "*", paths.stage("*", "*"), paths.REPORTS)),

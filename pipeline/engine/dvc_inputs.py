@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import cache
 from io import StringIO
+from pathlib import Path
 from typing import Any
 
 from ruamel.yaml import YAML
@@ -43,8 +44,10 @@ def recorded_manifests(dataset: str, known: dict[str, str]) -> dict[str, str]:
     """Returns the md5 of each stage's manifest. dvc.lock counts first, because git may have changed only that file."""
     hashes = {SCAN: _md5(dataset, SCAN) or known.get(SCAN, "")}
     for name, stage in STAGES.items():
-        locked = dvc_lock.read_entry(stage.dvc_file.with_suffix(".lock"), name, dataset).get("params", {})
-        recorded = locked.get(paths.file_hashes(dataset).as_posix(), {}).get(f"{MANIFESTS}.{name}")
+        locked = dvc_lock.read_entry(stage.dvc_file.with_suffix(".lock"), name, dataset)
+        tracked = locked.get("params", {}).get(paths.file_hashes(dataset).as_posix(), {})
+        of_outputs = {Path(output["path"]): output.get("md5") for output in locked.get("outs", [])}
+        recorded = of_outputs.get(dvc_lock.listing(dataset, name)) or tracked.get(f"{MANIFESTS}.{name}")
         hashes[name] = recorded or _md5(dataset, name) or known.get(name, "")
     return hashes
 

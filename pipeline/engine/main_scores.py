@@ -1,6 +1,7 @@
 """Writes metrics/NAME.json, the few scores of a dataset that `dvc metrics show` lists."""
 
 import json
+from contextlib import suppress
 
 from pipeline import paths
 from pipeline.io import dvc_lock, outputs
@@ -18,7 +19,9 @@ def update(dataset: str, stage: str) -> None:
     if not (stage in SCORES and project_has_main_scores()):
         return
     file, scores = paths.main_scores(dataset), json.loads((paths.stage(dataset, stage) / "metrics.json").read_bytes())
-    before = json.loads(file.read_bytes()) if file.is_file() else {}
+    before = {}
+    with suppress(FileNotFoundError, ValueError):  # it may have a merge conflict
+        before = json.loads(file.read_bytes())
     known = before | {key: scores.get("vid2vid", scores).get(key) for key in SCORES[stage]}
     main = {key: known[key] for keys in SCORES.values() for key in keys if known.get(key) is not None}
     if not main:  # DVC would show an empty row
