@@ -1,12 +1,13 @@
 """Lets DVC notice a change of any input of a stage, although `dvc dag` has an arrow only for some.
 
-An input that another input has also read is not in `deps`. Instead, the stage tracks the md5 of its manifest as a
+`deps` lists only the direct inputs. For an indirect one, the stage tracks the md5 of its manifest as a
 parameter in data/NAME.hashes.yaml. A stage also tracks its own manifest there. Otherwise, DVC's run cache could
 restore an output without running the command that updates the md5.
 """
 
 from collections.abc import Iterator
 from contextlib import contextmanager
+from copy import deepcopy
 from functools import cache
 from io import StringIO
 from pathlib import Path
@@ -41,7 +42,7 @@ def _implied_by(stage: str) -> frozenset[str]:
 
 
 def recorded_manifests(dataset: str, known: dict[str, str]) -> dict[str, str]:
-    """Returns the md5 of each stage's manifest. dvc.lock counts first, because git may have changed only that file."""
+    """Returns the md5 of each stage's manifest. It prefers dvc.lock, which git may have restored on its own."""
     hashes = {SCAN: _md5(dataset, SCAN) or known.get(SCAN, "")}
     for name, stage in STAGES.items():
         locked = dvc_lock.read_entry(stage.dvc_file.with_suffix(".lock"), name, dataset)
@@ -66,7 +67,8 @@ def editing_hashes(dataset: str) -> Iterator[dict[str, Any]]:
     """Yields the content of data/NAME.hashes.yaml, and writes it if the block has changed it."""
     file = paths.file_hashes(dataset)
     with Store(paths.store()).locked(str(file)):  # several stages may finish at once
-        hashes, before = ((yaml_file.read(file) or {}) if file.is_file() else {} for _ in range(2))
+        before = (yaml_file.read(file) or {}) if file.is_file() else {}
+        hashes = deepcopy(before)
         yield hashes
         if hashes != before:
             yaml, text = YAML(typ="safe"), StringIO()

@@ -15,7 +15,7 @@ SCORES = {
 
 
 def update(dataset: str, stage: str) -> None:
-    """Takes the scores of a stage that has just finished. Those of the other stay, because it may not be pulled."""
+    """Writes the scores of a finished stage. Keeps those of the other stage, whose output may not be pulled."""
     if not (stage in SCORES and project_has_main_scores()):
         return
     file, scores = paths.main_scores(dataset), json.loads((paths.stage(dataset, stage) / "metrics.json").read_bytes())
@@ -32,7 +32,7 @@ def update(dataset: str, stage: str) -> None:
 
 
 def restore(dataset: str) -> None:
-    """Takes the scores of the outputs that are those in dvc.lock. Git may have changed only that file."""
+    """Rewrites the scores from the outputs that match dvc.lock, in case git has restored only that file."""
     for stage in SCORES if project_has_main_scores() else ():
         file = paths.stage(dataset, stage) / "metrics.json"
         locked = dvc_lock.read_entry(paths.DVC_LOCK, stage, dataset).get("outs", [])

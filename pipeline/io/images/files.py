@@ -56,7 +56,7 @@ def group_by_folder(
 
 
 def conversion_advice(ending: str) -> str:
-    """Takes one of OTHER_PHOTOS."""
+    """Returns how to convert a photo with this ending, which is one of OTHER_PHOTOS."""
     return f"{ending[1:].upper()} photos cannot be read: convert them to JPEG or PNG, as in `magick IN{ending} OUT.png`"
 
 
