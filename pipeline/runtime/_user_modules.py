@@ -102,7 +102,8 @@ class UserModules(Loader):
     def find_spec(self, name: str, path: Any, target: ModuleType | None = None) -> ModuleSpec | None:
         if name != NAME:
             return None
-        spec = PathFinder.find_spec(NAME, [*filter(_has_models, [*self._added_folders(), *sys.path])][:1])
+        folders = [*self._added_folders(), *filter(_is_of_user, sys.path)]  # ONNX Runtime adds one with `models`
+        spec = PathFinder.find_spec(NAME, [*filter(_has_models, folders)][:1])
         if spec and spec.submodule_search_locations:  # without an __init__.py, Python would search sys.path again
             spec.submodule_search_locations = list(spec.submodule_search_locations)
         return spec or ModuleSpec(NAME, self)

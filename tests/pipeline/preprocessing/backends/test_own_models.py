@@ -1,5 +1,6 @@
 """A backend whose code has a package `models`, as vid2vid has."""
 
+import importlib.util
 import sys
 from pathlib import Path
 
@@ -58,3 +59,12 @@ def test_each_backend_gets_its_own_package_and_vid2vid_keeps_its(load, marker, e
 def test_without_one_it_gets_that_of_vid2vid(load):
     code = "import models.generator\nbuild = lambda: lambda rgb: rgb[..., :1] + int(models.generator.FLOW_PIXELS)"
     assert load({"mine.py": code, "models/weights.pth": ""})() == 20
+
+
+def test_it_does_not_get_that_of_a_library_that_has_added_its_folder_to_the_path(load):
+    """ONNX Runtime does so when it quantizes a model."""
+    library = Path(importlib.util.find_spec("onnxruntime").origin).with_name("transformers")
+    assert any((library / "models").rglob("*.py"))
+    sys.path.append(str(library))
+    code = "import models.generator\nbuild = lambda: lambda rgb: rgb[..., :1] + int(models.generator.FLOW_PIXELS)"
+    assert load({"mine.py": code})() == 20
