@@ -1,16 +1,7 @@
-"""Chooses the section `machine` of params.yaml from what this process may use.
+"""Chooses the section `machine` of params.yaml from what this process may use."""
 
-Slurm and Docker allow only a part of a machine.
-"""
-
-import os
-from collections.abc import Iterator
-from contextlib import suppress
 from math import ceil, sqrt
-from pathlib import Path
 from typing import Any
-
-import psutil  # type: ignore[import-untyped]
 
 from pipeline import params, paths
 from pipeline.errors import InputError, with_unit
@@ -20,6 +11,7 @@ from pipeline.project import edit_params
 from pipeline.runtime import gpu_checks, log, nvidia_driver
 from pipeline.runtime.machine_variables import is_overridden, setting_name
 from pipeline.runtime.progress import notice
+from pipeline.runtime.resources import cores, memory
 
 MOST_THREADS = 8
 """More threads of torch mostly wait for each other."""
@@ -28,30 +20,13 @@ BYTES_PER_WORKER = 3_500_000_000
 WORKERS_OF_CLONE = 2
 """`machine.workers` in the repository's params.yaml. Nobody has chosen it for this machine."""
 
-CGROUPS = Path("/sys/fs/cgroup")
-OWN_CGROUPS = Path("/proc/self/cgroup")
-
 
 def threads() -> int:
     return min(cores(), MOST_THREADS)
 
 
 def workers() -> int:
-    limits = [int(text) for text in _cgroup_limits("memory.max", "memory.limit_in_bytes") if text.isdigit()]
-    memory = min([psutil.virtual_memory().total, *limits])
-    return max(1, min(cores(), memory // BYTES_PER_WORKER))
-
-
-def cores() -> int:
-    """Returns the number of cores that this process may use."""
-    limits = [max(psutil.cpu_count(logical=False) or 2, 2)]  # a virtual machine may show its two cores as one
-    if hasattr(os, "sched_getaffinity"):  # macOS has none
-        limits.append(len(os.sched_getaffinity(0)))
-    cgroup_v1_limits = zip(_cgroup_limits("cpu.cfs_quota_us"), _cgroup_limits("cpu.cfs_period_us"), strict=False)
-    for quota, period in (*map(str.split, _cgroup_limits("cpu.max")), *cgroup_v1_limits):
-        if quota.isdigit():  # without a limit, it is max or -1
-            limits.append(int(quota) // int(period))
-    return max(1, min(limits))
+    return max(1, min(cores(), memory() // BYTES_PER_WORKER))
 
 
 def warn_of_too_many_threads(machine: params.Machine) -> None:
@@ -62,18 +37,6 @@ def warn_of_too_many_threads(machine: params.Machine) -> None:
             f"{with_unit(available, 'core')}, which makes training slow: lower it, or ask for more cores, "
             "with Slurm by --cpus-per-task"
         )
-
-
-def _cgroup_limits(*names: str) -> Iterator[str]:
-    """Yields the content of these files, in the control groups of this process and in their parents."""
-    if not OWN_CGROUPS.exists():
-        return
-    for line in OWN_CGROUPS.read_text().splitlines():
-        _, controller, path = line.split(":", 2)
-        group = Path(path.lstrip("/"))
-        for file in (CGROUPS / controller / folder / name for folder in (group, *group.parents) for name in names):
-            with suppress(OSError):
-                yield file.read_text().strip()
 
 
 def use_gpus(*, replace_single_gpu: bool = False, wanted: int | None = None) -> None:

@@ -11,6 +11,7 @@ from threading import Event, Thread
 from pipeline.errors import one_line
 from pipeline.runtime import log
 from pipeline.runtime.hashing import key_of
+from pipeline.runtime.resources import cores
 
 SAVE_SECONDS = 110
 """After SIGTERM, a training has this long to finish a step and save. The Slurm scripts and the server allow 120."""
@@ -38,7 +39,7 @@ def this_process() -> ProcessRank:
 
 def share_of_cores() -> int:
     """Returns this process's share of the cores, if several train together on this machine."""
-    return max(1, len(os.sched_getaffinity(0)) // this_process().local_world_size)
+    return max(1, cores() // this_process().local_world_size)
 
 
 @contextmanager

@@ -9,32 +9,34 @@ from pipeline.__main__ import main
 from pipeline.engine.checks import parallel_training
 from pipeline.params.file import load
 from pipeline.project import create, machine
+from pipeline.runtime import resources, torchrun
 from tests.conftest import PARAMS_TEXT, change_params
 
 
 @pytest.mark.parametrize(
-    ("allowed", "limits", "gpus", "expected"),
+    ("allowed", "limits", "gpus", "expected", "readers"),
     [
-        (1, {}, 0, (1, 1, 1)),
-        (128, {}, 0, (8, 64, 1)),
+        (1, {}, 0, (1, 1, 1), 1),
+        (128, {}, 0, (8, 64, 1), 32),
         (
             128,
             {"job/cpu.max": "400000 100000", "job/step/cpu.max": "max 100000", "job/memory.max": "max"},
             0,
             (4, 4, 1),
+            2,
         ),
-        (64, {"cpu,cpuacct/cpu.cfs_quota_us": "200000", "cpu,cpuacct/cpu.cfs_period_us": "100000"}, 0, (2, 2, 1)),
-        (64, {"cpu,cpuacct/cpu.cfs_quota_us": "-1", "cpu,cpuacct/cpu.cfs_period_us": "100000"}, 0, (8, 64, 1)),
-        (16, {"job/memory.max": "8000000000"}, 0, (8, 2, 1)),
-        (16, {"memory/job/memory.limit_in_bytes": "8000000000"}, 4, (8, 4, 4)),
+        (64, {"cpu,cpuacct/cpu.cfs_quota_us": "200000", "cpu,cpuacct/cpu.cfs_period_us": "100000"}, 0, (2, 2, 1), 1),
+        (64, {"cpu,cpuacct/cpu.cfs_quota_us": "-1", "cpu,cpuacct/cpu.cfs_period_us": "100000"}, 0, (8, 64, 1), 32),
+        (16, {"job/memory.max": "8000000000"}, 0, (8, 2, 1), 8),
+        (16, {"memory/job/memory.limit_in_bytes": "8000000000"}, 4, (8, 4, 4), 8),
     ],
 )
-def test_a_new_project_fits_its_part_of_a_large_machine(project, monkeypatch, allowed, limits, gpus, expected):
+def test_a_new_project_fits_its_part_of_a_large_machine(project, monkeypatch, allowed, limits, gpus, expected, readers):
     for name, text in {"own": "4:memory:/job\n3:cpu,cpuacct:/docker/a1\n0::/job/step", **limits}.items():
         (project / name).parent.mkdir(parents=True, exist_ok=True)
         (project / name).write_text(f"{text}\n")
-    monkeypatch.setattr(machine, "CGROUPS", project)
-    monkeypatch.setattr(machine, "OWN_CGROUPS", project / "own")
+    monkeypatch.setattr(resources, "CGROUPS", project)
+    monkeypatch.setattr(resources, "OWN_CGROUPS", project / "own")
     monkeypatch.setattr(machine, "count_gpus", lambda: gpus)
     monkeypatch.setattr(os, "sched_getaffinity", lambda _: range(allowed), raising=False)
     monkeypatch.setattr(psutil, "cpu_count", lambda logical: 64)
@@ -43,6 +45,9 @@ def test_a_new_project_fits_its_part_of_a_large_machine(project, monkeypatch, al
     machine.use_gpus()
     chosen = load(paths.PARAMS).machine
     assert (chosen.threads, chosen.workers, chosen.devices) == expected
+    for name in ("WORLD_SIZE", "LOCAL_WORLD_SIZE", "RANK"):
+        monkeypatch.setenv(name, "1" if name == "RANK" else "2")
+    assert torchrun.share_of_cores() == readers
 
 
 @pytest.mark.slow
