@@ -335,12 +335,12 @@ stages:
           persist: true
       - data/${key}/train/networks:
           persist: true
+      - data/${key}/train/previews:
+          persist: true
       plots:
       - data/${key}/train/losses.csv:
           x: step
           template: .dvc/plots/losses.json
-          persist: true
-      - data/${key}/train/previews:
           persist: true
   train_image_generator:
     foreach: ${datasets}
@@ -456,3 +456,6 @@ artifacts:
   smoke:
     path: data/smoke/train/networks
     type: model
+plots:
+- reports/sample-street/media/preview.last.png
+- reports/smoke/media/preview.last.png

@@ -30,7 +30,7 @@ def run() -> int:
         stage_files.write()
         if paths.TABLES_DVC_YAML.exists():
             stage_files.write(paths.TABLES_DVC_YAML)
-    stage_files.write_artifacts()
+    stage_files.declare_datasets()
     all_params = load(paths.PARAMS)
     for dataset, optional in product(all_params.datasets(), params.OPTIONAL_SECTIONS):
         has_later_stage = any(paths.stage(dataset, name).is_dir() for name in ("dataset", "quality_page"))

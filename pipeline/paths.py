@@ -29,6 +29,8 @@ DVC_LOCK = Path("dvc.lock")
 TABLES_DVC_YAML = Path("tables/dvc.yaml")
 DATA = Path("data")
 REPORTS = Path("reports")
+LAST_PREVIEW = "preview.last.png"
+"""In the folder `media` of a report. The name has no step, so that `dvc plots diff` can pair two trainings."""
 RUNS = Path("runs")
 SCENE = "scene.zip"
 """In the folder of a clip: the background of a cut-out person."""

@@ -106,9 +106,9 @@ def test_an_older_project_keeps_its_metrics(project):
         assert written["stages"]["evaluate"]["do"]["metrics"] == [f"data/{KEY}/evaluate/metrics.json"]
 
 
-def test_a_new_dataset_gets_an_artifact_and_the_entries_of_the_user_stay(project):
+def test_a_new_dataset_gets_an_artifact_and_a_preview_and_the_entries_of_the_user_stay(project):
     create.create_if_missing()
-    own = "artifacts:\n  other: {path: other.pt}\nplots:\n- own.csv"
+    own = "artifacts:\n  other: {path: other.pt}\nplots:\n- own.csv\n# mine\n- other.csv:\n    y: loss"
     paths.DVC_YAML.write_text(paths.DVC_YAML.read_text() + own)
     new_dataset.add(
         "mine",
@@ -116,7 +116,8 @@ def test_a_new_dataset_gets_an_artifact_and_the_entries_of_the_user_stay(project
     )
     written = yaml_file.read(paths.DVC_YAML)
     model = {"path": "data/mine/train/networks", "type": "model"}
-    assert (written["artifacts"], written["plots"]) == ({"mine": model, "other": {"path": "other.pt"}}, ["own.csv"])
+    assert written["artifacts"] == {"mine": model, "other": {"path": "other.pt"}}
+    assert written["plots"] == ["own.csv", {"other.csv": {"y": "loss"}}, "reports/mine/media/preview.last.png"]
 
 
 def test_the_main_scores_of_cityscapes_fit_a_terminal(project):

@@ -291,7 +291,7 @@ def _insert(name: str, entry: CommentedMap, *, is_copy: bool = False) -> None:
         return changed
 
     edit_params.edit(change)
-    stage_files.write_artifacts()
+    stage_files.declare_datasets()
 
 
 def _add_training_defaults(entry: CommentedMap, train: params.Train) -> None:

@@ -47,22 +47,28 @@ def write(file: Path = paths.DVC_YAML, *, in_checkout: bool = False) -> None:
     if file == paths.DVC_YAML:
         PLOT_TEMPLATE.parent.mkdir(parents=True, exist_ok=True)
         shutil.copyfile(Path(__file__).with_name("loss_plot.json"), PLOT_TEMPLATE)
-        write_artifacts()
+        declare_datasets()
 
 
-def write_artifacts() -> None:
-    """Adds the model of each dataset to `artifacts` in dvc.yaml, unless it is there. That section has no `foreach`."""
+def declare_datasets() -> None:
+    """Adds each dataset's model to `artifacts` in dvc.yaml, and its preview to `plots`. Neither has `foreach`."""
     if not (project_tracks_manifests() and paths.PARAMS.is_file()):
         return
-    declared = yaml_file.read(paths.DVC_YAML).get("artifacts") or {}
-    names = [name for name in load(paths.PARAMS).datasets() if name[-1].isalnum()]  # DVC rejects other names
-    models = {name: {"path": paths.networks(paths.stage(name, "train")).as_posix(), "type": "model"} for name in names}
-    if models.keys() - declared:
-        rest = re.sub(
-            r"(?m)^artifacts:.*\n(?:[ \t].*\n|\n)*", "", paths.DVC_YAML.read_text(encoding="utf-8").rstrip() + "\n"
-        )
+    content, names = yaml_file.read(paths.DVC_YAML), load(paths.PARAMS).datasets()
+    artifacts, plots = content.get("artifacts") or {}, content.get("plots") or []
+    new_models = {
+        name: {"path": paths.networks(paths.stage(name, "train")).as_posix(), "type": "model"}
+        for name in names
+        if name[-1].isalnum() and name not in artifacts  # DVC rejects other names
+    }
+    previews = [(paths.stage(name, "report") / "media" / paths.LAST_PREVIEW).as_posix() for name in names]
+    new_plots = [file for file in previews if file not in plots]
+    if new_models or new_plots:
+        written = paths.DVC_YAML.read_text(encoding="utf-8").rstrip() + "\n"
+        rest = re.sub(r"(?m)^(artifacts|plots):.*\n(?:[ \t#-].*\n|\n)*", "", written)
+        declared = {"artifacts": artifacts | new_models, "plots": plots + new_plots}
         with outputs.replacing(paths.DVC_YAML) as new:
-            new.write_text(rest + _as_yaml({"artifacts": models | declared}), encoding="utf-8")
+            new.write_text(rest + _as_yaml(declared), encoding="utf-8")
 
 
 def text(file: Path, *, in_checkout: bool) -> str:
@@ -182,8 +188,8 @@ def _outputs(stage: Stage, in_checkout: bool) -> dict[str, list[Any]]:
 
     if stage.is_main_model:
         curves = output(paths.losses(folder), x="step", template=PLOT_TEMPLATE.as_posix())
-        results = (paths.manifest(folder), paths.networks(folder))
-        return {"outs": [output(path) for path in results], "plots": [curves, output(paths.previews(folder))]}
+        results = (paths.manifest(folder), paths.networks(folder), paths.previews(folder))
+        return {"outs": [output(path) for path in results], "plots": [curves]}
     if stage.has_metrics:
         manifest, scores = output(paths.manifest(folder)), folder / "metrics.json"
         if _keeps_stage_metrics(in_checkout):

@@ -56,6 +56,8 @@ def test_one_clone_preprocesses_another_trains_and_a_third_evaluates(server, tmp
     third = clone("third")
     assert computed(run(third, "vid2vid run m", *PUSH)) == {"synthesize", "evaluate", "report"}
     run(third, "dvc pull", "dvc checkout", "dvc metrics show", "dvc metrics diff", "dvc plots diff")
+    (shown,) = (third / "dvc_plots/static").glob("workspace*")
+    assert shown.read_bytes() == max((third / "data/m/train/previews").iterdir()).read_bytes()
 
     run(first, "git pull -q origin HEAD", "dvc pull")
     assert computed(run(first, "vid2vid run m --recompute evaluate", *PUSH)) == {"evaluate", "report"}

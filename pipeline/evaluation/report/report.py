@@ -174,6 +174,7 @@ def _copy_previews(train: Path, media: Path) -> list[dict[str, Any]]:
     previews = sorted(paths.previews(train).glob("*.png"))
     places = np.linspace(0, len(previews) - 1, PREVIEWS).round().astype(int).tolist() if previews else []
     chosen = [previews[i] for i in sorted(set(places))]  # without duplicates, if there are few pictures
-    for path in chosen:
-        shutil.copyfile(path, media / f"preview.{path.name}")
-    return [{"step": int(path.stem), "file": f"preview.{path.name}"} for path in chosen]
+    names = {path: paths.LAST_PREVIEW if path == previews[-1] else f"preview.{path.name}" for path in chosen}
+    for path, name in names.items():
+        shutil.copyfile(path, media / name)
+    return [{"step": int(path.stem), "file": name} for path, name in names.items()]
