@@ -41,8 +41,8 @@ from benchmarks.deployments import vid2vid as command
 from benchmarks.measure import print_table
 from benchmarks.paper_tasks import COLUMNS, Video, flicker, parse_row, psnr
 from pipeline import paths
-from pipeline.project import machine
 from pipeline.runtime import determinism
+from pipeline.runtime.resources import cores
 from pipeline.vision import visualize
 
 TRAINING_SHOTS = ("blackswan", "camel", "dog", "drift-straight", "horsejump-high", "scooter-black")
@@ -188,7 +188,7 @@ def main() -> None:
     parser.add_argument("--unseen", nargs="+", default=["libby", "car-shadow"], help="for denoising and upscaling")
     parser.add_argument("--project", type=Path, help="keep the datasets in this folder, or use those that it has")
     parser.add_argument("--paper", nargs="+", type=parse_row, metavar="ROW", help="rows of the paper's tasks")
-    parser.add_argument("--threads", type=int, default=min(2, machine.cores()), help="for scoring")
+    parser.add_argument("--threads", type=int, default=min(2, cores()), help="for scoring")
     arguments = parser.parse_args()
     if bool(arguments.folder) == bool(arguments.paper):
         parser.error("give either FOLDER or --paper")
