@@ -54,8 +54,10 @@ def pose_body(layers: BodyLayers, points: Points, box: Box) -> Guidance:
     for bones, leg in zip(layers.legs, LEGS_AND_TOES, strict=True):
         for n, bone in enumerate(bones):
             bone.draw(canvas, box, points[leg[n : n + 2]], scale, fades_in=False)
-    trunk = sample_at(layers.trunk, places, cv2.INTER_CUBIC)
-    geometry.paint(canvas[..., :4], box, box, trunk, sample_at(layers.trunk_opacity, places))
+    opacity = sample_at(layers.trunk_opacity, places)
+    if (part := Box.around_mask(opacity > 0)).width:
+        trunk = sample_at(layers.trunk, places[part.slices], cv2.INTER_CUBIC)
+        geometry.paint(canvas[..., :4], box, part.moved(box.left, box.top), trunk, opacity[part.slices])
     for n in (0, 1):  # the forearms are in front of both upper arms
         for bones, arm in zip(layers.arms, ARMS, strict=True):
             bones[n].draw(canvas, box, points[arm[n : n + 2]], scale, fades_in=n == 0)

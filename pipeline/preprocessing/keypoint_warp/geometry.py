@@ -106,4 +106,5 @@ def is_same_colour(first: Colours, second: Colours, blur: int = 1) -> Area:
 def paint(canvas: np.ndarray, box: Box, part: Box, values: np.ndarray, opacity: Weight) -> None:
     """Blends values into a part of the canvas, which shows `box`."""
     below = canvas[part.moved(-box.left, -box.top).slices]
-    below += opacity[..., None] * (values - below)
+    for channel in range(below.shape[-1]):  # broadcasting over so few channels is slower
+        below[..., channel] += opacity * (values[..., channel] - below[..., channel])
