@@ -39,6 +39,8 @@ SKIN_TINT = 0.5
 MAX_GAP_SHARE = 0.05
 """If more of the arms' bones has the background's colour, that colour does not mark gaps."""
 CHEEKS = [2, 28, 14, 33]
+CHEEK_LEVELS = np.array([1, 1.5])
+"""Without landmarks, the cheeks are between these multiples of the way from the eyes to the nose, below sunglasses."""
 
 
 @dataclass(frozen=True)
@@ -106,7 +108,9 @@ class BodyLayers:
 
     def _skin_colour(self) -> Colour:
         """Returns the mean of the median colours of the face and of each hand that resembles it."""
-        face = self.points[FACE][CHEEKS] if has_all(self.points[FACE]) else self.points[[NOSE, *EYES]]
+        eyes = self.points[list(EYES)]
+        below_eyes = np.add.outer(eyes, CHEEK_LEVELS * (self.points[NOSE] - eyes.mean())).ravel()
+        face = self.points[FACE][CHEEKS] if has_all(self.points[FACE]) else below_eyes
         parts = [face, *(self.points[hand][hands.PALM] for hand in HANDS)]
         areas = [(polygon(hull(part), self.box) > 0.5) & self._person for part in parts if has_all(part)]
         colours = [np.median(self._colours[area], axis=0) for area in areas if area.any()]

@@ -175,3 +175,11 @@ def test_a_driver_who_walks_away_leaves_the_person_in_the_frame():
     driver = track_of(*(puppet.pose(x=x) for x in np.arange(90.0, 900, 10)))
     x = retargeted(driver, driver[0], 180)[:, 1].real
     assert (np.diff(x) >= 0).all() and 120 < x[-1] < 150
+
+
+def test_sunglasses_on_a_small_face_do_not_darken_the_skin(monkeypatch):
+    rgb, (points,) = np.full((*puppet.SHAPE, 3), puppet.COLOURS[0], np.uint8), track_of(puppet.pose())
+    points[[15, 16]] = 84 + 24j, 96 + 24j
+    rgb[20:29, 80:101] = 20
+    monkeypatch.setattr(body_layers, "find_outline", lambda *_: np.ones(puppet.SHAPE, bool))
+    assert tuple(body_layers.BodyLayers(rgb, points, fills_texture=False).skin) == puppet.COLOURS[0]
