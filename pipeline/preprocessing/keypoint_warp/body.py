@@ -16,13 +16,14 @@ from pipeline.preprocessing.keypoint_warp.keypoints import (
     ARMS,
     HANDS,
     HEAD,
+    LEGS,
     LEGS_AND_TOES,
     TRUNK,
     has_all,
     has_guessed_wrist,
 )
 from pipeline.vision.boxes import Box
-from pipeline.vision.masks import composited
+from pipeline.vision.masks import blend, composited
 from pipeline.vision.warping import sample_at
 
 SCALE_NOISE, ANGLE_NOISE = 0.1, 0.08
@@ -47,6 +48,8 @@ MAX_BEND = 0.5
 def pose_body(layers: BodyLayers, points: Points, box: Box) -> Guidance:
     """Returns the guidance for these points, in a box."""
     before, after, scale = _trunk_points(layers, points)
+    leg_changes = np.nan_to_num(np.diff((points - layers.points)[np.array(LEGS_AND_TOES)])) / layers.size
+    leg_stillness = float(np.interp(without_noise(np.abs(leg_changes).max(), JOINT_NOISE), STILL, (1, 0)))
     points = _steadied(layers, _with_own_forearms(layers.points, points), after[: len(TRUNK)])
     head_before, head_after = _head_points(layers, points, scale)
     places = geometry.sources(np.append(before, head_before), np.append(after, head_after), box)
@@ -54,6 +57,8 @@ def pose_body(layers: BodyLayers, points: Points, box: Box) -> Guidance:
     for bones, leg in zip(layers.legs, LEGS_AND_TOES, strict=True):
         for n, bone in enumerate(bones):
             bone.draw(canvas, box, points[leg[n : n + 2]], scale, fades_in=False)
+    if all(layers.legs) and leg_stillness and (part := geometry.part_around(points[np.ravel(LEGS)], layers.size, box)):
+        _carry_lower_body(canvas[part.moved(-box.left, -box.top).slices], layers, points, part, leg_stillness)
     opacity = sample_at(layers.trunk_opacity, places)
     if (part := Box.around_mask(opacity > 0)).width:
         trunk = sample_at(layers.trunk, places[part.slices], cv2.INTER_CUBIC)
@@ -65,6 +70,18 @@ def pose_body(layers: BodyLayers, points: Points, box: Box) -> Guidance:
     for hand in reversed(layers.hands):
         hand.draw(canvas, box, points, scale, layers.skin)
     return round_to_uint8(canvas)
+
+
+def _carry_lower_body(canvas: np.ndarray, layers: BodyLayers, points: Points, box: Box, stillness: float) -> None:
+    """Shifts resting legs in one piece, so that a skirt and shoes keep their shape while the body sways."""
+    knees, grid = [knee for _, knee, _ in LEGS], geometry.pixels(box)
+    places = geometry.as_xy(grid - (points - layers.points)[knees].mean())
+    matte = sample_at(layers.lower_matte, places) / np.float32(255)
+    person = sample_at(layers.reference, places, cv2.INTER_CUBIC).astype(np.float32)
+    still = blend(layers.background[box.slices][..., :3], person[..., :3], matte)
+    # The thighs stay behind the matte, and fill what the hands hid. Shins and feet are replaced.
+    opacity = np.maximum(matte, grid.imag > points[knees].imag.max())
+    geometry.paint(canvas[..., :3], box, box, still, stillness * opacity)
 
 
 def _restore_still_parts(canvas: np.ndarray, layers: BodyLayers, points: Points, places: np.ndarray, box: Box) -> None:

@@ -38,9 +38,8 @@ SKIN_TINT = 0.5
 """Near a hand, a colour with this share of the skin's tint is taken for its motion blur."""
 MAX_GAP_SHARE = 0.05
 """If more of the arms' bones has the background's colour, that colour does not mark gaps."""
-CHEEKS = [2, 28, 14, 33]
-CHEEK_LEVELS = np.array([1, 1.5])
-"""Without landmarks, the cheeks are between these multiples of the way from the eyes to the nose, below sunglasses."""
+CHEEKS, CHEEK_LEVELS = [2, 28, 14, 33], np.array([1, 1.5])
+"""Landmarks. Without them, the cheeks are at these multiples of the way from the eyes to the nose, below sunglasses."""
 
 
 @dataclass(frozen=True)
@@ -97,6 +96,8 @@ class BodyLayers:
         may_be_cloth = self._person & ~on_hands & ~grown(like_background, 2)
         self.trunk = self._filled_trunk(visible & ~like_forearms, whole, may_be_cloth)
         self.trunk_opacity = cv2.GaussianBlur(whole.astype(np.float32), (0, 0), 1)
+        below_hips = self._person & ~on_arms & (self._grid.down > self._grid.length)
+        self.lower_matte = cv2.GaussianBlur(below_hips * np.uint8(255), (0, 0), 1)
         del self._colours, self._person, self._grid  # a data loader keeps dozens of references
 
     def _pixels(self, length: float) -> int:

@@ -183,3 +183,13 @@ def test_sunglasses_on_a_small_face_do_not_darken_the_skin(monkeypatch):
     rgb[20:29, 80:101] = 20
     monkeypatch.setattr(body_layers, "find_outline", lambda *_: np.ones(puppet.SHAPE, bool))
     assert tuple(body_layers.BodyLayers(rgb, points, fills_texture=False).skin) == puppet.COLOURS[0]
+
+
+@pytest.mark.parametrize(("after", "is_whole"), [({"x": 110.0}, True), ({"leg": 0.7}, False)])
+def test_a_skirt_sways_with_the_body_until_a_leg_moves(after, is_whole, monkeypatch):
+    rgb, (points, moved) = photographed(puppet.pose()), (track_of(puppet.pose(**pose))[0] for pose in ({}, after))
+    rgb[120:190, 60:120] = 10, 120, 10
+    monkeypatch.setattr(body_layers, "find_outline", lambda *_: (rgb != WALL).any(axis=-1))
+    warp, x = tracks.make_warp(rgb, points), round(moved[1].real)
+    skirt = Box(x - 26, 135, 52, 50)
+    assert (np.abs(warp(moved, skirt)[..., :3] - np.array([10, 120, 10])).max() <= 3) == is_whole
