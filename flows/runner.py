@@ -7,10 +7,10 @@ import asyncio
 import signal
 import tempfile
 import time
-from collections import defaultdict
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from functools import partial
+from operator import attrgetter
 from pathlib import Path
 from typing import Any
 
@@ -23,6 +23,8 @@ from pipeline.runtime import log
 
 STOP_SECONDS = 120.0
 """How long runs may take to save their state when the server stops. docs/systemd/vid2vid.service allows for it."""
+KILL_SECONDS = 5.0
+"""How long Prefect may take to record that the remaining runs were killed."""
 
 
 class ProjectRunner(Runner):
@@ -30,14 +32,14 @@ class ProjectRunner(Runner):
         super().__init__(pause_on_shutdown=False, query_seconds=query_seconds, limit=None)  # waiting runs would count
         # Prefect's default folder is writable only by the first user of this host. Prefect removes ours at exit.
         self._tmp_dir = Path(tempfile.mkdtemp(prefix="vid2vid-runner-"))
-        self._starting: dict[object, asyncio.Lock] = defaultdict(asyncio.Lock)
+        self._starting: set[object] = set()  # queues with a run that is submitted, but has no ticket yet
         self._is_in_outage = False
 
     async def __aenter__(self) -> Any:
         await super().__aenter__()
         poller: Any = self._scheduled_run_poller
         poller._get_scheduled_flow_runs = partial(self._poll, poller._get_scheduled_flow_runs)
-        poller._submit_run = partial(self._submit_in_order, poller._submit_run)
+        poller._submit_run = partial(self._submit, poller._submit_run)
         return self
 
     def handle_sigterm(self, *_: Any, **__: Any) -> None:
@@ -47,14 +49,22 @@ class ProjectRunner(Runner):
         """Signals all runs, the newest first, so that no waiting run gets its turn. Waits until they have ended."""
         self.stopping = True
         processes = self._process_manager._process_map
-        for process in reversed([*processes.values()]):
-            with suppress(ProcessLookupError):
-                process.graceful_kill()
         if processes:
             log.say(f"Cancelling the runs. They have {STOP_SECONDS:.0f} s to save their state.")
+        signalled = set()
         deadline = time.monotonic() + STOP_SECONDS
-        while processes and time.monotonic() < deadline:
+        while (processes or self._starting) and time.monotonic() < deadline:
+            for run in reversed([run for run in processes if run not in signalled]):  # a starting run appears later
+                signalled.add(run)
+                with suppress(ProcessLookupError):
+                    processes[run].graceful_kill()
             await asyncio.sleep(0.1)
+        if processes:
+            for process in processes.values():
+                with suppress(ProcessLookupError):
+                    process.hard_kill()
+            processes.clear()  # during an outage, Prefect would try for a minute to cancel each
+            await asyncio.sleep(KILL_SECONDS)
         await self.astop()
 
     async def _poll(self, get_runs: Callable[[], Awaitable[list[FlowRun]]]) -> list[FlowRun]:
@@ -70,19 +80,29 @@ class ProjectRunner(Runner):
             self._is_in_outage = True
             return []
         self._is_in_outage = False
-        return runs
+        return [] if self.stopping else self._next_runs(runs)
 
-    async def _submit_in_order(self, submit: Callable[..., Awaitable[None]], run: FlowRun, *arguments: Any) -> None:
-        """Starts a run once the earlier ones of its dataset are in the queue. Prefect calls this by scheduled time."""
-        lock = self._starting[run.id if run.parameters.get("dry") else run.parameters.get("dataset")]
-        await lock.acquire()
+    def _next_runs(self, runs: list[FlowRun]) -> list[FlowRun]:
+        """Returns the earliest run of each queue in which no run is starting. The others stay scheduled."""
+        earliest: dict[object, FlowRun] = {}
+        for run in sorted(runs, key=attrgetter("next_scheduled_start_time")):
+            earliest.setdefault(_queue_of(run), run)
+        return [run for queue, run in earliest.items() if queue not in self._starting]
+
+    async def _submit(self, submit: Callable[..., Awaitable[None]], run: FlowRun, *arguments: Any) -> None:
+        """Executes a run. It counts as starting until it has a ticket or has ended."""
+        self._starting.add(_queue_of(run))
         queued = asyncio.create_task(_wait_until_queued(str(run.id)))
-        queued.add_done_callback(lambda _: lock.release())
+        queued.add_done_callback(lambda _: self._starting.discard(_queue_of(run)))
         try:
-            if not self.stopping:  # otherwise, it stays scheduled
-                await submit(run, *arguments)
+            await submit(run, *arguments)
         finally:
             queued.cancel()
+
+
+def _queue_of(run: FlowRun) -> object:
+    """Returns the run's dataset. A dry run waits for no other run, so it has its own queue."""
+    return run.id if run.parameters.get("dry") else run.parameters.get("dataset")
 
 
 async def _wait_until_queued(flow_run: str) -> None:
