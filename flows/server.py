@@ -167,6 +167,8 @@ def _server_defaults(port: int) -> dict[str, str]:
         "server.api.cors_allowed_origins": ",".join(f"http://{name}:{port}" for name in environment.THIS_MACHINE),
         # By default, a restart forgets the slots of a concurrency limit, and Prefect ends the runs that hold them.
         "server.concurrency.lease_storage": "prefect.server.concurrency.lease_storage.filesystem",
+        # By default, missed heartbeats are forgotten after a minute, so a run that ends in an outage stays Running.
+        "server.events.expired_bucket_buffer": "P30D",
     }
     if environment.configured("PREFECT_SERVER_CORS_ALLOWED_ORIGINS", "server.api.cors_allowed_origins"):  # older name
         del defaults["server.api.cors_allowed_origins"]

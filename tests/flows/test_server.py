@@ -126,6 +126,12 @@ def test_the_default_server_shows_only_runs_of_its_project(server: Server, proje
 
 
 @pytest.mark.server
+def test_missed_heartbeats_still_count_after_a_long_outage(server: Server) -> None:
+    settings = httpx.get(f"{server.url}/api/admin/settings").json()
+    assert settings["server"]["events"]["expired_bucket_buffer"] == "P30D"
+
+
+@pytest.mark.server
 def test_other_web_sites_are_refused(server: Server) -> None:
     def allowed(origin: str) -> str | None:
         headers = {"Origin": origin, "Access-Control-Request-Method": "POST"}
