@@ -10,6 +10,8 @@ import pytest
 import torch
 from torch import nn
 
+from tests.support.stand_ins import forget_module
+
 
 def network(depth: int, seed: int = 0) -> nn.Module:
     torch.manual_seed(seed)
@@ -71,4 +73,4 @@ def backend(monkeypatch, tmp_path):
 
     yield imported
     for name in names:
-        del sys.modules[name]
+        forget_module(name)

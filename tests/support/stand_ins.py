@@ -83,7 +83,14 @@ def _forget() -> None:
         "pipeline.preprocessing.backends.pose.openpose",
         "pipeline.preprocessing.backends.pose.densepose_and_openpose",
     ):
-        sys.modules.pop(name, None)
+        forget_module(name)
+
+
+def forget_module(name: str) -> None:
+    """Undoes an import. `from package import module` would still find the module as an attribute of its package."""
+    package, _, child = name.rpartition(".")
+    if sys.modules.pop(name, None) and package:
+        vars(sys.modules[package]).pop(child, None)
 
 
 def maskrcnn_of_cars() -> detection.MaskRCNN:
