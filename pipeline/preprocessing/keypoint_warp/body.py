@@ -74,13 +74,12 @@ def pose_body(layers: BodyLayers, points: Points, box: Box) -> Guidance:
 
 def _carry_lower_body(canvas: np.ndarray, layers: BodyLayers, points: Points, box: Box, stillness: float) -> None:
     """Shifts resting legs in one piece, so that a skirt and shoes keep their shape while the body sways."""
-    knees, grid = [knee for _, knee, _ in LEGS], geometry.pixels(box)
-    places = geometry.as_xy(grid - (points - layers.points)[knees].mean())
-    matte = sample_at(layers.lower_matte, places) / np.float32(255)
+    knees = [knee for _, knee, _ in LEGS]
+    places = geometry.as_xy(geometry.pixels(box) - (points - layers.points)[knees].mean())
+    matte, visible = cv2.split(sample_at(layers.lower_mattes, places) / np.float32(255))
     person = sample_at(layers.reference, places, cv2.INTER_CUBIC).astype(np.float32)
     still = blend(layers.background[box.slices][..., :3], person[..., :3], matte)
-    # The thighs stay behind the matte, and fill what the hands hid. Shins and feet are replaced.
-    opacity = np.maximum(matte, grid.imag > points[knees].imag.max())
+    opacity = np.maximum(matte, visible)  # the layers of the legs remain only where the hands hid them
     geometry.paint(canvas[..., :3], box, box, still, stillness * opacity)
 
 

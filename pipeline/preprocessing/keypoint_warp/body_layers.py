@@ -96,8 +96,7 @@ class BodyLayers:
         may_be_cloth = self._person & ~on_hands & ~grown(like_background, 2)
         self.trunk = self._filled_trunk(visible & ~like_forearms, whole, may_be_cloth)
         self.trunk_opacity = cv2.GaussianBlur(whole.astype(np.float32), (0, 0), 1)
-        below_hips = self._person & ~on_arms & (self._grid.down > self._grid.length)
-        self.lower_matte = cv2.GaussianBlur(below_hips * np.uint8(255), (0, 0), 1)
+        self.lower_mattes = self._lower_mattes(on_arms)
         del self._colours, self._person, self._grid  # a data loader keeps dozens of references
 
     def _pixels(self, length: float) -> int:
@@ -106,6 +105,12 @@ class BodyLayers:
     def _opened(self, area: Area) -> Area:
         """Removes the parts that are thinner than twice the margin."""
         return dilated(eroded(area.astype(np.uint8), self._pixels(MARGIN)), self._pixels(MARGIN)) > 0
+
+    def _lower_mattes(self, on_arms: Area) -> np.ndarray:
+        """Returns two mattes: the person below the hips, and all that the arms do not hide there."""
+        visible = ~on_arms & (self._grid.down > self._grid.length)
+        areas = np.dstack([self._person & visible, ~grown(~visible, self._pixels(MARGIN))])
+        return cv2.GaussianBlur(areas * np.uint8(255), (0, 0), 1)
 
     def _skin_colour(self) -> Colour:
         """Returns the mean of the median colours of the face and of each hand that resembles it."""

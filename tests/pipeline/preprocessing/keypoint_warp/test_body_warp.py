@@ -193,3 +193,12 @@ def test_a_skirt_sways_with_the_body_until_a_leg_moves(after, is_whole, monkeypa
     warp, x = tracks.make_warp(rgb, points), round(moved[1].real)
     skirt = Box(x - 26, 135, 52, 50)
     assert (np.abs(warp(moved, skirt)[..., :3] - np.array([10, 120, 10])).max() <= 3) == is_whole
+
+
+def test_an_object_in_front_of_the_thighs_stays_opaque_while_the_body_sways(monkeypatch):
+    rgb, (points,) = photographed(puppet.pose()), track_of(puppet.pose())
+    outline, ball = (rgb != WALL).any(axis=-1), Box(60, 130, 60, 25)
+    rgb[ball.slices], outline[ball.slices] = 255, False
+    monkeypatch.setattr(body_layers, "find_outline", lambda *_: outline)
+    middle_of_ball = tracks.make_warp(rgb, points)(track_of(puppet.pose(x=100.0))[0], Box(80, 138, 30, 10))
+    assert middle_of_ball[..., :3].min() == 255
