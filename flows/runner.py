@@ -49,7 +49,7 @@ class ProjectRunner(Runner):
         """Signals all runs, the newest first, so that no waiting run gets its turn. Waits until they have ended."""
         self.stopping = True
         processes = self._process_manager._process_map
-        if processes:
+        if processes or self._starting:
             log.say(f"Cancelling the runs. They have {STOP_SECONDS:.0f} s to save their state.")
         signalled = set()
         deadline = time.monotonic() + STOP_SECONDS

@@ -47,7 +47,7 @@ def test_a_run_that_an_outage_leaves_scheduled_is_not_overtaken(runner):
     asyncio.run(poll_and_submit())
 
 
-def test_a_run_that_is_starting_during_the_stop_is_signalled(runner):
+def test_a_run_that_is_starting_during_the_stop_is_signalled(runner, capsys):
     processes, process = runner._process_manager._process_map, Mock()
     process.graceful_kill.side_effect = processes.clear
 
@@ -67,6 +67,7 @@ def test_a_run_that_is_starting_during_the_stop_is_signalled(runner):
 
     asyncio.run(stop_while_submitting())
     assert process.mock_calls == [call.graceful_kill()]
+    assert "Cancelling the runs" in capsys.readouterr().out
 
 
 def test_runs_that_outlast_the_stop_are_killed_without_the_api(runner, monkeypatch):
