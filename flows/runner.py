@@ -54,7 +54,8 @@ class ProjectRunner(Runner):
         signalled = set()
         deadline = time.monotonic() + STOP_SECONDS
         while (processes or self._starting) and time.monotonic() < deadline:
-            for run in reversed([run for run in processes if run not in signalled]):  # a starting run appears later
+            # A run that is still starting has no process yet, so check for new processes until the deadline.
+            for run in reversed([run for run in processes if run not in signalled]):
                 signalled.add(run)
                 with suppress(ProcessLookupError):
                     processes[run].graceful_kill()
