@@ -39,6 +39,7 @@ from pipeline.runtime import user_code
 from tests.conftest import change_params
 from tests.support.stored_projects import (
     BASE,
+    BEGUN,
     CUSTOM,
     EDIT,
     FILM,
@@ -52,6 +53,7 @@ from tests.support.stored_projects import (
     REFINED,
     STORED,
     STREETS,
+    TYPED,
     UPSCALER,
     Stored,
     as_released,  # noqa: F401
@@ -259,6 +261,27 @@ def test_a_stopped_custom_generator_resumes_to_the_stored_weights(project, monke
     worker.call(job, out)
     new, old = (paths.networks(folder) / "generator.safetensors" for folder in (out, paths.stage(CUSTOM.name, "train")))
     assert_close(read_weights(new), read_weights(old), "weights")
+
+
+@pytest.mark.slow
+def test_a_stopped_training_resumes_to_the_stored_weights(project, monkeypatch):
+    all_params = open_copy(BEGUN)
+    shutil.copytree("unfinished", paths.store())
+    call_in_step(6, lambda: pytest.fail("a saved step is trained again"), monkeypatch)
+    (job,) = jobs("train", BEGUN, all_params)
+    (out := project / "out").mkdir()
+    worker.call(job, out)
+    new, old = (read_weights(folder / "generator.safetensors") for folder in (paths.networks(out), Path("finished")))
+    assert_close(new, old, "weights")
+
+
+@pytest.mark.slow
+def test_the_export_of_a_typed_entry_gives_the_stored_frames():
+    real, stored = (
+        read_arrays(TYPED.folder / paths.stage(TYPED.name, stage) / "second_000000/frames.zip")["rgb"]
+        for stage in ("clips", "synthesize")
+    )
+    assert_close(np.array(list(vid2vid.load(TYPED.folder / "exported").translate(real))), stored, "rgb")
 
 
 @pytest.mark.slow

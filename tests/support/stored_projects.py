@@ -70,6 +70,7 @@ CUSTOM = Stored("0.14.0", "custom", last_stage="synthesize")
 REFERENCE = Stored("0.15.0", "reference", last_stage="synthesize")
 PHOTOGRAPH = Stored("0.16.0", "photograph", last_stage="synthesize", is_recomputed=False)
 RANKS = Stored("0.16.0", "ranks", last_stage="synthesize", is_recomputed=False)
+TYPED, BEGUN = Stored("0.17.0", "typed", last_stage="synthesize"), Stored("0.17.0", "begun", last_stage="dataset")
 STORED = [
     STREETS,
     EDIT,
@@ -99,6 +100,8 @@ STORED = [
     REFERENCE,
     PHOTOGRAPH,
     RANKS,
+    TYPED,
+    BEGUN,
 ]
 
 

@@ -1,0 +1,43 @@
+captions: {}
+clips: {}
+dataset: {}
+edges: {}
+edited_code: {}
+evaluate: {}
+extra_maps: {}
+instances: {}
+manifests:
+  captions: 533198ff3779f72d19753d6d0cdaf7f4
+  clips: da5f2eea0ca8a001ea3b7e94e4edc1fa
+  dataset: 732f42b5aa68ba58dea0070f9a71387e
+  edges: a9bc69560b9c54745fcb4a974aa83ba7
+  evaluate: ''
+  extra_maps: 533198ff3779f72d19753d6d0cdaf7f4
+  instances: 533198ff3779f72d19753d6d0cdaf7f4
+  methods: ''
+  optical_flow: 2adcbfd058a821c3736b1d6c3f5ca377
+  pose: 533198ff3779f72d19753d6d0cdaf7f4
+  quality: ''
+  quality_page: ''
+  report: ''
+  scan: c1201a259de570283d2ba1d76709f136
+  segmentation: 533198ff3779f72d19753d6d0cdaf7f4
+  segmentation_model: 533198ff3779f72d19753d6d0cdaf7f4
+  segmentation_scores: ''
+  synthesize: ''
+  tables: ''
+  train: ''
+  train_image_generator: ''
+methods: {}
+optical_flow: {}
+pose: {}
+quality: {}
+quality_page: {}
+report: {}
+segmentation: {}
+segmentation_model: {}
+segmentation_scores: {}
+synthesize: {}
+tables: {}
+train: {}
+train_image_generator: {}

@@ -1,0 +1,43 @@
+captions: {}
+clips: {}
+dataset: {}
+edges: {}
+edited_code: {}
+evaluate: {}
+extra_maps: {}
+instances: {}
+manifests:
+  captions: 533198ff3779f72d19753d6d0cdaf7f4
+  clips: ea67b5bb56c2a813365854b51cf526ca
+  dataset: 71fab9ae0f74e0c58d15a139c54a8734
+  edges: 0082b52f93a88302bccf1450d772db2d
+  evaluate: ''
+  extra_maps: 533198ff3779f72d19753d6d0cdaf7f4
+  instances: 533198ff3779f72d19753d6d0cdaf7f4
+  methods: ''
+  optical_flow: 125c7f885fe23bebf8ccf5b1543f9ab1
+  pose: 533198ff3779f72d19753d6d0cdaf7f4
+  quality: ''
+  quality_page: ''
+  report: ''
+  scan: c1201a259de570283d2ba1d76709f136
+  segmentation: 533198ff3779f72d19753d6d0cdaf7f4
+  segmentation_model: 533198ff3779f72d19753d6d0cdaf7f4
+  segmentation_scores: ''
+  synthesize: 1cfa64ebeff1b3781da33aae0cf0855f
+  tables: ''
+  train: cffffacadc0a6463843743e96f9acd88
+  train_image_generator: 533198ff3779f72d19753d6d0cdaf7f4
+methods: {}
+optical_flow: {}
+pose: {}
+quality: {}
+quality_page: {}
+report: {}
+segmentation: {}
+segmentation_model: {}
+segmentation_scores: {}
+synthesize: {}
+tables: {}
+train: {}
+train_image_generator: {}
