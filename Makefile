@@ -98,8 +98,8 @@ train-demo: install  ## like demo, but train from scratch, in ten minutes: repor
 
 pretrained: install  ## retrain the included models (pretrained/), in hours
 	@for name in street street-live street-2k; do \
-	  vid2vid run $$name && vid2vid export $$name reports/$$name/model \
-	  && cp reports/$$name/model/generator.* pretrained/$$name/ || exit 1; \
+	  vid2vid run $$name && vid2vid export $$name reports/$$name.model \
+	  && cp reports/$$name.model/generator.* pretrained/$$name/ || exit 1; \
 	done
 
 smoke: install  ## test the whole pipeline in a few minutes, with tiny networks

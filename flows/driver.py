@@ -15,7 +15,7 @@ from flows import stage as stage_command
 from flows.last_run import LastRun
 from pipeline import paths
 from pipeline.engine import main_scores, raw_scan
-from pipeline.engine.cache import file_hashes, stage_outputs
+from pipeline.engine.cache import file_hashes, foreign_files, stage_outputs
 from pipeline.engine.checks import detector_classes, preflight, size_changes
 from pipeline.engine.declaration import Stage
 from pipeline.engine.dry_run import DryRun, StageForecast, causes, table
@@ -116,6 +116,9 @@ class PreparedRun:
         `server`: the address of a Prefect server that shows it, as a part of the deployment's run `parent`.
         """
         target = step.target
+        if target.is_frozen:
+            log.say(f"{target} is frozen, so it stays as it is")
+            return None
         if not step.is_outdated and self._recorder.is_recorded(target):
             return None
         try:
@@ -155,6 +158,8 @@ def prepare(targets: list[Target], *, allow_training: bool = True) -> PreparedRu
         return PreparedRun(targets, all_params, last_run)
 
     log.say(f"Planning the run of {targets[0].dataset}")
+    for dataset in datasets:
+        foreign_files.require_none(dataset)
     with pool.warming_up(_never_run(stages, all_params), all_params.machine):
         for dataset in datasets:
             stage_outputs.adopt_outputs(dataset)
@@ -250,5 +255,7 @@ def show_dry_run(targets: list[Target], all_params: Params, *, allow_training: b
     """Prints the steps, and returns how many would run. Raises InputError if the run would be refused."""
     steps = dry_run(targets, all_params, count_clips=True)
     table.show(steps, targets[0], all_params)
+    for dataset in sorted({step.target.dataset for step in steps}):
+        foreign_files.require_none(dataset)
     require_runnable(steps, all_params, allow_training=allow_training)
     return sum(step.is_used and step.is_outdated for step in steps)

@@ -24,7 +24,7 @@ from pipeline.engine.targets import Target, with_upstream
 from pipeline.engine.unused_stages import skip_if_unused
 from pipeline.errors import InputError, one_line, with_unit
 from pipeline.io import outputs
-from pipeline.io.store import WAIT_SECONDS
+from pipeline.io.store import WAIT_SECONDS, Store
 from pipeline.params.file import load
 from pipeline.runtime import allocator, log, subprocesses, torchrun, watchdog
 
@@ -47,6 +47,9 @@ def run_command(stage: str, dataset: str) -> int:
             ):
                 return _scan(dataset)
         require_stage(stage)
+        if target.is_frozen:
+            print(f"{target} is frozen, so it stays as it is")
+            return 0
         if torchrun.this_process().rank > 0:  # started by torchrun; only process 0 writes results
             from pipeline.engine import runner
 
@@ -96,7 +99,7 @@ def _run_stage(target: Target, abandoned: Callable[[], bool], *, is_under_dvc: b
                 return 0
             if not run_and_report(target, environment.url_for_display(), abandoned=abandoned).failed:
                 return 0
-            torchrun.report_failure(paths.store() / "tmp", f"{target} has failed")
+            torchrun.report_failure(Store(paths.store()).temporary, f"{target} has failed")
     except InputError as error:
         problem = str(error)
     except (KeyboardInterrupt, SystemExit):
@@ -129,7 +132,7 @@ def _locking_files(target: Target) -> Iterator[None]:
 @contextmanager
 def _ending_together() -> Iterator[None]:
     """Under torchrun, ends this process if another one fails, or if the training hangs."""
-    with torchrun.failing_together(paths.store() / "tmp"):  # also if this process rejects its settings
+    with torchrun.failing_together(Store(paths.store()).temporary):  # also if this process rejects its settings
         stall_seconds = load(paths.PARAMS).machine.stall_seconds if torchrun.this_process().world_size > 1 else None
         with watchdog.watching(stall_seconds, log.error):
             yield

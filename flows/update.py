@@ -4,7 +4,7 @@ from itertools import product
 
 from flows.dvc_records import Recorder
 from pipeline import params, paths
-from pipeline.engine.cache import file_hashes, stage_outputs
+from pipeline.engine.cache import file_hashes, foreign_files, stage_outputs
 from pipeline.engine.dry_run import DryRun, StageForecast, table
 from pipeline.engine.stages import SCAN, STAGES
 from pipeline.engine.targets import Target, with_upstream
@@ -19,6 +19,8 @@ from pipeline.project import create, edit_params, stage_files
 
 def run() -> int:
     """Raises the versions in params.yaml, rewrites dvc.yaml, and records what stays valid. Returns the exit status."""
+    for dataset in load(paths.PARAMS).datasets():
+        foreign_files.require_none(dataset)
     if paths.PARAMS.resolve().parent != paths.CHECKOUT:  # there, `git pull` updates these files
         all_params = load(paths.PARAMS)
         for name, stage in STAGES.items():
@@ -55,7 +57,8 @@ def run() -> int:
         file_hashes.write(dataset, all_params.entry(dataset))
         recorder.record(Target(SCAN, dataset))
     for target in kept:  # otherwise, DVC would run them because their commands and dependencies have changed
-        recorder.record(target)
+        if not target.is_frozen:
+            recorder.record(target)
     recorder.write()
     return 0
 

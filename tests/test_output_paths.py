@@ -23,7 +23,7 @@ from tests.conftest import IN_PROCESS, REPOSITORY, change_params
 from tests.support.stored_projects import BASE, as_released, open_copy  # noqa: F401
 from tests.support.teams import sh
 
-NEW_FOLDER, FILE = "needs a new folder", "replaces the named file"
+NEW_FOLDER, FILE = "needs a new folder", "replaces only its own file"
 WRITERS = {
     ("export", "folder"): ("export base {}", "generator.json"),
     ("export", "onnx"): ("export base {} --onnx", NEW_FOLDER),
@@ -175,7 +175,7 @@ def test_an_interrupted_exchange_leaves_the_earlier_files(tmp_path, monkeypatch,
             raise KeyboardInterrupt
 
     monkeypatch.setattr(shutil, "move", move_or_stop)
-    with pytest.raises(KeyboardInterrupt), outputs.writing_folder(tmp_path, lambda out: ["old/b"]) as new:
+    with pytest.raises(KeyboardInterrupt), outputs.writing_folder(tmp_path, lambda out: ["a", "old/b"]) as new:
         put(new, ["c"])
         (new / "a").write_text("new")
     assert contents(tmp_path) == before
@@ -183,7 +183,7 @@ def test_an_interrupted_exchange_leaves_the_earlier_files(tmp_path, monkeypatch,
 
 def test_a_marker_cannot_name_files_outside_its_folder(tmp_path):
     before = put(tmp_path, ["thesis.tex", "out/a"])
-    with outputs.writing_folder(tmp_path / "out", lambda out: ["../thesis.tex", tmp_path / "thesis.tex"]) as new:
+    with outputs.writing_folder(tmp_path / "out", lambda out: ["a", "../thesis.tex", tmp_path / "thesis.tex"]) as new:
         put(new, ["a"])
     assert contents(tmp_path) == before
 
@@ -207,7 +207,7 @@ def test_a_replaced_file_keeps_its_mode_also_in_a_linked_subfolder(tmp_path):
     put(tmp_path, ["disk/a", "out/marker"])
     (tmp_path / "disk/a").chmod(0o600)
     (tmp_path / "out/clips").symlink_to(tmp_path / "disk")
-    with outputs.writing_folder(tmp_path / "out", lambda out: []) as new:
+    with outputs.writing_folder(tmp_path / "out", lambda out: ["clips/a"]) as new:
         (new / "clips").mkdir(parents=True)
         (new / "clips/a").write_text("new")
     assert ((tmp_path / "disk/a").read_text(), (tmp_path / "disk/a").stat().st_mode & 0o777) == ("new", 0o600)

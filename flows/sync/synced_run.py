@@ -14,6 +14,7 @@ from flows.sync import git, transfer
 from flows.sync.unattended import SyncError
 from pipeline import params, paths
 from pipeline.engine import run_log
+from pipeline.engine.cache import foreign_files
 from pipeline.engine.cache.file_hashes import named_files
 from pipeline.engine.stages import STAGES, TRAININGS
 from pipeline.engine.targets import Target, with_upstream
@@ -151,6 +152,8 @@ class SyncedRun:
         else:
             for name, entry in self._entries().items():
                 transfer.require_current_footage(name, entry)
+        for dataset in sorted({stage.dataset for stage in stages}):
+            foreign_files.require_none(dataset)
         transfer.pull(stages)
 
     def _push(self) -> str:

@@ -5,12 +5,14 @@ from fractions import Fraction
 from itertools import islice, pairwise
 from math import ceil
 from pathlib import Path
+from typing import Any
 
 import numpy as np
 from PIL import Image
 
 from pipeline.errors import InputError
 from pipeline.io import outputs, video
+from pipeline.io.video.destination import ANIMATION_TAGS, ANIMATIONS, require_writable
 
 CRF = 18
 """H.264 quality of an mp4."""
@@ -22,7 +24,7 @@ def run(*, videos: list[Path], columns: int, out: Path) -> None:
 
     The ending of `out` selects the format: .mp4, .gif or .webp.
     """
-    outputs.require_file("--out", out, (".mp4", ".gif", ".webp"), videos)
+    require_writable("--out", out, (".mp4", *ANIMATIONS), videos)
     if columns < 1 or len(videos) % columns:
         raise InputError(f"--columns is {columns}, but must divide the number of videos, {len(videos)}")
     expected = video.properties(videos[0])
@@ -36,7 +38,7 @@ def run(*, videos: list[Path], columns: int, out: Path) -> None:
     # zip ends with the shortest video.
     grids = (_tile(frames, columns) for frames in zip(*map(video.frames, videos), strict=False))
     if out.suffix.lower() == ".mp4":
-        video.write_mp4(out, grids, expected.frames_per_second, CRF)
+        video.write_mp4(out, grids, expected.frames_per_second, CRF, edited=True)
     else:
         _write_animation(out, grids, Fraction(expected.frames_per_second))
 
@@ -51,7 +53,6 @@ def _write_animation(out: Path, grids: Iterator[np.ndarray], rate: Fraction) -> 
     images = list(map(Image.fromarray, islice(grids, 0, None, every)))
     ends = [10 * round(100 * every * t / rate) for t in range(len(images) + 1)]
     duration = [end - start for start, end in pairwise(ends)]
+    options: dict[str, Any] = {"duration": duration, "loop": 0, "quality": 80, "method": 6, **ANIMATION_TAGS}
     with outputs.replacing(out) as unfinished:
-        images[0].save(
-            unfinished, save_all=True, append_images=images[1:], duration=duration, loop=0, quality=80, method=6
-        )
+        images[0].save(unfinished, save_all=True, append_images=images[1:], **options)

@@ -17,6 +17,7 @@ from pipeline.inference.folder import ModelFolder
 from pipeline.inference.generate import append_predicted_maps, predict_frames, read_for_prediction, require_suitable
 from pipeline.inference.generator import TrainedGenerator
 from pipeline.io import arrays, outputs, video
+from pipeline.io.video.destination import require_writable
 from pipeline.io.video.writing import FORMATS, write_video
 from pipeline.params.file import load
 from pipeline.preprocessing.clips.clip_writer import fit_to_clip
@@ -35,7 +36,7 @@ def run(*, model: str, seen: Path, num_frames: int, out: Path) -> None:
     entry, device = all_params.entry(model), prepare_torch(all_params.machine, None)
     if num_frames < 1:
         raise InputError("--frames must be 1 or more")
-    outputs.require_file("--out", out, FORMATS, [seen, *footage(model, entry)])
+    require_writable("--out", out, FORMATS, [seen, *footage(model, entry)])
     trained = [
         paths.stage(model, "methods") / f"{method}-{entry.tables.seeds[0]}" for method in ("predicted_maps", "vid2vid")
     ]

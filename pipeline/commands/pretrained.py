@@ -71,7 +71,6 @@ def exporting(model: ModelFolder, folder: Path) -> Iterator[Path]:
         _write(model, new)
         yield new
         has_new_card = (new / CARD).is_file()
-        outputs.require_free(folder, [Path(name) for name in {CARD, CARD_PICTURE} - old_card if (new / name).exists()])
     if old_card and not has_new_card:
         notice(f"warning: {folder / CARD} is unchanged, so it may describe the model that was there before")
 
@@ -112,9 +111,10 @@ def _exported_files(folder: Path, stem: str, *, with_card: bool = False) -> list
     """Returns the files that belong to the model in `folder`, or None if it has none."""
     if not outputs.read_marker(folder / f"{stem}.json", ["generator", "maps"]):
         return None
+    weights = [f"{stem}.json", f"{stem}.safetensors"]
     if stem != "generator":
-        return []
-    names = [PREPROCESSING_FILE, STATISTICS_FILE, LABELLER, REFERENCES, examples.FILE, provenance.FILE]
+        return weights
+    names = [*weights, PREPROCESSING_FILE, STATISTICS_FILE, LABELLER, REFERENCES, examples.FILE, provenance.FILE]
     names += [f"{FIRST_FRAMES}/image_generator.{ending}" for ending in ("json", "safetensors")]
     if with_card:
         names += _card_files(folder)

@@ -1,6 +1,7 @@
 """Writes metrics/NAME.json, the few scores of a dataset that `dvc metrics show` lists."""
 
 import json
+import re
 from contextlib import suppress
 
 from pipeline import paths
@@ -29,6 +30,12 @@ def update(dataset: str, stage: str) -> None:
     elif main != before:
         with outputs.replacing(file) as new:
             new.write_text(json.dumps(main, indent=1) + "\n")
+
+
+def has_only_main_scores(content: bytes) -> bool:
+    """Returns whether `update` may have written this content. It need not be valid JSON after a merge conflict."""
+    names = {name.decode(errors="replace") for name in re.findall(rb'"(.*?)"', content)}
+    return bool(names) and names <= {key for keys in SCORES.values() for key in keys}
 
 
 def restore(dataset: str) -> None:

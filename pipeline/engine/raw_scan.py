@@ -6,6 +6,7 @@ from pathlib import Path
 
 from pipeline import params, paths
 from pipeline.engine import absent_footage, extra_maps
+from pipeline.engine.cache import foreign_files
 from pipeline.engine.cache.stage_outputs import adopt_outputs
 from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError, did_you_mean, format_names
@@ -25,6 +26,7 @@ def scan(dataset: str, *, hashes_later: bool = False) -> list[Row]:
     With `hashes_later`, no file is read. The first run does that.
     """
     load(paths.PARAMS).require(dataset)
+    foreign_files.require_none(dataset)  # DVC deletes an output before it starts its stage
     adopt_outputs(dataset)
     return list_raw_files(dataset, hashes_later=hashes_later)
 
@@ -39,6 +41,7 @@ def list_raw_files(dataset: str, *, dry: bool = False, hashes_later: bool = Fals
         raise InputError(
             f"{paths.PARAMS}: datasets.{dataset}.recompute: unknown stage {name}{did_you_mean(name, STAGES)}"
         )
+    foreign_files.writable(paths.files_table, dataset)
     path, others = params.raw_path(entry.source), params.other_paths(entry.source)
     if absent_footage.is_absent(dataset, entry):
         if changed := raw_files.changed_beside_source(dataset, others):

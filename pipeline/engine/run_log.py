@@ -13,6 +13,7 @@ from threading import Event, Lock, Thread
 
 from pipeline import paths
 from pipeline.errors import one_line, with_unit
+from pipeline.io.store import Store
 from pipeline.runtime import log, progress
 
 COLLECT_SECONDS = 1.0
@@ -31,7 +32,7 @@ class RunLog(logging.Handler):
         super().__init__()
         self.path, self.has_begun = path, False
         self._header, self._start = header, time.time()
-        self._spool = paths.store() / "tmp" / f"log-{uuid.uuid4().hex}"
+        self._spool = Store(paths.store()).temporary / f"log-{uuid.uuid4().hex}"
         self._waiting: list[logging.LogRecord] = []
         self._given_once: set[str] = set()
         self._bytes_read: dict[Path, int] = {}

@@ -12,6 +12,7 @@ from tempfile import TemporaryDirectory
 
 from pipeline import paths
 from pipeline.engine import run_log
+from pipeline.engine.cache import foreign_files
 from pipeline.engine.cache.publish import AllLeftOut, publish
 from pipeline.engine.cache.records import RunRecord
 from pipeline.engine.cache.stage_outputs import require_complete
@@ -85,8 +86,9 @@ def run(stage_name: str, dataset: str, observer: Observer | None = None, *, is_c
         run_log.begin(f"{target}: {len(missing)} of {len(planned.jobs)} to compute")
         if missing and not is_checked:  # the driver has told the causes already
             _log_causes(planned, target)
-        unfinished = store.root / "planned" / str(target)
+        unfinished = store.project / "planned" / str(target)
         outcomes = []
+        store.claim(planned.chosen.values())
         if missing:
             manifest.write(unfinished, planned.results)  # if the stage fails, `store prune` must keep what is finished
             outcomes = _compute(planned, missing, observer or Observer())
@@ -192,7 +194,7 @@ def _plan_again(begun: StagePlan) -> StagePlan:
 def _publish(planned: StagePlan, target: Target, bad_footage: tuple[Outcome, ...]) -> int:
     """Makes the output folder and its record. Returns the number of clips that could not be used."""
     try:
-        left_out = publish(planned, target.folder, bad_footage)
+        left_out = publish(planned, foreign_files.replacing_output(target), bad_footage)
     except AllLeftOut as error:
         table = paths.RUNS / f"{target.stage}-{target.dataset}.left_out.csv"
         manifest.write_table(table, error.rows, list(error.rows[0]))

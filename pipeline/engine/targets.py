@@ -8,6 +8,7 @@ from pipeline import params, paths
 from pipeline.engine.declaration import Stage
 from pipeline.engine.stages import STAGES
 from pipeline.older_releases.dvc_yaml import project_has_stage
+from pipeline.params import yaml_file
 from pipeline.params.file import Params
 from pipeline.runtime.graphs import reachable
 
@@ -21,6 +22,14 @@ class Target(NamedTuple):
     @property
     def folder(self) -> Path:
         return paths.stage(self.dataset, self.stage)
+
+    @property
+    def is_frozen(self) -> bool:
+        """Whether dvc.yaml has `frozen: true` for the stage, so that its output stays as it is."""
+        file = STAGES[self.stage].dvc_file
+        if not (file.is_file() and b"frozen" in file.read_bytes()):  # parsing would slow down every stage
+            return False
+        return bool(yaml_file.read(file)["stages"].get(self.stage, {}).get("do", {}).get("frozen"))
 
     def reads(self, all_params: Params) -> list["Target"]:
         """Returns the targets whose outputs it reads. The segmentation model may be that of another dataset."""

@@ -1,9 +1,9 @@
 """Decides which stages a dataset does not use, and gives them the empty output that DVC needs."""
 
-import shutil
-
 from pipeline import params, paths
+from pipeline.engine.cache import foreign_files
 from pipeline.engine.stages import STAGES
+from pipeline.engine.targets import Target
 from pipeline.io import manifest
 from pipeline.params.file import Params, load
 
@@ -13,11 +13,10 @@ def skip_if_unused(stage: str, dataset: str) -> bool:
     all_params = load(paths.PARAMS)
     if not is_unused(stage, dataset, all_params):
         return False
-    folder = paths.stage(dataset, stage)
-    shutil.rmtree(folder, ignore_errors=True)
-    manifest.write(folder, [])
-    if STAGES[stage].has_metrics:
-        (folder / "metrics.json").write_text("{}\n")  # DVC needs it
+    with foreign_files.replacing_output(Target(stage, dataset)) as folder:
+        manifest.write(folder, [])
+        if STAGES[stage].has_metrics:
+            (folder / "metrics.json").write_text("{}\n")  # DVC needs it
     return True
 
 

@@ -28,15 +28,6 @@ EarlierFiles = Callable[[Path], Iterable[str | Path] | None]
 """Returns the relative paths that the command has written to a folder, or None if that lacks its valid marker."""
 
 
-def require_file(option: str, out: Path, endings: tuple[str, ...], inputs: Iterable[Path]) -> None:
-    """Raises InputError if `out` has another ending, is in no folder, or is one of the `inputs`."""
-    if out.is_dir() or not out.parent.is_dir():
-        raise InputError(f"{option}: {out} must be a file in an existing folder")
-    if out.suffix.lower() not in endings:
-        raise InputError(f"{option}: {out} must end in {' or '.join(endings)}")
-    require_unread(option, [out], inputs)
-
-
 def require_unread(option: str, outs: Iterable[Path], inputs: Iterable[Path]) -> None:
     """Raises InputError if an output, or a file in an output folder, is one of the `inputs`, also through a link."""
     files = (file for out in outs for file in (out.rglob("*") if out.is_dir() else [out]))
@@ -69,8 +60,8 @@ def read_marker(file: Path, keys: Iterable[str]) -> dict[str, Any] | None:
 def writing_folder(out: Path, earlier_files: EarlierFiles = lambda out: None) -> Iterator[Path]:
     """Yields a path to write a folder to. Its files are moved to `out` at the end of the block.
 
-    In the command's own folder, they replace the `earlier_files`, and all other files stay.
-    In any other folder, a name that is taken raises InputError. After an error, `out` is as before.
+    They replace the `earlier_files`. All other files stay, and raise InputError if they have a name that is needed.
+    After an error, `out` is as before.
     """
     target = out.resolve()
     if target.exists() and not target.is_dir():
@@ -85,10 +76,11 @@ def writing_folder(out: Path, earlier_files: EarlierFiles = lambda out: None) ->
             move_finished(new, target)
             return
         names = [file.relative_to(new) for file in new.rglob("*") if not file.is_dir()]
-        earlier = earlier_files(target)
-        require_free(out, names, may_replace=earlier is not None)
+        earlier = set(map(Path, earlier_files(target) or ()))
+        require_free(out, set(names) - earlier)
+        require_free(out, earlier.intersection(names), may_replace=True)
         # A name from a marker must not lead out of the folder.
-        inside = [name for name in map(Path, earlier or ()) if (target / name).parent.resolve().is_relative_to(target)]
+        inside = [name for name in earlier if (target / name).parent.resolve().is_relative_to(target)]
         replaced = {name for name in (*inside, *names) if _is_file_or_link(target / name)}
         _exchange_files(target, new, names, replaced, aside=Path(temporary, "old"))
 

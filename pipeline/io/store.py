@@ -4,9 +4,12 @@
 .store/<2 hex>/<key>/.sizes.json  the size of each of these files, which shows whether the result is still complete
 .store/work/<key>/      checkpoints of an unfinished result
 .store/phases/<key>/    the last state of each phase of a training (see training/phase_cache.py)
-.store/planned/<stage>@<dataset>/  manifest of a stage that has not finished
+.store/projects/<id>/   what belongs to one project, in these folders:
+    claims/<key>            an empty file for each result, finished or not, that the project has used
+    planned/<stage>@<dataset>/      manifest of a stage that has not finished
+    outputs/<stage>@<dataset>.json  the files in the output of a stage (see engine/cache/foreign_files.py)
 .store/records/         what the output of each stage was made from (see engine/cache/records.py)
-.store/tmp/             results that are being written
+.store/.unfinished/     results that are being written
 .store/locks/           lock files, which keep runs from disturbing each other
 .store/scans/           what is known of raw files, such as their hashes (see raw_files.py)
 """
@@ -17,9 +20,10 @@ import os
 import shutil
 import time
 import uuid
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
+from functools import cached_property
 from itertools import count
 from pathlib import Path
 
@@ -48,6 +52,31 @@ class Store:
     @property
     def phases(self) -> Path:
         return self.root / "phases"
+
+    @property
+    def temporary(self) -> Path:
+        """The folder for temporary files that all workers see. `prune` empties it."""
+        return self.root / ".unfinished"
+
+    @cached_property
+    def project(self) -> Path:
+        """The folder of the current project.
+
+        Its name stays if the project is moved with the store, and differs for two that containers mount at one path.
+        """
+        project = Path(os.environ.get("DVC_ROOT", ".")).resolve()
+        name = key_of({"path": os.path.relpath(project, self.root), "inode": project.stat().st_ino})[:16]
+        return self.root / "projects" / name
+
+    def claim(self, keys: Iterable[str]) -> None:
+        """Records that the project uses these results. Other projects do not prune them until it has done so."""
+        claims = self.project / "claims"
+        claims.mkdir(parents=True, exist_ok=True)
+        for key in keys:
+            (claims / key).touch()
+
+    def claimed(self) -> set[str]:
+        return {claim.name for claim in self.project.glob("claims/*")}
 
     def path(self, key: str) -> Path:
         return self.root / key[:2] / key
@@ -110,8 +139,9 @@ class Store:
 
         It replaces an incomplete result. `needed`: as for `has`.
         """
-        unfinished = self.root / "tmp" / uuid.uuid4().hex
+        unfinished = self.temporary / uuid.uuid4().hex
         unfinished.mkdir(parents=True)
+        self.claim([key])
         try:
             yield unfinished
             sizes = {file.relative_to(unfinished).as_posix(): file.stat().st_size for file in walk_files(unfinished)}
@@ -151,7 +181,7 @@ class Store:
 
     def remove(self, key: str) -> None:
         """Renames the folder before it deletes the files, so that a kill leaves no incomplete result."""
-        removed = self.root / "tmp" / uuid.uuid4().hex
+        removed = self.temporary / uuid.uuid4().hex
         removed.parent.mkdir(parents=True, exist_ok=True)
         self.path(key).rename(removed)
         shutil.rmtree(removed)

@@ -20,7 +20,7 @@ def replace_links(store: Store) -> None:
     """
     older = (store.path(key) for key in store.keys() if not (store.path(key) / SIZES).exists())
     for link in (file for entry in older for file in walk_files(entry) if file.is_symlink()):
-        real = store.root / "tmp" / uuid.uuid4().hex
+        real = store.temporary / uuid.uuid4().hex
         link_or_copy(link, real)
         move_finished(real, link)
 

@@ -48,7 +48,7 @@ def create_if_missing() -> None:
     """
     if paths.PARAMS.exists():
         return
-    if paths.DVC_YAML.exists() and stage_files.IN_PROJECT not in paths.DVC_YAML.read_text(encoding="utf-8"):
+    if paths.DVC_YAML.exists() and stage_files.BEGINNING not in paths.DVC_YAML.read_text(encoding="utf-8"):
         raise InputError(f"{paths.DVC_YAML} belongs to another project: run the command in a folder without this file")
     has_git = shutil.which("git") is not None
     problem = _git("rev-parse", "--git-dir") if has_git else ""

@@ -9,6 +9,7 @@ from ruamel.yaml.comments import CommentedMap
 
 from pipeline import params, paths
 from pipeline.engine import raw_scan
+from pipeline.engine.cache import foreign_files
 from pipeline.engine.checkpoints.model_records import footage_hash
 from pipeline.engine.replacements import replacement_for
 from pipeline.errors import InputError, format_names, short_repr
@@ -266,6 +267,8 @@ def require_new(name: str, all_params: Params) -> None:
         raise InputError(f"{paths.PARAMS} already has a dataset {name}: edit it there, or choose another name")
     if other := next((other for other in all_params.datasets() if other.lower() == name.lower()), None):
         raise InputError(f"{name} and {other} would share their folders on macOS: choose another name")
+    for dataset in (name, *all_params.datasets()):  # its footage may be in the output of any
+        foreign_files.require_none(dataset)
 
 
 def _insert(name: str, entry: CommentedMap, *, is_copy: bool = False) -> None:

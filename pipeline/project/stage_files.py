@@ -4,8 +4,8 @@ A stage depends on its version. In a project, `vid2vid update` raises that in pa
 brings new versions, so the stage `scan` writes them down.
 """
 
-import re
 import shutil
+from copy import deepcopy
 from io import StringIO
 from pathlib import Path
 from typing import Any
@@ -18,6 +18,7 @@ from pipeline.engine.cache.keys import machine_in_key
 from pipeline.engine.declaration import ALL_MAPS, Need, Stage
 from pipeline.engine.dvc_inputs import all_inputs, direct_inputs
 from pipeline.engine.stages import SCAN, STAGES
+from pipeline.errors import InputError
 from pipeline.io import dvc_lock, outputs
 from pipeline.older_releases.dvc_yaml import project_has_main_scores, project_has_stage, project_tracks_manifests
 from pipeline.params import yaml_file
@@ -27,9 +28,11 @@ from pipeline.preprocessing import backends
 DATASET = "${key}"
 MODEL_OWNER = "${item.segmentation.weights_from}"
 PLOT_TEMPLATE = Path(".dvc/plots/losses.json")
+ANNOTATIONS = ("frozen", "desc", "meta")
+"""The fields of a stage that a user may set."""
 
 BEGINNING = "# The stages of the pipeline, for every data set under `datasets` in params.yaml.\n"
-IN_PROJECT = "# `vid2vid update` writes this file. Put stages of your own into another dvc.yaml, in a subfolder.\n"
+IN_PROJECT = "# `vid2vid update` rewrites them. It keeps `frozen`, and the stages and sections that you add.\n"
 IN_CLONE = """\
 # Do not edit: `make dvc-yaml` writes this file from pipeline/engine/stages.py.
 #
@@ -42,33 +45,76 @@ IN_CLONE = """\
 
 
 def write(file: Path = paths.DVC_YAML, *, in_checkout: bool = False) -> None:
-    file.parent.mkdir(exist_ok=True)
-    file.write_text(text(file, in_checkout=in_checkout), encoding="utf-8")
+    """Writes the stages. In a project, it keeps what the user has added."""
+    content = _round_trip().load(text(file, in_checkout=in_checkout))
+    if file.exists() and not in_checkout:
+        _keep_additions(file, content)
+    _dump(content, file)
     if file == paths.DVC_YAML:
-        PLOT_TEMPLATE.parent.mkdir(parents=True, exist_ok=True)
-        shutil.copyfile(Path(__file__).with_name("loss_plot.json"), PLOT_TEMPLATE)
+        if in_checkout or not PLOT_TEMPLATE.exists():
+            PLOT_TEMPLATE.parent.mkdir(parents=True, exist_ok=True)
+            shutil.copyfile(Path(__file__).with_name("loss_plot.json"), PLOT_TEMPLATE)
         declare_datasets()
 
 
+def _keep_additions(file: Path, content: Any) -> None:
+    """Copies the user's stages, annotations and sections from the file to its new content."""
+    old = _load(file)
+    for name, stage in (old.pop("stages", None) or {}).items():
+        if name not in content["stages"]:
+            content["stages"][name] = stage
+        elif f"stage {name} --dataset" not in str(stage.get("do", {}).get("cmd")):
+            raise InputError(f"{file}: the name of your stage {name} is that of a stage of vid2vid: rename yours")
+        else:
+            content["stages"][name]["do"].update({key: stage["do"][key] for key in ANNOTATIONS if key in stage["do"]})
+    for section, values in old.items():
+        if isinstance(values, list):
+            values += [value for value in content.get(section, []) if value not in values]
+        content[section] = values
+
+
 def declare_datasets() -> None:
-    """Adds each dataset's model to `artifacts` in dvc.yaml, and its preview to `plots`. Neither has `foreach`."""
+    """Lists the model of each dataset under `artifacts`, and its preview under `plots`. Neither has `foreach`."""
     if not (project_tracks_manifests() and paths.PARAMS.is_file()):
         return
-    content, names = yaml_file.read(paths.DVC_YAML), load(paths.PARAMS).datasets()
+    content, names = _load(paths.DVC_YAML), load(paths.PARAMS).datasets()
     artifacts, plots = content.get("artifacts") or {}, content.get("plots") or []
-    new_models = {
-        name: {"path": paths.networks(paths.stage(name, "train")).as_posix(), "type": "model"}
-        for name in names
-        if name[-1].isalnum() and name not in artifacts  # DVC rejects other names
-    }
-    previews = [(paths.stage(name, "report") / "media" / paths.LAST_PREVIEW).as_posix() for name in names]
-    new_plots = [file for file in previews if file not in plots]
-    if new_models or new_plots:
-        written = paths.DVC_YAML.read_text(encoding="utf-8").rstrip() + "\n"
-        rest = re.sub(r"(?m)^(artifacts|plots):.*\n(?:[ \t#-].*\n|\n)*", "", written)
-        declared = {"artifacts": artifacts | new_models, "plots": plots + new_plots}
-        with outputs.replacing(paths.DVC_YAML) as new:
-            new.write_text(rest + _as_yaml(declared), encoding="utf-8")
+    before = deepcopy((artifacts, plots))
+    for removed in [name for name in artifacts if name not in names and artifacts[name] == _model_artifact(name)]:
+        del artifacts[removed]
+        plots = [plot for plot in plots if plot != _preview(removed)]
+    for name in names:
+        if name[-1].isalnum():  # DVC rejects other names
+            artifacts.setdefault(name, _model_artifact(name))
+        if _preview(name) not in plots:
+            plots.append(_preview(name))
+    if (artifacts, plots) != before:
+        content.update(artifacts=artifacts, plots=plots)
+        _dump(content, paths.DVC_YAML)
+
+
+def _model_artifact(dataset: str) -> dict[str, str]:
+    return {"path": paths.networks(paths.stage(dataset, "train")).as_posix(), "type": "model"}
+
+
+def _preview(dataset: str) -> str:
+    return (paths.stage(dataset, "report") / "media" / paths.LAST_PREVIEW).as_posix()
+
+
+def _round_trip() -> YAML:
+    yaml = YAML()
+    yaml.preserve_quotes, yaml.width = True, 1000
+    return yaml
+
+
+def _load(file: Path) -> Any:
+    """Keeps the comments."""
+    return _round_trip().load(yaml_file.text(file)) if yaml_file.read(file) else {}
+
+
+def _dump(content: Any, file: Path) -> None:
+    with outputs.replacing(file) as new:
+        _round_trip().dump(content, new)
 
 
 def text(file: Path, *, in_checkout: bool) -> str:

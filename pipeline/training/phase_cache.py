@@ -2,6 +2,7 @@
 
 FOLDER/<key>/settings.json    all settings that the weights depend on up to the end of the phase; the key is their hash
 FOLDER/<key>/<step>/          hard links to the training's work folder after this step
+FOLDER/<key>/<result>.uses    an empty file for each training that has passed through this phase, named by its cache key
 
 A phase keeps its newest state, and the one at which its learning rate begins to decay.
 """
@@ -10,7 +11,7 @@ import json
 import re
 import shutil
 from bisect import bisect_left
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 from itertools import accumulate
@@ -87,6 +88,7 @@ class PhaseCache:
         """Adds the state that has just been saved, and removes those of its phase that are no longer needed."""
         phase = bisect_left(self._ends, step) + 1
         folder = self.phase_folder(phase)
+        _mark_as_used(folder, work)
         with outputs.replacing(folder / SETTINGS) as new:
             new.write_text(json.dumps(self._phase_settings(phase)))
         link_folder(work, folder / f"{step:010d}")
@@ -99,6 +101,8 @@ class PhaseCache:
 
         Says where the training goes on.
         """
+        for earlier in self._usable_states():
+            _mark_as_used(earlier.folder.parent, work)
         own_step, state = saved_step(work), self._latest_state()
         if state and state.step > own_step:
             shutil.rmtree(work, ignore_errors=True)
@@ -117,8 +121,10 @@ class PhaseCache:
         return state.step if state else 0
 
     def _latest_state(self) -> CachedState | None:
-        usable = (state for state in self.states() if state.step <= min(state.same, self._p.last_step))
-        return max(usable, key=lambda state: (state.step, state.machine == self._machine), default=None)
+        return max(self._usable_states(), key=lambda state: (state.step, state.machine == self._machine), default=None)
+
+    def _usable_states(self) -> list[CachedState]:
+        return [state for state in self.states() if state.step <= min(state.same, self._p.last_step)]
 
     def states(self) -> Iterator[CachedState]:
         for file in sorted(self._folder.glob(f"*/{SETTINGS}")):
@@ -183,6 +189,22 @@ class PhaseCache:
         lines = [f"        - {yaml_file.in_one_line(values)}" for values in (*listed, {"steps": old_steps})]
         intro = ". To keep them, append a phase instead, with these lines in the section train:"
         return "\n".join([intro, "      earlier_phases:", *lines, f"      steps: {p.steps - old_steps}"])
+
+
+def _mark_as_used(phase_folder: Path, work: Path) -> None:
+    """A phase from before release 0.18 gets no mark, so that it is never pruned: its other users are unknown."""
+    if not phase_folder.exists() or any(phase_folder.glob("*.uses")):
+        phase_folder.mkdir(parents=True, exist_ok=True)
+        (phase_folder / f"{work.name}.uses").touch()
+
+
+def prune(phases: Path, is_kept: Callable[[str], bool]) -> int:
+    """Removes the phases that no kept training has passed through, and returns their number."""
+    marks = list(phases.glob("*/*/*.uses"))
+    unused = {mark.parent for mark in marks} - {mark.parent for mark in marks if is_kept(mark.stem)}
+    for folder in unused:
+        shutil.rmtree(folder)
+    return len(unused)
 
 
 def _without_unused_losses(settings: Settings) -> Settings:

@@ -96,7 +96,7 @@ def test_a_process_that_cannot_read_its_settings_tells_the_others(project: Proje
     variables = {**os.environ, **ranks, "PYTHONPATH": str(REPOSITORY), "V2V_MACHINE_DEVICE": "gpu"}
     command = [sys.executable, "-m", "flows.stage", "train", "--dataset", "any"]
     assert subprocess.run(command, cwd=project.root, env=variables, capture_output=True).returncode == 1
-    (failure,) = project.root.glob(".store/tmp/failed-*")
+    (failure,) = project.root.glob(".store/.unfinished/failed-*")
     assert "V2V_MACHINE_DEVICE" in failure.read_text()
 
 

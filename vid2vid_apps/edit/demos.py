@@ -8,7 +8,6 @@ import cv2
 from pipeline import paths
 from pipeline.io import video
 from pipeline.io.recording import read_frame
-from pipeline.vision import visualize
 from vid2vid_apps.edit import new
 
 MARKED_FRAME = 50
@@ -28,9 +27,10 @@ def _add_colouring(name: str, path: Path) -> None:
     """
     coloured, grey = video.Video(path), path.with_suffix(".grey.mp4")
     frames = (cv2.cvtColor(cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY), cv2.COLOR_GRAY2RGB) for rgb in coloured)
-    video.write_mp4(grey, frames, str(coloured.frames_per_second), crf=12)
+    if not grey.exists():
+        video.write_mp4(grey, frames, str(coloured.frames_per_second), crf=12)
     for t in (round(share * (len(coloured) - 1)) for share in new.KEYFRAME_POSITIONS):
-        visualize.save(paths.keyframes(name) / f"frame_{t:04d}.png", next(coloured.read(range(t, t + 1))))
+        new.write_frame(paths.keyframes(name), coloured, t)
     new.run(name, grey, paths.keyframes(name), quick=True, truth=path)
 
 

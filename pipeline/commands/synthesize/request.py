@@ -15,6 +15,7 @@ from pipeline.inference.model import Model
 from pipeline.io import folders, outputs
 from pipeline.io.images.files import IMAGES
 from pipeline.io.palettes import class_lists
+from pipeline.io.video.destination import require_writable
 from pipeline.io.video.writing import FORMATS
 from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime import user_code
@@ -128,7 +129,7 @@ class Request:
     def require_outputs(self, inputs: Sequence[Path] = ()) -> None:
         """Raises InputError if a result cannot be written, or would replace one of the `inputs`."""
         for video, images, _ in self.results():
-            outputs.require_file("--out", video, FORMATS, inputs)
+            require_writable("--out", video, FORMATS, inputs)
             if images and images.resolve() == video.resolve():
                 raise InputError(f"--out and --lossless are both {video}: choose another folder")
 

@@ -1,9 +1,8 @@
 """Makes the output folder of a stage from its results in the store."""
 
-import shutil
 from collections import Counter
-from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Sequence
+from contextlib import AbstractContextManager
 from pathlib import Path
 
 from pipeline import params, paths
@@ -13,7 +12,6 @@ from pipeline.engine.workers.worker import Outcome
 from pipeline.errors import NoUsableClips
 from pipeline.io import manifest
 from pipeline.io.manifest import Row
-from pipeline.io.outputs import UNFINISHED
 from pipeline.preprocessing.clips import filters
 
 
@@ -26,8 +24,8 @@ class AllLeftOut(NoUsableClips):
         self.rows = rows
 
 
-def publish(plan: StagePlan, folder: Path, bad_footage: Sequence[Outcome] = ()) -> int:
-    """Links the results to the folder, and writes its manifest. After an error, the folder is as before.
+def publish(plan: StagePlan, output: AbstractContextManager[Path], bad_footage: Sequence[Outcome] = ()) -> int:
+    """Links the results to the empty folder that `output` yields, and writes its manifest.
 
     Returns the number of clips that are unusable or filtered out. Raises AllLeftOut if no other remains.
     """
@@ -50,7 +48,7 @@ def publish(plan: StagePlan, folder: Path, bad_footage: Sequence[Outcome] = ()) 
         {"item_key": "", "clip": name, "split": "", "num_frames": 0, "reason": f"is a copy of {original}"}
         for name, original in kind.copies().items()
     ]
-    with _replacing(folder) as new:
+    with output as new:
         for result in results:
             store.link(result["key"], kind.folder(new, result["clip"]))
             # These tables are about a single job. Their rows are in the manifest and in left_out.csv.
@@ -82,26 +80,3 @@ def _clips_left_out(plan: StagePlan, key: str) -> list[Row]:
     table = paths.clips_left_out(plan.keys.store.path(key))
     rows = manifest.read_table(table) if table.is_file() else []
     return [{"item_key": key, **row} for row in rows] if isinstance(plan.kind, SequenceJobs) else rows
-
-
-@contextmanager
-def _replacing(folder: Path) -> Iterator[Path]:
-    """Yields an empty folder, which takes the place of `folder` at the end of the block.
-
-    Unlike `outputs.replacing`, it does not flush thousands of files that are on the disk already, and it removes what
-    a killed run has left.
-    """
-    folder = folder.resolve()
-    beside = folder.with_name(UNFINISHED + folder.name)
-    new, old = beside / "new", beside / "old"
-    shutil.rmtree(beside, ignore_errors=True)
-    new.mkdir(parents=True)
-    try:
-        yield new
-        if folder.exists():
-            folder.rename(old)
-        new.rename(folder)
-    finally:
-        if old.exists() and not folder.exists():
-            old.rename(folder)
-        shutil.rmtree(beside, ignore_errors=True)

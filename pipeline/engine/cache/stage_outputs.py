@@ -129,6 +129,7 @@ def adopt_outputs(dataset: str) -> None:
     store = Store(paths.store())
     with store.locked(ALL_RESULTS, shared=True):
         replace_links(store)
+        store.claim({key for stage in STAGES for key in keys_in_use(stage, dataset, store)} - store.claimed())
         for stage in STAGES.values():
             folder, new = paths.stage(dataset, stage.name), pulled_results(stage, dataset, store)
             left_out = manifest.read_left_out(folder) if new else []

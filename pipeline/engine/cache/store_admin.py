@@ -2,14 +2,19 @@
 
 import shlex
 import shutil
+from contextlib import suppress
 from pathlib import Path
 
 from pipeline import paths
+from pipeline.engine.cache import foreign_files
 from pipeline.engine.cache.stage_outputs import keys_in
 from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError
 from pipeline.io.store import ALL_RESULTS, Store
 from pipeline.params.file import load
+from pipeline.training import phase_cache
+
+DVC_GC = "dvc gc --all-commits --all-experiments"
 
 
 def show_size() -> None:
@@ -20,44 +25,40 @@ def show_size() -> None:
         f"{store.root}: {len(keys)} results, {len(unfinished)} unfinished, "
         f"{size / 1e6:.1f} MB (outputs and DVC's cache share these files)"
     )
+    print(f"The claims of this project are in {store.project}")
 
 
 def prune(unfinished: bool = False) -> None:
-    """Removes results that are not in data/ or reports/, except those of stages that have not finished.
+    """Removes the results that this project has used and no longer uses, unless another project claims them.
 
-    Also removes the states of phases, if all trainings have finished.
-    With `unfinished`, nothing that is unused is kept.
+    What stages and trainings have saved before they were interrupted is kept, except with `unfinished`.
     """
     store = Store(paths.store())
     try:
         with store.locked(ALL_RESULTS, wait_seconds=0.0):
+            claimed = store.claimed()
+            interrupted = {key for key in claimed if store.work_path(key).is_dir()}
             if unfinished:
-                shutil.rmtree(store.root / "planned", ignore_errors=True)
-            folders = [*paths.DATA.glob("*/*"), *paths.REPORTS.glob("*"), *store.root.glob("planned/*")]
-            used = {key for folder in folders if paths.manifest(folder).is_file() for key in keys_in(folder)}
-            stored = list(store.keys())
-            removed = [key for key in stored if key not in used]
-            for key in removed:
-                store.remove(key)
-            shutil.rmtree(store.root / "tmp", ignore_errors=True)  # what killed runs have left
-            shutil.rmtree(store.root / "scans" / "found", ignore_errors=True)  # also has that of removed raw files
-            interrupted = list((store.root / "work").glob("*"))
-            # a diverged training needs them
-            phases = list(store.phases.glob("*/*")) if unfinished or not interrupted else []
-            if phases:
-                shutil.rmtree(store.phases, ignore_errors=True)
-            if unfinished:
-                shutil.rmtree(store.root / "work", ignore_errors=True)
+                shutil.rmtree(store.project / "planned", ignore_errors=True)
+            used = _keys_in_use(store) | (set() if unfinished else interrupted)
+            for key in claimed - used:
+                (store.project / "claims" / key).unlink()
+            still_claimed = {claim.name for claim in store.root.glob("projects/*/claims/*")}
+            num_removed = _remove(store, claimed - still_claimed)
+            num_phases = phase_cache.prune(store.phases, lambda key: key in still_claimed or store.path(key).is_dir())
     except TimeoutError as error:
         raise InputError(f"{error}: nothing was removed; wait for it to end") from None
-    print(f"{len(removed)} results removed, {len(stored) - len(removed)} kept")
-    if removed:
+    kept = set(store.keys())
+    print(f"{num_removed} results removed, {len(kept)} kept")
+    if others := kept - used:
+        print(f"{len(others)} of them belong to other projects, or are from a release before 0.18")
+    if num_removed:
         print(
-            "DVC's cache keeps the same files for earlier versions, so their disk space is not free yet. "
-            "To delete those versions from it:\n  dvc gc --workspace"
+            "DVC's cache keeps the same files, so their disk space is not free yet. "
+            f"To delete those that no commit and no experiment has:\n  {DVC_GC}"
         )
-    if phases:
-        print(f"the states of {len(phases)} phases removed: a training run with changed settings now begins anew")
+    if num_phases:
+        print(f"the states of {num_phases} phases of earlier models removed")
     if interrupted:
         fate = "removed" if unfinished else "kept: --unfinished removes them, too"
         print(f"{len(interrupted)} unfinished training runs or videos {fate}")
@@ -68,13 +69,37 @@ def prune(unfinished: bool = False) -> None:
         )
 
 
+def _keys_in_use(store: Store) -> set[str]:
+    folders = [*paths.DATA.glob("*/*"), *paths.REPORTS.glob("*"), *store.project.glob("planned/*")]
+    return {key for folder in folders if paths.manifest(folder).is_file() for key in keys_in(folder)}
+
+
+def _remove(store: Store, keys: set[str]) -> int:
+    """Removes these results, and all temporary files. Returns the number of finished results among them."""
+    finished = keys.intersection(store.keys())
+    for key in finished:
+        store.remove(key)
+    for folder in (*map(store.work_path, keys), store.temporary):
+        shutil.rmtree(folder, ignore_errors=True)
+    for file in store.root.glob("scans/found/" + "[0-9a-f]" * 64):  # some are about raw files that are gone
+        file.unlink()
+    return len(finished)
+
+
 def _folders_of_removed_datasets() -> list[Path]:
-    """Returns only folders that stages have written: not footage, labels or what `get-dataset` has fetched."""
+    """Returns only outputs of stages without foreign files: not footage, or what `get-dataset` has fetched."""
     try:
         datasets = load(paths.PARAMS).datasets()
     except InputError:
         return []
-    data = {file.parents[1] for file in paths.DATA.glob("*/*/manifest.csv") if file.parent.name in STAGES}
-    pages = {file.parent for file in paths.REPORTS.glob("*/manifest.csv")}
-    made_here = (folder for folder in data | pages if not (folder / paths.ORIGIN).is_file())
-    return sorted(folder for folder in made_here if folder.name.partition(".")[0] not in datasets)
+    names = {folder.name.partition(".")[0] for folder in (*paths.DATA.glob("*/"), *paths.REPORTS.glob("*/"))}
+    abandoned = []
+    for name in names.difference(datasets):
+        with suppress(InputError):
+            foreign_files.require_none(name)
+            folders = [paths.stage(name, stage) for stage in STAGES if not (paths.DATA / name / paths.ORIGIN).exists()]
+            written = {folder for folder in folders if paths.manifest(folder).is_file()}
+            if (inside := {*(paths.DATA / name).glob("*")}) and inside <= written:
+                written = written - inside | {paths.DATA / name}
+            abandoned += written
+    return sorted(abandoned)

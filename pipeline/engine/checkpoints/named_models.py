@@ -10,6 +10,7 @@ from pipeline.errors import InputError
 from pipeline.inference.folder import ModelFolder, project_datasets
 from pipeline.inference.loading import open_folder
 from pipeline.inference.model import Model
+from pipeline.io.store import Store
 from pipeline.runtime import gpu_checks
 
 
@@ -36,7 +37,7 @@ def find_model(model: str | Path, generator_file: Path | None = None) -> ModelFo
         return ModelFolder.find(model).with_generator_file(generator_file)
     from pipeline.engine.checkpoints.saved_models import write_model  # other models need no planning
 
-    folder = paths.store() / "tmp" / uuid.uuid4().hex
+    folder = Store(paths.store()).temporary / uuid.uuid4().hex
     saved = ModelFolder.of_dataset(dataset, folder, write_model(dataset, step, folder))
     saved = saved.with_generator_file(generator_file)
     weakref.finalize(saved, shutil.rmtree, folder, ignore_errors=True)

@@ -100,7 +100,7 @@ class DryRun:
             stage, entry = STAGES[target.stage], self._params.entry(target.dataset)
             lacks_footage = target.dataset in self._without_footage and absent_footage.is_read_by(stage, entry)
             forecast = self._forecast_without_footage if lacks_footage else self._forecast_stage
-            self._steps[target.folder] = forecast(target)
+            self._steps[target.folder] = _forecast_frozen(target) if target.is_frozen else forecast(target)
         return list(self._steps.values())
 
     def _forecast_without_footage(self, target: Target) -> StageForecast:
@@ -244,6 +244,14 @@ class DryRun:
             return replace(plan.kind, upstream=replace(upstream, manifests=manifests)).inputs()
         except InputError:
             return {}
+
+
+def _forecast_frozen(target: Target) -> StageForecast:
+    rows, file = stage_outputs.read_rows(target.folder), STAGES[target.stage].dvc_file
+    if rows is None:
+        problem = f"{target} is frozen, but has no output: run `dvc pull`, or remove `frozen` from {file}"
+        return StageForecast(target, rows=None, is_outdated=True, changes=True, problem=problem)
+    return StageForecast(target, rows, remark=f"it is frozen in {file}")
 
 
 def _results(rows: list[Row]) -> list[tuple[str, ...]]:

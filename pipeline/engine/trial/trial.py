@@ -43,7 +43,7 @@ def workspace(machine: params.Machine) -> Iterator[Path]:
     """
     is_for_debugger = machine.workers == 1 and machine.stall_seconds is None
     workers = nullcontext() if is_for_debugger else pool.keeping_workers()
-    parent = paths.store() / "tmp"
+    parent = Store(paths.store()).temporary
     new_folders = [folder for folder in (parent, paths.store()) if not folder.exists()]
     parent.mkdir(parents=True, exist_ok=True)
     try:
@@ -228,7 +228,9 @@ class Trial:
 
     def _publish(self, stage: str) -> Path:
         folder = self.folder / stage
-        publish(self._plan(stage), folder)
+        with outputs.replacing(folder) as new:
+            new.mkdir()
+            publish(self._plan(stage), nullcontext(new))
         self.outputs[stage] = folder
         return folder
 

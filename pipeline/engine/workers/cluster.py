@@ -59,7 +59,7 @@ def compute_all(
     jobs: list[Job], machine: params.Machine, on_start: pool.OnStart, is_cancelled: Callable[[], bool] = lambda: False
 ) -> Generator[Outcome, None, None]:
     """Yields the outcomes in the order in which the jobs end. If a worker is killed, Dask gives its jobs to others."""
-    folder = jobs[0].store.root / "tmp"
+    folder = jobs[0].store.temporary
     folder.mkdir(exist_ok=True)
     variables = {name: value for name, value in os.environ.items() if name.startswith("V2V_") or name == "DVC_ROOT"}
     with NamedTemporaryFile(dir=folder) as marker, _client(pool.num_workers(jobs, machine)) as client:

@@ -40,7 +40,7 @@ def with_subjobs(job: Job, dataset: str) -> Job:
     if not job.key_fields:
         return job
     split = f".{job.name}" if job.stage.per == "split" else ""
-    planned = job.store.root / "planned" / f"{job.stage.name}@{dataset}{split}.parts"
+    planned = job.store.project / "planned" / f"{job.stage.name}@{dataset}{split}.parts"
     few_pixels = FEW_PIXELS_FOR_IDLE_WORKERS if pool.num_idle_workers() > 1 else FEW_PIXELS
     subjobs = ClipSubjobs(job, planned, few_pixels)
     return replace(job, context=replace(job.context, for_clips=subjobs.results, clip_files=subjobs.files))
@@ -73,6 +73,7 @@ class ClipSubjobs:
     def _compute(self, title: str, subjobs: list[Job], pixels: int) -> list[Path]:
         self.rows.extend({"clip": subjob.name, "key": subjob.key} for subjob in subjobs)
         manifest.write(self.planned, self.rows)
+        self.job.store.claim(subjob.key for subjob in subjobs)
         missing = [subjob for subjob in subjobs if not subjob.is_stored()]
         if missing and pixels >= self.few_pixels:
             raise worker.SubjobsMissing(title, missing)

@@ -8,7 +8,6 @@ from dataclasses import dataclass, field, replace
 from itertools import chain
 from pathlib import Path
 from typing import Any
-from urllib.parse import unquote
 
 import numpy as np
 import pandas as pd
@@ -186,11 +185,7 @@ def _write_csv(file: Path, text: str) -> None:
 
 def written_files(out: Path) -> list[str] | None:
     """Returns the files of the comparison in a folder, or None if it has none."""
-    page_file = out / "index.html"
-    text = page_file.read_text(encoding="utf-8", errors="replace") if page_file.is_file() else ""
-    if not re.search(r"<h1>\d+ (experiments|methods) side by side</h1>", text):
-        return None
-    return [page_file.name, *FILES, *map(unquote, re.findall(r'(?:src|poster)="(media/[^"]+)"', text))]
+    return page.written_files(out, r"\d+ (experiments|methods) side by side", FILES)
 
 
 def _escape_cell(cell: str) -> object:

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -153,7 +154,8 @@ def write(findings: Findings, clips: Path | None, device: str) -> None:
         "shown": shown,
         "classes": _classes(labels / rows[0]["clip"]) if labels else [],
     }
-    with outputs.replacing(paths.trial_page(findings.dataset)) as folder:
+    written_files = partial(page.written_files, heading=".*: trial")
+    with outputs.writing_folder(paths.trial_page(findings.dataset), written_files) as folder:
         folder.mkdir()
         for name, picture in pictures.items():
             visualize.save(folder / "media" / f"{name}.png", picture)

@@ -41,11 +41,12 @@ def write_mp4(
     crf: int,
     *,
     generated: bool = False,
+    edited: bool = False,
 ) -> None:
     """Writes RGB frames as H.264. If this is interrupted, `path` does not change."""
     with (
         outputs.replacing(path) as unfinished,
-        encoding(unfinished, Fraction(frames_per_second), crf, generated=generated) as append,
+        encoding(unfinished, Fraction(frames_per_second), crf, generated=generated, edited=edited) as append,
     ):
         for rgb in frames:
             append(rgb)

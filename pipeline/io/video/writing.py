@@ -18,6 +18,7 @@ from pipeline.io.images.pixels import HidingFrame, Levels, hidden_mask, round_to
 from pipeline.io.images.stored import StoredImage
 from pipeline.io.recording import FrameFolder, Recording, read_video
 from pipeline.io.video import Video, planes, sound
+from pipeline.io.video.destination import require_writable
 from pipeline.io.video.display import BT709
 from pipeline.io.video.encoding import encoding
 from pipeline.io.video.planes import H264, PRORES, UNSPECIFIED, Format
@@ -72,7 +73,7 @@ def writing_video(
     """
     path = Path(path).expanduser()
     original = read_video(like) if isinstance(like, str | Path) else like
-    outputs.require_file("write_video", path, FORMATS, [original.path] if original is not None else [])
+    require_writable("write_video", path, FORMATS, [original.path] if original is not None else [])
     rate = _output_rate(path, frames_per_second, original)
     with outputs.replacing(path) as unfinished, ExitStack() as stack:
         seconds, tracks = list[float](), None

@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path, PurePosixPath
 
 from pipeline import params, paths
+from pipeline.engine.cache import foreign_files
 from pipeline.errors import InputError
 from pipeline.io import palettes, tables
 from pipeline.io.annotations.label_files import sample_files
@@ -202,7 +203,7 @@ def _reading_of_named_palette(
 
 def _save_palette(name: str, source: params.Frames, palette: Palette) -> params.Frames:
     """Writes the palette to the project, and returns the source with its path."""
-    palettes.save(palette, paths.palette(name))
+    palettes.save(palette, foreign_files.writable(paths.palette, name))
     return source.model_copy(update={"palette": paths.palette(name).as_posix()})
 
 

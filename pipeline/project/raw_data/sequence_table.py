@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from pipeline import paths
+from pipeline.engine.cache import foreign_files
 from pipeline.errors import InputError, format_names
 from pipeline.io import manifest, tables
 from pipeline.io.file_order import sort_by_number
@@ -103,7 +104,7 @@ def apply_limits(
 
 
 def _write(name: str, rows: Sequence[dict[str, Any]]) -> str:
-    manifest.write_table(paths.sequences(name), rows, COLUMNS)
+    manifest.write_table(foreign_files.writable(paths.sequences, name), rows, COLUMNS)
     return paths.sequences(name).as_posix()
 
 

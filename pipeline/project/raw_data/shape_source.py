@@ -6,6 +6,7 @@ from os.path import commonpath
 from pathlib import Path, PurePosixPath
 
 from pipeline import params, paths
+from pipeline.engine.cache import foreign_files
 from pipeline.errors import InputError
 from pipeline.io import palettes
 from pipeline.io.annotations import shape_files
@@ -80,8 +81,9 @@ def with_shapes(
             classes = _coco_classes(root, locations.values())
         else:
             classes = _yolo_classes(root, files, {*map(int, categories)})
-        palettes.save(class_lists.palette_from_objects(classes, str(root / str(source.labels))), paths.palette(name))
-        palette = paths.palette(name).as_posix()
+        file = foreign_files.writable(paths.palette, name)
+        palettes.save(class_lists.palette_from_objects(classes, str(root / str(source.labels))), file)
+        palette = file.as_posix()
     if (background := class_lists.background_id(palettes.load(palette))) is None:
         raise InputError(
             f"--palette {palette}: outlines need a class named background: add one, or leave the option out"

@@ -8,6 +8,7 @@ import pytest
 
 from pipeline.errors import InputError
 from pipeline.io import outputs
+from pipeline.io.video.destination import require_writable
 
 
 @pytest.fixture(autouse=True)
@@ -25,7 +26,7 @@ def old(project: Path) -> Path:
 @pytest.mark.parametrize("one", ["old.mp4", "link.mp4"])
 def test_an_input_is_never_replaced(old, out, one):
     with pytest.raises(InputError, match=rf"--out: {out} would replace {one}, which is needed"):
-        outputs.require_file("--out", Path(out), (".mp4",), [Path("missing.mp4"), Path(one)])
+        require_writable("--out", Path(out), (".mp4",), [Path("missing.mp4"), Path(one)])
 
 
 @pytest.mark.parametrize(
@@ -34,7 +35,7 @@ def test_an_input_is_never_replaced(old, out, one):
 )
 def test_bad_names_are_refused(out, problem):
     with pytest.raises(InputError, match=problem):
-        outputs.require_file("--out", Path(out), (".mp4",), [])
+        require_writable("--out", Path(out), (".mp4",), [])
 
 
 def test_a_file_is_replaced_when_the_new_one_is_finished(old):

@@ -36,7 +36,7 @@ def test_nothing_is_stored_after_an_exception(tmp_path):
     with pytest.raises(OSError, match="disk full"), store.writing("ab12") as folder:
         (folder / "x.txt").write_text("half")
         raise OSError("disk full")
-    assert not store.has("ab12") and list((tmp_path / "tmp").iterdir()) == []
+    assert not store.has("ab12") and list(store.temporary.iterdir()) == []
 
 
 def test_links_remain_when_a_result_is_removed(tmp_path):
@@ -56,7 +56,7 @@ def test_two_processes_can_store_the_same_result(tmp_path):
     with store.writing("ab12") as slow:
         (slow / "x.txt").write_text("equal")
         write(store, "ab12")
-    assert store.has("ab12") and list((tmp_path / "tmp").iterdir()) == []
+    assert store.has("ab12") and list(store.temporary.iterdir()) == []
 
 
 WRITER = """
@@ -117,6 +117,7 @@ def test_prune(project, capsys):
     write(store, "aa01")
     write(store, "bb02")
     manifest.write(paths.stage("mine", "segmentation"), [{"clip": "a", "key": "aa01"}])
+    store.claim(["cc03"])
     unfinished = store.work("cc03")
     with (
         store.locked(ALL_RESULTS, shared=True),

@@ -18,6 +18,7 @@ from pipeline.engine.checks import disk_space
 from pipeline.engine.trial import command
 from pipeline.errors import InputError, NoUsableClips
 from pipeline.io import video
+from pipeline.io.store import Store
 from pipeline.params import yaml_file
 from pipeline.preprocessing.clips.sources.cityscapes import ANNOTATED, SNIPPET, TRAIN, VAL
 from pipeline.project import new_dataset
@@ -199,7 +200,7 @@ def test_a_crash_ends_only_its_worker_and_two_devices_train_together(project):
     assert failure.startswith("edges (mine.py) failed: its worker process was killed")
     (last_phase,) = (line.split() for line in done.stdout.splitlines() if line.startswith("  phase 2"))
     assert last_phase[-3] == "2"  # the processes, before the memory and its unit
-    assert not (paths.store() / "tmp").exists()
+    assert not Store(paths.store()).temporary.exists()
 
 
 @pytest.mark.slow
