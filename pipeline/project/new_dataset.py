@@ -20,7 +20,7 @@ from pipeline.params.sources import raw_path
 from pipeline.preprocessing import backends
 from pipeline.preprocessing.clips import raw_files, repeats
 from pipeline.preprocessing.clips.sources import find_sequences
-from pipeline.project import copied_entry, edit_params, machine, stage_files
+from pipeline.project import copied_entry, create, edit_params, machine, stage_files
 from pipeline.runtime.hashing import file_sha256
 from pipeline.runtime.progress import notice
 from pipeline.weights import hub
@@ -292,6 +292,7 @@ def _insert(name: str, entry: CommentedMap, *, is_copy: bool = False) -> None:
 
     edit_params.edit(change)
     stage_files.declare_datasets()
+    create.ignore_footage(name, load(paths.PARAMS).entry(name).source)
 
 
 def _add_training_defaults(entry: CommentedMap, train: params.Train) -> None:

@@ -1,15 +1,20 @@
 import subprocess
+from pathlib import Path
 
 import pytest
+from dvc.repo import Repo
 from ruamel.yaml import YAML
 
 from pipeline import params, paths
+from pipeline.__main__ import main
 from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError
+from pipeline.io import video
 from pipeline.params import yaml_file
 from pipeline.params.file import CATALOG, load
 from pipeline.project import create
 from tests.conftest import REPOSITORY
+from tests.support.square import FILMED
 
 
 def test_a_project_has_the_released_defaults_and_all_stages(project):
@@ -75,3 +80,32 @@ def test_a_folder_with_another_dvc_project_is_refused(project):
     with pytest.raises(InputError, match=r"dvc\.yaml belongs to another project"):
         create.create_if_missing()
     assert paths.DVC_YAML.read_text() == "stages: {}\n" and not paths.PARAMS.exists()
+
+
+def staged_by_git_add() -> list[str]:
+    subprocess.run(["git", "add", "."], check=True)
+    return subprocess.check_output(["git", "ls-files", "-z"], text=True).split("\0")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("given", "added"), [("my [raw]", "my [raw]"), ("raw", "raw/a.mp4"), ("a.mp4", "a.mp4"), ("data/x", "data/x/a.mp4")]
+)
+def test_git_ignores_the_footage_of_new_and_dvc_can_add_it(project, given, added):
+    file = Path(given) if given.endswith(".mp4") else Path(given, "a.mp4")
+    file.parent.mkdir(parents=True, exist_ok=True)
+    video.write_mp4(file, FILMED, "25/1", 18)
+    main(["new", given, "--task", "edit", "--name", "x", "--quick"])
+    assert str(file) not in staged_by_git_add() and str(paths.files_table("x")) in staged_by_git_add()
+    with Repo() as repository:
+        repository.add(added)
+    assert f"{added}.dvc" in staged_by_git_add() and str(file) not in staged_by_git_add()
+
+
+@pytest.mark.slow
+def test_footage_that_git_tracks_is_not_ignored(project):
+    create.create_if_missing()
+    video.write_mp4(Path("a.mp4"), FILMED, "25/1", 18)
+    staged_by_git_add()
+    main(["new", "a.mp4", "--task", "edit", "--name", "x", "--quick"])
+    assert "a.mp4" not in Path(".gitignore").read_text()
