@@ -4,7 +4,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from pipeline import params, paths
-from pipeline.errors import InputError, format_names
+from pipeline.errors import InputError
 from pipeline.io import captions, outputs
 from pipeline.params.file import Params, load
 from pipeline.params.model_types import require_ability
@@ -82,7 +82,7 @@ def _select_clips(
 ) -> list[ExportClip]:
     clips = [clip for clip in clips_to_export(finished, whole=not trainer) if split in (None, clip.row["split"])]
     if not clips:
-        raise InputError(f"--split {split}: {dataset} has no such clips: see source.test_frames")
+        raise InputError(f"{dataset} has no {split or 'usable'} clips: see source.test_frames and dataset.exclude")
     for_diffusion = trainer == "diffusion"
     clips = [replace(clip, skeleton=skeleton or clip.usual_skeleton, for_diffusion=for_diffusion) for clip in clips]
     if skeleton == "dwpose" and "keypoints" not in clips[0].views():
@@ -97,9 +97,6 @@ def _print_advice(dataset: str, entry: params.Entry, folder: Path, clips: list[E
     command = f"vid2vid run {dataset} --stage dataset"
     if captions.is_outdated(folder, entry.captions):
         print(f"warning: the section captions has changed, but the export has the old ones: run `{command}` first.")
-    excluded = set(entry.dataset.exclude)
-    if stale := [clip.name for clip in clips if clip.name in excluded]:
-        print(f"warning: dataset.exclude has {format_names(stale)}, but they were exported: run `{command}` first.")
     test = next((clip.name for clip in clips if clip.row["split"] == "test"), None)
     if test and not entry.application:
         print(f"To compare another method, save its video of each test clip like RESULTS/{test}.mp4, then run:")

@@ -16,9 +16,10 @@ from jaxtyping import Bool, Float, Float32
 
 from pipeline import params, paths
 from pipeline.errors import InputError
-from pipeline.io import arrays, manifest
+from pipeline.io import arrays
 from pipeline.io.annotations import keypoint_files
 from pipeline.io.images.pixels import Picture
+from pipeline.io.split_table import included_names
 from pipeline.preprocessing import eyes, face_sketch
 from pipeline.preprocessing.clips.fit import fit
 from pipeline.preprocessing.clips.sources import SourceFrame
@@ -128,7 +129,7 @@ class FaceCondition(Condition):
         """Returns the landmarks and edges of training frames, if they show one person."""
         if not isinstance(source, params.FaceForensics) or source.test_share:
             return {}
-        clips = [row["clip"] for row in manifest.clips(paths.stage(dataset, "clips"), "train")]
+        clips = included_names(dataset, "train")
         landmarks = {
             clip: eyes.read_points(arrays.reading(paths.stage(dataset, "edges") / clip / "edges.zip")) for clip in clips
         }

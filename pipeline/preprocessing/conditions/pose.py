@@ -15,9 +15,10 @@ from jaxtyping import Bool
 
 from pipeline import params, paths
 from pipeline.errors import InputError
-from pipeline.io import arrays, manifest
+from pipeline.io import arrays
 from pipeline.io.annotations import keypoint_files
 from pipeline.io.images.pixels import Picture
+from pipeline.io.split_table import included_names
 from pipeline.preprocessing import backends, pose_map
 from pipeline.preprocessing.clips.fit import fit_picture
 from pipeline.preprocessing.conditions.body_fit import BodyFit, add_missing_legs, body_points, find_fit, fit_shots
@@ -92,7 +93,7 @@ class PoseCondition(Condition):
         return round(height * aspect_ratio), height
 
     def training_statistics(self, dataset: str, source: params.Source) -> TrainingStatistics:
-        clips = [row["clip"] for row in manifest.clips(paths.stage(dataset, "clips"), "train")]
+        clips = included_names(dataset, "train")
         files = (arrays.reading(paths.stage(dataset, "pose") / clip / "pose.zip") for clip in clips)
         points = [body_points(file["keypoints"][:][:, 0]) for file in files if "keypoints" in file]
         return {"body_points": np.concatenate(points)} if points else {}

@@ -13,7 +13,7 @@ from pipeline import params, paths
 from pipeline.errors import InputError
 from pipeline.io import arrays, captions, dvc_lock, folders, manifest
 from pipeline.io.palettes import Palette
-from pipeline.io.split_table import read_index
+from pipeline.io.split_table import excluded_clips, read_index
 from pipeline.runtime.hashing import file_sha256
 from pipeline.runtime.progress import notice
 
@@ -75,6 +75,7 @@ class FinishedDataset:
         if not (self.folder / "dataset" / f"{split}.parquet").is_file():
             raise self._error(f"the dataset {self.folder.name} is not finished")
         table = read_index(self.folder / "dataset", split)
+        table = table[~table["clip"].isin(excluded_clips(self.folder))].reset_index(drop=True)
         rows: list[Any] = table.to_dict("records")
         for row in rows:
             stored = self.stored_clips.get(row["clip"], {})

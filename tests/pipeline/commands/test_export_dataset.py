@@ -8,9 +8,11 @@ import numpy as np
 import pandas as pd
 import pytest
 
+import vid2vid
 from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.engine import runner
+from pipeline.errors import InputError
 from pipeline.io import arrays, manifest, palettes
 from pipeline.project import new_dataset
 from tests.conftest import change_params
@@ -57,6 +59,17 @@ def test_folders_are_read_back_to_the_same_arrays(make, kind, names):  # noqa: F
     build("again", {"optical_flow": SMALL["optical_flow"]})
     assert len(stored("x")) == 2 and names < stored("x")[0].keys()
     np.testing.assert_equal(stored("again"), stored("x"))
+
+
+@pytest.mark.slow
+def test_a_clip_is_left_out_as_soon_as_it_is_excluded(make):  # noqa: F811
+    make(street)
+    (test,) = vid2vid.open_dataset("x", "test", frames=1).clips["clip"]
+    change_params(paths.PARAMS, {"datasets": {"x": {"dataset": {"exclude": [test]}}}})
+    main(["export-dataset", "x", "out"])
+    assert pd.read_csv("out/metadata.csv")["split"].tolist() == ["train"] and not list(Path("out").glob("test*"))
+    with pytest.raises(InputError, match="no clips of the split test"):
+        vid2vid.open_dataset("x", "test", frames=1)
 
 
 @pytest.mark.slow

@@ -13,8 +13,9 @@ import numpy as np
 from jaxtyping import Float, Float32, UInt8
 
 from pipeline import params, paths
-from pipeline.io import arrays, manifest
+from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture, round_to_uint8
+from pipeline.io.split_table import included_names
 from pipeline.preprocessing.clips.fit import with_bars
 from pipeline.preprocessing.clips.sources import Bars
 from pipeline.vision.boxes import Box
@@ -161,8 +162,7 @@ def statistics(dataset: str, source: params.Source) -> dict[str, np.ndarray]:
 
     Empty for other clips.
     """
-    folder = paths.stage(dataset, "clips")
-    clips = [folder / row["clip"] for row in manifest.clips(folder, "train")]
+    clips = [paths.stage(dataset, "clips") / name for name in included_names(dataset, "train")]
     backdrop = Backdrop.read(clips[0])
     if not backdrop:
         return {}

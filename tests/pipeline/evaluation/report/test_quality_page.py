@@ -145,7 +145,7 @@ def test_a_data_set_without_optical_flow_is_reviewed_in_a_browser(chromium, caps
     Path("raw/b.txt").write_text("added")
     change_params(paths.PARAMS, {"datasets": {"x": {"dataset": {"exclude": ["a_000000"], "min_frames": 3}}}})
     main(["export-dataset", "x", "out", "--for", "diffusion"])
-    assert "dataset.exclude has a_000000, but they were exported" in capsys.readouterr().out
+    assert list(Path("out").rglob("b_000000*")) and not list(Path("out").rglob("a_000000*"))
     assert "quality_page@x: 0 computed" in run(capsys, "--stage", "quality_page")
     tab.reload()
     assert "added" in tab.inner_text("#cards")
