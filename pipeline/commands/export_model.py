@@ -4,13 +4,14 @@ import os
 import shutil
 import subprocess
 from contextlib import suppress
+from dataclasses import replace
 from pathlib import Path
 
 from pipeline import applications, paths
 from pipeline.commands import export_code, model_card, pretrained
 from pipeline.engine.checkpoints import model_status, named_models
 from pipeline.errors import InputError
-from pipeline.inference import provenance
+from pipeline.inference import examples, provenance
 from pipeline.inference.folder import CARD, ModelFolder
 from pipeline.inference.generator import is_custom
 from pipeline.io import outputs
@@ -86,13 +87,19 @@ def _commit() -> str:
     return provenance.UNKNOWN
 
 
+class _ModelToPublish(TrainedModel):
+    def _example(self) -> examples.ExampleMaps:
+        example = super()._example()  # it also checks the classes
+        return examples.for_export(self.name, self.kind) if self.entry else replace(example, still=None)
+
+
 def _export_onnx(model: str, folder: Path, size: str | None, licence: str | None) -> None:
     if licence:
         raise InputError("--licence is for the model card, which --onnx does not write")
     outputs.require_new_folder("FOLDER", folder)
-    trained = TrainedModel(model, parse_size(size), "onnx")
+    trained = _ModelToPublish(model, parse_size(size), "onnx")
     print("converting the model to ONNX takes about a minute", flush=True)
     with outputs.writing_folder(folder) as unfinished:
         trained.write(unfinished)
         page.write(unfinished)
-    print(f"{folder} is ready. Try it: python -m http.server --directory {folder}, then open http://localhost:8000")
+    print(f"{folder} is ready. Try it: python -m http.server -b 127.0.0.1 -d {folder}, then open http://127.0.0.1:8000")

@@ -22,7 +22,7 @@ from pipeline.inference.model import Model
 from pipeline.inference.photograph_model import PhotographModel
 from pipeline.io import arrays, manifest
 from pipeline.io.images.pixels import fitting_size, resized
-from pipeline.io.split_table import read_index
+from pipeline.io.split_table import included_names, read_index
 from pipeline.params import file as params_file
 from pipeline.params.metrics import METRICS
 from pipeline.preprocessing.conditions.extra import ExtraMapCondition
@@ -42,20 +42,23 @@ def write(dataset: str, folder: Path, licence: str | None, *, has_results: bool 
     """
     if not paths.stage(dataset, "clips").is_dir():
         return
-    train = params_file.load(paths.PARAMS).entry(dataset).train
+    entry = params_file.load(paths.PARAMS).entry(dataset)
+    train = entry.train
     model = open_folder(ModelFolder.find(folder.absolute()).with_generator_file(train.generator.path))
     kind = model.kind
-    example = examples.from_dataset(dataset, kind)
+    example = examples.for_export(dataset, kind)
     if not kind.has(Landmarks):  # these are among the references
         example.save(folder)
-    generated = paths.stage(dataset, "synthesize")
-    has_results = has_results and generated.is_dir()
-    shows_real = example.still is not None
+    has_results = has_results and paths.stage(dataset, "synthesize").is_dir()
     takes_photograph = isinstance(model, PhotographModel)
-    has_picture = has_results and not takes_photograph  # its frames are a warped photograph of a test person
-    if has_picture:
-        picture = _picture(dataset, generated, model, shows_real=shows_real)
-        Image.fromarray(picture).save(folder / CARD_PICTURE, quality=90)
+    # These generated videos are made from real frames of the test clips, or from the people in them.
+    takes_footage = model.generator.network.takes_reference or examples.footage_maps(dataset, kind)
+    shows_test_clip = takes_footage or kind.shows_person or entry.synthesize.first_frame == "given"
+    included = included_names(dataset, "test")
+    tests = read_index(paths.stage(dataset, "dataset"), "test").to_dict("records") if has_results else []
+    clip = None if shows_test_clip else next((row for row in tests if row["clip"] in included), None)
+    if clip:
+        Image.fromarray(_picture(dataset, clip["clip"], clip["start"], model)).save(folder / CARD_PICTURE, quality=90)
     metrics = paths.stage(dataset, "evaluate") / "metrics.json"
     scores = json.loads(metrics.read_text()) if has_results and metrics.is_file() else {"vid2vid": {}}
     seen = manifest.clips(paths.stage(dataset, "clips"), "train")
@@ -64,8 +67,7 @@ def write(dataset: str, folder: Path, licence: str | None, *, has_results: bool 
         "name": dataset,
         "licence": licence,
         "licence_id": licence_id(licence) if licence else licence,
-        "picture": CARD_PICTURE if has_picture else None,
-        "shows_real": shows_real,
+        "picture": CARD_PICTURE if clip else None,
         "maps": " and ".join(kind.names()),
         "frames": sum(row["num_frames"] for row in seen),
         "seconds": sum(row["num_frames"] / float(Fraction(row["frames_per_second"])) for row in seen),
@@ -99,19 +101,16 @@ def licence_id(licence: str) -> str:
     return licence.lower() if re.fullmatch(r"[A-Za-z][A-Za-z0-9.+-]*", licence) else "other"
 
 
-def _picture(dataset: str, generated: Path, model: Model, *, shows_real: bool) -> np.ndarray:
-    """Returns frames of the first test clip: maps, generated frames and real frames below each other."""
-    clip = read_index(paths.stage(dataset, "dataset"), "test").to_dict("records")[0]
-    name, start = clip["clip"], clip["start"]
-    file = model.frames_file if (generated / name / model.frames_file).is_file() else "frames.zip"
-    made, real = (arrays.reading(folder / name / file)["rgb"] for folder in (generated, paths.stage(dataset, "clips")))
+def _picture(dataset: str, name: str, start: int, model: Model) -> np.ndarray:
+    """Returns maps of a test clip, with the generated frames below them."""
+    generated = paths.stage(dataset, "synthesize") / name
+    file = model.frames_file if (generated / model.frames_file).is_file() else "frames.zip"
+    made = arrays.reading(generated / file)["rgb"]
     has_refiner = isinstance(model.generator.network, RefinedGenerator)
     size = fitting_size(made.shape[2:0:-1], 640) if model.full_size or has_refiner else made.shape[2:0:-1]
     maps = Maps.of_clip(dataset, name)
     times = np.linspace(0, len(made) - 1, COLUMNS).round().astype(int).tolist()
     rows = [[maps.picture(start + t) for t in times], [made[t] for t in times]]
-    if shows_real:
-        rows.append([real[start + t] for t in times])
     return np.concatenate(
         [visualize.side_by_side([resized(frame, size) for frame in row], gap=0)[..., :3] for row in rows]
     )

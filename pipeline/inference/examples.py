@@ -1,6 +1,6 @@
 """Example maps, with which `vid2vid play` and an exported model begin, in place of an empty canvas."""
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from fractions import Fraction
 from functools import partial
 from pathlib import Path
@@ -11,7 +11,9 @@ from jaxtyping import UInt8
 
 from pipeline import paths, sample_world
 from pipeline.errors import as_input_error
-from pipeline.io import arrays, manifest
+from pipeline.io import arrays
+from pipeline.io.split_table import included_names
+from pipeline.params.extra_maps import INPUT
 from pipeline.params.file import load
 from pipeline.preprocessing.conditions import objects
 from pipeline.preprocessing.conditions.instances import InstanceCondition
@@ -69,20 +71,15 @@ class ExampleMaps:
         )
 
 
-def from_dataset(dataset: str, kind: MapKind) -> ExampleMaps:
-    """Returns the maps of the first test clip, with a frame of the first training clip.
-
-    Models of labels, faces and poses with a refiner get no frame, so that their exports hold no photographs.
-    Nor do those of faces and poses with a reference.
-    """
-    clips = paths.stage(dataset, "clips")
-    test, train = ((manifest.clips(clips, split) or manifest.clips(clips))[0]["clip"] for split in ("test", "train"))
-    maps, real = Maps.of_clip(dataset, test), arrays.reading(clips / test / "frames.zip")
-    still = arrays.reading(clips / train / "frames.zip")["rgb"][0]
+def from_dataset(dataset: str, kind: MapKind, split: str = "test") -> ExampleMaps:
+    """Returns the maps of the first clip of a split, with a frame of the first training clip."""
+    clips, names = paths.stage(dataset, "clips"), included_names(dataset, "train")
+    shown = (included_names(dataset, split) or names)[0]
+    maps, real = Maps.of_clip(dataset, shown), arrays.reading(clips / shown / "frames.zip")
+    still = arrays.reading(clips / names[0] / "frames.zip")["rgb"][0]
     p = load(paths.PARAMS).entry(dataset).train
     length = min(FRAMES, MAX_PIXELS // still[..., 0].size) if p.refiner else FRAMES
     read = maps.read(maps.usable_frames(len(maps))[:length] or range(1))
-    names = [row["clip"] for row in manifest.clips(clips, "train")]
     augmentation = p.augmentation
     added = {}
     if kind.palette and kind.has(InstanceCondition):  # a model is best at the objects that its training has added
@@ -93,10 +90,23 @@ def from_dataset(dataset: str, kind: MapKind) -> ExampleMaps:
     added.pop("rgb", None)
     return ExampleMaps(
         {condition.name: read[condition.name] for condition in kind},
-        None if (p.refiner or (p.generator.reference and kind.shows_person)) and not kind.is_averaged else still,
+        still,
         float(Fraction(real.attributes["frames_per_second"])),
         added,
     )
+
+
+def for_export(dataset: str, kind: MapKind) -> ExampleMaps:
+    """Returns an example without real frames, and without anybody who is held out. Maps that are footage are blank."""
+    example, footage = from_dataset(dataset, kind, "train"), footage_maps(dataset, kind)
+    maps = {name: np.zeros_like(values) if name in footage else values for name, values in example.maps.items()}
+    return replace(example, maps=maps, still=None, objects={} if footage else example.objects)
+
+
+def footage_maps(dataset: str, kind: MapKind) -> set[str]:
+    """Returns the names of the maps that are filmed themselves, such as the input frames of pairs."""
+    pictures = [name for name, p in load(paths.PARAMS).entry(dataset).extra_maps.items() if p.meaning == "picture"]
+    return {condition.name for condition in kind} & {INPUT, *pictures}
 
 
 def without_dataset(kind: MapKind, width: int, height: int) -> ExampleMaps:

@@ -4,7 +4,7 @@ first.onnx, next.onnx   the step for a video's first frame, and for all others
 model.json              the inputs and their order, classes, and the frame rate
 label.bin, ...          maps to begin with: arrays as in model.json, compressed by zlib
 things_label.bin, ...   maps of objects to add, one in each frame
-still.png               a real frame of the training
+still.png               a real frame of the training; only for `vid2vid play`
 run_model.py            runs the model with numpy and onnxruntime alone
 index.html, ...         runs the model in the browser
 

@@ -11,12 +11,13 @@ from huggingface_hub import ModelCard
 from PIL import Image
 
 from pipeline import paths, weights
+from pipeline.__main__ import main
 from pipeline.commands import export_model
 from pipeline.errors import InputError
 from pipeline.inference import examples
 from pipeline.inference.folder import find_networks
 from pipeline.web.play.model import TrainedModel
-from tests.conftest import REPOSITORY
+from tests.conftest import REPOSITORY, change_params
 from tests.support import local_hub
 from tests.support.mapped_clips import HEIGHT, WIDTH, MappedClips
 from tests.support.untrained import save_untrained
@@ -53,8 +54,23 @@ def test_the_card_says_what_the_model_saw_and_may_be_used_for(shared):
         assert line in card
     assert "PSNR" not in card and "real person" not in card
     picture = np.asarray(Image.open(shared / "picture.jpg"))
-    assert picture.shape == (3 * HEIGHT, 4 * WIDTH, 3)
+    assert picture.shape == (2 * HEIGHT, 4 * WIDTH, 3)
     assert np.abs(picture[HEIGHT : 2 * HEIGHT].astype(int) - 200).max() < 60  # the generated frames
+    assert "still" not in np.load(shared / "example.npz")
+
+
+def test_an_export_has_nothing_of_excluded_clips(shared):
+    change_params(paths.PARAMS, {"datasets": {"smoke": {"dataset": {"exclude": ["drive"]}}}})
+    main(["export", "smoke", "shared"])
+    assert not (shared / "picture.jpg").exists()
+
+
+def test_a_web_page_has_no_real_frame_and_is_served_locally(shared, monkeypatch, capsys):
+    monkeypatch.setattr("pipeline.inference.onnx.export.write_steps", lambda *_: None)
+    monkeypatch.setattr("pipeline.web.play.page.write", lambda _: None)
+    main(["export", "smoke", "site", "--onnx"])
+    assert not Path("site/still.png").exists() and "http.server -b 127.0.0.1 " in capsys.readouterr().out
+    assert json.loads(Path("site/model.json").read_text())["inputs"]["label"]["count"] == 30  # the training clip
 
 
 @pytest.mark.slow
@@ -68,7 +84,7 @@ def test_the_hub_can_read_the_licence(shared, licence, on_hub):
 
 
 def test_a_model_is_played_from_the_hub_and_later_without_it(shared, monkeypatch, capsys):
-    example = examples.from_dataset("smoke", TrainedModel("smoke", None).kind)
+    example = examples.from_dataset("smoke", TrainedModel("smoke", None).kind, "train")
     with local_hub.serving({"somebody/street": shared}) as (address, _):
         local_hub.use(address, Path.cwd(), monkeypatch)
         model = TrainedModel("hf:somebody/street", None)

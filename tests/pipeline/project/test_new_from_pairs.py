@@ -105,6 +105,7 @@ def test_an_export_takes_a_video_of_16_bits_and_begins_anew_at_its_cut(capsys):
     expected = arrays.reading(file)["rgb"][:].astype(int)
     assert np.ptp(expected) > 30 and not np.ptp(expected, axis=-1).any()
     main(["export", "mine", "model"])
+    assert not np.load("model/example.npz")["input_video"].any() and not Path("model/picture.jpg").exists()
     assert "input frames with 1 channel: uint16 from 7" in Path("model/README.md").read_text()
     shutil.rmtree(paths.DATA)
     save("cut", thermal(0) + thermal(1))
