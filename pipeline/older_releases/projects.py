@@ -1,4 +1,4 @@
-"""Fixes the store of projects of releases up to 0.3.0, and warns of their blurs."""
+"""Fixes the store of projects of releases up to 0.3.0, and warns of blurs up to 0.17."""
 
 import logging
 import uuid
@@ -9,7 +9,7 @@ from pipeline.io.store import SIZES, Store, walk_files
 from pipeline.params.file import load
 from pipeline.runtime import log
 
-HIDING_REPORT = 3
+HIDING_REPORT = 4
 """The first version of the stage `report` that leaves nothing of the footage in what is hidden."""
 
 
@@ -26,7 +26,7 @@ def replace_links(store: Store) -> None:
 
 
 def warn_of_older_blur(dataset: str, version: int) -> None:
-    """Warns if a report of release 0.3 hides too little. `version`: the installed one of the stage `report`."""
+    """Warns if an older report hides too little. `version`: the installed one of the stage `report`."""
     all_params = load(paths.PARAMS)
     source = all_params.entry(dataset).source
     hides = isinstance(source, params.Edit) and any(
@@ -34,8 +34,7 @@ def warn_of_older_blur(dataset: str, version: int) -> None:
     )
     if hides and all_params.version("report", version) < HIDING_REPORT:
         warning = (
-            "\nwarning: in results of release 0.3, over-exposed detail can stay readable where something is blurred, "
-            "removed or cut away. "
+            "\nwarning: results and reports of releases up to 0.17 can show what is blurred, removed or cut away. "
             f"Run `vid2vid update`, and then `vid2vid run {dataset}` again."
         )
         log.write(logging.WARNING, warning, "stdout")

@@ -56,6 +56,11 @@ class Thing(Section):
             raise ValueError("everything but a thing cannot be removed: use `do: cut_out` without invert")
         return self
 
+    @property
+    def hides_itself(self) -> bool:
+        """Whether the thing must not be seen, so that a frame without its mask would reveal it."""
+        return self.do == "cut_out" if self.invert else self.do in ("blur", "remove")
+
 
 class PaintLimit(Section):
     """Shows a painted region only in some frames."""

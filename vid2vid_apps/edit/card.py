@@ -2,12 +2,19 @@
 
 from pathlib import Path
 
+from pipeline import paths
 from pipeline.commands.model_card import licence_id
+from pipeline.errors import InputError
 from pipeline.io import outputs
+from vid2vid_apps.edit.stored_segments import all_keyframes, marked_footage
 
 
 def write(dataset: str, folder: Path, licence: str | None) -> None:
     """Writes a README.md with the licence, if there is one. An edit has no maps or scores to show."""
+    clips = paths.stage(dataset, "clips")
+    marked = marked_footage(clips) if clips.is_dir() else None
+    if marked and any(thing.settings.do == "blur" for thing in marked.things) and all_keyframes(clips):
+        raise InputError(f"an export of {dataset} would hold its keyframes without the blur: share the result instead")
     about = (
         "An edit, made with vid2vid. It holds frames of the footage. "
         "Apply it with `vid2vid synthesize --model FOLDER --video VIDEO`."

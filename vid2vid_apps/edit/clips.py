@@ -42,7 +42,7 @@ from vid2vid_apps.edit.look.training_need import NEIGHBOURS, training_need
 from vid2vid_apps.edit.survey import stored_survey
 from vid2vid_apps.edit.things.footage import MarkedFootage
 from vid2vid_apps.edit.things.mask_files import read_things
-from vid2vid_apps.edit.things.thing import FollowedThing
+from vid2vid_apps.edit.things.thing import FollowedThing, require_masks
 from vid2vid_apps.shared.shots import Shot, pixel_hash
 
 
@@ -103,6 +103,7 @@ def run_sequence(sequence: SourceSequence, root: Path, p: params.Clips, context:
             f"these are at {', '.join(map(str, numbers))}"
         )
     survey = stored_survey(recording, settings["scene_threshold"], settings.get("ignore_flashes", False))
+    require_masks(things, survey.shots, recording.numbers)
 
     shared = {"files": sequence.files, "side": max(p.width, p.height), "keys": keyframe_times, "is_pair": is_pair}
     shared["notices"] = notices + thing_notices

@@ -49,24 +49,26 @@ def run(
     """Writes the result and the page of the report. This is the stage `report`."""
     segments = [clips / name for name in read_index(dataset, "test")["clip"]]
     values = score_values(others["evaluate"], "truth")
-    values |= write_media(segments, synthesize, root, values["scores"], context.out, p.crf, dataset_name)
-    values |= training_values(others["train"], others["training"], context.out / "media")
+    values |= write_media(segments, synthesize, root, values["scores"], context.out, p.crf)
+    hides = any(thing["do"] in ("blur", "remove", "cut_out") for thing in values["things"])
+    media = None if hides else context.out / "media"  # previews of the training show the keyframes as they were filmed
+    values |= training_values(others["train"], others["training"], media)
     page.write(
         context.out, "vid2vid_apps/edit/report.html.j2", values | {"name": dataset_name, "key": context.made_by["key"]}
     )
 
 
 def write_media(
-    clips: list[Path], synthesize: Path, root: Path, scores: dict[str, Any], out: Path, crf: int, name: str
+    clips: list[Path], synthesize: Path, root: Path, scores: dict[str, Any], out: Path, crf: int
 ) -> dict[str, Any]:
     """Writes the result, the masks and the folder `media`. Returns the values for report.html.j2.
 
-    `clips` are the folders of the segments, and `name` is that of the dataset.
+    `clips` are the folders of the segments.
     """
     result = EditResult(clips, synthesize, root)
     segments, recording, frames = result.segments, result.recording, result.frames
     attributes, numbers, coverage = segments[0].attributes, recording.numbers, dict(scores["coverage"])
-    thing_values = _thing_values(result, name)
+    thing_values = _thing_values(result)
     marked = {*attributes["keys"], *(t for thing in thing_values["things"] for t in thing["marked"])}
     worst = [] if attributes["is_pair"] else worst_covered_frames(coverage, marked, SHOWN_WORST_FRAMES)
     worst = [t for t in worst if coverage[t] < (WELL_COVERED if attributes["keys"] else LOST)]
@@ -122,12 +124,16 @@ def write_media(
 
 
 def _write_videos(result: EditResult, out: Path, *, crf: int, stills: set[int]) -> None:
-    """Writes the result, a smaller copy of the footage with outlines, and pictures of both for the `stills`."""
+    """Writes the result, a smaller copy of the footage with outlines, and pictures of both for the `stills`.
+
+    What the result hides is hidden in the copy, too.
+    """
     media, size = out / "media", fitting_size(result.recording.size, SHOWN_SIDE)
     media.mkdir(exist_ok=True)
 
     def write_before(t: int, frame: Drawn) -> None:
-        before = _with_outlines(resized(frame.filmed, size), frame.mattes)
+        shown = frame.filmed if frame.hidden is None else np.where(frame.hidden[..., None], frame.rgb, frame.filmed)
+        before = _with_outlines(resized(shown, size), frame.mattes)
         append(before)
         if t in stills:
             Image.fromarray(before).save(media / f"{t}.before.jpg", quality=90)
@@ -151,7 +157,7 @@ def _with_outlines(rgb: Picture, mattes: Mapping[str, Mask]) -> Picture:
     return rgb
 
 
-def _thing_values(result: EditResult, dataset: str) -> dict[str, Any]:
+def _thing_values(result: EditResult) -> dict[str, Any]:
     things, numbers = [], result.recording.numbers
     for n, in_segments in enumerate(
         zip(*(segment.attributes.get("things", []) for segment in result.segments), strict=True)
@@ -162,8 +168,6 @@ def _thing_values(result: EditResult, dataset: str) -> dict[str, Any]:
             {"name": in_segments[0]["name"], **in_segments[0]["settings"], "colour": colour, "marked": marked}
         )
     lines = [line for file in result.files for line in file.attributes.get("warnings", [])]
-    if any(thing["do"] == "blur" for thing in things):
-        lines.append(warnings.ORIGINALS.format(dataset=dataset))
     shares = np.array([share for file in result.files for share in file.attributes.get("invented", [])])
     invented = (
         {"mean": shares.mean(), "most": shares.max(), "number": numbers[int(shares.argmax())]} if shares.any() else None

@@ -108,8 +108,8 @@ def score_values(evaluate: Path, real: str, *, is_custom: bool = False) -> dict[
     return {"rows": score_rows([scores[key] for key in methods]), "methods": methods, "scores": scores}
 
 
-def training_values(train: Path, p: params.Train, media: Path) -> dict[str, Any]:
-    """Returns the values for training.html.j2."""
+def training_values(train: Path, p: params.Train, media: Path | None) -> dict[str, Any]:
+    """Returns the values for training.html.j2, and copies the previews to `media`, if it is given."""
     record = provenance.read(paths.networks(train))
     remarks = paths.networks(train) / "remarks.txt"
     if not remarks.is_file():  # before 0.17
@@ -117,7 +117,7 @@ def training_values(train: Path, p: params.Train, media: Path) -> dict[str, Any]
     return {
         "remarks": remarks.read_text().splitlines() if remarks.is_file() else [],
         "curves": loss_curves(pd.read_csv(paths.losses(train))),
-        "previews": _copy_previews(train, media),
+        "previews": _copy_previews(train, media) if media else [],
         "settings": provenance.flat_settings(record.get("settings") or {"train": p.model_dump(mode="json")}),
         "record": provenance.summary(record),
     }

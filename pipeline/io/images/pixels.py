@@ -1,7 +1,5 @@
 """Small operations on pictures in memory: scaling, rounding, adding an edit, and encoding as PNG or JPEG."""
 
-from typing import Any
-
 import cv2
 import numpy as np
 from jaxtyping import Bool, Float32, Real, UInt8
@@ -24,20 +22,10 @@ class HidingFrame(np.ndarray):
     """An edited frame that says where the footage is blurred, removed or cut away.
 
     A result is the footage plus its change, so it keeps detail that 8-bit RGB lacks, such as text in an over-exposed
-    screen. Where a frame is `hidden`, it is written without the footage. The attribute travels with the array, also
-    through the programs of users.
+    screen. Where a frame is `hidden`, it is written without the footage.
     """
 
     hidden: Bool[np.ndarray, "_ _"] | None = None
-
-    def __array_finalize__(self, source: Any) -> None:
-        """Passes `hidden` on to copies, and to results of arithmetic."""
-        if isinstance(source, HidingFrame) and self.shape[:2] == source.shape[:2]:
-            self.hidden = source.hidden
-
-    def __array_wrap__(self, array: np.ndarray, context: Any = None, return_scalar: bool = False) -> Any:
-        """Returns a number for a mean or a sum, as other arrays do."""
-        return super().__array_wrap__(array, context) if array.ndim else array[()]
 
 
 def with_hidden(rgb: np.ndarray, hidden: Bool[np.ndarray, "h w"] | None) -> np.ndarray:

@@ -14,7 +14,7 @@ from jaxtyping import UInt8
 
 from pipeline.errors import InputError, as_input_error
 from pipeline.io import outputs
-from pipeline.io.images.pixels import HidingFrame, Levels, hidden_mask, round_to_uint8, with_hidden
+from pipeline.io.images.pixels import Levels, hidden_mask, round_to_uint8, with_hidden
 from pipeline.io.images.stored import StoredImage
 from pipeline.io.recording import FrameFolder, Recording, read_video
 from pipeline.io.video import Video, planes, sound
@@ -41,7 +41,7 @@ def write_video(
     """Writes RGB frames as H.264 (.mp4) or ProRes (.mov), and says in the metadata that they are generated.
 
     `like`: the video whose times, sound and colours to use.
-    Frames of its size are written as this video plus their change.
+    In frames of its size, pixels that have not changed stay as it stores them.
     `frames_per_second` replaces its times; the sound is left out if the length changes.
     `crf`: the quality of H.264; lower values give better and larger files.
     If this is interrupted, `path` does not change.
@@ -85,7 +85,7 @@ def writing_video(
         def append(rgb: np.ndarray) -> None:
             nonlocal written, encode, convert
             if not written:  # the format depends on the size of the frames
-                format, convert = _conversion(path, original, rgb.shape, shows_original)
+                format, convert = _conversion(path, original, rgb.shape, shows_original, edited)
                 x264 = {"preset": "veryfast"} if fast else None
                 options: dict[str, Any] = {"generated": generated, "edited": edited, "x264": x264}
                 encode = stack.enter_context(
@@ -164,11 +164,11 @@ def _output_rate(path: Path, given: SupportsFloat | str | None, original: Record
 
 
 def _conversion(
-    path: Path, original: Recording | None, shape: tuple[int, ...], shows_original: bool
+    path: Path, original: Recording | None, shape: tuple[int, ...], shows_original: bool, marks_hidden: bool = True
 ) -> tuple[Format, Callable[[np.ndarray], Any]]:
     """Returns the format of the result, and a function that prepares each frame for the encoder.
 
-    `shape`: that of the frames.
+    `shape`: that of the frames. `marks_hidden`: they are from an edit, which says where it hides the footage.
     """
     is_prores = path.suffix.lower() == ".mov"
     size = shape[:2]
@@ -186,7 +186,7 @@ def _conversion(
     has_more_than_rgb = is_prores and (source.bits > 8 or source.has_alpha)
     if is_edit and (has_planes_to_keep or has_more_than_rgb):
         result = source.as_prores() if is_prores else source.as_h264()
-        return result, _change_adder(original, result)
+        return result, _change_adder(original, result, marks_hidden)
     return plain, round_to_uint8
 
 
@@ -229,7 +229,7 @@ def _conversion_with_alpha(
     return result, convert_with_alpha
 
 
-def _change_adder(original: Recording, result: Format) -> Callable[[Levels], Any]:
+def _change_adder(original: Recording, result: Format, marks_hidden: bool = True) -> Callable[[Levels], Any]:
     """Returns a function that takes the next frame after the edit, and returns that of `original` plus the change."""
     has_planes = isinstance(original, Video) and original.format.subsampling
     originals = original.decoded() if isinstance(original, Video) and has_planes else original.stored()
@@ -242,10 +242,12 @@ def _change_adder(original: Recording, result: Format) -> Callable[[Levels], Any
             return planes.edited_image(
                 StoredImage.from_array(round_to_uint8(after)), round_to_uint8(after), after, result
             )
-        if isinstance(original, Video) and has_planes:
-            return planes.edited_frame(frame, original.display.rgb(frame), after, original.format, result, hidden)
-        before, image = frame
-        return planes.edited_image(image, before, after, result, hidden)
+        before = original.display.rgb(frame) if isinstance(original, Video) and has_planes else frame[0]
+        if not marks_hidden:  # any change may be a blur, and a blur of clipped pixels changes nothing
+            hidden = ((after != before) | (after == 0) | (after == 255)).any(axis=-1)
+        if has_planes:
+            return planes.edited_frame(frame, before, after, original.format, result, hidden)
+        return planes.edited_image(frame[1], before, after, result, hidden)
 
     return convert
 
@@ -338,6 +340,6 @@ def checked_frames(frames: Iterable[np.ndarray]) -> Iterator[UInt8[np.ndarray, "
             raise InputError(
                 f"frame {t} is {rgb.dtype} {rgb.shape}, but frames must be uint8 arrays (height, width, 3) of one size"
             )
-        yield given if isinstance(given, HidingFrame) else rgb
+        yield rgb
     if shape is None:
         raise InputError("there are no frames: those of `translate` and `generate` can only be read once")

@@ -26,6 +26,7 @@ from tests.support.edit_results import result
 from tests.support.scene import passing, save, wall
 from tests.support.square import EMPTY, FILMED, LENGTH, MASKS
 from vid2vid_apps.shared.tracking import mask_track
+from vid2vid_apps.shared.tracking.coarse_mask import CoarseMask
 
 OTHER_SHOT = passing(wall(1, 4) // np.uint8([4, 4, 1]), 4)
 
@@ -64,14 +65,23 @@ def test_a_cut_out_has_its_mask_as_alpha_and_nothing_of_the_rest(project):
 
 
 @pytest.mark.slow
-def test_a_blur_names_what_it_does_not_hide_and_refuses_other_footage(project, capsys):
+def test_a_blur_needs_a_mask_in_each_shot_and_refuses_other_footage(project):
     filmed = new("--blur", FILMED + OTHER_SHOT)
+    unmarked = f"square has no mask in the shots of frames {LENGTH}-{LENGTH + 3}, "
+    with pytest.raises(AssertionError, match=unmarked):
+        result()
+    assert not list(Path().glob("reports/**/*.mp4"))
+    visualize.save(paths.things("shot") / f"square/frame_{LENGTH + 1}.png", 0 * MASKS[0])
     made = result()
     np.testing.assert_array_equal(made[LENGTH:], filmed[LENGTH:])
-    unmarked = f"square is not followed in frames {LENGTH}-{LENGTH + 3}, because their shot has no mask"
-    assert unmarked in capsys.readouterr().err
-    to_check = paths.warnings(Path("reports/shot")).read_text()
-    assert unmarked in to_check and "hold original frames" in to_check
+    assert not paths.warnings(Path("reports/shot")).exists()
+    inside = cv2.erode(MASKS[0], np.ones((9, 9))) > 0
+    for shown in (
+        next(iter(video.Video("reports/shot/media/before.mp4"))),
+        Image.open("reports/shot/media/0.before.jpg"),
+    ):
+        to_result, to_footage = (cv2.absdiff(np.asarray(shown), rgb)[inside].mean() for rgb in (made[0], filmed[0]))
+        assert to_result < to_footage / 2
 
     main(["export", "shot", "model"])
     model = vid2vid.load("model")
@@ -86,11 +96,41 @@ def test_a_blur_names_what_it_does_not_hide_and_refuses_other_footage(project, c
         with pytest.raises(InputError, match=problem):
             next(model.translate(frames))
 
+    stored = dict(np.load("model/usual.npz"))  # as release 0.17 exported it, without the empty mask
+    np.savez("model/usual.npz", **stored | {"things": str(stored["things"]).replace(f", {LENGTH + 1}]", "]")})
+    with pytest.raises(SystemExit, match=unmarked):
+        main(["synthesize", "--model", "model", "--video", "shot.mp4", "--out", "out.mp4"])
+    assert not Path("out.mp4").exists()
+
     change_params(paths.PARAMS, {"datasets": {"shot": {"source": {"things": {"face": "blur"}}}}})
     with pytest.raises(SystemExit, match="the things of shot have changed"):
         main(["synthesize", "--model", "shot", "--video", "shot.mp4", "--out", "out.mp4"])
     with pytest.raises(AssertionError, match="names face, but .*face has no mask"):
         run("shot", "clips")
+
+
+@pytest.mark.slow
+def test_a_blur_with_keyframes_is_not_exported(project):
+    filmed = new("--blur")
+    save(paths.keyframes("shot"), {1: cv2.add(filmed[1], (-20, 10, 25, 0))})
+    result()
+    with pytest.raises(SystemExit, match="would hold its keyframes without the blur"):
+        main(["export", "shot", "model"])
+    assert not Path("model").exists()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("coverage", [0.25, 1.0], ids=["lost", "left"])
+def test_a_blur_covers_whole_frames_until_a_mask_says_where_the_thing_is(project, monkeypatch, coverage):
+    tracker = Mock(step=lambda rgb: [CoarseMask.absent(coverage)], finish=list)
+    monkeypatch.setattr(mask_track, "start_tracker", lambda *_: tracker)
+    filmed = new("--blur", marked=range(LENGTH - 2))
+    made = result()
+    assert all(cv2.Laplacian(rgb, cv2.CV_32F).std() < 2 for rgb in made[-2:])
+    np.testing.assert_array_equal(made[-3, :10], filmed[-3][:10])
+    assert f"frames {LENGTH - 2}-{LENGTH - 1} are wholly blurred" in paths.warnings(Path("reports/shot")).read_text()
+    visualize.save(paths.things("shot") / f"square/frame_{LENGTH - 2}.png", 0 * MASKS[0])
+    np.testing.assert_array_equal(result()[-2:], filmed[-2:])
 
 
 @pytest.mark.slow
@@ -183,11 +223,10 @@ def test_over_exposed_text_is_gone_from_what_is_hidden(project, option, pixels):
     change_params(paths.PARAMS, {"machine": IN_PROCESS})
     result()
     main(["synthesize", "--model", "shot", "--video", "shot.mkv", "--out", "again.mov", "--lossless", "again"])
-    vid2vid.write_video(
-        "python.mp4", (frame.copy() for frame in vid2vid.load("shot").translate("shot.mkv")), like="shot.mkv"
-    )
+    vid2vid.write_video("python.mp4", np.stack(list(vid2vid.load("shot").translate("shot.mkv"))), like="shot.mkv")
     assert contrast_of_text("shot.mkv") >= 16
     written = [*map(str, Path("reports/shot").glob("result.m*")), "again.mov", "again", "python.mp4"]
+    written += ["reports/shot/media/before.mp4"] * (option != "--cut-out")
     assert [
         path
         for path in written
@@ -218,12 +257,12 @@ def test_a_blur_of_an_older_release_gets_a_warning_until_the_update(project, mon
     monkeypatch.setattr("flows.run.Scheduler", lambda *_: Mock(has_succeeded=True))
     paths.stage("shot", "report").mkdir(parents=True)
     (paths.stage("shot", "report") / "index.html").touch()
-    change_params(paths.PARAMS, {"versions": {"report": 2}})
+    change_params(paths.PARAMS, {"versions": {"report": 3}})
     flows_run("shot")
-    assert "over-exposed detail can stay readable" in capsys.readouterr().out
+    assert "can show what is blurred" in capsys.readouterr().out
     main(["update"])
     flows_run("shot")
-    assert "can stay readable" not in capsys.readouterr().out
+    assert "can show what is blurred" not in capsys.readouterr().out
 
 
 @pytest.mark.slow

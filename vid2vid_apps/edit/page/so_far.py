@@ -35,8 +35,8 @@ class FollowedSoFar(FollowedThing):
         return self.job is None or self.job.is_done
 
     def is_known(self, t: int) -> bool:
-        """Returns whether the job has reached frame t, and for a steady edge also the frames around it."""
-        needed = frames_around(t, self.shot) if super()._is_steadied(t) else [t]
+        """Returns whether the job has reached frame t, and for a steady edge or a blur the frames around it."""
+        needed = frames_around(t, self.shot) if super()._is_steadied(t) or self._is_blurred else [t]
         return self.job is None or all(other in self.masks or self._track_at(other) is not None for other in needed)
 
     def matte(self, t: int, rgb: Picture) -> Mask:

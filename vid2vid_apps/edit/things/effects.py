@@ -28,7 +28,7 @@ class Mattes:
     def draw(self, t: int, frame: Drawn) -> Drawn:
         mattes, coverage = {}, {}
         for thing in self.things:
-            mattes[thing.name] = thing.matte(t, frame.filmed)
+            mattes[thing.name] = thing.safe_matte(t, thing.matte(t, frame.filmed))
             coverage[coverage_name(thing.name)] = thing.coverage(t)
         return replace(frame.with_layer(frame.rgb, coverage), mattes=mattes)
 
@@ -102,7 +102,7 @@ def hidden_by(things: Sequence[MarkedThing], mattes: Mapping[str, Mask], t: int)
         matte = mattes[thing.name]
         match thing.settings.do, thing.settings.invert:
             case "blur", False:
-                areas.append(within_distance(matte, blur_margin(cv2.countNonZero(matte) ** 0.5)) > 0)
+                areas.append(within_distance(matte, 2 * blur_margin(cv2.countNonZero(matte) ** 0.5)) > 0)
             case "remove", False:
                 areas.append(within_distance((matte > 127).view(np.uint8), Margins.for_shape(matte.shape).solid) > 0)
             case "cut_out", True:

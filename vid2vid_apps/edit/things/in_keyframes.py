@@ -99,10 +99,9 @@ class Things:
         things = [
             thing for thing in self.followed if t in thing.frames and thing.settings.do in ("remove", "colour", "blur")
         ]
+        masks = {thing: thing.safe_matte(t, thing.mask(t)) for thing in things}
         areas = {
-            thing: area
-            for thing in things
-            if (area := ~thing.mask(t) if thing.settings.invert else thing.mask(t)).any()
+            thing: area for thing, mask in masks.items() if (area := ~mask if thing.settings.invert else mask).any()
         }
         if not areas:
             return keyframe

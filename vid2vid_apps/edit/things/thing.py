@@ -9,13 +9,17 @@ import cv2
 import numpy as np
 
 from pipeline import params
+from pipeline.errors import InputError
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.runtime.progress import track
 from pipeline.vision.masks import Mask
 from vid2vid_apps.edit.layers import ALWAYS
-from vid2vid_apps.shared.shots import Shot
+from vid2vid_apps.shared.shots import LOST, Shot
 from vid2vid_apps.shared.tracking.mask_track import MaskTrack
-from vid2vid_apps.shared.tracking.steady_matte import SteadyMattes
+from vid2vid_apps.shared.tracking.steady_matte import SteadyMattes, frames_around
+
+WHOLE = 0.9
+"""A mask with less than this share of the area that it has in a nearby frame may lack a part, such as a head."""
 
 
 @dataclass(frozen=True)
@@ -52,6 +56,7 @@ class FollowedThing:
         self.masks = thing.restrict_to_shot(shot.frames).masks
         """The masks that were given. Without any, the thing is not in this shot."""
         self._steady = SteadyMattes(shot)
+        self._is_blurred = self.settings.do == "blur" and not self.settings.invert
 
     def mask(self, t: int) -> Mask:
         """Returns 255 inside the thing, and 0 outside."""
@@ -74,8 +79,21 @@ class FollowedThing:
         return self.mask(t) if mask_track is None else mask_track.matte(t, rgb)
 
     def coverage(self, t: int) -> float:
+        """Returns how sure the outline is. Only an empty mask, not the tracker, can say that a blur may end."""
         mask_track = self._track_at(t)
-        return 1.0 if mask_track is None or t not in self.frames else mask_track.coverage(t)
+        if mask_track is None or t not in self.frames:
+            return 1.0
+        return 0.0 if self._is_blurred and mask_track.has_vanished(t) else mask_track.coverage(t)
+
+    def safe_matte(self, t: int, matte: Mask) -> Mask:
+        """Returns `matte`, changed so that a blur hides more where its tracking is unsure, up to the whole frame."""
+        if self.settings.do == "blur" and self.coverage(t) < LOST:
+            return np.full_like(matte, 0 if self.settings.invert else 255)
+        if self._is_blurred and t not in self.masks and not self.settings.still and matte.any():
+            around = [self.mask(other) for other in frames_around(t, self.shot)]
+            if cv2.countNonZero(self.mask(t)) < WHOLE * max(map(cv2.countNonZero, around)):
+                return reduce(cv2.max, around, matte)
+        return matte
 
     @cached_property
     def largest_area(self) -> float:
@@ -100,6 +118,19 @@ class FollowedThing:
     def _empty_mask(self) -> Mask:
         image = next(iter(self.masks.values())) if self.masks else self.shot.frame(self.shot.frames.start)
         return np.zeros(image.shape[:2], np.uint8)
+
+
+def require_masks(things: Sequence[MarkedThing], shots: Sequence[range], numbers: Sequence[int]) -> None:
+    """Raises InputError if a thing that is to be hidden has no mask in one of the shots."""
+    for thing in (thing for thing in things if thing.settings.hides_itself):
+        active = (shot for shot in shots if shot.start < thing.frames.stop and thing.frames.start < shot.stop)
+        if unmarked := [shot for shot in active if not thing.restrict_to_shot(shot).masks]:
+            listed = ", ".join(f"{numbers[shot[0]]}-{numbers[shot[-1]]}" for shot in unmarked)
+            raise InputError(
+                f"{thing.name} has no mask in the shots of frames {listed}, so it could be seen there: "
+                f"for one frame of each, save a mask such as {thing.name}/frame_{numbers[unmarked[0][0]]:04d}.png "
+                "beside its others, all black if it is not in that shot, or mark it in `vid2vid edit`"
+            )
 
 
 def joint_mask(things: Sequence[FollowedThing], t: int) -> Mask:

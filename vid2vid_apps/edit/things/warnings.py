@@ -8,16 +8,10 @@ from vid2vid_apps.edit.layers import Drawn
 from vid2vid_apps.edit.things.thing import FollowedThing
 from vid2vid_apps.shared.shots import LOST
 
-ORIGINALS = (
-    "only the result is blurred: "
-    "do not share the report, keyframes, data/{dataset}/ or an export, which hold original frames"
-)
 UNMARKED = "{name} is not followed in frames {frames}, because their shot has no mask: add one if it is there"
 UNSURE = "{name} is lost or unsure in frames {frames}: look at them, and add a mask of one that is wrong"
 PAINT_UNSURE = "the {name} is lost or unsure in frames {frames}: paint it in one of them, too"
-ABSENT = (
-    "{name} is not seen in frames {frames}, so nothing is blurred there: look whether it has really left the picture"
-)
+ALL_BLURRED = "frames {frames} are wholly blurred, as {name} is lost or unsure: add a mask, empty if it has left"
 WEAK = "the blur of {name} is too weak to hide a face in frames {frames}: for that, set its strength to 1 or more"
 
 
@@ -39,9 +33,7 @@ class Warnings:
             if not thing.masks:
                 self._frames[thing.name, UNMARKED].append(number)
             elif drawn.coverage[coverage_name(thing.name)] < LOST:
-                self._frames[thing.name, UNSURE].append(number)
-            elif thing.settings.do == "blur" and not thing.settings.invert and not drawn.mattes[thing.name].any():
-                self._frames[thing.name, ABSENT].append(number)
+                self._frames[thing.name, ALL_BLURRED if thing.settings.do == "blur" else UNSURE].append(number)
 
     def __iter__(self) -> Iterator[str]:
         """Returns the warnings. Each names all its frames, however many there are."""

@@ -6,6 +6,7 @@ An empty mask says that the object is not there.
 It starts no sweep, and the sweep of its neighbour goes all the way up to it.
 """
 
+from bisect import bisect
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from importlib import import_module
@@ -97,6 +98,14 @@ class MaskTrack:
         """Returns how sure the outline is, from 0 to 1. Below LOST, somebody should check the frame."""
         known = self._known[t]
         return known.coverage if isinstance(known, CoarseMask) else 1.0
+
+    def has_vanished(self, t: int) -> bool:
+        """Returns whether the object is not seen in frame t, although neither mask next to that frame is empty."""
+        known = self._known[t]
+        if not isinstance(known, CoarseMask) or known.is_visible:
+            return False
+        after = bisect([*self._masks], t)
+        return all(mask.any() for mask in [*self._masks.values()][max(after - 1, 0) : after + 1])
 
     def matte(self, t: int, rgb: Picture) -> Mask:
         """Returns the mask with soft edges. `rgb` is frame t."""

@@ -1,4 +1,3 @@
-import json
 import pickle
 from pathlib import Path
 
@@ -8,7 +7,6 @@ import pytest
 
 from pipeline.errors import InputError
 from pipeline.io import video
-from pipeline.io.images.pixels import hidden_mask, with_hidden
 from pipeline.io.video import decoding
 
 HEIGHT, WIDTH = 33, 47
@@ -143,9 +141,3 @@ def test_a_video_can_be_pickled_while_it_is_read(tmp_path):
     opened = video.Video(tmp_path / "a.mp4")
     first = list(opened.read(range(3)))
     np.testing.assert_array_equal(list(pickle.loads(pickle.dumps(opened)).read(range(3))), first)
-
-
-def test_a_frame_that_hides_something_computes_like_any_array():
-    hidden = np.eye(4, dtype=bool)
-    frame = with_hidden(np.full((4, 4, 3), 7, np.uint8), hidden)
-    assert json.dumps(frame.mean()) == "7.0" and hidden_mask(frame // 2) is hidden and hidden_mask(frame[:2]) is None

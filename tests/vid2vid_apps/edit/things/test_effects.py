@@ -2,6 +2,7 @@
 
 import weakref
 from dataclasses import replace
+from unittest.mock import Mock
 
 import cv2
 import numpy as np
@@ -11,6 +12,7 @@ from pydantic import ValidationError
 
 from pipeline import params
 from pipeline.io.annotations.mask_files import read_mask, read_masks
+from pipeline.vision.boxes import Box
 from pipeline.vision.masks import within_distance
 from tests.support.square import EMPTY, FILMED, LENGTH, MASKS
 from vid2vid_apps.edit.edit import ShotEdit
@@ -21,6 +23,7 @@ from vid2vid_apps.edit.things.thing import FollowedThing, MarkedThing
 from vid2vid_apps.edit.things.warnings import Warnings
 from vid2vid_apps.shared.cut_outs import as_rgba
 from vid2vid_apps.shared.shots import Shot
+from vid2vid_apps.shared.tracking.coarse_mask import CoarseMask
 
 
 def edited(settings, keyframes=None, frames=ALWAYS, masks=None, filmed=FILMED):
@@ -102,6 +105,16 @@ def test_a_blur_hides_all_of_the_thing_in_its_range_of_frames():
         made[3][within_distance(MASKS[3], 5) == 0], FILMED[3][within_distance(MASKS[3], 5) == 0]
     )
     np.testing.assert_array_equal(made[5], FILMED[5])
+
+
+def test_a_blur_hides_a_part_that_the_tracker_misses_in_one_frame(monkeypatch):
+    upper = (np.arange(len(MASKS[0])) < np.nonzero(MASKS[0])[0].mean())[:, None]
+    tracked = (MASKS[0] * upper if t == 3 else MASKS[0] for t in range(1, LENGTH))
+    masks = (CoarseMask.from_logits(Box(0, 0, 160, 96), mask - np.float32(128), 1.0) for mask in tracked)
+    tracker = Mock(step=lambda rgb: [next(masks)], finish=list)
+    monkeypatch.setattr("vid2vid_apps.shared.tracking.mask_track.start_tracker", lambda *_: tracker)
+    made, missed = edited("blur", masks={0: MASKS[0]}, filmed=[FILMED[0]] * LENGTH)[1], (MASKS[0] > 0) & ~upper
+    assert detail(made[3], missed) < 0.1 * detail(FILMED[0], missed)
 
 
 def test_everything_but_the_thing_is_all_of_a_shot_without_it():
