@@ -84,10 +84,10 @@ def ignore_footage(dataset: str, source: params.Source) -> None:
     """Makes git ignore raw data in the project that neither git nor DVC tracks. `dvc add` still works on it."""
     named = params.raw_path(source), params.other_paths(source).get("truth")
     for path in (paths.normalized(paths.as_setting(path)) for path in named if path):
-        listing = ["git", "--literal-pathspecs", "ls-files", "-z", "--others", "--exclude-standard", "-x*.dvc", path]
+        listing = ["git", "--literal-pathspecs", "ls-files", "-z", "--others", "--exclude-standard", "-x*.dvc"]
         if not (path.is_relative_to(Path.cwd()) and shutil.which("git")):
             continue
-        listed = os.fsdecode(subprocess.run(listing, capture_output=True).stdout).split("\0")
+        listed = os.fsdecode(subprocess.run([*listing, str(path)], capture_output=True).stdout).split("\0")
         untracked = [Path(name) for name in listed if name and Path(name).name != ".gitignore"]
         rule = "".join("/" + re.sub(r"[\\*?[ ]", r"\\\g<0>", part) for part in path.relative_to(Path.cwd()).parts)
         if (paths.DATA / dataset).absolute().is_relative_to(path):  # the folder also has files of the project
