@@ -21,6 +21,7 @@ from flows.sync.unattended import without_credentials
 from pipeline import paths
 from pipeline.errors import InputError, is_machine_fault, one_line
 from pipeline.io import captions, dvc_lock, manifest, outputs
+from pipeline.io.split_table import read_index
 from pipeline.io.store import walk_files
 from pipeline.params.file import check_name
 from pipeline.paths import ORIGIN
@@ -122,16 +123,18 @@ def _fetched_files(out: Path) -> list[str] | None:
     if not outputs.read_marker(out / ORIGIN, ["repository", "dataset", "commit"]):
         return None
     if listed := outputs.read_marker(out / FILE_LIST, ["files"]):
-        return list(listed["files"])
+        return [*listed["files"], FILE_LIST]
     files = []  # releases before 0.10 wrote no list
     for folder in (out / stage for stage in STAGES if paths.manifest(out / stage).is_file()):
+        files += [*folder.glob("*.parquet"), paths.all_clips(folder)]
         files += [paths.manifest(folder), paths.left_out(folder), folder / captions.FILE, folder / paths.EXTRA_MAPS]
         for clip in (folder / row["clip"] for row in manifest.read(folder)):
             files += [*clip.glob("*.zip"), clip / "frames.mp4", clip / "caption.txt", clip.parent / "map.json"]
-    return [str(file.relative_to(out)) for file in files]
+    return [ORIGIN, ".gitignore", *(str(file.relative_to(out)) for file in files)]
 
 
 def _download(project: Any, dataset: str, out: Path) -> None:
+    """Leaves out the files of clips that the dataset excludes."""
     top = f"/{(paths.DATA / dataset).as_posix()}"
     # According to dvc.lock. A stage that the dataset does not use has only its manifest, which need not be pushed.
     used = {Path(output.def_path) for output in project.repo.index.outs if (output.meta.nfiles or 0) > 1}
@@ -152,7 +155,12 @@ def _download(project: Any, dataset: str, out: Path) -> None:
                 f"or remove files/md5/{pushed[:2]}/{pushed[2:]} from the remote and run `dvc push` in the project"
             )
 
+    tables = {file for file in files if Path(file).parent.parent == Path(top)}
     with ThreadPoolExecutor(DOWNLOADS) as threads:
+        list(threads.map(download, tables))
+        included = {clip for split in SPLITS for clip in read_index(out / "dataset", split)["clip"]}
+        left_out = {row["clip"] for row in manifest.read_unfiltered(out / "clips") if row["split"] in SPLITS} - included
+        files = [file for file in files if file not in tables and Path(file).parent.name not in left_out]
         for _ in track(threads.map(download, files), "fetching files", len(files)):
             pass
 

@@ -11,9 +11,12 @@ from unittest.mock import Mock
 import pytest
 
 import vid2vid
+from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.io.store import walk_files
+from pipeline.project import create
 from tests.conftest import IN_PROCESS, change_params
+from tests.support.stored_projects import BEGUN, as_released, open_copy  # noqa: F401
 from tests.support.streets import frame, write
 from tests.support.teams import sh
 
@@ -63,6 +66,19 @@ def test_half_a_file_is_named_and_the_earlier_version_stays(lab, project):
     with pytest.raises(SystemExit, match=f"{FRAMES} is not what was pushed"):
         main(command)
     assert FRAMES.read_bytes() == whole and [*Path("data").iterdir()] == [Path("data/m")]
+
+
+def test_an_excluded_clip_is_not_fetched(project):
+    create.create_if_missing()
+    open_copy(BEGUN)
+    exclusion = {"dataset": {"exclude": ["first_000000"]}}
+    change_params(paths.PARAMS, {"machine": IN_PROCESS, "datasets": {"begun": exclusion}})
+    main(["scan", "begun"])
+    main(["stage", "dataset", "--dataset", "begun"])
+    sh(project, "dvc commit -q -f --with-deps dataset@begun", COMMIT)
+    main(["get-dataset", ".", "begun", "--out", "got"])
+    assert [*Path("got").rglob("first_000000")] == [] and len([*Path("got").rglob("second_000000")]) == 3
+    assert vid2vid.open_dataset("got")[0]["rgb"].equal(vid2vid.open_dataset("begun")[0]["rgb"])
 
 
 def test_of_two_projects_one_must_be_named(lab, project):

@@ -203,6 +203,16 @@ def test_a_readme_of_the_user_beside_a_model_is_no_card(in_project):
     assert contents(out) == before
 
 
+@pytest.mark.slow
+def test_an_edited_model_card_is_not_replaced(in_project):
+    main(["export", "base", "model"])
+    card = Path("model/README.md")
+    card.write_text(edited := card.read_text().replace("\n# base\n", "\n# Our best model\n"))
+    with pytest.raises(SystemExit, match=r"README\.md would be lost"):
+        main(["export", "base", "model"])
+    assert card.read_text() == edited
+
+
 def test_a_replaced_file_keeps_its_mode_also_in_a_linked_subfolder(tmp_path):
     put(tmp_path, ["disk/a", "out/marker"])
     (tmp_path / "disk/a").chmod(0o600)

@@ -29,6 +29,7 @@ from pipeline.engine.job_kinds import job_kind
 from pipeline.engine.plan import Job, plan
 from pipeline.engine.stages import STAGES
 from pipeline.engine.workers import multi_gpu, worker
+from pipeline.errors import InputError
 from pipeline.inference import provenance, synthesize
 from pipeline.io import arrays, captions, manifest
 from pipeline.io.images.pixels import decode_jpeg
@@ -215,6 +216,16 @@ def test_only_the_film_of_a_place_is_made_again_and_only_after_an_update(project
     assert [job.key for job in jobs("synthesize", PLACE, all_params)] != [stored]
     raw_scan.scan(PLACE.name)
     assert [job.key for job in jobs("synthesize", PLACE, all_params)] == [stored]
+
+
+@pytest.mark.slow
+def test_a_model_with_real_frames_is_not_exported_after_an_exclusion(project):
+    open_copy(PLACE)
+    clip = manifest.clips(paths.stage(PLACE.name, "clips"), "train")[0]["clip"]
+    change_params(paths.PARAMS, {"datasets": {PLACE.name: {"dataset": {"exclude": [clip]}}}})
+    with pytest.raises(InputError, match=r"may hold real frames of the clips in dataset\.exclude"):
+        export(PLACE.name, Path("again"), onnx=False, size=None)
+    assert not Path("again").exists()
 
 
 @pytest.mark.slow

@@ -12,7 +12,7 @@ from pipeline.commands import export_code, model_card, pretrained
 from pipeline.engine.checkpoints import model_status, named_models
 from pipeline.errors import InputError
 from pipeline.inference import examples, provenance
-from pipeline.inference.folder import CARD, ModelFolder
+from pipeline.inference.folder import CARD, REFERENCES, ModelFolder
 from pipeline.inference.generator import is_custom
 from pipeline.io import outputs
 from pipeline.params.file import load
@@ -29,6 +29,7 @@ def export(model: str, folder: Path, onnx: bool, size: str | None, licence: str 
     if size:
         raise InputError("--size needs --onnx")
     source = named_models.find_model(model)
+    _require_no_excluded_references(source)
     with pretrained.exporting(source, folder) as new:
         _copy_record(source, new)
         if source.generator_file and is_custom(new):
@@ -41,6 +42,16 @@ def export(model: str, folder: Path, onnx: bool, size: str | None, licence: str 
     print(f"{folder} is ready.{sharing}")
     if has_card and not licence:
         print(f"{CARD} there names no licence yet: add one with --licence, or others may not use the model")
+
+
+def _require_no_excluded_references(source: ModelFolder) -> None:
+    """The real frames in an outdated model may be from clips that have been excluded since."""
+    may_have_some = source.entry and source.entry.dataset.exclude and (source.networks / REFERENCES).is_file()
+    if may_have_some and not source.step and model_status.why_outdated(source.name):
+        raise InputError(
+            f"the model of {source.name} is out of date, so it may hold real frames of the clips in dataset.exclude: "
+            f"run `vid2vid run {source.name}` first"
+        )
 
 
 def _list_copies(own_files: Path) -> None:

@@ -1,6 +1,7 @@
 """Use a trained generator from Python, and export it to share it."""
 
 import shutil
+import zlib
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
@@ -26,6 +27,8 @@ from pipeline.inference.generator import TrainedGenerator, TrainedImageGenerator
 from pipeline.io import outputs
 from pipeline.runtime.hashing import file_sha256
 from pipeline.runtime.progress import notice
+
+CHECKSUM = "\n<!-- checksum of the exported card: "
 
 
 def synthesize(
@@ -70,17 +73,25 @@ def exporting(model: ModelFolder, folder: Path) -> Iterator[Path]:
     with outputs.writing_folder(folder, lambda out: _exported_files(out, _stem(model), with_card=has_new_card)) as new:
         _write(model, new)
         yield new
-        has_new_card = (new / CARD).is_file()
+        if has_new_card := (new / CARD).is_file():
+            card = (new / CARD).read_text(encoding="utf-8")
+            (new / CARD).write_text(card + _checksum(card), encoding="utf-8")
     if old_card and not has_new_card:
         notice(f"warning: {folder / CARD} is unchanged, so it may describe the model that was there before")
 
 
+def _checksum(card: str) -> str:
+    return f"{CHECKSUM}{zlib.crc32(card.encode()):08x} -->\n"
+
+
 def _card_files(folder: Path) -> set[str]:
-    """Returns the files of an exported model card. Beside a model without one, these names may be the user's."""
+    """Returns the files of an exported model card. An edited card belongs to the user, as any other README does."""
     text = (folder / CARD).read_text(encoding="utf-8", errors="replace") if (folder / CARD).is_file() else ""
     if not any(phrase in text for phrase in ("tags: [vid2vid,", "vid2vid synthesize --model")):
         return set()
-    return {CARD, CARD_PICTURE} if f"]({CARD_PICTURE})" in text else {CARD}
+    card, has_checksum, _ = text.partition(CHECKSUM)  # cards of releases before 0.18 have none
+    own = set() if has_checksum and text != card + _checksum(card) else {CARD}
+    return own | {CARD_PICTURE} if f"]({CARD_PICTURE})" in text else own
 
 
 def _stem(model: ModelFolder) -> str:

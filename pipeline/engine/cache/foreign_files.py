@@ -14,7 +14,7 @@ import sys
 from collections import defaultdict
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
 from typing import Any
 
@@ -148,13 +148,13 @@ def _unknown_to_dvc(target: Target, files: Files, suspects: set[str], *, has_lis
     if not suspects:
         return None
     with waiting(f"{target}: looking for the files of {target.folder} in DVC's cache"):
-        cache, manifest = _dvc_cache(), paths.manifest(target.folder)
+        manifest = paths.manifest(target.folder)
         has_output = manifest.is_file() and manifest.read_bytes().startswith(b"clip,key")
-        if has_output and not (has_list or _is_cached(manifest, cache)):
+        if has_output and not (has_list or _is_cached(manifest)):
             # In a copy of a project without the store and DVC's cache, only a surplus shows foreign files.
             suspects -= _as_locked(target, files, operator.le) if _locked_outputs(target) else suspects
         by_age = sorted(suspects, key=lambda name: (-files[name].st_mtime, name))
-        return next((name for name in by_age if not _is_cached(target.folder / name, cache)), None)
+        return next((name for name in by_age if not _is_cached(target.folder / name)), None)
 
 
 def _locked_outputs(target: Target) -> list[dict[str, Any]]:
@@ -172,12 +172,15 @@ def _as_locked(target: Target, files: Files, agrees: Callable[[int, int], bool])
     return agreeing
 
 
-def _dvc_cache() -> Path:
+@cache
+def _dvc_cache(project: Path) -> Path:
     """Asks DVC, because any of its configuration files may move the cache."""
-    answer = subprocess.run([sys.executable, "-P", "-m", "dvc", "cache", "dir"], capture_output=True, text=True)
-    return Path(answer.stdout.strip(), "files", "md5")
+    command = [sys.executable, "-P", "-m", "dvc", "cache", "dir"]
+    return Path(subprocess.run(command, cwd=project, capture_output=True, text=True).stdout.strip(), "files", "md5")
 
 
-def _is_cached(file: Path, cache: Path) -> bool:
-    md5 = dvc_lock.file_md5(file) if cache.is_dir() and file.is_file() else ""
-    return bool(md5) and (cache / md5[:2] / md5[2:]).is_file()
+def _is_cached(file: Path) -> bool:
+    if not (file.is_file() and Path(".dvc").is_dir()):
+        return False
+    md5 = dvc_lock.file_md5(file)
+    return (_dvc_cache(Path.cwd()) / md5[:2] / md5[2:]).is_file()

@@ -113,7 +113,8 @@ class FinishedDataset:
     def palette(self) -> Palette | None:
         if not self.has("segmentation"):
             return None
-        return Palette(**self.file("segmentation", next(iter(self.stored_clips))).attributes["palette"])
+        clip = read_index(self.folder / "dataset", "train")["clip"].iloc[0]  # excluded clips may not be here
+        return Palette(**self.file("segmentation", clip).attributes["palette"])
 
     def _manifest(self, stage: str) -> list[dict[str, Any]]:
         if not paths.manifest(self.folder / stage).is_file():

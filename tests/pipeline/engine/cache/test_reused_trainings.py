@@ -144,10 +144,13 @@ def test_stop_at_takes_the_checkpoint_of_a_later_stop(is_pulled, monkeypatch, ca
     expected = weights(paths.checkpoint(OUTPUT, 2))
     if is_pulled:
         shutil.rmtree(paths.store())
+        paths.DVC_LOCK.unlink()  # it describes the stored model, not this one
     else:
         main(["store", "prune"])
-    shutil.copytree(paths.checkpoint(OUTPUT, 1), paths.checkpoints(OUTPUT) / "0000001 copy")
-    assert vid2vid.load(paths.checkpoints(OUTPUT) / "0000001 copy").folder.step is None
+        shutil.rmtree(Store(paths.store()).phases)
+    copy = shutil.copytree(paths.checkpoint(OUTPUT, 1), paths.checkpoints(OUTPUT) / "0000001 copy")
+    assert vid2vid.load(copy).folder.step is None
+    shutil.rmtree(copy)
     change(stop_at=2)
     assert "stop_at takes the saved step 2" in dry_run(capsys)
     if not is_pulled:
