@@ -1,5 +1,6 @@
 """`vid2vid label`: a web page on which somebody names and corrects the labels that were found in the footage."""
 
+from contextlib import suppress
 from pathlib import Path
 
 from flows.run import run as run_stages
@@ -18,24 +19,26 @@ def run(dataset: str, port: int | None, browser: bool) -> int:
     all_params = load(paths.PARAMS)
     _require_found_labels(dataset, all_params)
     clips, model = paths.stage(dataset, "clips"), paths.stage(dataset, "segmentation_model")
-    own = paths.own_labels(dataset)
-    if not paths.manifest(model).is_file() and (status := run_stages(dataset, "segmentation_model")):
-        return status
 
     from pipeline.web import local_page
     from pipeline.web.label import footage, pictures, server
 
-    def save(corrected: pictures.Pictures) -> str:
-        pictures.save(corrected, own)
-        raw_scan.scan(dataset)  # so that DVC sees them
-        return f"Saved in {own}. Next: vid2vid run {dataset}"
+    is_saved = bool(pictures.saved_version(paths.own_labels(dataset)))
+    # Without saved labels, the model may still be one that has learned from deleted labels.
+    if not (is_saved and paths.manifest(model).is_file()) and (status := run_stages(dataset, "segmentation_model")):
+        return status
+
+    def scan() -> None:
+        """Lets DVC see the saved labels."""
+        with suppress(InputError):  # they are saved, and the next run reports the problem
+            raw_scan.scan(dataset)
 
     listener = local_page.listen(port)
-    shown = pictures.load(own) if own.is_dir() else pictures.choose_and_label(clips, model)
+    predicted = None if is_saved else pictures.choose_and_label(clips, model)
     entry, frames = all_params.entry(dataset), None
     if isinstance(entry.source, params.Videos | params.Frames) and Path(entry.source.path).expanduser().exists():
         frames = footage.FootageFrames(entry.source, entry.clips)
-    page = server.application(dataset, shown, _describe_next_run(dataset, all_params), save, frames)
+    page = server.application(dataset, predicted, _describe_next_run(dataset, all_params), scan, frames)
     local_page.serve(page, listener, f"shows the labels of {dataset}", browser)
     return 0
 

@@ -7,7 +7,6 @@ import shutil
 from contextlib import chdir
 from pathlib import Path
 
-import numpy as np
 import pandas as pd
 import pytest
 from markdown_it import MarkdownIt
@@ -15,10 +14,9 @@ from markdown_it import MarkdownIt
 from pipeline import paths
 from pipeline.cli.main import build_parser, main
 from pipeline.inference.folder import ModelFolder
-from pipeline.io import outputs, palettes
+from pipeline.io import outputs
 from pipeline.project import create
 from pipeline.training.diagnostics import TEST_LOSS
-from pipeline.web.label import pictures
 from tests.conftest import IN_PROCESS, REPOSITORY, change_params
 from tests.support.stored_projects import BASE, as_released, open_copy  # noqa: F401
 from tests.support.teams import sh
@@ -211,12 +209,3 @@ def test_a_replaced_file_keeps_its_mode_also_in_a_linked_subfolder(tmp_path):
         (new / "clips").mkdir(parents=True)
         (new / "clips/a").write_text("new")
     assert ((tmp_path / "disk/a").read_text(), (tmp_path / "disk/a").stat().st_mode & 0o777) == ("new", 0o600)
-
-
-def test_saving_labels_keeps_other_files(tmp_path):
-    classes = palettes.load("sample_street").classes
-    for count in (2, 1):
-        rgb = np.zeros((count, 4, 4, 3), np.uint8)
-        pictures.save(pictures.Pictures(rgb, rgb[..., 0], classes), tmp_path)
-        put(tmp_path, [f"labels/{count}.xcf"])
-    assert sorted(contents(tmp_path / "labels")) == ["1.png", "1.xcf", "2.xcf"]

@@ -1,6 +1,7 @@
 """Chooses, loads and saves the pictures of `vid2vid label`: a few frames that differ, with their labels."""
 
 from dataclasses import dataclass, replace
+from itertools import count
 from pathlib import Path
 
 import cv2
@@ -8,11 +9,12 @@ import numpy as np
 from jaxtyping import UInt8
 from PIL import Image
 
-from pipeline.io import arrays, manifest, outputs, palettes
-from pipeline.io.images.files import IMAGES
+from pipeline.io import arrays, folders, manifest, outputs, palettes
 from pipeline.io.palettes import VOID, Class, Palette
 from pipeline.preprocessing.segmenter.labelled_frames import labelled_pictures
 from pipeline.preprocessing.segmenter.network import Segmenter
+from pipeline.runtime.hashing import file_sha256, key_of
+from pipeline.web.replaced_files import keep_copy
 
 COUNT = 6
 """The number of pictures that the page begins with."""
@@ -23,11 +25,19 @@ CANDIDATES = 200
 MOST_PIXELS = 256 * 256
 """Larger frames are made smaller, so that the labels follow at once."""
 
+STROKES = ".strokes"
+"""This folder has a PNG for each picture, with the channels `label`, `initial` and `is_drawn`.
+It is hidden, so that it counts in no cache key."""
+
 
 @dataclass(frozen=True)
 class Pictures:
     rgb: UInt8[np.ndarray, "n h w 3"]
     label: UInt8[np.ndarray, "n h w"]
+    initial: UInt8[np.ndarray, "n h w"]
+    """The labels before anybody has drawn."""
+    is_drawn: UInt8[np.ndarray, "n h w"]
+    """1 under a stroke, where other strokes do not change the label."""
     classes: tuple[Class, ...]
 
 
@@ -36,18 +46,35 @@ def choose_and_label(clips: Path, segmentation_model: Path) -> Pictures:
     segmenter = Segmenter.load(segmentation_model / "network.safetensors", "cpu")
     rgb = _shrink(choose_different(_candidate_frames(clips)))
     labels = np.concatenate([segmenter.predict(frame[None]) for frame in rgb])
-    return Pictures(rgb, labels, segmenter.palette.classes)
+    return Pictures(rgb, labels, labels, np.zeros_like(labels), segmenter.palette.classes)
+
+
+def saved_version(folder: Path) -> str:
+    """Returns a hash of the saved labels, or an empty string if there are none."""
+    if not (folder / "palette.yaml").is_file():
+        return ""
+    names = [name for name in folders.list_files(folder) if name.startswith(("images/", "labels/", "palette.yaml"))]
+    return key_of({name: file_sha256(folder / name) for name in names})
 
 
 def load(folder: Path) -> Pictures:
     pictures, palette = labelled_pictures(folder)
-    rgb = np.stack([picture.rgb() for picture in pictures])
-    labels = np.stack([picture.label() for picture in pictures])
-    return Pictures(rgb, labels, palette.classes)
+    pictures.sort(key=lambda picture: (len(picture.image.name), picture.image.name))  # 10.png after 9.png
+    maps = [_with_strokes(picture.label(), folder / STROKES / f"{picture.image.stem}.png") for picture in pictures]
+    label, initial, is_drawn = np.stack(maps, axis=1)
+    return Pictures(np.stack([picture.rgb() for picture in pictures]), label, initial, is_drawn, palette.classes)
+
+
+def _with_strokes(label: UInt8[np.ndarray, "h w"], file: Path) -> UInt8[np.ndarray, "3 h w"]:
+    """Returns `label`, `initial` and `is_drawn`. Labels that another program has changed are the new initial ones."""
+    saved = np.moveaxis(np.asarray(Image.open(file)), -1, 0) if file.is_file() else None
+    if saved is None or saved.shape[1:] != label.shape:
+        return np.stack([label, label, np.zeros_like(label)])
+    return saved if np.array_equal(saved[0], label) else np.stack([label, label, saved[2]])
 
 
 def save(pictures: Pictures, folder: Path) -> None:
-    """Writes images/, labels/ and palette.yaml, which `vid2vid new` reads, too.
+    """Writes images/, labels/ and palette.yaml, which `vid2vid new` reads, too. It deletes no file.
 
     Ids follow one another, because each is a channel of the maps.
     """
@@ -58,26 +85,32 @@ def save(pictures: Pictures, folder: Path) -> None:
         classes.append(replace(c, id=number))
     palette = Palette("own", tuple(classes), (VOID,))
     colours = palette.paint(np.arange(256, dtype=np.uint8)[None])
-    with outputs.writing_folder(folder, _labelled_files) as new:
-        for name in ("images", "labels"):
+    maps = np.stack([new_ids[pictures.label], new_ids[pictures.initial], pictures.is_drawn], axis=-1)
+    replaced: list[Path] = []
+    with outputs.writing_folder(folder, lambda _: replaced) as new:
+        for name in ("images", "labels", STROKES):
             (new / name).mkdir(parents=True)
-        for number, (rgb, label) in enumerate(zip(pictures.rgb, new_ids[pictures.label], strict=True), start=1):
-            Image.fromarray(rgb).save(new / "images" / f"{number}.png")
-            indexed = Image.fromarray(label)
+        for name, rgb, channels in zip(_file_names(pictures.rgb, folder), pictures.rgb, maps, strict=True):
+            if not (folder / "images" / name).exists():
+                Image.fromarray(rgb).save(new / "images" / name)
+            indexed = Image.fromarray(channels[..., 0])
             indexed.putpalette(colours.tobytes())
-            indexed.save(new / "labels" / f"{number}.png")
+            indexed.save(new / "labels" / name)
+            Image.fromarray(channels).save((new / STROKES / name).with_suffix(".png"))
         palettes.save(palette, new / "palette.yaml")
+        replaced += [file.relative_to(new) for file in new.rglob("*") if (folder / file.relative_to(new)).is_file()]
+        for file in replaced:
+            if (folder / file).read_bytes() != (new / file).read_bytes():
+                keep_copy(folder / file, folder)
 
 
-def _labelled_files(folder: Path) -> list[Path] | None:
-    """Returns the images that have labels, and these labels. `save` writes them again, with new numbers."""
-    if not (folder / "palette.yaml").is_file():
-        return None
-    images, labels = (
-        [file for file in folder.glob(f"{name}/*") if file.suffix.lower() in IMAGES] for name in ("images", "labels")
-    )
-    stems = {file.stem for file in images} & {file.stem for file in labels}
-    return [file.relative_to(folder) for file in (*images, *labels) if file.stem in stems]
+def _file_names(rgb: UInt8[np.ndarray, "n h w 3"], folder: Path) -> list[str]:
+    """A picture that is in the folder keeps its name. The others get numbers that no file there has."""
+    saved: dict[bytes, list[str]] = {}
+    for picture in labelled_pictures(folder)[0] if saved_version(folder) else ():
+        saved.setdefault(picture.rgb().tobytes(), []).append(picture.image.name)
+    free = (f"{n}.png" for n in count(1) if not any(folder.glob(f"[!.]*/{n}.*")))
+    return [names.pop(0) if (names := saved.get(picture.tobytes())) else next(free) for picture in rgb]
 
 
 def _candidate_frames(clips: Path) -> UInt8[np.ndarray, "n h w 3"]:

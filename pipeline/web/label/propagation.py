@@ -4,6 +4,8 @@ This is the regression of a Gaussian process: the found labels are its mean, and
 Where somebody confirms a label, it also holds against strokes elsewhere.
 """
 
+from functools import cache
+
 import numpy as np
 import torch
 from jaxtyping import Bool, Float, UInt8
@@ -36,32 +38,32 @@ BALANCE = 0.5
 """For the labels of a new picture: see `segmentation_model.balance`."""
 
 
+_backbone = cache(PatchFeatures)
+
+
+@cache
+@torch.no_grad()
+def _features(rgb: bytes, width: int) -> Float[Tensor, "1 c rows columns"]:
+    """Takes bytes, so that each picture is computed once."""
+    frames = np.frombuffer(rgb, np.uint8).reshape(1, -1, width, 3).copy()
+    features: Tensor = _backbone()(normalise_frames(frames, "cpu"))["out"]
+    return features
+
+
 class LabelPropagator:
     def __init__(self, rgb: UInt8[np.ndarray, "n h w 3"]) -> None:
-        self.backbone = PatchFeatures()
-        self._store(torch.cat([self._features(picture) for picture in rgb]), torch.from_numpy(rgb).movedim(-1, 1) / 255)
-
-    @torch.no_grad()
-    def _features(self, rgb: UInt8[np.ndarray, "h w 3"]) -> Float[Tensor, "1 c rows columns"]:
-        features: Tensor = self.backbone(normalise_frames(rgb[None], "cpu"))["out"]
-        return features
-
-    def _store(self, features: Float[Tensor, "n c rows columns"], colours: Float[Tensor, "n 3 h w"]) -> None:
-        points = _flatten_patches(features[:, -dinov2.WIDTH :])  # the last layer
-        self.features, self.colours, self.size = features, colours, features.shape[-2:]
+        self.features = [_features(picture.tobytes(), rgb.shape[2])[0] for picture in rgb]
+        self.colours, self.size = torch.from_numpy(rgb).movedim(-1, 1) / 255, self.features[0].shape[-2:]
+        points = _flatten_patches(torch.stack([layers[-dinov2.WIDTH :] for layers in self.features]))  # the last layer
         self.points = F.normalize(points - points.mean(dim=0), dim=1)
 
-    def add(self, rgb: UInt8[np.ndarray, "h w 3"], labels: UInt8[np.ndarray, "n h w"]) -> UInt8[np.ndarray, "h w"]:
-        """Adds a picture, and returns its labels.
-
-        They are learned from the `labels` of the others, with all corrections so far.
-        """
-        features = self._features(rgb)
+    def predict(self, rgb: UInt8[np.ndarray, "h w 3"], labels: UInt8[np.ndarray, "n h w"]) -> UInt8[np.ndarray, "h w"]:
+        """Returns the labels of a further picture. They are learned from the `labels` of the others."""
+        features = _features(rgb.tobytes(), rgb.shape[1])
         colours = torch.from_numpy(rgb[None]).movedim(-1, 1) / 255
         ids = np.unique(labels)
         shares = label_shares(labels, ids.tolist(), [CELLS * side for side in self.size])
-        scores = fit_classifier(list(self.features), list(shares), BALANCE)(features).softmax(dim=1)
-        self._store(torch.cat([self.features, features]), torch.cat([self.colours, colours]))
+        scores = fit_classifier(self.features, list(shares), BALANCE)(features).softmax(dim=1)
         return np.asarray(ids[sharpen(scores, colours).argmax(dim=1)[0].numpy()])
 
     @torch.inference_mode()

@@ -1,12 +1,17 @@
-"""The local web server of `vid2vid label`."""
+"""The local web server of `vid2vid label`.
 
+Each request brings all pictures and labels of the page, so a page outlives a restart of its server.
+They are sent as a line of JSON, followed by the arrays of `Pictures`.
+"""
+
+import json
 from collections.abc import Callable
-from dataclasses import replace
+from dataclasses import asdict
+from threading import Lock
 from typing import Any
 
 import cv2
 import numpy as np
-from jaxtyping import UInt8
 from starlette.applications import Starlette
 from starlette.concurrency import run_in_threadpool
 from starlette.requests import Request
@@ -14,9 +19,12 @@ from starlette.responses import JSONResponse, Response
 from starlette.routing import Mount, Route
 from starlette.staticfiles import StaticFiles
 
+from pipeline import paths
+from pipeline.errors import InputError
 from pipeline.io import palettes
 from pipeline.io.images.pixels import encode_png
 from pipeline.io.palettes import VOID, Class, class_lists, colours
+from pipeline.web.label import pictures
 from pipeline.web.label.footage import FootageFrames
 from pipeline.web.label.pictures import Pictures
 from pipeline.web.label.propagation import LabelPropagator
@@ -29,94 +37,97 @@ KNOWN = ("camvid", "cityscapes_train")
 
 
 def application(
-    name: str, pictures: Pictures, after: str, save: Callable[[Pictures], str], frames: FootageFrames | None = None
+    name: str, predicted: Pictures | None, after: str, on_save: Callable[[], object], frames: FootageFrames | None
 ) -> Starlette:
-    """Returns the server of the page.
+    """Returns the server of the page, which shows the saved labels of a dataset, or else the `predicted` ones.
 
-    `after` says what `vid2vid run` then does. `save` returns a sentence for the page. `frames` can be added to the
-    pictures.
+    `after` says what `vid2vid run` does after saving. `frames` can be added to the pictures.
     """
-    propagator = LabelPropagator(pictures.rgb)
-    height, width = pictures.label.shape[1:]
-    known = {c.name: c.thing for palette in KNOWN for c in palettes.load(palette).classes if c.learned}
-    things = (
-        {name for name, thing in known.items() if thing}
-        | {c.name for c in pictures.classes if c.thing}
-        | class_lists.THINGS
-    )
+    folder, saving = paths.own_labels(name), Lock()
+    first = predicted or pictures.load(folder)
+    LabelPropagator(first.rgb)  # so that the first stroke does not wait for the features
+    known = [c for palette in KNOWN for c in palettes.load(palette).classes if c.learned]
+    things = {c.name.lower() for c in (*known, *first.classes) if c.thing} | class_lists.THINGS
 
-    def describe(_request: Request) -> Response:
-        taken = {c.id: c.colour for c in pictures.classes}
+    def load(_request: Request) -> Response:
+        with saving:
+            version = pictures.saved_version(folder)
+            shown = pictures.load(folder) if version else predicted
+        if not shown:
+            raise InputError(f"{folder} is gone: start `vid2vid label {name}` again to see the predicted labels")
+        taken = {c.id: c.colour for c in shown.classes}
         ids = [id_ for id_ in range(VOID) if id_ not in taken][: MOST_CLASSES - len(taken)]
         free = zip(ids, colours.distinct_colours(len(ids), list(taken.values())), strict=True)
-        answer = {
+        about = {
             "name": name,
-            "width": width,
-            "height": height,
-            "names": sorted(known),
-            "run": f"vid2vid run {name}",
+            "folder": str(folder.absolute()),
+            "version": version,
+            "width": shown.rgb.shape[2],
+            "height": shown.rgb.shape[1],
+            "names": sorted({c.name for c in known}),
             "after": after,
             "frames": len(frames or ()),
-            "classes": [_class_as_json(c.id, c.colour, name=c.name) for c in pictures.classes],
-            "free": [_class_as_json(id_, colour) for id_, colour in free],
+            "classes": [asdict(c) for c in shown.classes],
+            "free": [{"id": id_, "colour": colour} for id_, colour in free],
         }
-        return JSONResponse(answer)
+        arrays = shown.rgb, shown.label, shown.initial, shown.is_drawn
+        return Response(json.dumps(about).encode() + b"\n" + b"".join(array.tobytes() for array in arrays))
 
-    def picture(request: Request) -> Response:
-        return _png_response(pictures.rgb[request.path_params["number"]])
+    def receiving(answer: Callable[[Pictures, dict[str, Any]], Response]) -> Callable[[Request], Any]:
+        async def receive(request: Request) -> Response:
+            line, _, arrays = (await request.body()).partition(b"\n")
+            with reading_request():
+                about = json.loads(line)
+                if about["folder"] != str(folder.absolute()):
+                    raise InputError(f"this address now shows {folder}: start `vid2vid label` for {about['folder']}")
+                given = _parse_pictures(about, arrays, things)
+            return await run_in_threadpool(answer, given, {"version": about.get("version"), **request.path_params})
 
-    async def frame(request: Request) -> Response:
-        """Shows a frame. POST takes the ids of all pictures, adds the frame to them, and returns its ids."""
-        nonlocal pictures
-        if not frames or request.path_params["number"] >= len(frames):
-            return Response("The footage has no such frame.", 404)
-        original = await run_in_threadpool(frames.__getitem__, request.path_params["number"])
-        rgb = cv2.resize(original, (width, height), interpolation=cv2.INTER_AREA)
-        if request.method == "GET":
-            return _png_response(rgb)
-        with reading_request():
-            ids = np.frombuffer(await request.body(), np.uint8).reshape(pictures.label.shape)
-        label = await run_in_threadpool(propagator.add, rgb, ids)
-        # kept in case the page is loaded again
-        known_label = np.where(np.isin(label, [c.id for c in pictures.classes]), label, np.uint8(VOID))
-        pictures = replace(
-            pictures, rgb=np.concatenate([pictures.rgb, [rgb]]), label=np.concatenate([pictures.label, [known_label]])
-        )
-        return Response(label.tobytes())
+        return receive
 
-    async def labels(request: Request) -> Response:
-        """Takes the found ids, then the drawn ids, then where somebody has drawn. Returns the labels that follow."""
-        if request.method == "GET":
-            return Response(pictures.label.tobytes())
-        with reading_request():
-            initial, drawn, is_drawn = np.frombuffer(await request.body(), np.uint8).reshape(3, *pictures.label.shape)
-        return Response((await run_in_threadpool(propagator.labels, initial, drawn, is_drawn.astype(bool))).tobytes())
+    def read_frame(number: int, like: Pictures) -> np.ndarray:
+        if not frames or number >= len(frames):
+            raise InputError("the footage has no such frame")
+        return cv2.resize(frames[number], like.rgb.shape[2:0:-1], interpolation=cv2.INTER_AREA)
 
-    async def store(request: Request) -> Response:
-        with reading_request():
-            given = await request.json()
-            label = np.array(given["ids"], np.uint8).reshape(pictures.label.shape)
-            classes = tuple(
-                Class(**fields, thing=fields["name"].lower() in things)
-                for fields in given["classes"]
-                if fields["id"] in label
-            )
-        return Response(await run_in_threadpool(save, replace(pictures, label=label, classes=classes)))
+    def show_frame(request: Request) -> Response:
+        return Response(encode_png(read_frame(request.path_params["number"], first)), media_type="image/png")
+
+    def label_frame(given: Pictures, about: dict[str, Any]) -> Response:
+        """Returns the colours of a frame, and then its labels."""
+        rgb = read_frame(about["number"], given)
+        return Response(rgb.tobytes() + LabelPropagator(given.rgb).predict(rgb, given.label).tobytes())
+
+    def propagate(given: Pictures, _about: dict[str, Any]) -> Response:
+        return Response(LabelPropagator(given.rgb).labels(given.initial, given.label, given.is_drawn > 0).tobytes())
+
+    def save(given: Pictures, about: dict[str, Any]) -> Response:
+        with saving:
+            if pictures.saved_version(folder) not in ("", about["version"]):
+                raise InputError(
+                    f"Not saved: {folder} has changed since this page was loaded. "
+                    "Reload to see those labels, or move that folder away and save again."
+                )
+            pictures.save(given, folder)
+            version = pictures.saved_version(folder)
+            on_save()
+        return JSONResponse({"version": version, "message": f"Saved in {folder}. Next: vid2vid run {name}"})
 
     routes = [
-        Route("/about.json", describe),
-        Route("/pictures/{number:int}.png", picture),
-        Route("/frames/{number:int}.png", frame, methods=["GET", "POST"]),
-        Route("/labels", labels, methods=["GET", "POST"]),
-        Route("/save", store, methods=["POST"]),
+        Route("/load", load),
+        Route("/frames/{number:int}.png", show_frame),
+        Route("/frames/{number:int}", receiving(label_frame), methods=["POST"]),
+        Route("/labels", receiving(propagate), methods=["POST"]),
+        Route("/save", receiving(save), methods=["POST"]),
         Mount("/", StaticFiles(packages=[("pipeline.web.label", "static"), ("pipeline.web", "static")], html=True)),
     ]
     return guarded_application(routes)
 
 
-def _png_response(rgb: UInt8[np.ndarray, "h w 3"]) -> Response:
-    return Response(encode_png(rgb), media_type="image/png")
-
-
-def _class_as_json(id_: int, colour: colours.Colour, **more: str) -> dict[str, Any]:
-    return {"id": id_, "colour": colour, **more}
+def _parse_pictures(about: dict[str, Any], arrays: bytes, things: set[str]) -> Pictures:
+    """A class with a new name is countable if the name is among `things`."""
+    size = about["height"], about["width"]
+    rgb, maps = np.frombuffer(bytearray(arrays), np.uint8).reshape(2, -1)
+    label, initial, is_drawn = maps.reshape(3, -1, *size)
+    classes = tuple(Class(**{"thing": fields["name"].lower() in things} | fields) for fields in about["classes"])
+    return Pictures(rgb.reshape(-1, *size, 3), label, initial, is_drawn, classes)

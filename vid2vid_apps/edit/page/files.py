@@ -15,12 +15,11 @@ from pipeline.io.file_order import likeliest_numbers
 from pipeline.io.images.files import filter_images
 from pipeline.io.recording import Recording
 from pipeline.params.file import load
+from pipeline.web.replaced_files import keep_copy
 from vid2vid_apps.edit.keyframes.strokes import Strokes, find_strokes, is_strokes_file, read_strokes
 from vid2vid_apps.edit.things.mask_files import read_things
 from vid2vid_apps.edit.things.thing import MarkedThing
 
-COPIES = ".replaced"
-"""This folder among the keyframes has a copy of each file of another program that the page has changed or deleted."""
 MOST_UNDO_STEPS = 200
 """The number of changes that can be undone."""
 
@@ -166,7 +165,7 @@ class Files:
         things = {step.renamed.get(name, name): values for name, values in (things | step.things).items() if values}
         for file, content in files.items():
             if content is not None and hashlib.sha256(content).digest() not in self._own:
-                self._keep_copy(file, content)
+                keep_copy(file, self.keyframes_folder)
         for file, content in step.files.items():
             if content is not None:
                 self._own.add(hashlib.sha256(content).digest())
@@ -181,13 +180,6 @@ class Files:
             if file.parent != self.keyframes_folder and not any(file.parent.iterdir()):
                 file.parent.rmdir()
         return before
-
-    def _keep_copy(self, file: Path, content: bytes) -> None:
-        folder = self.keyframes_folder / COPIES
-        copy = folder / f"{file.stem}.{hashlib.sha256(content).hexdigest()[:8]}{file.suffix}"
-        with outputs.replacing(copy) as unfinished:
-            unfinished.write_bytes(content)
-        (folder / ".gitignore").write_text("*\n")
 
     def _cached(self, name: str, version: Any, compute: Callable[[], Any]) -> Any:
         if name not in self._cache or self._cache[name][0] != version:

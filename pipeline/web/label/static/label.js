@@ -13,17 +13,25 @@ const FAINT = 150; // how opaque the classes are that are not chosen, of 255
 async function ask(path, options) {
   const answer = await fetch(path, options).catch(() => null);
   if (answer?.ok) return answer;
-  const problem = answer ? await answer.text() : 'The program has stopped. Start `vid2vid label` again: what you save is kept.';
+  const problem = answer ? await answer.text() : 'The program has stopped. Keep this page open, start `vid2vid label` again, and save.';
   say(problem, true);
   throw new Error(problem);
 }
 
-const about = await (await ask('about.json')).json(), { width, height } = about;
+// Sends everything that the page has: see server.py.
+function send(path) {
+  const line = JSON.stringify({ ...about, classes: labels.classes });
+  return ask(path, { method: 'POST', body: new Blob([line, '\n', labels.rgb, labels.ids, labels.found, labels.drawn]) });
+}
+
+const bytesOf = async answer => new Uint8Array(await answer.arrayBuffer());
+const loaded = await bytesOf(await ask('load', { cache: 'no-store' })), lineEnd = loaded.indexOf('\n'.charCodeAt());
+const about = JSON.parse(new TextDecoder().decode(loaded.subarray(0, lineEnd))), { width, height } = about;
 const noLabel = { id: NO_LABEL, name: 'no label', colour: [0, 0, 0] };
-const labels = new Labels(width, height, about.classes, new Uint8Array(await (await ask('labels')).arrayBuffer()));
+const labels = new Labels(about, loaded.subarray(lineEnd + 1));
 const views = [];
-const order = inOrder(labels).map(c => c.id);
-let chosen = order[0], asked = 0, following = null, isSaved = true;
+const rows = new Map([...inOrder(labels), noLabel].map(c => [c.id, row(c)]));
+let [chosen] = rows.keys(), asked = 0, following = null, isSaved = true;
 
 function show() {
   const image = toImage(labels.ids, width, labels.height, [...labels.classes, noLabel]);
@@ -37,8 +45,13 @@ function show() {
   $('redo').disabled = !labels.undone.length;
 }
 
-function changed() {
+function unsaved() {
   isSaved = false;
+  say('Not saved yet.');
+}
+
+function changed() {
+  unsaved();
   following = follow();
 }
 
@@ -47,17 +60,28 @@ async function follow() {
   showClasses();
   show();
   const turn = ++asked;
-  const answer = await ask('labels', { method: 'POST', body: new Blob([labels.found, labels.ids, labels.drawn]) });
-  const ids = new Uint8Array(await answer.arrayBuffer());
+  const ids = await bytesOf(await send('labels'));
   if (turn !== asked) return; // something has changed since then
   labels.follow(ids);
   show();
 }
 
+// Runs an action with the labels of the last stroke. Meanwhile, nothing can be changed.
+const exclusively = (message, action) => async () => {
+  $('app').inert = $('save').disabled = true;
+  say(message);
+  try {
+    await (following = following?.catch(follow)); // the server may have been stopped
+    await action();
+  } finally {
+    $('app').inert = $('save').disabled = false;
+  }
+};
+
 function choose(id) {
   chosen = id;
-  for (const row of $('classes').children) {
-    const is = Number(row.dataset.id) === id;
+  for (const row of rows.values()) {
+    const is = row === rows.get(id);
     row.classList.toggle('chosen', is);
     if (is && innerWidth > 760) row.scrollIntoView({ block: 'nearest' }); // in narrow windows, the list is below the pictures
     row.firstChild.setAttribute('aria-checked', is);
@@ -65,23 +89,25 @@ function choose(id) {
   show();
 }
 
+// Rows are changed in place: a click on a row that is replaced meanwhile would be lost.
 function showClasses() {
-  const rows = [...order.filter(id => labels.classes.some(c => c.id === id)).map(id => labels.classes.find(c => c.id === id)), noLabel];
-  $('classes').replaceChildren(...rows.map(row));
-  choose(rows.some(c => c.id === chosen) ? chosen : rows[0].id);
+  for (const [id, line] of rows) {
+    const name = [...labels.classes, noLabel].find(c => c.id === id)?.name, [swatch, text] = line.children;
+    line.hidden = name === undefined;
+    line.classList.toggle('long', name?.length > SHORT_NAME);
+    swatch.ariaLabel = `Draw with ${name}`;
+    text.value = text.title = name ?? '';
+  }
+  choose(rows.get(chosen).hidden ? labels.classes[0].id : chosen);
 }
 
-function row({ id, name, colour }) {
+function row({ id, colour }) {
   const line = document.createElement('li'), swatch = document.createElement('button'), text = document.createElement('input');
-  line.dataset.id = id;
-  line.classList.toggle('long', name.length > SHORT_NAME);
   swatch.style.background = `rgb(${colour})`;
   swatch.setAttribute('role', 'radio');
-  swatch.ariaLabel = `Draw with ${name}`;
-  swatch.onclick = () => choose(id);
-  Object.assign(text, { value: name, title: name, ariaLabel: 'Name', autocomplete: 'off', spellcheck: false, readOnly: id === NO_LABEL });
+  swatch.onclick = swatch.onpointerdown = text.onfocus = () => id === chosen || choose(id); // a new name can move the row before a click ends
+  Object.assign(text, { ariaLabel: 'Name', autocomplete: 'off', spellcheck: false, readOnly: id === NO_LABEL, oninput: unsaved });
   text.setAttribute('list', 'names');
-  text.onfocus = () => id === chosen || choose(id);
   text.onkeydown = ({ key }) => {
     if (key === 'Enter') text.blur();
   };
@@ -92,24 +118,25 @@ function row({ id, name, colour }) {
 
 function rename(id, name) {
   if (!name || name.toLowerCase() === noLabel.name) return showClasses();
-  const before = labels.classes.find(c => c.id === id).name;
-  chosen = labels.rename(id, name);
-  say(chosen === id ? '' : `${before} and ${labels.classes.find(c => c.id === chosen).name} are one class now. Undo separates them.`);
+  const before = labels.classes.find(c => c.id === id).name, kept = labels.rename(id, name);
+  if (chosen === id) chosen = kept;
   changed();
+  if (kept !== id) say(`${before} and ${labels.classes.find(c => c.id === kept).name} are one class now. Undo separates them.`);
 }
 
 function editName(id) {
   choose(id);
-  const text = $('classes').querySelector(`[data-id="${id}"] input`);
+  const text = rows.get(id).lastChild;
   text.focus();
   text.select();
 }
 
 function addPicture(n) {
-  const paper = document.createElement('div'), picture = new Image(), canvas = document.createElement('canvas'), ring = document.createElement('i');
+  const paper = document.createElement('div'), picture = document.createElement('canvas'), canvas = document.createElement('canvas'), ring = document.createElement('i');
   paper.className = 'paper';
-  Object.assign(picture, { src: `pictures/${n}.png`, alt: '' });
-  Object.assign(canvas, { width, height, ariaLabel: `Image ${n + 1}: click a part, or draw` });
+  const rgba = new Uint8ClampedArray(4 * labels.pixels).map((_, at) => (at % 4 === 3 ? 255 : labels.rgb[3 * n * labels.pixels + at - (at >> 2)]));
+  Object.assign(picture, { width, height }).getContext('2d').putImageData(new ImageData(rgba, width), 0, 0);
+  Object.assign(canvas, { width, height, className: 'labels', ariaLabel: `Image ${n + 1}: click a part, or draw` });
   Object.assign(ring, { className: 'ring', hidden: true });
   paper.append(picture, canvas, ring);
   $('more').before(paper);
@@ -146,42 +173,36 @@ function showFrame() {
 }
 
 async function addFrame() {
-  $('app').inert = true;
-  say('Predicting the labels of the frame…');
-  try {
-    await following;
-    const answer = await ask(`frames/${$('time').value}.png`, { method: 'POST', body: labels.ids });
-    labels.append(new Uint8Array(await answer.arrayBuffer()));
-  } finally {
-    $('app').inert = false;
-  }
+  labels.append(await bytesOf(await send(`frames/${$('time').value}`)));
   addPicture(views.length);
-  isSaved = false;
-  say('');
+  unsaved();
   show();
 }
 
 if (about.frames) {
   $('time').max = about.frames - 1;
   $('time').oninput = $('frame').onload = showFrame;
-  $('add').onclick = addFrame;
+  $('add').onclick = exclusively('Predicting the labels of the frame…', addFrame);
   $('more').hidden = $('missing').hidden = false;
   showFrame();
 }
 for (let n = 0; n < labels.height / height; n++) addPicture(n);
 for (const name of about.names) $('names').append(new Option(name));
 $('new').onclick = () => {
-  const id = about.free.find(one => !labels.classes.some(c => c.id === one.id) && !order.includes(one.id));
-  if (!id) return say('There is no room for more classes.', true);
-  order.push(id.id);
-  labels.add({ ...id, name: `class ${order.length}` });
+  const free = about.free.find(one => !rows.has(one.id));
+  if (!free) return say('There is no room for more classes.', true);
+  let number = rows.size;
+  while (labels.classes.some(c => c.name === `class ${number}`)) number++;
+  rows.set(free.id, row(free));
+  rows.get(NO_LABEL).before(rows.get(free.id));
+  labels.add({ ...free, name: `class ${number}` });
+  unsaved();
   showClasses();
-  editName(id.id);
+  editName(free.id);
 };
 for (const action of ['undo', 'redo'])
   $(action).onclick = () => {
     labels[action]();
-    say('');
     changed();
   };
 document.onkeydown = event => {
@@ -191,20 +212,19 @@ document.onkeydown = event => {
   }
 };
 $('strength').oninput = () => $('pictures').style.setProperty('--strength', $('strength').value);
-$('save').onclick = async () => {
-  await following;
-  const classes = labels.classes.map(({ id, name, colour }) => ({ id, name, colour }));
-  const answer = await ask('save', { method: 'POST', body: JSON.stringify({ classes, ids: [...labels.ids] }) });
-  isSaved = true;
-  say(await answer.text());
-};
+$('save').onclick = exclusively('Saving…', async () => {
+  const { version, message } = await (await send('save')).json();
+  [about.version, isSaved] = [version, true];
+  say(message);
+});
 onbeforeunload = event => {
   if (!isSaved) event.preventDefault();
 };
 
 $('name').textContent = document.title = `Labels of ${about.name}`;
-$('run').textContent = about.run;
+$('run').textContent = `vid2vid run ${about.name}`;
 $('after').textContent = about.after;
-$('app').hidden = false;
-say('');
+$('classes').append(...rows.values());
+$('app').hidden = $('save').hidden = false;
+say(about.version ? 'These are your saved labels.' : 'These labels are predicted.');
 showClasses();

@@ -5,10 +5,11 @@ import { Painting } from './painting.js';
 export const NO_LABEL = 255;
 
 export class Labels extends Painting {
-  // `found`: the ids before anybody has drawn.
-  constructor(width, height, classes, found) {
-    super(width, found.length / width, classes, [{ ids: found, instances: new Int32Array(found.length) }]);
-    Object.assign(this, { found, picture: 0, pixels: width * height });
+  // `bytes` has the colours, the ids, the ids before anybody has drawn, and where somebody has drawn.
+  constructor({ width, height, classes }, bytes) {
+    const count = bytes.length / 6, [ids, found, drawn] = [3, 4, 5].map(n => bytes.slice(n * count, (n + 1) * count));
+    super(width, count / width, classes, [{ ids, instances: new Int32Array(count) }]);
+    Object.assign(this, { rgb: bytes.slice(0, 3 * count), found, drawn, picture: 0, pixels: width * height });
   }
 
   snapshot() {
@@ -26,14 +27,11 @@ export class Labels extends Painting {
     this.show();
   }
 
-  // Adds a picture with these ids. The steps before cannot be undone any more.
-  append(ids) {
-    const longer = (values, more) => {
-      const all = new values.constructor(values.length + this.pixels);
-      all.set(values);
-      all.set(more ?? [], values.length);
-      return all;
-    };
+  // Adds a picture: its colours, and then its ids. The steps before cannot be undone any more.
+  append(bytes) {
+    const longer = (values, more = new Uint8Array(this.pixels)) => values.constructor.from([...values, ...more]);
+    const ids = bytes.subarray(3 * this.pixels);
+    this.rgb = longer(this.rgb, bytes.subarray(0, 3 * this.pixels));
     const [frame] = this.frames, instances = longer(this.instances);
     Object.assign(this, { found: longer(this.found, ids), ids: longer(this.ids, ids), drawn: longer(this.drawn), instances, done: [], undone: [] });
     this.frames = [{ ids: longer(frame.ids, ids), instances: instances.slice() }];
@@ -49,7 +47,7 @@ export class Labels extends Painting {
   rename(id, name) {
     const same = this.classes.find(c => c.id !== id && c.name.toLowerCase() === name.toLowerCase());
     this.remember();
-    this.classes = same ? this.classes.filter(c => c.id !== id) : this.classes.map(c => (c.id === id ? { ...c, name } : c));
+    this.classes = same ? this.classes.filter(c => c.id !== id) : this.classes.map(c => (c.id === id ? { ...c, name, thing: undefined } : c)); // the server knows which names are things
     if (!same) return id;
     const joined = ids => ids.map(one => (one === id ? same.id : one));
     this.found = joined(this.found);

@@ -1,6 +1,7 @@
 import dataclasses
 
 import numpy as np
+from PIL import Image
 
 from pipeline.io import palettes
 from pipeline.io.palettes import VOID, Class
@@ -25,15 +26,21 @@ def test_saved_labels_can_be_opened_again(tmp_path):
         Class(8, "car", (0, 0, 255), thing=True),
     )
     given = Pictures(
-        rng.integers(0, 255, (3, 12, 20, 3), np.uint8),
-        rng.choice(np.array([0, 7, 8, VOID], np.uint8), (3, 12, 20)),
+        rng.integers(0, 255, (11, 12, 20, 3), np.uint8),
+        *rng.choice(np.array([0, 7, 8, VOID], np.uint8), (2, 11, 12, 20)),
+        rng.integers(0, 2, (11, 12, 20), np.uint8),
         classes,
     )
     for _ in range(2):  # the second time, it replaces the first
         pictures.save(given, tmp_path / "drive.labels")
     opened = pictures.load(tmp_path / "drive.labels")
-    assert np.array_equal(opened.rgb, given.rgb)
+    assert np.array_equal(opened.rgb, given.rgb) and np.array_equal(opened.is_drawn, given.is_drawn)
     for number, (new, old) in enumerate(zip(opened.classes, classes, strict=True)):
         assert new == dataclasses.replace(old, id=number)  # ids follow one another
         assert np.array_equal(opened.label == number, given.label == old.id)
+        assert np.array_equal(opened.initial == number, given.initial == old.id)
     assert palettes.load(str(tmp_path / "drive.labels" / "palette.yaml")).things == [2]
+
+    Image.new("L", (20, 12), 1).save(tmp_path / "drive.labels/labels/1.png")  # a correction in another program
+    opened = pictures.load(tmp_path / "drive.labels")
+    assert (opened.label[0] == 1).all() and (opened.initial[0] == 1).all()
