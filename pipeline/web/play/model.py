@@ -2,7 +2,6 @@
 
 import json
 import re
-import shutil
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -141,10 +140,11 @@ class TrainedModel:
         """Writes the exported model, and returns its folder."""
         weights.writable_folder()
         folder = paths.weights() / "played" / self.name
-        with outputs.replacing(folder) as unfinished:
+        written: list[Path] = []
+        with outputs.writing_folder(folder, lambda out: written if (out / "key").is_file() else None) as unfinished:
             self.write(unfinished, fast=True)
             (unfinished / "key").write_text(self._key())
-            shutil.rmtree(folder, ignore_errors=True)
+            written += [file.relative_to(unfinished) for file in unfinished.iterdir()]
         return folder
 
     def _key(self) -> str:

@@ -65,4 +65,7 @@ def _convert(player: Player, model: str, size: tuple[int, int] | None) -> None:
 def _export_in_background(model: str, size: tuple[int, int] | None, parent: int) -> None:
     subprocesses.terminate_when(lambda: os.getppid() != parent)
     logging.disable(logging.WARNING)  # ONNX Runtime's advice about quantization is not for the user
-    TrainedModel(model, size).export()
+    try:
+        TrainedModel(model, size).export()
+    except InputError as problem:
+        print(f"{model} is not converted to ONNX, and stays slower: {problem}", flush=True)

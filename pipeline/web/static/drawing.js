@@ -10,7 +10,7 @@ const TOOLS = {
   copy: ['Copy', 'Drag a car, a person or another object to put one more there.'],
 };
 const BACKGROUND = 'This is background, which cannot be moved. Drag a car, a person or another object.';
-const NOT_WHOLE = 'Add needs one that is large and fully visible in the video. You can draw one, but it will be blurred.';
+const NOT_WHOLE = 'Add has none: the video shows none large and in one piece. Use Copy instead.';
 
 // Calls `started` when a stroke begins, and `changed` after each change of the painting. Returns what is chosen.
 export function drawWith({ canvas, ring, painting, size, hint, toolbar, palette, started, changed }) {
@@ -38,9 +38,9 @@ export function drawWith({ canvas, ring, painting, size, hint, toolbar, palette,
   toolbar.addEventListener('click', ({ target }) => ['add', 'brush'].includes(target.dataset.value) && (draws = target.dataset.value));
   const fitTool = id => {
     const adds = painting.stock.some(one => one.id === id);
-    if (painting.stock.length) toolbar.firstChild.disabled = !adds;
+    if (painting.stock.length) Object.assign(toolbar.firstChild, { disabled: !adds, title: adds ? '' : 'Add has no object of the chosen class.' });
     if (chosen.tool !== 'fill') chooseTool(adds ? draws : 'brush');
-    if (painting.lines && painting.countable.has(id) && !adds) hint.textContent = NOT_WHOLE;
+    if (painting.countable.has(id) && !adds) hint.textContent = NOT_WHOLE;
   };
   const sorted = inOrder(painting), chooseClass = radios(palette, sorted.map(c => [c.id, [swatch(c.colour), c.name]]), 'id', fitTool);
   const visible = painting.stock[0] ?? sorted.find(c => c.foreground); // the best object, or a class that shows at once in the video

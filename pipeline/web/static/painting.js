@@ -8,20 +8,28 @@ const UNDO_STEPS = 60;
 const BACKGROUND = 0.1; // Areas that cover more of the map, such as the sky, cannot be moved.
 const [DRAWN, MOVED, MOVED_LINE] = [1, 2, 3]; // where the example is covered. MOVED_LINE: by an edge that has moved with its object
 
+function commonest(values) {
+  const counts = new Map();
+  for (const value of values) counts.set(value, (counts.get(value) ?? 0) + 1);
+  return [...counts].sort((one, other) => other[1] - one[1])[0]?.[0];
+}
+
 export class Painting {
   // `frames` has the ids (and instances) of the example, one array for each frame, and `lines` its edges if the model needs them.
   // `objects` has maps with one object in each frame, which can be added.
   constructor(width, height, classes, frames, lines, objects = {}) {
-    Object.assign(this, { width, height, classes, frames, lines, example: frames });
+    Object.assign(this, { width, height, classes, frames, lines });
     this.ids = frames[0].ids.slice();
-    this.instances = frames[0].instances.slice();
+    this.countable = new Set(classes.filter(c => c.thing).map(c => c.id));
+    this.owners = this.findOwners();
+    this.frames = this.example = frames.map(frame => this.withParts(frame));
+    this.instances = this.frames[0].instances.slice();
     this.drawn = new Uint8Array(width * height); // not 0: a person has drawn or moved it, so the example does not change it
     this.removed = new Set(); // objects of the example that somebody has moved or dragged out of the picture
     this.time = 0;
     this.undone = [];
     this.done = [];
     this.nextObject = FIRST_NEW_OBJECT;
-    this.countable = new Set(classes.filter(c => c.thing).map(c => c.id));
     this.parts = this.findParts();
     this.stock = stockOf(objects, frames, width, this.countable);
     this.textures = new Map(); // by class
@@ -38,6 +46,37 @@ export class Painting {
       });
     return new Set([...inside].filter(([id, [part, all]]) => !this.countable.has(id) && part > all / 2).map(([id]) => id));
   }
+
+  // Some instance maps leave out parts of objects, such as wheels. Returns the class that each of these parts borders most.
+  findOwners() {
+    const numbered = this.findParts(), owners = new Map();
+    for (const part of this.classes.filter(c => c.foreground && !c.thing && !numbered.has(c.id))) {
+      const beside = [];
+      for (const { ids } of this.frames)
+        for (let at = ids.indexOf(part.id); at >= 0; at = ids.indexOf(part.id, at + 1))
+          beside.push(...[1, -1, this.width, -this.width].map(step => ids[at + step]).filter(id => this.countable.has(id)));
+      if (beside.length) owners.set(part.id, commonest(beside));
+    }
+    return owners;
+  }
+
+  ownerOf(id) { return this.owners.get(id) ?? id; }
+
+  // Gives each object and its parts one number, so that they move together.
+  withParts(frame) {
+    const { ids } = frame, instances = frame.instances.slice(), seen = new Uint8Array(ids.length);
+    ids.forEach((id, start) => {
+      if (seen[start] || !this.owners.has(id)) return;
+      const pixels = [];
+      this.area(start, at => this.ownerOf(ids[at]) === this.ownerOf(id)).forEach((inside, at) => inside && pixels.push(at));
+      const object = commonest(pixels.map(at => instances[at]).filter(Boolean)) ?? 0;
+      for (const at of pixels) [instances[at], seen[at]] = [object, 1];
+    });
+    return { ...frame, instances };
+  }
+
+  // Returns the instances as the model knows them: without the numbers that `withParts` has given to parts.
+  instancesForModel() { return this.instances.map((object, at) => (this.owners.has(this.ids[at]) ? 0 : object)); }
 
   // Shows frame `time` of the example wherever nobody has drawn.
   show(time = this.time) {
@@ -85,7 +124,7 @@ export class Painting {
   // Shows a saved map.
   open(ids, { instances, lines }) {
     this.remember();
-    this.begin([{ ids, instances: instances ?? this.numbered(ids), lines }]);
+    this.begin([this.withParts({ ids, instances: instances ?? this.numbered(ids), lines })]);
     this.nextObject = this.instances.reduce((most, one) => Math.max(most, one + 1), this.nextObject);
   }
 
@@ -147,8 +186,8 @@ export class Painting {
 
   // Returns the pixels of the object at `start`, or of the area if it is no object. Returns null for the background.
   objectPixels(start) {
-    const object = this.instances[start], id = this.ids[start];
-    const inside = object ? this.instances.map(one => one === object) : this.area(start, at => this.ids[at] === id);
+    const object = this.instances[start], id = this.ownerOf(this.ids[start]);
+    const inside = object ? this.instances.map(one => one === object) : this.area(start, at => this.ownerOf(this.ids[at]) === id);
     return object || inside.reduce((sum, one) => sum + one, 0) < BACKGROUND * inside.length ? inside : null;
   }
 

@@ -68,7 +68,7 @@ function mapsNow(time = now.time) {
   if (!paintable) return maps;
   if (!arrays.label) return { ...maps, edge: painting.ids };
   maps.label = painting.ids;
-  if (arrays.instance) maps.instance = painting.instances;
+  if (arrays.instance) maps.instance = painting.instancesForModel();
   if (arrays.edge) maps.edge = painting.edges();
   return maps;
 }
@@ -225,7 +225,14 @@ if (paintable) {
       $(event.shiftKey ? 'redo' : 'undo').click();
     }
   };
-  $('save-map').onclick = async () => save(await toFile($('map'), painting.instances, painting.lines && painting.edges()), `${about.name}-map.png`);
+  let savedStep;
+  $('save-map').onclick = async () => {
+    savedStep = painting.done.at(-1);
+    save(await toFile($('map'), painting.instancesForModel(), painting.lines && painting.edges()), `${about.name}-map.png`);
+  };
+  onbeforeunload = event => {
+    if ((painting.removed.size || painting.drawn.some(Boolean)) && painting.done.at(-1) !== savedStep) event.preventDefault();
+  };
   $('map-file').onchange = attempt(async ({ target }) => {
     const [file] = target.files;
     target.value = '';

@@ -22,19 +22,22 @@ from starlette.routing import Mount, Route
 from starlette.staticfiles import StaticFiles
 
 from pipeline import params
+from pipeline.__main__ import main
 from pipeline.commands.synthesize import saved_maps
 from pipeline.inference.examples import ExampleMaps
 from pipeline.inference.onnx.export import write
 from pipeline.inference.onnx.run_model import Model, stored
-from pipeline.io import video
+from pipeline.io import palettes, video
 from pipeline.preprocessing.conditions import objects
 from pipeline.preprocessing.conditions.edges import EdgeCondition
 from pipeline.preprocessing.conditions.face import FaceCondition
 from pipeline.preprocessing.conditions.preprocessing import Preprocessing
+from pipeline.preprocessing.instance_masks import components
 from pipeline.training.augmentation import without_edges
 from pipeline.web.play import page as web
+from pipeline.web.play import play
 from pipeline.web.play.server import application
-from tests.conftest import skip_outside_ci
+from tests.conftest import REPOSITORY, skip_outside_ci
 from tests.support.mapped_clips import CAR, HEIGHT, PALETTE, ROAD, SKY, WIDTH
 from tests.support.onnx_models import Trained
 from tests.support.play_page import READY, opened
@@ -173,6 +176,49 @@ def test_objects_can_be_moved_and_areas_filled(chromium, street, serve):
     filled = labels(page)
     assert filled[0, WIDTH // 2] == ROAD and (filled == SKY).mean() < 0.02 < (after == SKY).mean()
     page.close()
+
+
+def test_a_car_takes_its_parts_along_although_they_have_no_instance(chromium, serve, tmp_path, monkeypatch):
+    """As in the tutorial, whose instances are connected regions of one class."""
+    palette = palettes.load("sample_street")
+    ids = {one.name: one.id for one in palette.classes}
+    label = np.full((128, 256), ids["road"], np.uint8)
+    label[40:64, 32:64], label[44:50, 32:64] = ids["car"], ids["car glass"]  # the glass cuts the roof off
+    label[54:57, 34:38], label[60:68, 40:46] = ids["car light"], ids["wheel"]
+    label[42:70, 64:70] = ids["person"]
+    instance = components(label, palette.things, 4).instance
+    model = shutil.copytree(REPOSITORY / "pretrained/street-live", tmp_path / "mine")
+    maps = {"label": label[None], "instance": instance[None]}
+    ExampleMaps(maps, objects={name: values * (label == ids["person"]) for name, values in maps.items()}).save(model)
+
+    def sent_maps(page: "Page") -> tuple[np.ndarray, np.ndarray]:
+        with page.expect_request("**/frame?*") as request:
+            page.get_by_role("button", name="Restart the video").click()
+        body = request.value.post_data_buffer
+        return np.frombuffer(body[: label.size], np.uint8), np.frombuffer(body[label.size :], np.int32)
+
+    def use_page(served: Starlette, *_: object) -> None:
+        page, asked = opened(chromium, serve(served)), []
+        page.get_by_role("radio", name="car", exact=True).click()
+        assert page.get_by_role("radio", name="Add").is_disabled() and "Use Copy" in page.locator("#hint").inner_text()
+        page.get_by_role("radio", name="Move").click()
+        draw(page, (48.5 / 256, 58.5 / 128), (148.5 / 256, 58.5 / 128))
+        page.get_by_role("radio", name="Copy").click()
+        draw(page, (148.5 / 256, 46.5 / 128), (208.5 / 256, 46.5 / 128))  # by its glass
+        drawn, instances = (values.reshape(label.shape) for values in sent_maps(page))
+        for left in (132, 192):
+            np.testing.assert_array_equal(drawn[:, left : left + 32], label[:, 32:64])
+        assert not np.isin(drawn[:, :100], [ids[name] for name in ("car", "car glass", "car light", "wheel")]).any()
+        assert not (drawn[:, 100:] == ids["person"]).any()
+        np.testing.assert_array_equal(instances > 0, np.isin(drawn, palette.things))  # as in the training
+        page.on("dialog", lambda dialog: (asked.append(dialog.type), dialog.accept()))
+        page.reload()
+        assert asked == ["beforeunload"] and page.errors == []
+        page.close()
+
+    monkeypatch.setattr(play, "_convert", lambda *_: None)
+    monkeypatch.setattr(play.local_page, "serve", use_page)
+    main(["play", str(model), "--no-browser", "--port", "0"])
 
 
 def test_maps_of_browsers_that_change_pixels_can_be_opened(chromium, street, serve, tmp_path):

@@ -60,8 +60,9 @@ def test_a_model_is_exported_once_and_again_after_a_training(tmp_path, monkeypat
         assert len(exports) == number
     with (tmp_path / "train/networks/generator.json").open("a") as file:
         file.write(" ")
+    (notes := tmp_path / "weights/played/train/notes.txt").write_text("mine")
     started("train", "96x48")
-    assert len(exports) == 3
+    assert len(exports) == 3 and notes.read_text() == "mine"
     assert "Brush size" in client.get("/").text
     black = client.post("/picture?video=1&height=100", content=bytes(100 * 100 * 4))
     assert (black.status_code, black.text) == (422, "There is no face in the image.")
