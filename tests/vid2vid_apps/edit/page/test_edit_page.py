@@ -269,3 +269,14 @@ def test_keyframes_of_other_programs_are_taken_up_and_never_lost(editor):
     page.click("#train")
     expect(page.locator("#training")).to_be_hidden(timeout=180_000)
     assert cv2.PSNR(editor.seen(1), FILMED[1]) < 20
+
+
+def test_a_reload_asks_first_while_a_stroke_is_being_saved(editor):
+    page, asked = editor.page, []
+    page.on("dialog", lambda dialog: (asked.append(dialog.type), dialog.accept()))
+    page.route("**/changes/*", lambda route: None)  # the server does not get it
+    page.keyboard.press("b")
+    with page.expect_request("**/changes/*"):
+        editor.drag((90, 10), (90, 26))
+    page.reload()
+    assert asked == ["beforeunload"]

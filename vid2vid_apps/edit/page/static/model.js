@@ -18,7 +18,11 @@ export const model = {
 
 const BUSY_POLL = 100, IDLE_POLL = 500, MESSAGE_TIME = 7000; // in milliseconds
 const listeners = [];
-let pollNow = () => {}, messageTimer;
+let pollNow = () => {}, messageTimer, unsaved = 0;
+
+onbeforeunload = event => {
+  if (unsaved) event.preventDefault();
+};
 
 export function onChange(listener) {
   listeners.push(listener);
@@ -43,7 +47,8 @@ export function say(message) {
 
 // Returns the answer of the server, or null after showing why it has refused.
 export async function post(path, values = {}) {
-  const body = JSON.stringify(values);
+  const body = JSON.stringify(values), isChange = path.startsWith('changes/');
+  unsaved += isChange;
   try {
     // `keepalive` finishes the request if the tab is closed. Browsers only allow it for small ones.
     const response = await fetch(path, { method: 'POST', body, keepalive: body.length < 30000 });
@@ -52,6 +57,8 @@ export async function post(path, values = {}) {
     say(await response.text());
   } catch {
     say('this change has not been saved, because the server does not answer');
+  } finally {
+    unsaved -= isChange;
   }
   return null;
 }
