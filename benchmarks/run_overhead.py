@@ -19,7 +19,7 @@ from tempfile import TemporaryDirectory
 
 from benchmarks.deployments import prefect_server
 from benchmarks.measure import print_table
-from flows import environment
+from flows import environment, own_server
 from pipeline import paths
 from pipeline.project import edit_params
 from pipeline.runtime import progress
@@ -87,8 +87,9 @@ def main() -> None:
     rows = {"CPU time of `vid2vid run smoke`": compare(lambda project: project.cpu_seconds(*RUN))}
     with TemporaryDirectory() as folder, chdir(folder):
         Project(paths.CHECKOUT, Path(folder)).python("-m", "pipeline", "new", "--like", "smoke", "--name", "smoke")
-        with prefect_server() as api_url:
-            rows["CPU time of `evaluate/smoke`, without its server"] = compare(partial(deployment, api_url))
+        with prefect_server():
+            login = own_server.variables()
+            rows["CPU time of `evaluate/smoke`, without its server"] = compare(partial(deployment, login))
     rows["CPU time of `dvc repro report@smoke`"] = compare(dvc_repro)
     rows["time from an edit of `train.steps` to the first step"] = compare(time_to_first_step)
     work = in_new_project(paths.CHECKOUT, work_alone)
@@ -106,8 +107,8 @@ def in_new_project(checkout: Path, measure: Callable[[Project], float]) -> float
     return seconds
 
 
-def deployment(api_url: str, project: Project) -> float:
-    return project.cpu_seconds("-c", DEPLOYMENT, **{environment.API_URL: api_url})
+def deployment(login: dict[str, str], project: Project) -> float:
+    return project.cpu_seconds("-c", DEPLOYMENT, **login)
 
 
 def dvc_repro(project: Project) -> float:

@@ -1,14 +1,15 @@
 """A client for a Prefect server that gives up quickly, and one-line messages for its errors."""
 
+import os
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
 import httpx
 from prefect.client.orchestration import SyncPrefectClient, get_client
-from prefect.settings import get_current_settings, temporary_settings
+from prefect.settings import temporary_settings
 
-from flows import environment
+from flows import environment, own_server
 from pipeline.errors import one_line
 
 IMPATIENT = {"client.max_retries": 1, "api.request_timeout": 10.0, "client.server_version_check_enabled": False}
@@ -17,17 +18,17 @@ IMPATIENT = {"client.max_retries": 1, "api.request_timeout": 10.0, "client.serve
 
 @contextmanager
 def client(url: str) -> Iterator[SyncPrefectClient]:
-    """Yields a client for the server at `url`.
-
-    The password, the key and the certificates are those of Prefect's settings. If these have only the server's
-    password, it is sent to a server on this machine, but never to another one.
-    """
-    settings = get_current_settings()
+    """Yields a client for `url`, with the password, the key and the certificates of Prefect's settings."""
     overrides: dict[Any, Any] = {"api.url": url, **IMPATIENT}
-    if not (settings.api.auth_string or settings.api.key) and environment.is_loopback(httpx.URL(url).host):
-        overrides["api.auth_string"] = settings.server.api.auth_string
-    with temporary_settings(overrides), get_client(sync_client=True) as connected:
+    hooks = {"request": [_require_own_server]} if url == os.environ.get(environment.OWN_API_URL) else {}
+    with temporary_settings(overrides), get_client({"event_hooks": hooks}, sync_client=True) as connected:
         yield connected
+
+
+def _require_own_server(request: httpx.Request) -> None:
+    """Holds a request back if the project's server has stopped during the run. Anybody may have its port now."""
+    if own_server.variables().get(environment.API_URL) != os.environ[environment.OWN_API_URL]:
+        raise httpx.ConnectError("the server has stopped", request=request)
 
 
 def check(url: str) -> str:

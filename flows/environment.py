@@ -5,13 +5,12 @@ import sys
 import tomllib
 import urllib.request
 from functools import reduce
-from http.client import HTTPException
-from ipaddress import ip_address
 from pathlib import Path
 from typing import Any
 
 from dotenv import dotenv_values
 
+from flows import own_server
 from pipeline import paths
 from pipeline.errors import InputError, as_input_error
 from pipeline.runtime.progress import notice
@@ -20,10 +19,10 @@ API_URL = "PREFECT_API_URL"
 """Address of the Prefect server. Empty: no server."""
 
 DEFAULT_API_URL = "http://127.0.0.1:4200/api"
-"""The same as in pyproject.toml, where Prefect reads it."""
+"""The address in prefect.toml and pyproject.toml. There, it stands for the project's own server, on any port."""
 
-DEFAULT_OWNER_URL = "http://127.0.0.1:4201/.project"
-"""If `vid2vid server` has started the default server, it answers here with the folder of its project."""
+OWN_API_URL = "V2V_OWN_API_URL"
+"""Is set if this process has the password of the project's own server, and names that server."""
 
 REPORTS_URL = "V2V_REPORTS_URL"
 """Where `make server` serves reports/."""
@@ -110,46 +109,20 @@ def with_dotenv() -> dict[str, str | None]:
         return {**dotenv_values(".env"), **os.environ}
 
 
-def is_loopback(host: str) -> bool:
-    """Returns whether only this machine can reach a server with this name or address."""
-    try:
-        return ip_address(host).is_loopback
-    except ValueError:
-        return host.lower() == "localhost"
-
-
 def _toml(path: Path) -> dict[str, Any]:
     with as_input_error(f"{path}: is no valid TOML file"):
         return tomllib.loads(path.read_text(encoding="utf-8-sig")) if path.is_file() else {}
 
 
-def url_for_display() -> str:
-    """Returns the address of the server that is to show this run, or an empty string.
+def select_server() -> str:
+    """Returns the address of the server that is to show a run, or an empty string.
 
-    The default one is used only if it is running, and if no other project has started it.
+    That is the one that the user has configured, or else the project's own while it runs. Only in that case, its
+    address and its password enter the environment, from which Prefect reads them when it is imported.
     """
-    url = api_urls()[0]
-    if url != DEFAULT_API_URL or API_URL in with_dotenv():
-        return url
-    if not server_answers(url):
-        return ""
-    owner = os.fsdecode(_read(DEFAULT_OWNER_URL))
-    if not owner.startswith("/") or Path(owner) == Path(os.environ.get("DVC_ROOT", ".")).resolve():
-        return url
-    if "DVC_STAGE" not in os.environ:  # each stage would repeat it
-        notice(f"The Prefect server at {url} belongs to {owner}, so it does not show this run: see {API_URL}")
-    return ""
-
-
-def server_answers(api_url: str) -> bool:
-    """Returns whether a Prefect server runs at this address."""
-    return _read(f"{api_url.rstrip('/')}/health") == b"true"  # another program may use the port
-
-
-def _read(url: str) -> bytes:
-    os.environ.update(without_proxy())
-    try:
-        with urllib.request.urlopen(url, timeout=3) as response:
-            return bytes(response.read(4096))
-    except (OSError, ValueError, HTTPException):
-        return b""
+    url, own = api_urls()[0], own_server.variables()
+    is_configured = url != DEFAULT_API_URL or API_URL in with_dotenv()
+    if own and (not is_configured or url.rstrip("/") == own[API_URL]):
+        os.environ.update(own, **{OWN_API_URL: own[API_URL]}, **without_proxy())
+        return own[API_URL]
+    return url if is_configured else ""

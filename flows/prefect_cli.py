@@ -12,6 +12,7 @@ import runpy
 from threading import Thread
 from typing import Any
 
+from prefect.server.api import root
 from prefect.server.database.configurations import AioSqliteConfiguration
 
 _begin_transaction = AioSqliteConfiguration.begin_transaction
@@ -39,4 +40,5 @@ if __name__ == "__main__":
     Thread(target=_exit_when_stdin_closes, daemon=True).start()
     logging.getLogger("uvicorn.error").addFilter(has_no_password)
     AioSqliteConfiguration.begin_transaction = _begin_immediate
+    root.router.routes = [route for route in root.router.routes if route.path != "/ready"]  # it needs no password
     runpy.run_module("prefect", run_name="__main__")

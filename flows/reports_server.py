@@ -4,56 +4,34 @@ import base64
 import hmac
 import html
 import os
-from collections.abc import Collection
-from contextlib import suppress
 from pathlib import Path
-from urllib.parse import quote, urlsplit
+from urllib.parse import quote
 
 from dvc.config import Config
 from starlette.applications import Starlette
-from starlette.requests import Request
-from starlette.responses import HTMLResponse, PlainTextResponse, Response
+from starlette.requests import HTTPConnection, Request
+from starlette.responses import HTMLResponse, PlainTextResponse
 from starlette.routing import Mount, Route
 from starlette.staticfiles import StaticFiles
 from starlette.types import ASGIApp, Receive, Scope, Send
 
-from flows import environment
 from pipeline import paths
 
-OWNER_PATH = urlsplit(environment.DEFAULT_OWNER_URL).path
 
-
-def application(*, password: str, hosts: Collection[str] | None, has_own_server: bool) -> ASGIApp:
-    """Returns the application. `password` is Prefect's, or empty. `hosts`: the allowed host names, or None for any."""
+def application(password: str) -> ASGIApp:
+    """Returns the application, which answers no request without this password."""
     files = _ReportFiles(directory=paths.REPORTS, html=True, check_dir=False, follow_symlink=True)
-    owner = PlainTextResponse(os.fsencode(Path.cwd()) if has_own_server else "")
-    pages = Starlette(routes=[Route("/", _list_of_reports), Route(OWNER_PATH, owner), Mount("/", files)])
+    pages = Starlette(routes=[Route("/", _list_of_reports), Mount("/", files)])
+    refusal = PlainTextResponse("log in with the server's password", 401, {"WWW-Authenticate": 'Basic realm="vid2vid"'})
 
     async def guarded(scope: Scope, receive: Receive, send: Send) -> None:
-        refusal = _refusal(Request(scope), password, hosts) if scope["type"] == "http" else None
-        await (refusal or pages)(scope, receive, send)
+        is_allowed = scope["type"] == "lifespan" or _has_password(HTTPConnection(scope), password)
+        await (pages if is_allowed else refusal)(scope, receive, send)
 
     return guarded
 
 
-def _refusal(request: Request, password: str, hosts: Collection[str] | None) -> Response | None:
-    # With DNS rebinding, another web site reaches a loopback address under its own name.
-    if hosts is not None and _host_name(request) not in hosts:
-        return PlainTextResponse(f"unknown host: use localhost, or name your proxy in {environment.REPORTS_URL}", 400)
-    # Runs of other projects on this machine ask for the owner, so that they do not send their password to this server.
-    is_local = request.client is not None and environment.is_loopback(request.client.host)
-    if not password or (is_local and request.scope["path"] == OWNER_PATH) or _has_password(request, password):
-        return None
-    return PlainTextResponse("log in with Prefect's password", 401, {"WWW-Authenticate": 'Basic realm="vid2vid"'})
-
-
-def _host_name(request: Request) -> str | None:
-    with suppress(ValueError):
-        return urlsplit(f"//{request.headers.get('host', '')}").hostname
-    return None
-
-
-def _has_password(request: Request, password: str) -> bool:
+def _has_password(request: HTTPConnection, password: str) -> bool:
     scheme, _, encoded = request.headers.get("authorization", "").partition(" ")
     try:
         given = base64.b64decode(encoded)

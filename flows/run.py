@@ -102,7 +102,7 @@ def _run_up_to(targets: list[Target], to_continue: str, *, allow_training: bool)
 
 def _usable_server() -> str:
     """Returns the address of the Prefect server that shows the stages, or an empty string."""
-    if url := environment.url_for_display():
+    if url := environment.select_server():
         environment.disable_telemetry()
         from flows import connection  # imports Prefect
 

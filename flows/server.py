@@ -17,25 +17,24 @@ from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext, suppress
 from pathlib import Path
 from threading import Event, Thread
-from urllib.parse import urlsplit
 
+import psutil
 import uvicorn
-from dotenv import dotenv_values
 
-from flows import environment, reports_server
+from flows import environment, own_server, reports_server
 from flows.environment import API_URL, CLIENT_PASSWORD, DEFAULT_API_URL, REPORTS_URL, SERVER_PASSWORD
 from pipeline import paths
 from pipeline.errors import InputError
 from pipeline.params.file import load
-from pipeline.runtime import log
 
 HOST = "127.0.0.1"
 MAX_START_SECONDS = 300.0
-"""How long to wait until the Prefect server answers."""
+"""How long to wait until the Prefect server listens."""
 WATCHDOG_SECONDS = 2.0
 """How often to check that the Prefect server is still running."""
 RETRIED_STATUSES = "PREFECT_CLIENT_RETRY_EXTRA_CODES"
 """Without its database, the API answers 500. A run that is just starting would crash, unless Prefect retries that."""
+PLUGINS = "PREFECT_PLUGINS_ENABLED"
 
 
 def serve(port: int, host: str, existing: bool = False, prefix: str = "", only: str | None = None) -> None:
@@ -53,15 +52,15 @@ def serve(port: int, host: str, existing: bool = False, prefix: str = "", only: 
     address = HOST if host in ("", "0.0.0.0", "localhost") else host
     url = _existing_url() if existing else f"http://{address}:{port}/api"
     reports_url = environment.with_dotenv().get(REPORTS_URL) or f"http://{address}:{port + 1}/"
-    password = _password(url, existing=existing)
-    _warn_of_exposure(host, password)
-    command = _prefect_command(url, password)
-    credentials = {CLIENT_PASSWORD: password} if password else {}
-    os.environ.update(environment.variables(**{API_URL: url, REPORTS_URL: reports_url}, **credentials))
+    password = _password(existing=existing)
+    command = _prefect_command(url, existing=existing)
+    os.environ.update(environment.variables(**{API_URL: url, REPORTS_URL: reports_url}))
     if not environment.configured(RETRIED_STATUSES, "client.retry_extra_codes"):
         os.environ[RETRIED_STATUSES] = "500"
-    _start_reports(host, port + 1, reports_url, password, has_own_server=not existing)
+    settings = {"host": host, "port": port + 1, "log_level": "error"}
+    Thread(target=uvicorn.run, args=[reports_server.application(password)], kwargs=settings, daemon=True).start()
     with suppress(KeyboardInterrupt), nullcontext() if existing else _prefect_server(port, host, password):
+        environment.select_server()
         from flows import connection, run_deployments  # they import Prefect, which reads the environment
 
         if problem := connection.check(url):
@@ -90,74 +89,60 @@ def _existing_url() -> str:
     return os.environ.get(API_URL) or next(others, DEFAULT_API_URL)
 
 
-def _password(url: str, *, existing: bool) -> str:
-    """Returns the password of the Prefect server, which also protects the reports. Empty if there is none."""
-    of_server = environment.configured(SERVER_PASSWORD, "server.api.auth_string")
+def _password(*, existing: bool) -> str:
+    """Returns the password of the reports and, unless it is an `existing` one, of the Prefect server."""
     if existing:
-        of_client = environment.configured(CLIENT_PASSWORD, "api.auth_string")
-        is_local = environment.is_loopback(urlsplit(url).hostname or "")
-        return next(iter([*of_client, *of_server] if is_local else of_client), "")
-    if of_server and not (of_server[0] and of_server[0].isascii()):  # Prefect would refuse every request
-        raise InputError(f"{SERVER_PASSWORD} is empty or not ASCII: set it to USER:PASSWORD, or remove it")
-    return next(iter(of_server), "")
+        configured = [*filter(None, environment.configured(CLIENT_PASSWORD, "api.auth_string"))]
+    else:
+        configured = environment.configured(SERVER_PASSWORD, "server.api.auth_string")
+    password = configured[0] if configured else own_server.password()
+    if not (password and password.isascii()):  # Prefect would refuse every request
+        source = (CLIENT_PASSWORD if existing else SERVER_PASSWORD) if configured else own_server.PASSWORD
+        raise InputError(f"{source} is empty or not ASCII: set it to USER:PASSWORD, or remove it")
+    if not configured:
+        print(f"The password of the {'' if existing else 'UI and the '}reports is in {own_server.PASSWORD.resolve()}")
+    return password
 
 
-def _warn_of_exposure(host: str, password: str) -> None:
-    if not password and not environment.is_loopback(host):
-        log.warn(
-            f"warning: --host {host} has no password, so anyone who reaches it can run code and read the reports: "
-            f"set {SERVER_PASSWORD}=USER:PASSWORD in .env"
-        )
-    if password and password in dotenv_values(".env").values():
-        with suppress(FileNotFoundError):  # git is not installed
-            if subprocess.run(["git", "check-ignore", ".env"], capture_output=True).returncode == 1:
-                log.warn("warning: .env has the password, but git does not ignore it: add it to .gitignore")
-
-
-def _prefect_command(url: str, password: str) -> str:
-    """Returns how to call Prefect for this server in another terminal, without showing the password."""
+def _prefect_command(url: str, *, existing: bool) -> str:
+    """Returns how to call Prefect for this server in another terminal."""
     in_files = DEFAULT_API_URL if API_URL in os.environ else environment.api_urls()[0]
-    variables = ({} if url == in_files else {API_URL: url}) | environment.without_proxy()
-    assignments = [f"{name}={shlex.quote(value)}" for name, value in variables.items()]
-    dotenv = dotenv_values(".env")
-    if password and dotenv.get(CLIENT_PASSWORD) != password:
-        if dotenv.get(SERVER_PASSWORD) == password:
-            assignments.append(f'{CLIENT_PASSWORD}="$(dotenv get {SERVER_PASSWORD})"')
-        elif os.environ.get(SERVER_PASSWORD) == password:  # `:?` makes a shell without the variable say so
-            assignments.append(f'{CLIENT_PASSWORD}="${{{SERVER_PASSWORD}:?}}"')
-    return " ".join([*assignments, "prefect"])
+    is_found = in_files == url or (in_files == DEFAULT_API_URL and not existing)
+    variables = ({} if is_found else {API_URL: url}) | environment.without_proxy()
+    return " ".join([*(f"{name}={shlex.quote(value)}" for name, value in variables.items()), "prefect"])
 
 
-def _start_reports(host: str, port: int, url: str, password: str, *, has_own_server: bool) -> None:
-    """Serves the reports in a thread. `url` is the address in links, which may be that of a proxy."""
-    names = {host, *environment.THIS_MACHINE, "::1", urlsplit(url).hostname or host}
-    hosts = names if environment.is_loopback(host) else None
-    application = reports_server.application(password=password, hosts=hosts, has_own_server=has_own_server)
-    settings = {"host": host, "port": port, "log_level": "error"}
-    Thread(target=uvicorn.run, args=[application], kwargs=settings, daemon=True).start()
+def _enable_plugin() -> None:
+    """Makes the `prefect` command load prefect_plugin.py in this project."""
+    if not environment.configured(PLUGINS, "plugins.enabled"):
+        Path(".env").touch(0o600)
+        with Path(".env").open("a") as file:
+            file.write(f"\n{PLUGINS}=true  # lets `prefect` log in to `vid2vid server`\n")
 
 
 @contextmanager
 def _prefect_server(port: int, host: str, password: str) -> Iterator[None]:
-    """Starts the server, waits until it answers, and ends it after the `with` block."""
+    """Starts the server, waits until it listens, and ends it after the `with` block."""
     url = os.environ[API_URL]
-    print(f"Starting Prefect, which takes a minute or two. Its UI: {url.removesuffix('/api')}", flush=True)
-    home = Path(os.environ.get("PREFECT_HOME", ".prefect")).resolve()
-    os.environ["PREFECT_HOME"] = str(home)
-    home.mkdir(parents=True, exist_ok=True)
-    os.environ.update(_server_defaults(port), **({SERVER_PASSWORD: password} if password else {}))
-    command = [sys.executable, "-m", "flows.prefect_cli", "server", "start", "--host", host, "--port", str(port)]
-    server = _ServerProcess(command, home / "server.log")
-    try:
-        deadline = time.monotonic() + MAX_START_SECONDS
-        while not environment.server_answers(url):
-            if server.has_ended() or time.monotonic() > deadline:
-                raise InputError(f"the Prefect server did not start: see {server.log}")
-            time.sleep(0.5)
-        server.watchdog.start()
-        yield
-    finally:
-        server.stop()
+    with own_server.recording() as record:
+        print(f"Starting Prefect, which takes a minute or two. Its UI: {url.removesuffix('/api')}", flush=True)
+        _enable_plugin()
+        home = Path(os.environ.get("PREFECT_HOME", own_server.FOLDER)).expanduser().resolve()
+        home.mkdir(0o700, parents=True, exist_ok=True)
+        os.environ.update(
+            _server_defaults(port), PREFECT_HOME=str(home), **{SERVER_PASSWORD: password, CLIENT_PASSWORD: password}
+        )
+        command = [sys.executable, "-m", "flows.prefect_cli", "server", "start", "--host", host, "--port", str(port)]
+        server = _ServerProcess(command, home / "server.log")
+        try:
+            server.wait_until_listening(port)
+            for file in (server.log, *home.glob("prefect.db*")):  # others may be able to enter PREFECT_HOME
+                file.chmod(0o600)
+            record({API_URL: url, CLIENT_PASSWORD: password})
+            server.watchdog.start()
+            yield
+        finally:
+            server.stop()
 
 
 def _server_defaults(port: int) -> dict[str, str]:
@@ -188,6 +173,17 @@ class _ServerProcess:
 
     def has_ended(self) -> bool:
         return self._process.poll() is not None
+
+    def wait_until_listening(self, port: int) -> None:
+        """Asks the operating system, because an answer on the port might come from another program."""
+        deadline = time.monotonic() + MAX_START_SECONDS
+        while not self.has_ended() and time.monotonic() < deadline:
+            with suppress(psutil.Error):  # it has just ended
+                sockets = psutil.Process(self._process.pid).net_connections()
+                if any(one.status == psutil.CONN_LISTEN and one.laddr.port == port for one in sockets):
+                    return
+            time.sleep(0.5)
+        raise InputError(f"the Prefect server did not start: see {self.log}")
 
     def stop(self) -> None:
         self._stopping.set()

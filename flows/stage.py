@@ -94,7 +94,7 @@ def _run_stage(target: Target, abandoned: Callable[[], bool], *, is_under_dvc: b
         ):
             if _is_kept_without_footage(target, is_under_dvc=is_under_dvc):
                 return 0
-            if not run_and_report(target, environment.url_for_display(), abandoned=abandoned).failed:
+            if not run_and_report(target, environment.select_server(), abandoned=abandoned).failed:
                 return 0
             torchrun.report_failure(paths.store() / "tmp", f"{target} has failed")
     except InputError as error:

@@ -6,19 +6,16 @@
 #SBATCH --signal=B:USR1@120
 #SBATCH --requeue --open-mode=append
 
-# Dask runs the code of anyone who connects. On a single machine, only that machine can.
+# Only processes that can read this file can connect.
+DASK_CONFIG=$(vid2vid dask-config) || exit
+trap 'rm -f "$DASK_CONFIG"' EXIT
 host=$(hostname)
-if [ "$SLURM_JOB_NUM_NODES" = 1 ]; then
-    host=127.0.0.1
-    only_local=(--host "$host")
-fi
-export DASK_SCHEDULER_ADDRESS=tcp://$host:8786
+export DASK_CONFIG DASK_SCHEDULER_ADDRESS=tls://$host:8786
 export SRUN_CPUS_PER_TASK=$SLURM_CPUS_PER_TASK  # srun does not inherit --cpus-per-task
 
-mkdir -p runs
 dask_log=runs/dask-$SLURM_JOB_ID.txt
-dask scheduler --host "$host" --dashboard-address 127.0.0.1:0 >>"$dask_log" 2>&1 &
-srun dask worker "$DASK_SCHEDULER_ADDRESS" --nthreads 2 "${only_local[@]}" --dashboard-address 127.0.0.1:0 >>"$dask_log" 2>&1 &
+dask scheduler --host "$host" --no-dashboard --dashboard-address 127.0.0.1:0 >>"$dask_log" 2>&1 &
+srun dask worker "$DASK_SCHEDULER_ADDRESS" --nthreads 2 --no-dashboard --dashboard-address 127.0.0.1:0 >>"$dask_log" 2>&1 &
 
 vid2vid run "$1" --stage "${2:-dataset}" &
 run=$!

@@ -13,6 +13,7 @@ def add_commands(commands: Commands) -> None:
     add_new(commands)
     _add_run(commands)
     _add_server(commands)
+    _add_dask_config(commands)
     _add_check(commands)
     _add_describe(commands)
     _add_catalog(commands)
@@ -64,6 +65,11 @@ def _add_server(commands: Commands) -> None:
         "--prefix", default="", help="put this before the names of the deployments, if several projects share a server"
     )
     server.add_argument("--only", metavar="NAME", help="serve only the deployments of this dataset")
+
+
+def _add_dask_config(commands: Commands) -> None:
+    function = "pipeline.engine.workers.cluster:write_config"
+    add_command(commands, "dask-config", function, "write a certificate for a Dask cluster, and print the file's path")
 
 
 def _add_check(commands: Commands) -> None:

@@ -4,6 +4,7 @@ Each thread of a Dask worker watches a process of its own, as in pool.py.
 So retries, time limits and GPUs work as on one machine.
 """
 
+import json
 import logging
 import multiprocessing
 import os
@@ -29,11 +30,15 @@ from pipeline.engine.workers.worker import Outcome
 from pipeline.engine.workers.worker_process import Worker
 from pipeline.errors import InputError, Interrupted, one_line
 from pipeline.io.store import InUse
+from pipeline.params.file import load
 from pipeline.runtime import fingerprint, hashing, log, source_code
 from pipeline.runtime.progress import notice
 
 IDLE_SECONDS = 10.0
 """A process that gets no job for this long ends, which frees its GPU."""
+
+NO_WEB_PAGES = {f"distributed.{role}.http.routes": list[str]() for role in ("scheduler", "worker")}
+"""Dask's web servers have no login, and show logs and call stacks even without the dashboard."""
 
 
 @dataclass(frozen=True)
@@ -109,19 +114,48 @@ def _client(num_workers: int) -> Iterator[Any]:
     """Connects to the scheduler in Dask's settings. If they name none, starts one on this machine."""
     address = dask.config.get("scheduler-address", None)
     logging.getLogger("distributed").setLevel(logging.CRITICAL)  # it logs errors that it also raises
-    own = {"n_workers": 1, "threads_per_worker": num_workers, "host": "127.0.0.1", "dashboard_address": "127.0.0.1:0"}
-    try:
-        client = distributed.Client(address) if address else distributed.Client(**own)
-    except (OSError, ValueError):
-        raise InputError(
-            f"no Dask scheduler answers at {address}: start it, or correct DASK_SCHEDULER_ADDRESS"
-        ) from None
+    with dask.config.set(NO_WEB_PAGES):
+        client = _connect(address) if address else _start_cluster(num_workers)
     with client:
         if not client.nthreads():
             notice(f"waiting for a worker to join the Dask scheduler at {address}")
         yield client
         if not address:
             client.run(_IdleTimer.fire_all)  # else Dask waits four seconds for these processes, and then kills them
+
+
+def _connect(address: str) -> Any:
+    if not address.startswith("tls://") and dask.config.get("distributed.comm.require-encryption") is not False:
+        raise InputError(
+            f"the Dask scheduler at {address} would run anybody's code: "
+            "start it with the certificate of `vid2vid dask-config`, and use its tls:// address"
+        )
+    try:
+        return distributed.Client(address)
+    except (OSError, ValueError, TypeError) as error:  # TypeError: there is no certificate
+        raise InputError(
+            f"no Dask scheduler accepts this run at {address} ({one_line(error)}): "
+            "start it, or correct DASK_SCHEDULER_ADDRESS and DASK_CONFIG"
+        ) from None
+
+
+def _start_cluster(num_workers: int) -> Any:
+    local = {"host": "127.0.0.1", "dashboard_address": "127.0.0.1:0", "scheduler_kwargs": {"dashboard": False}}
+    return distributed.Client(n_workers=1, threads_per_worker=num_workers, security=True, **local)
+
+
+def write_config() -> None:
+    """Writes Dask's settings with a new certificate to a file that only this user can read, and prints its path."""
+    security = distributed.Security.temporary()
+    tls = {role: security.get_tls_config_for_role(role) for role in ("scheduler", "worker", "client")}
+    comm = {"require-encryption": True, "default-scheme": "tls", "tls": {"ca-file": security.tls_ca_file, **tls}}
+    settings: dict[str, Any] = {}
+    dask.config.set({"distributed.comm": comm, **NO_WEB_PAGES}, config=settings)
+    load(paths.PARAMS)  # in a project, git and DVC ignore runs/
+    paths.RUNS.mkdir(exist_ok=True)
+    with NamedTemporaryFile("w", dir=paths.RUNS.resolve(), prefix="dask-", suffix=".json", delete=False) as file:
+        json.dump(settings, file)
+    print(file.name)
 
 
 class _IdleTimer(threading.Timer):
