@@ -48,7 +48,7 @@ def test_the_commands_print_what_the_tutorial_shows(tmp_path):
         stack.enter_context(server)
         stack.callback(server.send_signal, signal.SIGTERM)
         wait_for(lambda: "Ready" in log.read_text() or server.poll() is not None, message=log.read_text)
-        variables[environment.API_URL] = f"http://127.0.0.1:{port}/api"
+        del variables[environment.API_URL]
 
     with ExitStack() as stack:
         for language, block in re.findall(r"```(\w+)\n(.*?)```", (REPOSITORY / "docs/tutorial.md").read_text(), re.S):

@@ -6,9 +6,15 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
+import httpx
 import psutil
 import pytest
-from prefect.settings import PREFECT_API_URL, PREFECT_LOGGING_TO_API_ENABLED, temporary_settings
+from prefect.settings import (
+    PREFECT_API_AUTH_STRING,
+    PREFECT_API_URL,
+    PREFECT_LOGGING_TO_API_ENABLED,
+    temporary_settings,
+)
 
 from flows import environment
 from tests.at_start import fork_server
@@ -35,6 +41,9 @@ class Server:
     project: Project
     printed: Path
     process: psutil.Process
+    password: str
+    http: httpx.Client
+    """Sends the password."""
 
 
 @pytest.fixture(scope="package")
@@ -42,18 +51,22 @@ def server(template: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator
     """Prefect in this process uses the server, too. It ends with the tests of this folder."""
     home, port = tmp_path_factory.mktemp("served"), free_port()
     project = Project(Path(shutil.copytree(template, home / "a project")), {"PREFECT_HOME": str(home / "prefect")})
+    (home / "prefect").mkdir(0o755)
     spawning = Project(project.root, {**project.variables, fork_server.ADDRESS: ""})  # tests kill its flow runs
     printed = home / "printed.txt"
     with printed.open("w") as output:
         process = spawning.start("flows.server", "--port", str(port), output=output)
-    wait_for(lambda: printed.read_text().count("\n") >= 2 or process.poll() is not None, message=printed.read_text)
+    wait_for(lambda: "Ready" in printed.read_text() or process.poll() is not None, message=printed.read_text)
     url = f"http://127.0.0.1:{port}"
-    project.variables[environment.API_URL] = f"{url}/api"
-    with temporary_settings({PREFECT_API_URL: f"{url}/api", PREFECT_LOGGING_TO_API_ENABLED: False}):
-        yield Server(url, project, printed, psutil.Process(process.pid))
+    password = (project.root / ".prefect/password").read_text().strip()
+    project.variables.update({environment.API_URL: f"{url}/api", environment.CLIENT_PASSWORD: password})
+    settings = {PREFECT_API_URL: f"{url}/api", PREFECT_API_AUTH_STRING: password, PREFECT_LOGGING_TO_API_ENABLED: False}
+    with temporary_settings(settings), httpx.Client(auth=tuple(password.split(":"))) as http:
+        yield Server(url, project, printed, psutil.Process(process.pid), password, http)
     tree = psutil.Process(process.pid).children(recursive=True)
     process.send_signal(signal.SIGINT)
     assert process.wait(timeout=120) == 0
     assert_ended(tree, 60)
     log = (home / "prefect" / "server.log").read_text()
+    assert password.partition(":")[2] not in log + printed.read_text() + "".join(project.logs())
     assert "Traceback" not in log, log  # the server goes on after an error in a service, such as its scheduler

@@ -30,7 +30,8 @@ def test_one_clone_preprocesses_another_trains_and_a_third_evaluates(server, tmp
 
     def deployment(flow):
         code = f"from flows.deployments import {flow}; assert {flow}('m', return_state=True).is_completed()"
-        return f"{environment.API_URL}={server.url}/api python -c {shlex.quote(code)}"
+        login = f"{environment.API_URL}={server.url}/api {environment.CLIENT_PASSWORD}={server.password}"
+        return f"{login} python -c {shlex.quote(code)}"
 
     def clone(name):
         sh(tmp_path, f"git clone -q origin {name}", f"cd {name}", *AUTHOR)

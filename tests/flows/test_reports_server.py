@@ -14,12 +14,11 @@ def report(tmp_path, monkeypatch):
     Path("reports/mine/index.html").write_text("scores")
 
 
-def browser(password="", hosts=None, client="192.0.2.1"):
-    application = reports_server.application(password=password, hosts=hosts, has_own_server=True)
-    return TestClient(application, client=(client, 50000))
+def browser(password):
+    return TestClient(reports_server.application(password))
 
 
-@pytest.mark.parametrize("path", ["/", "/mine/", "/mine/index.html", "/.project"])
+@pytest.mark.parametrize("path", ["/", "/mine/", "/mine/index.html"])
 def test_every_page_needs_the_password(path):
     client = browser("team:a:b")
     refused = client.get(path)
@@ -33,18 +32,6 @@ def test_a_password_without_a_user_takes_any_user():
     assert [browser("dummy").get("/", auth=("anyone", given)).status_code for given in ("dummy", "")] == [200, 401]
 
 
-def test_this_machine_learns_the_project_but_no_report_without_the_password():
-    client = browser("team:dummy", client="127.0.0.1")
-    assert client.get("/.project").text == str(Path.cwd()) and client.get("/mine/").status_code == 401
-
-
-@pytest.mark.parametrize(
-    ("host", "status"), [("LocalHost:1", 200), ("[::1]:1", 200), ("localhost.other.example", 400), ("[", 400)]
-)
-def test_only_known_hosts_are_answered(host, status):
-    assert browser(hosts={"localhost", "::1"}).get("/mine/", headers={"Host": host}).status_code == status
-
-
 def test_links_lead_only_into_the_store_and_the_cache_of_dvc(tmp_path, monkeypatch):
     monkeypatch.setenv("V2V_STORE", str(tmp_path / "store"))
     Path(".dvc/config").write_text("[cache]\n    dir = ../../cache\n")
@@ -55,7 +42,8 @@ def test_links_lead_only_into_the_store_and_the_cache_of_dvc(tmp_path, monkeypat
         Path(f"reports/{name}").symlink_to(tmp_path / name)
     Path("reports").rename(tmp_path / "on another drive")
     Path("reports").symlink_to(tmp_path / "on another drive")
-    client = browser()
+    client = browser("team:dummy")
+    client.auth = ("team", "dummy")
     assert client.get("/mine/").text == "scores"
     for path in ("/mine/{}.html", "/{}/", "/{}/index.html"):
         assert [client.get(path.format(name)).text for name in ("store", "cache")] == ["store", "cache"]

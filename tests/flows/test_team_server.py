@@ -30,7 +30,7 @@ from flows.stage_flow import StageDisplay
 from tests.at_start import fork_server
 from tests.flows.deployment_run import wait_for_slow_clip, write_slow_clip
 from tests.flows.tiny_project import DATASET, IN_CATALOG, Project
-from tests.support.clone import free_port
+from tests.support.clone import free_port, server_answers
 from tests.support.postgresql import postgresql  # noqa: F401
 from tests.support.processes import assert_ended, wait_for
 
@@ -87,10 +87,12 @@ def test_deployments_are_served_there_and_its_end_costs_only_the_display(project
     project.variables |= {"PREFECT_HOME": str(tmp_path / "home"), environment.API_URL: url}
     team = Project(tmp_path, {**project.variables, "PREFECT_SERVER_API_AUTH_STRING": "me:dummy"})
     server, printed = start(team, "prefect", "server", "start", "--host", "127.0.0.1", "--port", str(port))
-    wait_for(lambda: environment.server_answers(url), message=printed)
+    wait_for(lambda: server_answers(url), message=printed)
     serve = ["flows.server", "--existing", "--prefix", "my-", "--port", str(free_port())]
     refused = project.run(*serve)
     assert refused.returncode == 1 and refused.stderr.count("\n") == 1 and "PREFECT_API_AUTH_STRING" in refused.stderr
+
+    assert (project.root / ".prefect/password").read_text().strip() not in refused.stdout  # it is for the reports
 
     (project.root / "prefect.toml").write_text('api.auth_string = "me:dummy"')
     serving, printed = start(project, *serve)
@@ -98,7 +100,7 @@ def test_deployments_are_served_there_and_its_end_costs_only_the_display(project
     watched = project.run("prefect", "deployment", "run", f"preprocess/my-{DATASET}", "--watch", "--param", "dry=true")
     assert watched.returncode == 0 and "it has no results yet" in " ".join(watched.stdout.split()), watched.stdout
     serving.send_signal(signal.SIGINT)
-    assert serving.wait() == 0 and environment.server_answers(url)
+    assert serving.wait() == 0 and server_answers(url)
     other = Project(Path(shutil.copytree(project.root, tmp_path / "other")), project.variables)
     assert f"another project has deployments named my-{DATASET} " in other.run(*serve).stderr
 
@@ -131,7 +133,7 @@ def test_a_server_on_postgresql_survives_a_kill_and_an_outage_and_stops_its_runs
 
     serving, printed = serve("--only", IN_CATALOG)
     command = printed().partition("terminal: ")[2].partition(" --watch")[0]
-    assert not list((tmp_path / "home").glob("*.db"))
+    assert not list((tmp_path / "home").glob("*.db")) and not (project.root / ".prefect/password").exists()
     assert httpx.post(f"{url}/deployments/filter").status_code == httpx.get(reports).status_code == 401
     assert httpx.get(reports, auth=tuple(password.split(":"))).is_success
     client = SyncPrefectClient(url, auth_string=password)

@@ -7,6 +7,8 @@ import sys
 from contextlib import suppress
 from pathlib import Path
 
+import httpx
+
 from flows import environment
 from tests.conftest import REPOSITORY
 
@@ -43,3 +45,10 @@ def free_port() -> int:
             port = int(first.getsockname()[1])
             second.bind(("127.0.0.1", port + 1))
             return port
+
+
+def server_answers(api_url: str) -> bool:
+    try:
+        return httpx.get(f"{api_url}/health").is_success
+    except httpx.TransportError:
+        return False

@@ -1,5 +1,6 @@
 """A real Dask scheduler and two workers on this machine."""
 
+import json
 import os
 import shutil
 import subprocess
@@ -8,10 +9,12 @@ from pathlib import Path
 
 import dask
 import distributed
+import httpx
 import pytest
 
 from pipeline import paths
 from pipeline.engine import runner
+from pipeline.engine.workers import cluster
 from pipeline.errors import InputError
 from pipeline.io.store import Store
 from pipeline.runtime.hashing import file_sha256
@@ -43,16 +46,32 @@ def build():
 
 
 @pytest.fixture(scope="module")
-def address(tmp_path_factory):
+def config(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("project")
+    (folder / paths.PARAMS).write_text(PARAMS_TEXT)
+    printed = subprocess.check_output([sys.executable, "-m", "pipeline", "dask-config"], cwd=folder, text=True)
+    return Path(printed.strip())
+
+
+@pytest.fixture
+def address(scheduler, config):
+    """The client has the cluster's certificate, as with DASK_CONFIG."""
+    comm = json.loads(config.read_text())["distributed"]["comm"]
+    with dask.config.set({"distributed.comm": dask.config.merge(dask.config.get("distributed.comm"), comm)}):
+        yield scheduler
+
+
+@pytest.fixture(scope="module")
+def scheduler(config, tmp_path_factory):
     port = free_port()
-    address = f"tcp://127.0.0.1:{port}"
+    address = f"tls://127.0.0.1:{port}"
     worker = ["worker", address, "--nthreads", "1"]
     local = ["--host", "127.0.0.1", "--no-dashboard", "--dashboard-address", "127.0.0.1:0"]
     processes = [
         subprocess.Popen(
             [sys.executable, "-m", "dask", *command, *local],
             cwd=tmp_path_factory.mktemp("elsewhere"),
-            env=os.environ | {"CUDA_VISIBLE_DEVICES": "4,5"},
+            env=os.environ | {"CUDA_VISIBLE_DEVICES": "4,5", "DASK_CONFIG": str(config)},
         )
         for command in (["scheduler", "--port", str(port)], worker, worker)
     ]
@@ -118,6 +137,30 @@ def test_a_cluster_that_loses_a_worker_gives_the_files_of_a_local_run(address):
 
 def test_without_an_address_a_cluster_is_started():
     assert hashes("dask") == hashes("local")
+
+
+def test_a_started_cluster_needs_its_certificate_and_has_no_web_pages():
+    with cluster._client(1) as client:
+        workers = client.scheduler_info()["workers"]
+        assert all(address.startswith("tls://127.0.0.1:") for address in (client.scheduler.address, *workers))
+        ports = [one["services"]["dashboard"] for one in (client.scheduler_info(), *workers.values())]
+        pages = [f"http://127.0.0.1:{port}/{page}" for port in ports for page in ("metrics", "info/main/logs.html")]
+        assert {httpx.get(page).status_code for page in pages} == {404}
+
+
+def test_only_a_run_with_the_certificate_is_accepted(scheduler, config):
+    assert config.stat().st_mode & 0o077 == 0 and config.parent.name == "runs"
+    with dask.config.set({"scheduler-address": scheduler}), pytest.raises(InputError, match="DASK_CONFIG"):
+        hashes("dask")
+    other = distributed.Security.temporary()
+    other.tls_ca_file = json.loads(config.read_text())["distributed"]["comm"]["tls"]["ca-file"]
+    with pytest.raises(OSError):
+        distributed.Client(scheduler, security=other, timeout=1)
+
+
+def test_a_scheduler_without_tls_is_refused():
+    with dask.config.set({"scheduler-address": "tcp://127.0.0.1:1"}), pytest.raises(InputError, match="dask-config"):
+        hashes("dask")
 
 
 def test_a_worker_that_does_not_see_the_project_says_so(address, monkeypatch):
