@@ -22,8 +22,8 @@ services:
       - GIT_AUTHOR_EMAIL
       - GIT_COMMITTER_NAME
       - GIT_COMMITTER_EMAIL
-      - PREFECT_SERVER_API_AUTH_STRING  # the password; the server also reads the project's .env
-      - PREFECT_API_AUTH_STRING  # for `exec vid2vid prefect ...`
+      - PREFECT_SERVER_API_AUTH_STRING  # replaces the password in the project's .prefect/password
+      - PREFECT_API_AUTH_STRING  # for another server
       - PREFECT_SERVER_DATABASE_CONNECTION_URL
       - V2V_REPORTS_URL
       - V2V_MACHINE_DEVICE

@@ -1,6 +1,6 @@
 """`vid2vid server`: runs a Prefect server, the project's deployments, and a web server for the reports, until Ctrl-C.
 
-Prefect's data and log are in PREFECT_HOME, by default `.prefect/` in the project.
+Prefect's data and log are in PREFECT_HOME, by default `.prefect/` in the project. Both servers need a password.
 With `--existing`, no Prefect server is started.
 """
 
