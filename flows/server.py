@@ -18,7 +18,7 @@ from contextlib import contextmanager, nullcontext, suppress
 from pathlib import Path
 from threading import Event, Thread
 
-import psutil
+import psutil  # type: ignore[import-untyped]
 import uvicorn
 
 from flows import environment, own_server, reports_server
@@ -106,8 +106,9 @@ def _password(*, existing: bool) -> str:
 
 def _prefect_command(url: str, *, existing: bool) -> str:
     """Returns how to call Prefect for this server in another terminal."""
-    in_files = DEFAULT_API_URL if API_URL in os.environ else environment.api_urls()[0]
-    is_found = in_files == url or (in_files == DEFAULT_API_URL and not existing)
+    in_files = environment.api_urls()[0]
+    means_own = in_files == DEFAULT_API_URL and API_URL not in environment.with_dotenv() and not existing
+    is_found = means_own or (in_files == url and API_URL not in os.environ)
     variables = ({} if is_found else {API_URL: url}) | environment.without_proxy()
     return " ".join([*(f"{name}={shlex.quote(value)}" for name, value in variables.items()), "prefect"])
 

@@ -103,6 +103,7 @@ def test_scores_are_shown_even_if_they_are_up_to_date(
     scores = {"vid2vid": {"psnr": 14.0763, "fvd": 1234.5}, "real": {"psnr": None, "fvd": 0.0}, "test": {"clips": 2}}
     (evaluate.folder / "metrics.json").write_text(json.dumps(scores))
     run, _ = new_run()
+    monkeypatch.setenv(environment.CLIENT_PASSWORD, server.password)  # a thread has no temporary settings
     display = RunDisplay("evaluate a", f"{server.url}/api", run)
     display.start()
     deployments._show_artifacts({evaluate: StageEnding("unchanged")}, evaluate, display)

@@ -70,7 +70,10 @@ def test_the_server_prints_where_the_password_is_the_address_of_the_ui_and_a_com
     password, address, command, *_ = server.printed.read_text().splitlines()
     assert password == f"The password of the UI and the reports is in {server.project.root}/.prefect/password"
     assert address == f"Starting Prefect, which takes a minute or two. Its UI: {server.url}"
-    assert command == f"Ready. In another terminal: prefect deployment run preprocess/{DATASET} --watch"
+    assert command == (  # the server's own terminal has another PREFECT_API_URL
+        "Ready. In another terminal: "
+        f"PREFECT_API_URL={server.url}/api prefect deployment run preprocess/{DATASET} --watch"
+    )
 
 
 @pytest.mark.server
