@@ -4,14 +4,13 @@ import os
 import shutil
 import subprocess
 from contextlib import suppress
-from dataclasses import replace
 from pathlib import Path
 
 from pipeline import applications, paths
 from pipeline.commands import export_code, model_card, pretrained
 from pipeline.engine.checkpoints import model_status, named_models
 from pipeline.errors import InputError
-from pipeline.inference import examples, provenance
+from pipeline.inference import provenance
 from pipeline.inference.folder import CARD, REFERENCES, ModelFolder
 from pipeline.inference.generator import is_custom
 from pipeline.io import outputs
@@ -98,17 +97,11 @@ def _commit() -> str:
     return provenance.UNKNOWN
 
 
-class _ModelToPublish(TrainedModel):
-    def _example(self) -> examples.ExampleMaps:
-        example = super()._example()  # it also checks the classes
-        return examples.for_export(self.name, self.kind) if self.entry else replace(example, still=None)
-
-
 def _export_onnx(model: str, folder: Path, size: str | None, licence: str | None) -> None:
     if licence:
         raise InputError("--licence is for the model card, which --onnx does not write")
     outputs.require_new_folder("FOLDER", folder)
-    trained = _ModelToPublish(model, parse_size(size), "onnx")
+    trained = TrainedModel(model, parse_size(size), "onnx")
     print("converting the model to ONNX takes about a minute", flush=True)
     with outputs.writing_folder(folder) as unfinished:
         trained.write(unfinished)

@@ -3,6 +3,7 @@
 import json
 import re
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -43,7 +44,7 @@ class TrainedModel:
         folder = find_model(name)
         if is_custom(folder.networks):
             raise InputError(f"{name} has a custom generator, which play and --onnx cannot run: use synthesize")
-        self.model = open_folder(folder)
+        self.model, self._is_published = open_folder(folder), ability == "onnx"
         self.folder, self.model_type = self.model.folder, self.model.model_type
         self.entry, self.name, self.networks = self.folder.entry, self.folder.name, self.folder.networks
         has_own_example = not self.entry and not size and (self.networks / examples.FILE).is_file()
@@ -96,8 +97,9 @@ class TrainedModel:
     def _example(self) -> ExampleMaps:
         if self.entry:
             self.folder.require_same_classes(self.kind)
-            return examples.from_dataset(self.name, self.kind)
-        return self.shared or examples.without_dataset(self.kind, *self.size)
+            return (examples.for_export if self._is_published else examples.from_dataset)(self.name, self.kind)
+        example = self.shared or examples.without_dataset(self.kind, *self.size)
+        return replace(example, still=None) if self._is_published else example
 
     def _description(self) -> dict[str, Any]:
         return {
