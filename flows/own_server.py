@@ -33,8 +33,10 @@ def recording() -> Iterator[Callable[[dict[str, str]], object]]:
         if not _lock(file, fcntl.LOCK_EX):
             raise InputError("this project's server is already running: use it, or stop it first")
         file.truncate(0)
-        yield lambda variables: print(json.dumps({_machine(): variables}), file=file, flush=True)
-        file.truncate(0)
+        try:
+            yield lambda variables: print(json.dumps({_machine(): variables}), file=file, flush=True)
+        finally:
+            file.truncate(0)
 
 
 def variables() -> dict[str, str]:

@@ -67,6 +67,7 @@ def server(template: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator
     process.send_signal(signal.SIGINT)
     assert process.wait(timeout=120) == 0
     assert_ended(tree, 60)
+    assert not (project.root / ".prefect/server.json").read_text()
     log = (home / "prefect" / "server.log").read_text()
     assert password.partition(":")[2] not in log + printed.read_text() + "".join(project.logs())
     assert "Traceback" not in log, log  # the server goes on after an error in a service, such as its scheduler
