@@ -60,7 +60,8 @@ def run(
         groups = experiments[0].groups() if are_same else {}
         is_default = out is None
         out = out or paths.REPORTS / f"{experiments[0].dataset}.compare"
-        with outputs.writing_folder(out, comparison.written_files) as new:
+        written_files = partial(comparison.written_files, others=[".gitignore"] if is_default else [])
+        with outputs.writing_folder(out, written_files) as new:
             if folders or given_frames:
                 if not are_same:
                     raise InputError(f"{' and '.join(methods)} have different test clips: name only one of them")

@@ -1,5 +1,6 @@
 """`vid2vid update`: brings a project to the installed release. Runs no stage, and says which would run again."""
 
+from contextlib import suppress
 from itertools import product
 
 from flows.dvc_records import Recorder
@@ -9,7 +10,7 @@ from pipeline.engine.dry_run import DryRun, StageForecast, table
 from pipeline.engine.stages import SCAN, STAGES
 from pipeline.engine.targets import Target, with_upstream
 from pipeline.engine.unused_stages import skip_if_unused
-from pipeline.errors import format_names
+from pipeline.errors import InputError, format_names
 from pipeline.io.dvc_lock import MANIFESTS
 from pipeline.params.file import Params, load
 from pipeline.preprocessing import backends
@@ -34,6 +35,9 @@ def run() -> int:
             stage_files.write(paths.TABLES_DVC_YAML)
     stage_files.declare_datasets()
     all_params = load(paths.PARAMS)
+    for dataset in all_params.datasets():
+        with suppress(InputError):  # its next run reports a wrong entry
+            create.ignore_footage(dataset, all_params.entry(dataset).source)
     for dataset, optional in product(all_params.datasets(), params.OPTIONAL_SECTIONS):
         has_later_stage = any(paths.stage(dataset, name).is_dir() for name in ("dataset", "quality_page"))
         if has_later_stage and not paths.stage(dataset, optional).exists():

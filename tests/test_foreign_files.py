@@ -145,6 +145,18 @@ def test_an_edited_result_and_a_link_are_foreign_but_litter_is_not(in_project):
     assert vid2vid("scan typed").startswith(f"{link} would be deleted")
 
 
+def test_the_store_tells_an_unrecorded_model_of_an_older_release_from_foreign_files(in_project):
+    change(train={"steps": 6, "preview_every": 2})
+    assert vid2vid("scan typed") == vid2vid("stage train --dataset typed") == ""
+    shutil.rmtree(Store(paths.store()).project)
+    paths.DVC_LOCK.unlink()
+    for name in ("train/networks/take.mp4", "edges/remarks.txt"):
+        foreign = put(f"data/typed/{name}")
+        assert vid2vid("scan typed").startswith(f"{foreign} would be deleted")
+        foreign.unlink()
+    assert not vid2vid("scan typed")
+
+
 def test_pulled_outputs_are_not_foreign_after_git_has_changed_the_lock(in_project):
     paths.DVC_LOCK.write_text(paths.DVC_LOCK.read_text().replace("size: ", "size: 1"))
     assert not vid2vid("scan typed")
@@ -168,6 +180,11 @@ def test_a_video_is_replaced_only_if_vid2vid_has_written_it(project, command, ou
     before = Path(out).read_bytes()
     assert vid2vid(f"{command} --out {out}").startswith(f"--out: {out} would be replaced")
     assert Path(out).read_bytes() == before
+
+
+def test_update_makes_git_ignore_the_footage(in_project):
+    assert not vid2vid("update")
+    assert sh(Path(), "git check-ignore footage/streets/first.mp4") == "footage/streets/first.mp4\n"
 
 
 def test_a_frozen_stage_keeps_its_model_and_update_keeps_what_was_added(in_project, capsys):
@@ -216,9 +233,9 @@ def test_prune_keeps_what_other_projects_use_and_what_it_cannot_attribute(in_pro
     assert not store.has(shared) and all(map(store.has, stage_outputs.keys_in(paths.stage("typed", "clips"))))
 
 
-def test_a_project_that_is_moved_with_its_store_still_prunes_it(in_project):
+def test_a_project_that_is_copied_with_its_store_still_prunes_it(in_project, monkeypatch):
     assert not vid2vid("scan typed")
     (model,) = stage_outputs.keys_in(paths.stage("typed", "train"))
     shutil.rmtree("data/typed/train")
-    Path.cwd().rename("../moved")
+    monkeypatch.chdir(shutil.copytree(Path.cwd(), "../copy"))
     assert not vid2vid("store prune") and not Store(paths.store()).has(model)

@@ -202,6 +202,13 @@ def test_a_readme_of_the_user_beside_a_model_is_no_card(in_project):
 
 
 @pytest.mark.slow
+def test_a_comparison_replaces_the_last_one_in_its_default_folder(in_project):
+    for _ in range(2):
+        main(["compare", "base", "HEAD"])
+    assert Path("reports/base.compare/.gitignore").read_text() == "*\n"
+
+
+@pytest.mark.slow
 def test_an_edited_model_card_is_not_replaced(in_project):
     main(["export", "base", "model"])
     card = Path("model/README.md")

@@ -60,12 +60,10 @@ class Store:
 
     @cached_property
     def project(self) -> Path:
-        """The folder of the current project.
-
-        Its name stays if the project is moved with the store, and differs for two that containers mount at one path.
-        """
+        """The folder of the current project. The inode tells apart two projects that containers mount at one path."""
         project = Path(os.environ.get("DVC_ROOT", ".")).resolve()
-        name = key_of({"path": os.path.relpath(project, self.root), "inode": project.stat().st_ino})[:16]
+        is_own_store = self.root == project / ".store"  # it is moved and copied with the project
+        name = "own" if is_own_store else key_of({"path": str(project), "inode": project.stat().st_ino})[:16]
         return self.root / "projects" / name
 
     def claim(self, keys: Iterable[str]) -> None:

@@ -92,7 +92,9 @@ def ignore_footage(dataset: str, source: params.Source) -> None:
         rule = "".join("/" + re.sub(r"[\\*?[ ]", r"\\\g<0>", part) for part in path.relative_to(Path.cwd()).parts)
         if (paths.DATA / dataset).absolute().is_relative_to(path):  # the folder also has files of the project
             suffixes = {file.suffix for file in untracked if file.suffix.lower() in (*IMAGES, *VIDEOS)}
-            _add_lines(Path(".gitignore"), tuple(f"{rule}/**/*{suffix}" for suffix in sorted(suffixes)))
+            drawn = (f"!/{folder('*')}/**" for folder in (paths.keyframes, paths.own_labels, paths.things))
+            if suffixes:
+                _add_lines(Path(".gitignore"), (*(f"{rule}/**/*{suffix}" for suffix in sorted(suffixes)), *drawn))
         elif untracked:
             rules = (f"{rule}/**", f"!{rule}/**/", f"!{rule}/**/*.dvc") if path.is_dir() else (rule,)
             _add_lines(Path(".gitignore"), rules)

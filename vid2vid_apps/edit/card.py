@@ -13,8 +13,9 @@ def write(dataset: str, folder: Path, licence: str | None) -> None:
     """Writes a README.md with the licence, if there is one. An edit has no maps or scores to show."""
     clips = paths.stage(dataset, "clips")
     marked = marked_footage(clips) if clips.is_dir() else None
-    if marked and any(thing.settings.do == "blur" for thing in marked.things) and all_keyframes(clips):
-        raise InputError(f"an export of {dataset} would hold its keyframes without the blur: share the result instead")
+    hides = marked and any(thing.settings.do == "blur" or thing.settings.hides_itself for thing in marked.things)
+    if hides and all_keyframes(clips):
+        raise InputError(f"an export of {dataset} would show what it hides, in its keyframes: share the result")
     about = (
         "An edit, made with vid2vid. It holds frames of the footage. "
         "Apply it with `vid2vid synthesize --model FOLDER --video VIDEO`."

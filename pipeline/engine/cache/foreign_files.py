@@ -1,7 +1,7 @@
 """Refuses a foreign file, which is one that vid2vid has not written, where a stage or DVC would delete or replace it.
 
-The store lists the files that the project has written to each output folder. Files that come from DVC, such as pulled
-ones, are recognized by dvc.lock or by DVC's cache.
+The store has a list of the project's own files in each output folder. A file that is not in that list yet, such as a
+pulled one, must be known to dvc.lock, to the store or to DVC's cache.
 """
 
 import json
@@ -23,18 +23,18 @@ from pipeline.engine import main_scores
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target
 from pipeline.errors import InputError
-from pipeline.io import dvc_lock, outputs
+from pipeline.io import dvc_lock, manifest, outputs
 from pipeline.io.folders import SYSTEM_FILES
-from pipeline.io.store import Store
+from pipeline.io.store import SIZES, Store
 from pipeline.runtime.progress import waiting
 
 LITTER = re.compile(
-    r"\.DS_Store|\._.*|\.directory|\.nfs.*|\.~lock\..*|\..*\.(swp|tmp)|__pycache__|\.ipynb_checkpoints"
+    r"\.DS_Store|\._.*|\.gitignore|\.directory|\.nfs.*|\.~lock\..*|\..*\.(swp|tmp)|__pycache__|\.ipynb_checkpoints"
     rf"|{re.escape(outputs.UNFINISHED)}.*"
 )
-"""Matches what file managers, editors, NFS, Python and killed runs leave, besides SYSTEM_FILES."""
-UNTRACKED = (".gitignore", "remarks.txt")
-"""What DVC and trainings write to an output folder, beside the files that DVC tracks."""
+"""Matches what file managers, editors, DVC, NFS, Python and killed runs leave, besides SYSTEM_FILES."""
+TABLES = ("manifest.csv", "left_out.csv", "all_clips.csv", "captions.json", paths.EXTRA_MAPS)
+"""The files that a stage adds to its results."""
 IS_OWN_CONTENT: dict[Callable[[str], Path], Callable[[bytes], object]] = {
     paths.files_table: partial(re.search, rb"(?m)^\W*path\W+bytes\W+sha256"),
     paths.clip_list: partial(re.search, rb"(?m)^\W*clip\W+split\W+sequence\W+first_frame"),
@@ -72,12 +72,13 @@ def require_none_in(target: Target) -> Files:
         raise InputError(f"{target.folder} is a file, but {target} needs this name for its folder: move it away")
     files = _list_files(target.folder)
     listed = _read_list(target)
-    unlisted = {name for name, state in files.items() if not _is_listed(name, state, listed)}
-    if unlisted and (name := _unknown_to_dvc(target, files, unlisted, has_list=bool(listed))):
-        raise InputError(
-            f"{target.folder / name} would be deleted, because {target} replaces the folder {target.folder}: "
-            "move all files that vid2vid has not written out of that folder"
-        )
+    if unlisted := {name for name, state in files.items() if not _is_listed(state, listed.get(name, []))}:
+        if name := _newest_unknown(target, files, unlisted, has_list=bool(listed)):
+            raise InputError(
+                f"{target.folder / name} would be deleted, because {target} replaces the folder {target.folder}: "
+                "move all files that vid2vid has not written out of that folder"
+            )
+        _write_list(target, files)
     return files
 
 
@@ -95,7 +96,8 @@ def replacing_output(target: Target) -> Iterator[Path]:
     new.mkdir(parents=True)
     try:
         yield new
-        _write_list(target, require_none_in(target), _list_files(new))  # a kill may leave either
+        # List both versions, because a kill may leave the old or the new folder.
+        _write_list(target, require_none_in(target), _list_files(new))
         if folder.exists():
             folder.rename(old)
         new.rename(folder)
@@ -106,10 +108,12 @@ def replacing_output(target: Target) -> Iterator[Path]:
 
 
 def _write_list(target: Target, *versions: Files) -> None:
+    if not Path(os.environ.get("DVC_ROOT", ".")).samefile("."):  # the copy of an experiment shares the project's lists
+        return
     sizes = defaultdict(list)
     for name, state in (item for files in versions for item in files.items()):
         sizes[name].append(state.st_size)
-    with outputs.replacing(_list_path(target)) as file:
+    with suppress(PermissionError), outputs.replacing(_list_path(target)) as file:
         file.write_text(json.dumps(sizes))
 
 
@@ -123,9 +127,9 @@ def _read_list(target: Target) -> dict[str, list[int]]:
     return {}
 
 
-def _is_listed(name: str, state: os.stat_result, listed: dict[str, list[int]]) -> bool:
-    """With another size, a link into the store is damaged, and may be replaced. Any other file has been edited."""
-    return name in UNTRACKED or (name in listed and (state.st_size in listed[name] or state.st_nlink > 1))
+def _is_listed(state: os.stat_result, sizes: list[int]) -> bool:
+    """A listed file with another size was edited by the user, unless it is a damaged hard link into the store."""
+    return state.st_size in sizes or (bool(sizes) and state.st_nlink > 1)
 
 
 def _list_files(folder: Path | str, prefix: str = "") -> Files:
@@ -142,19 +146,37 @@ def _list_files(folder: Path | str, prefix: str = "") -> Files:
     return files
 
 
-def _unknown_to_dvc(target: Target, files: Files, suspects: set[str], *, has_list: bool) -> str | None:
-    """Returns the newest of the `suspects` that does not come from DVC."""
+def _newest_unknown(target: Target, files: Files, suspects: set[str], *, has_list: bool) -> str | None:
+    """Returns the newest of the `suspects` that neither DVC nor the store knows."""
     suspects = suspects - _as_locked(target, files, operator.eq)
+    if STAGES[target.stage].is_main_model:
+        suspects.discard("remarks.txt")  # DVC does not track it
     if not suspects:
         return None
-    with waiting(f"{target}: looking for the files of {target.folder} in DVC's cache"):
-        manifest = paths.manifest(target.folder)
-        has_output = manifest.is_file() and manifest.read_bytes().startswith(b"clip,key")
-        if has_output and not (has_list or _is_cached(manifest)):
-            # In a copy of a project without the store and DVC's cache, only a surplus shows foreign files.
-            suspects -= _as_locked(target, files, operator.le) if _locked_outputs(target) else suspects
+    with waiting(f"{target}: checking the files in {target.folder}"):
+        table = paths.manifest(target.folder)
+        if table.is_file() and table.read_bytes().startswith(b"clip,key"):
+            stored = _stored_sizes(target)
+            suspects -= {name for name in suspects if name in TABLES or stored.get(name) == files[name].st_size}
+            if suspects and not (stored or has_list or _is_cached(table)):
+                # In a copy of a project without the store and DVC's cache, only a surplus shows foreign files.
+                suspects -= _as_locked(target, files, operator.le) if _locked_outputs(target) else suspects
         by_age = sorted(suspects, key=lambda name: (-files[name].st_mtime, name))
         return next((name for name in by_age if not _is_cached(target.folder / name)), None)
+
+
+def _stored_sizes(target: Target) -> dict[str, int]:
+    """Returns the sizes that the store has for the results in the manifest, by their path in the output folder."""
+    from pipeline.engine.job_kinds import job_kind  # a stage that is not used must not wait for its imports
+
+    store, kind, sizes = Store(paths.store()), job_kind(STAGES[target.stage]), {}
+    with suppress(InputError):  # the manifest is damaged
+        rows = manifest.read_unfiltered(target.folder)
+        for key, folder in {(row.get("item_key") or row["key"], kind.folder(Path(), row["clip"])) for row in rows}:
+            with suppress(OSError, ValueError):
+                listed = json.loads((store.path(key) / SIZES).read_bytes())
+                sizes |= {str(folder / name): size for name, size in listed.items()}
+    return sizes
 
 
 def _locked_outputs(target: Target) -> list[dict[str, Any]]:

@@ -9,6 +9,7 @@ from pipeline import paths
 from pipeline.engine.cache import foreign_files
 from pipeline.engine.cache.stage_outputs import keys_in
 from pipeline.engine.stages import STAGES
+from pipeline.engine.targets import Target
 from pipeline.errors import InputError
 from pipeline.io.store import ALL_RESULTS, Store
 from pipeline.params.file import load
@@ -25,7 +26,6 @@ def show_size() -> None:
         f"{store.root}: {len(keys)} results, {len(unfinished)} unfinished, "
         f"{size / 1e6:.1f} MB (outputs and DVC's cache share these files)"
     )
-    print(f"The claims of this project are in {store.project}")
 
 
 def prune(unfinished: bool = False) -> None:
@@ -93,13 +93,10 @@ def _folders_of_removed_datasets() -> list[Path]:
     except InputError:
         return []
     names = {folder.name.partition(".")[0] for folder in (*paths.DATA.glob("*/"), *paths.REPORTS.glob("*/"))}
+    removed = (name for name in names.difference(datasets) if not (paths.DATA / name / paths.ORIGIN).exists())
     abandoned = []
-    for name in names.difference(datasets):
+    for target in (Target(stage, name) for name in removed for stage in STAGES):
         with suppress(InputError):
-            foreign_files.require_none(name)
-            folders = [paths.stage(name, stage) for stage in STAGES if not (paths.DATA / name / paths.ORIGIN).exists()]
-            written = {folder for folder in folders if paths.manifest(folder).is_file()}
-            if (inside := {*(paths.DATA / name).glob("*")}) and inside <= written:
-                written = written - inside | {paths.DATA / name}
-            abandoned += written
+            if paths.manifest(target.folder).is_file() and foreign_files.require_none_in(target):
+                abandoned.append(target.folder)
     return sorted(abandoned)

@@ -97,6 +97,10 @@ def test_git_ignores_the_footage_of_new_and_dvc_can_add_it(project, given, added
     video.write_mp4(file, FILMED, "25/1", 18)
     main(["new", given, "--task", "edit", "--name", "x", "--quick"])
     assert str(file) not in staged_by_git_add() and str(paths.files_table("x")) in staged_by_git_add()
+    drawn = paths.things("x") / "face/frame_0001.png"
+    drawn.parent.mkdir(parents=True)
+    drawn.write_bytes(b"a mask")
+    assert str(drawn) in staged_by_git_add()
     with Repo() as repository:
         repository.add(added)
     assert f"{added}.dvc" in staged_by_git_add() and str(file) not in staged_by_git_add()

@@ -114,7 +114,7 @@ def test_a_blur_with_keyframes_is_not_exported(project):
     filmed = new("--blur")
     save(paths.keyframes("shot"), {1: cv2.add(filmed[1], (-20, 10, 25, 0))})
     result()
-    with pytest.raises(SystemExit, match="would hold its keyframes without the blur"):
+    with pytest.raises(SystemExit, match="would show what it hides, in its keyframes"):
         main(["export", "shot", "model"])
     assert not Path("model").exists()
 

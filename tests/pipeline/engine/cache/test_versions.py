@@ -130,8 +130,11 @@ def test_prune_names_the_folders_of_removed_data_sets(capsys):
     Path("data/fetched", paths.ORIGIN).write_text("{}")
     shutil.copytree("reports/drive", "reports/big.quality")
     shutil.copytree("footage", "data/footage")
+    shutil.rmtree("data/big/pose")
+    shutil.copytree("footage", "data/big/pose")
     store_admin.prune()
-    assert capsys.readouterr().out.endswith("\n  rm -r data/big reports/big.quality && vid2vid store prune\n")
+    folders = " ".join(sorted(str(folder) for folder in Path("data/big").iterdir() if folder.name != "pose"))
+    assert capsys.readouterr().out.endswith(f"\n  rm -r {folders} reports/big.quality && vid2vid store prune\n")
     assert Path("data/big/clips/manifest.csv").is_file()
 
 
