@@ -131,9 +131,9 @@ def test_an_export_of_an_earlier_release_is_replaced(in_project, earlier):
 def test_a_fetched_dataset_of_an_earlier_release_loses_only_its_old_clips(in_project):
     main(["get-dataset", ".", "base", "--out", "got"])
     expected = put(Path("got"), ["clips/gone/notes.txt"])
-    put(Path("got"), ["clips/gone/frames.zip"])
-    for name in (".fetched.json", "clips/manifest.csv"):
-        Path("got", name).unlink()
+    shutil.rmtree("got/clips")
+    put(Path("got"), ["clips/gone/frames.zip", "clips/gone/notes.txt"])
+    Path("got/.fetched.json").unlink()
     Path("got/clips/manifest.csv").write_text("clip,key\ngone,0\n")
     main(["get-dataset", ".", "base", "--out", "got"])
     assert contents(Path("got")) == expected

@@ -94,7 +94,7 @@ def _folders_of_removed_datasets() -> list[Path]:
         return []
     names = {folder.name.partition(".")[0] for folder in (*paths.DATA.glob("*/"), *paths.REPORTS.glob("*/"))}
     removed = (name for name in names.difference(datasets) if not (paths.DATA / name / paths.ORIGIN).exists())
-    abandoned = []
+    abandoned = list[Path]()
     for target in (Target(stage, name) for name in removed for stage in STAGES):
         with suppress(InputError):
             if paths.manifest(target.folder).is_file() and foreign_files.require_none_in(target):

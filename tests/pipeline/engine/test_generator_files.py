@@ -294,6 +294,7 @@ def test_from_new_to_the_tables_and_an_exported_model(project, dry, monkeypatch,
     assert copied_files(networks) == provenance.read(networks)["own_files"].keys() == needed
     shutil.copyfile("repo/credentials.json", networks / "own_files/repo/credentials.json")  # as earlier releases did
     assert not main(["export", "mine", "shared"])
+    (networks / "own_files/repo/credentials.json").unlink()
     assert copied_files(Path("shared")) == {*needed, "start/net.pt"}
     assert "copied to own_files/repo/util/: __init__.py, config.py, gain.txt\n" in capsys.readouterr().out
     with pytest.raises(InputError, match=r"never runs code: read shared/own_files/mine\.py"):

@@ -17,7 +17,7 @@ from flows.run import run as flows_run
 from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.errors import InputError
-from pipeline.io import video
+from pipeline.io import manifest, video
 from pipeline.vision import visualize
 from tests.conftest import IN_PROCESS, change_params
 from tests.gpu_cases import run
@@ -255,7 +255,7 @@ def test_masks_of_nearly_all_get_a_notice_and_those_of_all_are_refused(project, 
 def test_a_blur_of_an_older_release_gets_a_warning_until_the_update(project, monkeypatch, capsys):
     new("--blur")
     monkeypatch.setattr("flows.run.Scheduler", lambda *_: Mock(has_succeeded=True))
-    paths.stage("shot", "report").mkdir(parents=True)
+    manifest.write(paths.stage("shot", "report"), [{"clip": manifest.WHOLE, "key": "0" * 64}])
     (paths.stage("shot", "report") / "index.html").touch()
     change_params(paths.PARAMS, {"versions": {"report": 3}})
     flows_run("shot")

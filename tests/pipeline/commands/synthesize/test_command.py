@@ -30,7 +30,6 @@ FILES = ("--maps", "plain", "--frames-per-second", "12.5")
 @pytest.fixture
 def street(project) -> Street:
     """The dataset `mine`, with a copy of its maps as plain files in `plain`."""
-    street = Street(project / "data" / "mine", FRAMES)
     Path("params.yaml").write_text(PARAMS_TEXT)
     new_dataset.add(
         "mine",
@@ -40,6 +39,7 @@ def street(project) -> Street:
             "segmentation": {"weights_from": "mine"},
         },
     )
+    street = Street(project / "data" / "mine", FRAMES)
     for name, pictures in street.maps.read(range(FRAMES)).items():
         Path("plain", f"{name}s").mkdir(parents=True)
         for t, picture in enumerate(pictures):
