@@ -68,7 +68,7 @@ def run(monkeypatch: pytest.MonkeyPatch, *options: str) -> None:
 )
 def test_the_frames_are_those_of_the_stage(street, monkeypatch, options, first_frame, rate):
     expected = frames_in(street.synthesize(first_frame=first_frame))
-    Path("out.mp4").write_bytes(b"an older video is replaced")
+    video.write_mp4(Path("out.mp4"), street.real[:1], "1/1", 30, generated=True)  # an earlier result is replaced
     run(monkeypatch, *options, "--lossless", "frames")
     np.testing.assert_array_equal([np.asarray(Image.open(path)) for path in sorted(Path("frames").iterdir())], expected)
     assert (video.properties(Path("out.mp4")).num_frames, video.properties(Path("out.mp4")).frames_per_second) == (
