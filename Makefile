@@ -119,7 +119,7 @@ check: install  ## run ruff, mypy and import-linter
 
 test: install  ## run all checks and the fast tests
 	@$(MAKE) --no-print-directory -j 2 check test-fast  # mypy uses only one core
-	@python -m pipeline.runtime.fingerprint --remind
+	@python -m pipeline.engine.cache.release_hashes --remind
 
 PYTEST := OMP_NUM_THREADS=1 OMP_WAIT_POLICY=PASSIVE python -m pytest -q
 SLOW := --durations 10 -n 2 --no-loadscope-reorder --max-worker-restart 0
@@ -149,7 +149,7 @@ test-gpu-when-idle:
 	nice -n 19 env $(PYTEST) $(SLOW) --part=gpu
 
 check-hashes: install  ## fail if pipeline/runtime/released.csv is out of date
-	@python -m pipeline.runtime.fingerprint --check
+	@python -m pipeline.engine.cache.release_hashes --check
 
 test-all: test docs test-slow check-hashes  ## run all checks and all tests, and build the manual
 
@@ -170,7 +170,7 @@ format: install  ## format the code and fix what ruff can fix
 
 release-hashes: install  ## after an edit of the code that changes no results: say so in pipeline/runtime/released.csv
 	$(PYTEST) -n 2 tests/test_releases.py
-	@python -m pipeline.runtime.fingerprint
+	@python -m pipeline.engine.cache.release_hashes
 
 dvc-yaml: install  ## write dvc.yaml and tables/dvc.yaml from the table of stages
 	@python -m pipeline.project.stage_files

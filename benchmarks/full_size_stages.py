@@ -1,5 +1,5 @@
 """Runs stages on one large clip in the current folder, and prints their costs as JSON. full_size.py runs it with each
-checkout's code, so it imports modules by their old names.
+checkout's code.
 """
 
 import json
@@ -14,9 +14,6 @@ from unittest import mock
 
 import cv2
 import pandas as pd
-from pipeline.conditions.maps import Maps
-from pipeline.extraction import backends, instances, optical_flow
-from pipeline.extraction.backends.optical_flow import opencv_dis
 
 from pipeline import params, paths
 from pipeline.context import StageContext
@@ -24,6 +21,9 @@ from pipeline.evaluation import evaluate
 from pipeline.evaluation.perceptual_distance import FrameFeatures
 from pipeline.io import arrays, palettes
 from pipeline.params.file import load
+from pipeline.preprocessing import backends, instances, optical_flow
+from pipeline.preprocessing.backends.optical_flow import opencv_dis
+from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime import determinism
 from pipeline.training.windows import Windows
 

@@ -22,12 +22,11 @@ import psutil  # type: ignore[import-untyped]
 HERE = Path(__file__).parents[1]
 TIMED_FRAMES = 40
 
-# These programs also run in older checkouts, so they import modules by their old names.
 SYNTHESIZE = """
 import sys
 from pathlib import Path
 from pipeline.cli.main import main
-from pipeline.trained import generate
+from pipeline.inference import generate
 
 def step(*arguments, step=generate.step):
     generate.step = step

@@ -1,7 +1,6 @@
 """The command `vid2vid run`, and the demos: all stages up to a target."""
 
 import logging
-import sys
 from pathlib import Path
 
 from flows import driver, environment, recomputing, run_queue, stage_locks
@@ -110,9 +109,3 @@ def _usable_server() -> str:
             progress.notice(f"{problem}: the run continues without it", logging.WARNING)
             return ""
     return url
-
-
-if __name__ == "__main__":
-    from pipeline.__main__ import main
-
-    main(["run", *sys.argv[1:]])

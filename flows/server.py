@@ -206,9 +206,3 @@ class _ServerProcess:
             if self.has_ended():
                 print(f"The Prefect server has died: see {self.log}. Starting it again.", file=sys.stderr, flush=True)
                 self._process = self._start()
-
-
-if __name__ == "__main__":
-    from pipeline.__main__ import main
-
-    main(["server", *sys.argv[1:]])

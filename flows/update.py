@@ -5,6 +5,7 @@ from itertools import product
 
 from flows.dvc_records import Recorder
 from pipeline import params, paths
+from pipeline.engine import main_scores
 from pipeline.engine.cache import file_hashes, foreign_files, stage_outputs
 from pipeline.engine.dry_run import DryRun, StageForecast, table
 from pipeline.engine.stages import SCAN, STAGES
@@ -59,6 +60,7 @@ def run() -> int:
     recorder = Recorder()
     for dataset in dict.fromkeys(target.dataset for target in kept):
         file_hashes.write(dataset, all_params.entry(dataset))
+        main_scores.restore(dataset)
         recorder.record(Target(SCAN, dataset))
     for target in kept:  # otherwise, DVC would run them because their commands and dependencies have changed
         if not target.is_frozen:

@@ -97,13 +97,10 @@ def test_the_checkout_has_the_inputs_of_a_project_and_watches_code_and_versions(
         assert {f"data/{KEY}.hashes.yaml:{section}" for section in (name, "edited_code", f"versions.{name}")} <= names
 
 
-def test_an_older_project_keeps_its_metrics(project):
+def test_an_older_project_gets_the_stages_and_metrics_of_a_new_one(project):
     shutil.copy(RANKS.folder / paths.DVC_YAML, project)
-    for _ in range(2):
-        stage_files.write()
-        written = YAML(typ="safe").load(paths.DVC_YAML)
-        assert "metrics" not in written
-        assert written["stages"]["evaluate"]["do"]["metrics"] == [f"data/{KEY}/evaluate/metrics.json"]
+    stage_files.write()
+    assert paths.DVC_YAML.read_text() == stage_files.text(paths.DVC_YAML, in_checkout=False)
 
 
 def test_a_new_dataset_gets_an_artifact_and_a_preview_and_the_entries_of_the_user_stay(project):

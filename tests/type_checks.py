@@ -46,8 +46,6 @@ def install() -> None:
 
 
 def _checked(function: Any, typechecker: Callable) -> Any:
-    if function.__module__ == "pipeline.older_releases.module_names":  # it runs in each import, also in beartype's
-        return function
     if is_dataclass(function):
         function.__init__ = _checked(function.__init__, typechecker)
         return function

@@ -6,7 +6,6 @@ from contextlib import suppress
 
 from pipeline import paths
 from pipeline.io import dvc_lock, outputs
-from pipeline.older_releases.dvc_yaml import project_has_main_scores
 from pipeline.params.metrics import METRICS
 
 SCORES = {
@@ -17,7 +16,7 @@ SCORES = {
 
 def update(dataset: str, stage: str) -> None:
     """Writes the scores of a finished stage. Keeps those of the other stage, whose output may not be pulled."""
-    if not (stage in SCORES and project_has_main_scores()):
+    if stage not in SCORES:
         return
     file, scores = paths.main_scores(dataset), json.loads((paths.stage(dataset, stage) / "metrics.json").read_bytes())
     before = {}
@@ -40,7 +39,7 @@ def has_only_main_scores(content: bytes) -> bool:
 
 def restore(dataset: str) -> None:
     """Rewrites the scores from the outputs that match dvc.lock, in case git has restored only that file."""
-    for stage in SCORES if project_has_main_scores() else ():
+    for stage in SCORES:
         file = paths.stage(dataset, stage) / "metrics.json"
         locked = dvc_lock.read_entry(paths.DVC_LOCK, stage, dataset).get("outs", [])
         if file.is_file() and dvc_lock.file_md5(file) in (output["md5"] for output in locked):

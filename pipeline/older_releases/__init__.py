@@ -1,4 +1,4 @@
-"""Code that only the projects and programs of older releases need, including the table of old module names.
+"""Code that only the projects of older releases need.
 
 Compatibility code that needs a layer above weights/ stays in its own package, where a comment names the release.
 """

@@ -13,8 +13,3 @@ def project_has_stage(stage: str) -> bool:
 def project_tracks_manifests() -> bool:
     """Returns whether dvc.yaml is as engine/dvc_inputs.py describes. Before 0.17, all inputs were in `deps`."""
     return paths.DVC_YAML.is_file() and b"- manifests." in paths.DVC_YAML.read_bytes()
-
-
-def project_has_main_scores() -> bool:
-    """Returns whether DVC shows metrics/NAME.json. A project from before 0.17 keeps the metrics of its stages."""
-    return paths.DVC_YAML.is_file() and b"- metrics" in paths.DVC_YAML.read_bytes().splitlines()

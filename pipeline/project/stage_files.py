@@ -20,7 +20,7 @@ from pipeline.engine.dvc_inputs import all_inputs, direct_inputs
 from pipeline.engine.stages import SCAN, STAGES
 from pipeline.errors import InputError
 from pipeline.io import dvc_lock, outputs
-from pipeline.older_releases.dvc_yaml import project_has_main_scores, project_has_stage, project_tracks_manifests
+from pipeline.older_releases.dvc_yaml import project_has_stage, project_tracks_manifests
 from pipeline.params import yaml_file
 from pipeline.params.file import load
 from pipeline.preprocessing import backends
@@ -127,7 +127,7 @@ def text(file: Path, *, in_checkout: bool) -> str:
     in_root = {"wdir": ".."} if is_below else {}
     stages = {name: {"foreach": "${datasets}", "do": in_root | fields} for name, fields in definitions.items()}
     content: dict[str, Any] = ({"vars": [f"../{paths.PARAMS}"]} if is_below else {}) | {"stages": stages}
-    if not (is_below or _keeps_stage_metrics(in_checkout)):
+    if not is_below:
         content["metrics"] = [paths.main_scores(DATASET).parent.as_posix()]
     return f"{BEGINNING}{IN_CLONE if in_checkout else IN_PROJECT}\n{_as_yaml(content)}"
 
@@ -138,11 +138,6 @@ def _as_yaml(content: dict[str, Any]) -> str:
     yaml.sort_base_mapping_type_on_output = False  # type: ignore[assignment]  # ruamel's types are too narrow
     yaml.dump(content, written)
     return written.getvalue()
-
-
-def _keeps_stage_metrics(in_checkout: bool) -> bool:
-    """An older project keeps its entries, on which scripts and `dvc metrics diff` rely."""
-    return not in_checkout and paths.DVC_YAML.is_file() and not project_has_main_scores()
 
 
 def _command(stage: str, in_checkout: bool) -> str:
@@ -174,7 +169,7 @@ def _stage_definition(stage: Stage, in_checkout: bool) -> dict[str, Any]:
             *(() if in_checkout else _versions(stage)),
             *_hashes(stage, by_hash, in_checkout),
         ],
-        **_outputs(stage, in_checkout),
+        **_outputs(stage),
     }
     return {name: value for name, value in fields.items() if value}
 
@@ -220,10 +215,10 @@ def _hashes(stage: Stage, manifests: list[str], in_checkout: bool) -> list[dict[
     return [{paths.file_hashes(dataset).as_posix(): tracked} for dataset, tracked in names.items()]
 
 
-def _outputs(stage: Stage, in_checkout: bool) -> dict[str, list[Any]]:
-    """Returns the fields `outs`, `metrics` and `plots` of a stage.
+def _outputs(stage: Stage) -> dict[str, list[Any]]:
+    """Returns the fields `outs` and `plots` of a stage.
 
-    An output is a folder, unless DVC shows one of its files as a plot, or has shown it as metrics.
+    An output is a folder, unless one of its files is a plot or has scores.
     """
     folder = paths.stage(DATASET, stage.name)
 
@@ -238,8 +233,6 @@ def _outputs(stage: Stage, in_checkout: bool) -> dict[str, list[Any]]:
         return {"outs": [output(path) for path in results], "plots": [curves]}
     if stage.has_metrics:
         manifest, scores = output(paths.manifest(folder)), folder / "metrics.json"
-        if _keeps_stage_metrics(in_checkout):
-            return {"outs": [manifest], "metrics": [output(scores)]}
         # With `persist`, DVC does not use its run cache, which would skip the command that writes the main scores.
         return {"outs": [manifest, output(scores, persist=True)]}
     in_git = [output(paths.clip_list(DATASET), cache=False)] if stage.per == "sequence" else []

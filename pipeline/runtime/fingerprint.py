@@ -8,7 +8,6 @@ Comments, docstrings and formatting do not matter. Nor does a module that declar
 
 import csv
 import json
-import runpy
 from collections.abc import Iterable
 from contextlib import suppress
 from dataclasses import asdict, dataclass
@@ -134,7 +133,3 @@ def _version(name: str) -> str:
         return version(COMPUTING[name])
     except PackageNotFoundError:  # built from source, without a package
         return "unknown" if find_spec(name) else NOT_INSTALLED
-
-
-if __name__ == "__main__":
-    runpy.run_module("pipeline.engine.cache.release_hashes", run_name="__main__")

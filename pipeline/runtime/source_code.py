@@ -9,7 +9,6 @@ from pathlib import Path
 from typing import TypeVar
 
 from pipeline import paths
-from pipeline.older_releases.module_names import current_name
 
 T = TypeVar("T")
 
@@ -94,7 +93,7 @@ def imported_modules(module: str) -> frozenset[str]:
     names, settings = set[str](), set[str]()
     for node in ast.walk(syntax_tree(module)):
         if isinstance(node, ast.Import):
-            names.update(current_name(alias.name) for alias in node.names)
+            names.update(alias.name for alias in node.names)
         elif isinstance(node, ast.ImportFrom) and node.module == "pipeline.params":
             settings.update(alias.name for alias in node.names)
         elif isinstance(node, ast.ImportFrom) and node.module:
@@ -127,8 +126,7 @@ def _imported_from(module: str, names: list[str]) -> set[str]:
     """
     if module.split(".")[0] not in OWN_PACKAGES:
         return {module}
-    current = (current_name(f"{module}.{name}") for name in names)  # code that a user has added may use old names
-    return {name if module_file(name) else name.rpartition(".")[0] for name in current}
+    return {f"{module}.{name}" if module_file(f"{module}.{name}") else module for name in names}
 
 
 def tree_as_lists(node: object) -> object:

@@ -13,7 +13,6 @@ from models.video_generator import State
 from pipeline import paths
 from pipeline.io.outputs import link_or_copy
 from pipeline.io.torch_files import read_state, save_state
-from pipeline.older_releases.checkpoints import match_memory_layouts
 from pipeline.runtime.progress import slow_work
 from pipeline.training.batch import CarriedState
 from pipeline.training.devices import Devices
@@ -74,7 +73,7 @@ class TrainingState:
             for name, component in self._begun().items():
                 component.load_state_dict(saved["parts"][name])
                 if isinstance(component, torch.optim.Optimizer):
-                    match_memory_layouts(component)
+                    _match_memory_layouts(component)
             if "rng" in saved:
                 self.devices.set_rng_states(saved["rng"])
             if saved["carried"]:  # the whole batch, of which each process takes its share
@@ -161,3 +160,14 @@ def _read_rows(table: Path) -> list[Any]:
 def mean_terms(rows: list[Row]) -> Row:
     """Returns the mean of each term. Rows without the term are ignored."""
     return {str(name): float(mean) for name, mean in pd.DataFrame(rows).mean().items()}
+
+
+def _match_memory_layouts(optimizer: torch.optim.Optimizer) -> None:
+    """Copies the optimizer's state, in the memory layout of the weights. Fused Adam needs that, and does not check it.
+
+    Older releases saved another layout.
+    """
+    for weight, state in optimizer.state.items():
+        for name, value in state.items():
+            if isinstance(value, torch.Tensor):
+                state[name] = torch.empty_like(weight).copy_(value) if value.shape == weight.shape else value.clone()

@@ -1,4 +1,4 @@
-"""A copy of the tiny project for each test, and one `python -m flows.server` for all tests that need a server."""
+"""A copy of the tiny project for each test, and one `vid2vid server` for all tests that need a server."""
 
 import shutil
 import signal
@@ -55,7 +55,7 @@ def server(template: Path, tmp_path_factory: pytest.TempPathFactory) -> Iterator
     spawning = Project(project.root, {**project.variables, fork_server.ADDRESS: ""})  # tests kill its flow runs
     printed = home / "printed.txt"
     with printed.open("w") as output:
-        process = spawning.start("flows.server", "--port", str(port), output=output)
+        process = spawning.start("pipeline", "server", "--port", str(port), output=output)
     wait_for(lambda: "Ready" in printed.read_text() or process.poll() is not None, message=printed.read_text)
     url = f"http://127.0.0.1:{port}"
     password = (project.root / ".prefect/password").read_text().strip()

@@ -160,7 +160,7 @@ def test_other_users_cannot_read_the_files_of_the_server(server):
 
 @pytest.mark.server
 def test_a_second_server_of_the_project_is_refused(server):
-    second = server.project.run("flows.server", "--port", str(free_port()))
+    second = server.project.run("pipeline", "server", "--port", str(free_port()))
     assert second.returncode == 1 and "server is already running" in second.stderr
 
 

@@ -88,7 +88,7 @@ def test_deployments_are_served_there_and_its_end_costs_only_the_display(project
     team = Project(tmp_path, {**project.variables, "PREFECT_SERVER_API_AUTH_STRING": "me:dummy"})
     server, printed = start(team, "prefect", "server", "start", "--host", "127.0.0.1", "--port", str(port))
     wait_for(lambda: server_answers(url), message=printed)
-    serve = ["flows.server", "--existing", "--prefix", "my-", "--port", str(free_port())]
+    serve = ["pipeline", "server", "--existing", "--prefix", "my-", "--port", str(free_port())]
     refused = project.run(*serve)
     assert refused.returncode == 1 and refused.stderr.count("\n") == 1 and "PREFECT_API_AUTH_STRING" in refused.stderr
 
@@ -126,7 +126,7 @@ def test_a_server_on_postgresql_survives_a_kill_and_an_outage_and_stops_its_runs
     project.variables |= {"PREFECT_HOME": str(tmp_path / "home"), fork_server.ADDRESS: ""}
 
     def serve(*options):
-        serving, printed = start(project, "flows.server", "--port", str(port), *options)
+        serving, printed = start(project, "pipeline", "server", "--port", str(port), *options)
         wait_for(lambda: "Ready" in printed() or serving.poll() is not None, message=printed)
         assert "Ready" in printed() and "dummy-secret" not in printed(), printed()
         return serving, printed

@@ -16,10 +16,10 @@ from typing import Any, NamedTuple
 from pipeline import applications, params, paths, weights
 from pipeline.engine import needed_weights
 from pipeline.engine.cache import stage_outputs
+from pipeline.engine.cache.first_versions import version_in_key
 from pipeline.engine.declaration import Need, Stage
 from pipeline.engine.job_interface import Inputs
 from pipeline.io.store import Store
-from pipeline.older_releases.keys import version_in_key
 from pipeline.params.file import Params
 from pipeline.params.metrics import METRICS
 from pipeline.params.model_types import Application

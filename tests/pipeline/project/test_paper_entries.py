@@ -2,21 +2,18 @@
 
 import re
 import shutil
-import sys
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
 from ruamel.yaml import YAML
 
 from flows import driver
-from pipeline import params, paths
+from pipeline import paths
 from pipeline.cli.main import main
 from pipeline.engine.checks import preflight
 from pipeline.errors import InputError
 from pipeline.params.file import load
 from pipeline.preprocessing import backends
-from pipeline.preprocessing.clips import sources
 from pipeline.preprocessing.clips.sources.cityscapes import TRAIN, VAL
 from pipeline.project import new_dataset
 from pipeline.runtime import fingerprint
@@ -173,12 +170,3 @@ def test_a_stored_entry_with_the_usual_download_learns_of_the_setting(capsys):
     with pytest.raises(SystemExit):  # weights are missing
         main(["check", "city"])
     assert "set source.single_images to true" in capsys.readouterr().out
-
-
-def test_a_source_may_have_the_names_of_release_0_6(monkeypatch):
-    item = sources.Item(sources.item_name("a b"), "cityscapes", (), {"frames_per_second": sources.rate(25)})
-    footage = sources.Footage(iter(()), 0, "25/1")
-    module = SimpleNamespace(items=lambda source, files: [item], open_item=lambda item, root: footage)
-    monkeypatch.setitem(sys.modules, "pipeline.preprocessing.clips.sources.cityscapes", module)
-    assert sources.find_sequences(params.Cityscapes(kind="cityscapes", path="."), []) == [item]
-    assert sources.open_sequence(item, RAW) is footage

@@ -15,9 +15,6 @@ class DetectedObject:
     """The confidence of the detector, from 0 to 1."""
 
 
-Thing = DetectedObject  # its earlier name
-
-
 @dataclass(frozen=True)
 class Objects:
     """The objects in a frame."""

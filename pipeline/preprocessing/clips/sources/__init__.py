@@ -15,9 +15,6 @@ from pipeline.preprocessing.clips.sources.sequence_parameters import SequencePar
 from pipeline.preprocessing.clips.sources.source_footage import Bars, Footage, SourceFrame, first_frames, format_rate
 from pipeline.preprocessing.clips.sources.source_sequence import SourceSequence
 
-# The names of release 0.6.
-Item, items_of, open_item, item_name, rate = SourceSequence, find_sequences, open_sequence, sequence_name, format_rate
-
 __all__ = [
     "VIDEOS",
     "Bars",

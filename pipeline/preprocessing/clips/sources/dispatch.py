@@ -17,13 +17,10 @@ from pipeline.preprocessing.clips.sources.source_footage import Footage
 from pipeline.preprocessing.clips.sources.source_sequence import SourceSequence
 from pipeline.runtime.progress import notice
 
-EARLIER_NAMES = {"find_sequences": "items", "open_sequence": "open_item"}
-"""A source that was written for release 0.6 has these functions."""
-
 
 def find_sequences(source: params.Source, files: list[str]) -> list[SourceSequence]:
     """Finds the sequences of a source. `files` are sorted paths relative to the source's path."""
-    sequences: list[SourceSequence] = _source_function(source.kind, "find_sequences")(source, files)
+    sequences: list[SourceSequence] = _source_module(source.kind).find_sequences(source, files)
     if isinstance(source, params.VideoFiles | params.Frames):  # other sources have folders with a fixed meaning
         sequences = _make_names_unique(_drop_linked_copies(sequences, folders.root(paths.raw(source.path))))
         return [_ending_at(sequence, source.last_frames.get(sequence.name)) for sequence in sequences]
@@ -45,12 +42,11 @@ def open_sequence(
         is_incomplete = sequence.kind == "cityscapes"  # in other sources, a wrong setting may be the cause
         raise BadFootage(sequence.problem) if is_incomplete else InputError(sequence.problem)
     of_videos = {"in_parts": in_parts, "p": p} if sequence.kind in ("videos", "faceforensics") else {}
-    return _source_function(sequence.kind, "open_sequence")(sequence, root, **of_videos)
+    return _source_module(sequence.kind).open_sequence(sequence, root, **of_videos)
 
 
-def _source_function(kind: str, name: str) -> Any:
-    module = importlib.import_module(module_name(kind))
-    return getattr(module, name if hasattr(module, name) else EARLIER_NAMES[name])
+def _source_module(kind: str) -> Any:
+    return importlib.import_module(module_name(kind))
 
 
 def module_name(kind: str) -> str:

@@ -23,7 +23,7 @@ BACKEND = """
 import os, signal, time
 from pathlib import Path
 import numpy as np
-from pipeline.extraction.backends.edges import Draw  # workers must know the old module names, too
+from pipeline.preprocessing.backends.edges import Draw
 
 def build(device):
     is_first = not any(Path().glob("*.worker"))

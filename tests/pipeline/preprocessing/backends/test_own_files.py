@@ -34,7 +34,7 @@ BUILT = {
     "segmentation": ("label", "Labels(palettes.load('camvid'), lambda rgb: np.full(rgb.shape[:3], n, np.uint8))"),
     "instances": (
         "instance",
-        "lambda rgb, ids: [Objects(np.full(x.shape, n, np.uint16), {n: Thing(2, 1.0)}, True) for x in ids]",
+        "lambda rgb, ids: [Objects(np.full(x.shape, n, np.uint16), {n: DetectedObject(2, 1.0)}, True) for x in ids]",
     ),
     "pose": (
         "keypoints",

@@ -1,8 +1,8 @@
 """What stands for version 1 of each stage in the keys of results.
 
-In release 0.1.0, a key contained a hash of the code and the versions of libraries. keys.csv keeps them, for each source
-and backend that a stage imports by name, so that results of that release are found and not recomputed. Later
-versions of a stage, and later stages and backends, have their number in the key instead.
+In release 0.1.0, a key contained a hash of the code and the versions of libraries. first_versions.csv keeps them,
+for each source and backend that a stage imports by name, so that results of that release are found and not recomputed.
+Later versions of a stage, and later stages and backends, have their number in the key instead.
 """
 
 import csv
