@@ -21,8 +21,9 @@ from pipeline.inference.loading import open_folder
 from pipeline.inference.model import Model
 from pipeline.inference.photograph_model import PhotographModel
 from pipeline.io import arrays, manifest
+from pipeline.io.exclusions import included_names
 from pipeline.io.images.pixels import fitting_size, resized
-from pipeline.io.split_table import included_names, read_index
+from pipeline.io.split_table import read_index
 from pipeline.params import file as params_file
 from pipeline.params.metrics import METRICS
 from pipeline.preprocessing.conditions.extra import ExtraMapCondition

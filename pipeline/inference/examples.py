@@ -12,7 +12,7 @@ from jaxtyping import UInt8
 from pipeline import paths, sample_world
 from pipeline.errors import as_input_error
 from pipeline.io import arrays
-from pipeline.io.split_table import included_names
+from pipeline.io.exclusions import included_names
 from pipeline.params.extra_maps import INPUT
 from pipeline.params.file import load
 from pipeline.preprocessing.conditions import objects

@@ -4,10 +4,7 @@ from pathlib import Path
 
 import pandas as pd
 
-from pipeline import paths
-from pipeline.errors import InputError, as_input_error
-from pipeline.io import manifest
-from pipeline.params.file import load
+from pipeline.errors import as_input_error
 
 
 def read_index(dataset: Path, split: str) -> pd.DataFrame:
@@ -19,20 +16,3 @@ def read_index(dataset: Path, split: str) -> pd.DataFrame:
     path = dataset / f"{split}.parquet"
     with as_input_error(f"{path}: is damaged"):
         return pd.read_parquet(path)
-
-
-def excluded_clips(folder: Path) -> list[str]:
-    """Returns the present `dataset.exclude` of data/NAME, which its stages may not have seen yet."""
-    file = folder.parent.parent / paths.PARAMS
-    if folder.parent.name != paths.DATA.name or (folder / paths.ORIGIN).is_file() or not file.is_file():
-        return []
-    return load(file).entry(folder.name).dataset.exclude if folder.name in load(file).datasets() else []
-
-
-def included_names(dataset: str, split: str) -> list[str]:
-    """Returns the names of the clips of a split, without those of `dataset.exclude`."""
-    excluded = excluded_clips(paths.DATA / dataset)
-    names = [row["clip"] for row in manifest.clips(paths.stage(dataset, "clips"), split) if row["clip"] not in excluded]
-    if split == "train" and excluded and not names:
-        raise InputError(f"dataset.exclude has all training clips of {dataset}: remove some from it")
-    return names

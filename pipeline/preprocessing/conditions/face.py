@@ -18,8 +18,8 @@ from pipeline import params, paths
 from pipeline.errors import InputError
 from pipeline.io import arrays
 from pipeline.io.annotations import keypoint_files
+from pipeline.io.exclusions import included_names
 from pipeline.io.images.pixels import Picture
-from pipeline.io.split_table import included_names
 from pipeline.preprocessing import eyes, face_sketch
 from pipeline.preprocessing.clips.fit import fit
 from pipeline.preprocessing.clips.sources import SourceFrame

@@ -17,8 +17,8 @@ from pipeline import params, paths
 from pipeline.errors import InputError
 from pipeline.io import arrays
 from pipeline.io.annotations import keypoint_files
+from pipeline.io.exclusions import included_names
 from pipeline.io.images.pixels import Picture
-from pipeline.io.split_table import included_names
 from pipeline.preprocessing import backends, pose_map
 from pipeline.preprocessing.clips.fit import fit_picture
 from pipeline.preprocessing.conditions.body_fit import BodyFit, add_missing_legs, body_points, find_fit, fit_shots

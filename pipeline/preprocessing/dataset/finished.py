@@ -12,8 +12,9 @@ import pandas as pd
 from pipeline import params, paths
 from pipeline.errors import InputError
 from pipeline.io import arrays, captions, dvc_lock, folders, manifest
+from pipeline.io.exclusions import excluded_clips
 from pipeline.io.palettes import Palette
-from pipeline.io.split_table import excluded_clips, read_index
+from pipeline.io.split_table import read_index
 from pipeline.runtime.hashing import file_sha256
 from pipeline.runtime.progress import notice
 

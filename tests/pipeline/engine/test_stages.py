@@ -53,3 +53,10 @@ def test_the_stages_of_an_edit_start_without_slow_libraries():
     program = f"import sys, pipeline.engine.runner, vid2vid_apps.edit.model, {', '.join(modules)}; print(*sys.modules)"
     done = subprocess.run([sys.executable, "-c", program], cwd=REPOSITORY, capture_output=True, text=True, check=True)
     assert not {"scipy.ndimage", "torch", "zarr"} & set(done.stdout.split())
+
+
+@pytest.mark.slow
+def test_a_run_with_nothing_to_do_imports_no_slow_library():
+    program = "import sys, flows.run; print(*sys.modules)"
+    done = subprocess.run([sys.executable, "-c", program], cwd=REPOSITORY, capture_output=True, text=True, check=True)
+    assert not {"pandas", "prefect", "torch"} & set(done.stdout.split())

@@ -14,8 +14,8 @@ from jaxtyping import Float, Float32, UInt8
 
 from pipeline import params, paths
 from pipeline.io import arrays
+from pipeline.io.exclusions import included_names
 from pipeline.io.images.pixels import Picture, round_to_uint8
-from pipeline.io.split_table import included_names
 from pipeline.preprocessing.clips.fit import with_bars
 from pipeline.preprocessing.clips.sources import Bars
 from pipeline.vision.boxes import Box
