@@ -1,4 +1,4 @@
-"""Bad input to a stage: exit status 1 and a one-line message. Other clips are still processed."""
+"""Bad input to a stage or command: a non-zero exit status and a one-line message. Other clips are still processed."""
 
 import os
 import re
@@ -6,6 +6,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+import av
 import numpy as np
 import pytest
 import torch
@@ -13,7 +14,9 @@ from PIL import Image
 
 from flows import environment, stage
 from pipeline import paths
+from pipeline.__main__ import main
 from pipeline.engine import raw_scan
+from pipeline.params.file import load
 from pipeline.project import new_dataset
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, REPOSITORY, change_params
 
@@ -102,3 +105,62 @@ def test_a_missing_gpu_is_found_before_any_work(frames, capsys):
     capsys.readouterr()
     change_params(paths.PARAMS, {"machine": {"device": "cuda"}})
     assert "torch finds no GPU with a working driver" in error(capsys, "segmentation_model", "mine")
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "sentence"),
+    [
+        ("steps: 4, batch_size", "steps: 10,000, batch_size", r"line \d+ has 10,000: write numbers without a comma"),
+        ("{min_pixels: 4}", "{options: {a: 0,5, b: 1,5}}", r"line \d+ has 0,5: write numbers without a comma"),
+        ("  decay_from: 0.5", "  decay_from: 0,5", "decay_from is '0,5': write numbers without a comma"),
+        ("  compile: false", "  compile: off", "compile is 'off': YAML reads this as text: write false"),
+        ("    pose: {}", "    pose:", "datasets.smoke.pose is None: write {} to keep the defaults"),
+        ("  stride: null", "  stride: None", "stride is 'None': YAML reads this as text: write null"),
+        ("  backend: components", "  backend: None", "instances: backend is None, which YAML reads as text"),
+        ("  vgg_weights: null", "  vgg_weights: ${HOME}/vgg.pth", "vgg.pth, but variables are not expanded"),
+    ],
+)
+def test_a_typed_value_is_refused_with_its_cause(old, new, sentence):
+    paths.PARAMS.write_text(PARAMS_TEXT.replace(old, new))
+    with pytest.raises(SystemExit, match=sentence):
+        main(["check", "smoke"])
+
+
+def test_a_count_may_have_an_exponent():
+    paths.PARAMS.write_text(PARAMS_TEXT.replace("      steps: 4\n", "      steps: 1e3\n"))
+    assert repr(load(paths.PARAMS).entry("smoke").train.steps) == "1000"
+
+
+@pytest.mark.parametrize(
+    "command",
+    [
+        "run smoke --dry --stage clips --stage train",
+        "new raw --name a --task edges --name b",
+        "study make a b --out c --seed 0 --seed 1",
+    ],
+)
+def test_an_option_does_not_lose_its_first_value(command, capsys):
+    with pytest.raises(SystemExit, match="2"):
+        main(command.split())
+    assert f"{command.split()[-2]}: is given twice, but takes one value" in capsys.readouterr().err
+
+
+def test_new_refuses_a_video_with_huge_frames():
+    with av.open("huge.avi", "w") as container:  # only the header says so, which saves seconds
+        stream = container.add_stream("mjpeg", rate=10, width=16_000, height=16_000)
+        stream.pix_fmt = "yuvj420p"
+        container.start_encoding()
+        packet = av.Packet(bytes(100))
+        packet.stream, packet.pts, packet.dts = stream, 0, 0
+        container.mux(packet)
+    with pytest.raises(SystemExit, match=r"huge\.avi: has 16000x16000 pixels, more than 100,000,000: scale it down$"):
+        main(["new", "huge.avi", "--task", "edges", "--name", "huge"])
+
+
+@pytest.mark.parametrize(
+    ("section", "name"), [("source", "train_clips"), ("train", "batch_size"), ("segmentation_model", "batch_size")]
+)
+def test_a_count_that_would_hang_a_run_is_refused(section, name):
+    change_params(paths.PARAMS, {"datasets": {"smoke": {section: {name: 10**9}}}})
+    with pytest.raises(SystemExit, match=f"{section}.{name} is 1000000000: .* less than or equal to 10000"):
+        main(["run", "smoke", "--dry"])

@@ -248,11 +248,25 @@ def format_error(where: str, problem: Any, known: list[str] | None = None) -> st
         return f"{name}: unknown parameter{did_you_mean(place[-1], known or _all_fields())}"
     if problem["type"] == "missing":
         return f"{name} is missing"
-    if problem["type"] == "string_type" and isinstance(problem["input"], int | float | date):
-        return f"{name} is {short_repr(problem['input'])}: YAML does not read this as text: write it in quotes"
+    if advice := _advice_on_yaml(problem["type"], problem["input"]):
+        return f"{name} is {short_repr(problem['input'])}: {advice}"
     if isinstance(problem["input"], dict):  # a check of several settings: the message names them
         return f"{name}: {why}"
     return f"{name} is {short_repr(problem['input'])}: {why[0].lower()}{why[1:]}"
+
+
+def _advice_on_yaml(kind: str, value: object) -> str | None:
+    """Returns what to write if YAML has read a value in another way than was meant. `kind` is pydantic's error."""
+    word = value.lower() if isinstance(value, str) else ""
+    if kind == "string_type" and isinstance(value, int | float | date):
+        return "YAML does not read this as text: write it in quotes"
+    if kind in ("model_type", "dict_type") and value is None:
+        return "write {} to keep the defaults"
+    if kind == "bool_type" and word in ("on", "off", "yes", "no"):
+        return f"YAML reads this as text: write {'true' if word in ('on', 'yes') else 'false'}"
+    if kind in ("int_type", "float_type") and re.fullmatch(r"-?\d+(,\d+)+", word):
+        return yaml_file.NO_COMMA
+    return "YAML reads this as text: write null for no value" if word == "none" else None
 
 
 def _all_fields() -> list[str]:

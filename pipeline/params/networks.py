@@ -7,7 +7,7 @@ from pydantic import Field, JsonValue, model_validator
 
 from pipeline import paths
 from pipeline.params.generator_kinds import BUILT_IN, CUSTOM, CUSTOM_REFERENCE, REFERENCE, GeneratorKind
-from pipeline.params.section import Count, CountOrZero, Few, MayBeEmpty, Section
+from pipeline.params.section import Few, Many, MayBeEmpty, Section
 from pipeline.runtime import user_code
 
 CUSTOM_SETTINGS = ("file", "options", "code", "multiple")
@@ -19,13 +19,13 @@ class Generator(Section):
     It has one network for each scale (image size); each refines the result of the one before.
     """
 
-    width: Count
+    width: Many
     """Channels of the coarsest scale before the first downsampling. Each finer scale has half as many."""
     downsamplings: Few
     """How many times the network of the coarsest scale halves the size of its features. The others do it once."""
-    blocks: Count
+    blocks: Many
     """Residual blocks at the coarsest scale."""
-    fine_blocks: Count
+    fine_blocks: Many
     """Residual blocks at each finer scale."""
     scales: Few
     """Number of scales. Each doubles the image size of the one before."""
@@ -131,20 +131,20 @@ class Generator(Section):
 class ImageGenerator(Section):
     """pix2pixHD's generator: a global generator and, optionally, a local enhancer, which doubles the image size."""
 
-    width: Count
+    width: Many
     """Channels of the global generator before the first downsampling."""
     downsamplings: Few
     """How many times the global generator halves the size of its features."""
-    blocks: Count
+    blocks: Many
     """Residual blocks of the global generator."""
-    local_blocks: CountOrZero
+    local_blocks: Annotated[int, Field(ge=0, le=10_000)]
     """Residual blocks of the local enhancer; 0 = none."""
 
 
 class Discriminator(Section):
     """A PatchGAN discriminator, which scores overlapping patches of an image."""
 
-    width: Count
+    width: Many
     """Channels after the first layer of the finest scale. There are at most 64, so larger values change nothing."""
     layers: Few
     """Number of layers that halve the size."""
@@ -156,7 +156,7 @@ class Appearance(Section):
     """An encoder that describes the appearance of each instance by three numbers, so that a model can make different
     videos from the same maps. It is pix2pixHD's, and is trained with the generator."""
 
-    width: Count
+    width: Many
     """Channels before the first downsampling."""
     downsamplings: Few
 

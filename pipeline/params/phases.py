@@ -7,7 +7,7 @@ from pydantic import Field, NonNegativeFloat, PositiveFloat, model_validator
 
 from pipeline.errors import did_you_mean
 from pipeline.params.losses import Weights
-from pipeline.params.section import Count, CountOrZero, Few, Fraction, Pixels, Section
+from pipeline.params.section import Count, CountOrZero, Few, Fraction, Many, Pixels, Section
 
 
 class PhaseSettings(Section):
@@ -19,7 +19,7 @@ class PhaseSettings(Section):
     """After this fraction of the steps, the learning rate decays linearly to 0."""
     decay_stairs: Count | None = None
     """The learning rate decays in this many equal stairs, such as one for each epoch; null = at every step."""
-    window_frames: Count
+    window_frames: Many
     """Frames of each sequence that are generated in one step."""
     sequence_frames: Count
     """Length of a sequence, a multiple of `window_frames`.
@@ -28,7 +28,7 @@ class PhaseSettings(Section):
     double_every: Count | None
     """Double the length of sequences every this many steps; null = never.
     A phase of single frames needs null to stay one."""
-    batch_size: Count
+    batch_size: Many
     discriminators: bool
     """Whether to use discriminators. Without them, a step takes about half the time."""
     norm_groups: Few = 1
@@ -56,7 +56,7 @@ class Phase(PhaseSettings):
 class RefinerSettings(Section):
     """The settings that both phases of the refiner share."""
 
-    width: Count = 32
+    width: Many = 32
     """Channels of the U-Net before its first downsampling."""
     downsamplings: Annotated[int, Field(ge=1, le=5)] = 2
     """Downsamplings of the U-Net. Each one doubles its receptive field."""
@@ -107,7 +107,7 @@ class RefinerTraining(RefinerSettings):
     steps: CountOrZero = 1200
     """Steps with past frames. If this and `single_frame_steps` are 0, the generator's frames are only upscaled."""
     sequence_frames: Count = 8
-    batch_size: Count = 2
+    batch_size: Many = 2
     """Sequences in a step."""
     learning_rate: PositiveFloat = 0.002
     """It decays to 0 in the second half of `steps`."""

@@ -58,7 +58,7 @@ class SegmentationModel(Section):
     """How much more the pixels of rare classes count: their weight is 1 / (number of pixels of the class) ** balance.
     `dinov2`, `fine` and `fine_dinov2` take its square root, because rare objects would get too wide labels."""
     steps: Count
-    batch_size: Annotated[int, Field(ge=2, le=1_000_000_000)]
+    batch_size: Annotated[int, Field(ge=2, le=10_000)]
     learning_rate: PositiveFloat
     optimizer: Literal["sgd", "adamw"] = "sgd"
     """DeepLabV3's paper has `sgd`. In a short training, `adamw` with a `learning_rate` of 0.001 learns more."""

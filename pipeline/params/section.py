@@ -1,11 +1,17 @@
 """The base class of all sections of params.yaml, common types, and the section `machine`."""
 
+import re
+from pathlib import Path
 from typing import Annotated, Any, ClassVar, Literal
 
-from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field
+from pydantic import AfterValidator, BaseModel, BeforeValidator, ConfigDict, Field, model_validator
 
-Count = Annotated[int, Field(gt=0, le=1_000_000_000)]
-CountOrZero = Annotated[int, Field(ge=0, le=1_000_000_000)]
+Whole = BeforeValidator(lambda value: int(value) if isinstance(value, float) and value.is_integer() else value)
+"""For an integer: YAML reads 1e3 as a float."""
+Count = Annotated[int, Field(gt=0, le=1_000_000_000), Whole]
+CountOrZero = Annotated[int, Field(ge=0, le=1_000_000_000), Whole]
+Many = Annotated[int, Field(gt=0, le=10_000), Whole]
+"""For a count of things that are all listed or built before the work begins, such as the samples of a batch."""
 Few = Annotated[int, Field(gt=0, le=100)]
 Pixels = Annotated[int, Field(ge=16, le=16_384)]
 Fraction = Annotated[float, Field(ge=0, le=1)]
@@ -38,6 +44,15 @@ class Section(BaseModel):
     not_in_key: ClassVar[frozenset[str]] = frozenset()
     """Fields that do not change the result. They are not part of its key in the store."""
 
+    @model_validator(mode="after")
+    def _has_no_misread_text(self) -> "Section":
+        for name, value in vars(self).items():
+            if isinstance(value, str) and re.search(r"\$\{\w+\}|^\$\w+(/|$)", value) and not Path(value).exists():
+                raise ValueError(f"{name} is {value}, but variables are not expanded: write the value itself")
+            if name == "backend" and value in ("None", "none", "off"):
+                raise ValueError(f"backend is {value}, which YAML reads as text: write null")
+        return self
+
     def key_fields(self) -> dict[str, Any]:
         """Returns the values that are part of a result's key, also those of nested sections.
 
@@ -57,10 +72,10 @@ class Machine(Section):
     threads: Annotated[int, Field(gt=0, le=MOST_THREADS)]
     """CPU threads of stages that process the whole dataset at once, such as training, and for tracking objects.
     Other stages use one thread per worker."""
-    devices: Count
+    devices: Many
     """Number of GPUs. Each worker gets one of them. Training splits its batches between them: it uses fewer GPUs if a
     batch size is no multiple of this number. For several machines see docs/guide/gpu-and-servers.md."""
-    workers: Count
+    workers: Many
     """Number of processes that work on clips at the same time. Stages on the CPU share them."""
     task_runner: Literal["local", "dask"]
     """Where stages compute: on this machine, or on the Dask cluster at DASK_SCHEDULER_ADDRESS."""

@@ -7,7 +7,7 @@ from pydantic import Field, PositiveFloat, model_validator
 from pipeline.params.losses import FACE_WEIGHTS, MOTION_WEIGHTS
 from pipeline.params.networks import ImageGenerator, VideoDiscriminator
 from pipeline.params.phases import Phase
-from pipeline.params.section import Count, Few, Fraction, Section
+from pipeline.params.section import Count, Few, Fraction, Many, Section
 from pipeline.params.training import NO_WARPING, Train
 
 
@@ -47,7 +47,7 @@ class TrainImageGenerator(Section):
     """Number of the discriminator's scales."""
     steps: Count
     learning_rate: PositiveFloat
-    batch_size: Count
+    batch_size: Many
     decay_from: Fraction | None = None
     """null = that of `train`."""
     decay_stairs: Count | None = None

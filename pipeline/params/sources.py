@@ -11,7 +11,7 @@ from pydantic import Field
 from pipeline import paths
 from pipeline.params.edits import Edit
 from pipeline.params.image_sources import Frames
-from pipeline.params.section import Count, CountOrZero, Pixels, Rate, Section
+from pipeline.params.section import Count, CountOrZero, Many, Pixels, Rate, Section
 from pipeline.params.video_sources import FaceForensics, VideoFiles, Videos
 
 
@@ -26,11 +26,11 @@ class SampleStreet(Section):
     width: Pixels
     height: Pixels
     """Size of the rendered frames, before they are scaled to the size of the clips."""
-    train_clips: Count
-    train_frames: Count
-    test_clips: Count
-    test_frames: Count
-    long_frames: CountOrZero
+    train_clips: Many
+    train_frames: Many
+    test_clips: Many
+    test_frames: Many
+    long_frames: Annotated[int, Field(ge=0, le=10_000)]
     """Length of an additional long test clip; 0 = none."""
     strides: list[Count]
     """Optical flow is stored from each frame to the one k frames earlier, for each k in this list."""

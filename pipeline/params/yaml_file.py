@@ -2,6 +2,7 @@
 
 import json
 import re
+from collections.abc import Iterable, Iterator
 from copy import deepcopy
 from dataclasses import dataclass
 from functools import lru_cache
@@ -21,6 +22,7 @@ MAX_VALUES = 1_000_000
 """Limits, far above what settings need. The values of an alias count each time that it is used."""
 NO_WRAPPING = 1_000_000
 """The width of lines that are written."""
+NO_COMMA = "write numbers without a comma, such as 0.5 or 10000"
 
 
 def read(path: Path) -> Any:
@@ -40,7 +42,8 @@ def values(text: str, path: Path) -> Any:
 def _parse_cached(text: str, path: Path) -> Any:
     _refuse_merge_conflict(text, path)
     try:
-        _check_limits(text, path)
+        events = YAML(typ="safe").parse(text)
+        _check_limits(_without_decimal_commas(events, text, path), path)
         return YAML(typ="safe").load(text)
     except InputError:
         raise
@@ -55,6 +58,16 @@ def _refuse_merge_conflict(text: str, path: Path) -> None:
         if path.suffix == ".lock":
             remedy = "delete the file and run again; cached results are not recomputed"
         raise InputError(f"{path} has a merge conflict in line {line}: {remedy}")
+
+
+def _without_decimal_commas(events: Iterable[Any], text: str, path: Path) -> Iterator[Any]:
+    """Yields the events of the parser. Refuses `{a: 0,5}`, which YAML reads as `{a: 0, 5: null}`."""
+    for event in events:
+        if isinstance(event, ScalarEvent) and not (event.value or event.style):
+            end, line = event.start_mark.index, event.start_mark.line + 1
+            if number := re.search(r": +(-?\d+,\d+) *$", text[max(0, end - 50) : end]):
+                raise InputError(f"{path}: line {line} has {number[1]}: {NO_COMMA}")
+        yield event
 
 
 def _describe_error(error: Exception, text: str) -> str:
@@ -89,11 +102,11 @@ class _Node:
     levels: int = 1
 
 
-def _check_limits(text: str, path: Path) -> None:
+def _check_limits(events: Iterable[Any], path: Path) -> None:
     """Refuses files that would crash the parser, or fill the memory with the values of aliases."""
     parents, anchors = [_Node()], dict[str, _Node]()
     scalar = _Node()
-    for event in YAML(typ="safe").parse(text):
+    for event in events:
         if isinstance(event, CollectionStartEvent):
             parents.append(_Node(event.anchor))
         elif isinstance(event, CollectionEndEvent | AliasEvent | ScalarEvent):

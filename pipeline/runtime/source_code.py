@@ -35,7 +35,7 @@ def module_file(module: str) -> Path | None:
 def read_source(module: str) -> str:
     path = module_file(module)
     assert path is not None, module
-    return path.read_text()
+    return path.read_text(encoding="utf-8")
 
 
 def edited_since_read(modules: Iterable[str]) -> list[str]:

@@ -19,6 +19,8 @@ from pipeline.runtime.progress import notice, with_heartbeats
 
 ALPHA_DECODERS = {"vp8": "libvpx", "vp9": "libvpx-vp9"}
 """Codec -> decoder that reads its alpha channel. FFmpeg's own one leaves it out."""
+MOST_PIXELS = 100_000_000
+"""Largest frame. 8K has a third of it, and cinema cameras with 12K have 80 million."""
 MANY_FRAMES = 1000
 """Only the times of a longer video are cached."""
 REFERENCE_PACKETS = 20
@@ -54,6 +56,8 @@ def _video_stream(path: Path, container: Any) -> Any:
         raise BadFootage(f"{path}: has no video that can be decoded")
     if stream.disposition & Disposition.attached_pic:
         raise BadFootage(f"{path}: has no video, only a cover image")
+    if stream.width * stream.height > MOST_PIXELS:
+        raise InputError(f"{path}: has {stream.width}x{stream.height} pixels, more than {MOST_PIXELS:,}: scale it down")
     videos = [video for video in container.streams.video if not video.disposition & Disposition.attached_pic]
     if len(videos) > 1:
         notice(f"{path}: has {len(videos)} videos; only the one with {stream.width}x{stream.height} pixels is read")
