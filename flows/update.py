@@ -38,7 +38,7 @@ def run() -> int:
     all_params = load(paths.PARAMS)
     for dataset in all_params.datasets():
         with suppress(InputError):  # its next run reports a wrong entry
-            create.ignore_footage(dataset, all_params.entry(dataset).source)
+            create.ignore_footage(all_params.entry(dataset).source)
     for dataset, optional in product(all_params.datasets(), params.OPTIONAL_SECTIONS):
         has_later_stage = any(paths.stage(dataset, name).is_dir() for name in ("dataset", "quality_page"))
         if has_later_stage and not paths.stage(dataset, optional).exists():

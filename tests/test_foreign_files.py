@@ -160,8 +160,17 @@ def test_the_store_tells_an_unrecorded_model_of_an_older_release_from_foreign_fi
 def test_pulled_outputs_are_not_foreign_after_git_has_changed_the_lock(in_project):
     paths.DVC_LOCK.write_text(paths.DVC_LOCK.read_text().replace("size: ", "size: 1"))
     assert not vid2vid("scan typed")
-    assert vid2vid(f"grid {VIDEO} --columns 1 --out data/typed/synthesize/grid.mp4") == ""
-    assert vid2vid("scan typed").startswith("data/typed/synthesize/grid.mp4 would be deleted")
+    notes = put("data/typed/synthesize/notes.txt")
+    assert vid2vid("scan typed").startswith(f"{notes} would be deleted")
+
+
+@pytest.mark.parametrize(
+    "command", [f"synthesize --model typed --video {VIDEO} --out {{}}/result.mp4", "export typed {}/model"]
+)
+def test_no_command_writes_into_the_output_of_a_stage(in_project, command):
+    before = files(Path("data"))
+    assert "is in the output folder of a stage" in vid2vid(command.format("data/typed/synthesize"))
+    assert files(Path("data")) == before
 
 
 @pytest.mark.parametrize(

@@ -59,8 +59,9 @@ class _StoreOnce(argparse.Action):
     """Refuses a second value for an option. argparse would drop the first in silence."""
 
     def __call__(self, parser: Any, namespace: argparse.Namespace, value: Any, option_string: Any = None) -> None:
-        if parser.given.setdefault(self, value) != value:
+        if self in parser.given and parser.given[self] != value:
             raise argparse.ArgumentError(self, "is given twice, but takes one value")
+        parser.given[self] = value
         setattr(namespace, self.dest, value)
 
 

@@ -15,6 +15,7 @@ from tempfile import NamedTemporaryFile, TemporaryDirectory
 from types import FrameType
 from typing import Any
 
+from pipeline import paths
 from pipeline.errors import InputError
 from pipeline.runtime.hashing import key_of
 
@@ -26,6 +27,21 @@ LONGEST_NAME = 255 - len(UNFINISHED)
 
 EarlierFiles = Callable[[Path], Iterable[str | Path] | None]
 """Returns the relative paths that the command has written to a folder, or None if that lacks its valid marker."""
+
+
+def require_outside_stages(out: Path) -> None:
+    """Raises InputError if `out` is in the output folder of a stage, where a run or DVC would delete it."""
+    for folder in (out.resolve(), *out.resolve().parents):
+        is_in_project = folder.parent.name == paths.REPORTS.name or folder.parent.parent.name == paths.DATA.name
+        if is_in_project and has_stage_manifest(folder):
+            raise InputError(f"{out} is in the output folder of a stage, which a run replaces: choose another folder")
+
+
+def has_stage_manifest(folder: Path) -> bool:
+    """Datasets of others have a manifest.csv, too."""
+    with suppress(OSError), paths.manifest(folder).open("rb") as file:
+        return file.readline().replace(b'"', b"").startswith(b"clip,key")
+    return False
 
 
 def require_unread(option: str, outs: Iterable[Path], inputs: Iterable[Path]) -> None:
@@ -66,6 +82,7 @@ def writing_folder(out: Path, earlier_files: EarlierFiles = lambda out: None) ->
     target = out.resolve()
     if target.exists() and not target.is_dir():
         raise InputError(f"{out} is a file: choose a folder")
+    require_outside_stages(out)
     target.parent.mkdir(parents=True, exist_ok=True)
     # An existing folder may be a mount point, and its parent may be read-only.
     with TemporaryDirectory(dir=target if target.exists() else target.parent, prefix=UNFINISHED) as temporary:
@@ -87,6 +104,7 @@ def writing_folder(out: Path, earlier_files: EarlierFiles = lambda out: None) ->
 
 def require_free(out: Path, names: Iterable[Path], *, may_replace: bool = False) -> None:
     """Raises InputError if a file cannot be written to `out` without deleting something else."""
+    require_outside_stages(out)
     target = out.resolve()
     for name in sorted(names):
         taken = [

@@ -10,7 +10,7 @@ from pipeline import params, paths
 from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError
 from pipeline.io.images.files import IMAGES
-from pipeline.io.video.files import VIDEOS
+from pipeline.io.video.files import COMMON, VIDEOS
 from pipeline.preprocessing.backends import raised_versions
 from pipeline.project import machine, stage_files
 from pipeline.runtime import log
@@ -80,7 +80,7 @@ def create_if_missing() -> None:
         log.warn(f"Only `dvc exp run` does not work yet, because it needs a commit. git says:\n{problem}")
 
 
-def ignore_footage(dataset: str, source: params.Source) -> None:
+def ignore_footage(source: params.Source) -> None:
     """Makes git ignore raw data in the project that neither git nor DVC tracks. `dvc add` still works on it."""
     named = params.raw_path(source), params.other_paths(source).get("truth")
     for path in (paths.normalized(paths.as_setting(path)) for path in named if path):
@@ -90,10 +90,11 @@ def ignore_footage(dataset: str, source: params.Source) -> None:
         listed = os.fsdecode(subprocess.run([*listing, str(path)], capture_output=True).stdout).split("\0")
         untracked = [Path(name) for name in listed if name and Path(name).name != ".gitignore"]
         rule = "".join("/" + re.sub(r"[\\*?[ ]", r"\\\g<0>", part) for part in path.relative_to(Path.cwd()).parts)
-        if (paths.DATA / dataset).absolute().is_relative_to(path):  # the folder also has files of the project
+        if paths.DATA.absolute().is_relative_to(path):  # the folder also has files of the project
             suffixes = {file.suffix for file in untracked if file.suffix.lower() in (*IMAGES, *VIDEOS)}
             drawn = (f"!/{folder('*')}/**" for folder in (paths.keyframes, paths.own_labels, paths.things))
             if suffixes:
+                suffixes |= {*COMMON, *map(str.upper, COMMON)}  # for videos that come later
                 _add_lines(Path(".gitignore"), (*(f"{rule}/**/*{suffix}" for suffix in sorted(suffixes)), *drawn))
         elif untracked:
             rules = (f"{rule}/**", f"!{rule}/**/", f"!{rule}/**/*.dvc") if path.is_dir() else (rule,)

@@ -295,7 +295,7 @@ def _insert(name: str, entry: CommentedMap, *, is_copy: bool = False) -> None:
 
     edit_params.edit(change)
     stage_files.declare_datasets()
-    create.ignore_footage(name, load(paths.PARAMS).entry(name).source)
+    create.ignore_footage(load(paths.PARAMS).entry(name).source)
 
 
 def _add_training_defaults(entry: CommentedMap, train: params.Train) -> None:

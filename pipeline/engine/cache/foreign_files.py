@@ -75,8 +75,8 @@ def require_none_in(target: Target) -> Files:
     if unlisted := {name for name, state in files.items() if not _is_listed(state, listed.get(name, []))}:
         if name := _newest_unknown(target, files, unlisted, has_list=bool(listed)):
             raise InputError(
-                f"{target.folder / name} would be deleted, because {target} replaces the folder {target.folder}: "
-                "move all files that vid2vid has not written out of that folder"
+                f"{target.folder / name} would be deleted, because the stage {target.stage} replaces all of "
+                f"{target.folder}/: move your files from there to another folder"
             )
         _write_list(target, files)
     return files
@@ -154,11 +154,10 @@ def _newest_unknown(target: Target, files: Files, suspects: set[str], *, has_lis
     if not suspects:
         return None
     with waiting(f"{target}: checking the files in {target.folder}"):
-        table = paths.manifest(target.folder)
-        if table.is_file() and table.read_bytes().startswith(b"clip,key"):
+        if outputs.has_stage_manifest(target.folder):
             stored = _stored_sizes(target)
             suspects -= {name for name in suspects if name in TABLES or stored.get(name) == files[name].st_size}
-            if suspects and not (stored or has_list or _is_cached(table)):
+            if suspects and not (stored or has_list or _is_cached(paths.manifest(target.folder))):
                 # In a copy of a project without the store and DVC's cache, only a surplus shows foreign files.
                 suspects -= _as_locked(target, files, operator.le) if _locked_outputs(target) else suspects
         by_age = sorted(suspects, key=lambda name: (-files[name].st_mtime, name))
@@ -169,7 +168,8 @@ def _stored_sizes(target: Target) -> dict[str, int]:
     """Returns the sizes that the store has for the results in the manifest, by their path in the output folder."""
     from pipeline.engine.job_kinds import job_kind  # a stage that is not used must not wait for its imports
 
-    store, kind, sizes = Store(paths.store()), job_kind(STAGES[target.stage]), {}
+    store, kind = Store(paths.store()), job_kind(STAGES[target.stage])
+    sizes: dict[str, int] = {}
     with suppress(InputError):  # the manifest is damaged
         rows = manifest.read_unfiltered(target.folder)
         for key, folder in {(row.get("item_key") or row["key"], kind.folder(Path(), row["clip"])) for row in rows}:

@@ -10,7 +10,7 @@ from pipeline.engine.cache import foreign_files
 from pipeline.engine.cache.stage_outputs import keys_in
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target
-from pipeline.errors import InputError
+from pipeline.errors import InputError, with_unit
 from pipeline.io.store import ALL_RESULTS, Store
 from pipeline.params.file import load
 from pipeline.training import phase_cache
@@ -58,7 +58,7 @@ def prune(unfinished: bool = False) -> None:
             f"To delete those that no commit and no experiment has:\n  {DVC_GC}"
         )
     if num_phases:
-        print(f"the states of {num_phases} phases of earlier models removed")
+        print(f"{with_unit(num_phases, 'training phase')} removed, from which only earlier models could resume")
     if interrupted:
         fate = "removed" if unfinished else "kept: --unfinished removes them, too"
         print(f"{len(interrupted)} unfinished training runs or videos {fate}")

@@ -26,6 +26,7 @@ def require_writable(option: str, out: Path, endings: tuple[str, ...], inputs: I
     if out.suffix.lower() not in endings:
         raise InputError(f"{option}: {out} must end in {' or '.join(endings)}")
     outputs.require_unread(option, [out], inputs)
+    outputs.require_outside_stages(out)
     if out.exists() and out.stat().st_size and not _is_own(out):
         raise InputError(f"{option}: {out} would be replaced, but vid2vid has not written it: choose another name")
 

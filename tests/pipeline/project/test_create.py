@@ -89,7 +89,14 @@ def staged_by_git_add() -> list[str]:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("given", "added"), [("my [raw]", "my [raw]"), ("raw", "raw/a.mp4"), ("a.mp4", "a.mp4"), ("data/x", "data/x/a.mp4")]
+    ("given", "added"),
+    [
+        ("my [raw]", "my [raw]"),
+        ("raw", "raw/a.mp4"),
+        ("a.mp4", "a.mp4"),
+        ("data/x", "data/x/a.mp4"),
+        ("data", "data/a.mp4"),
+    ],
 )
 def test_git_ignores_the_footage_of_new_and_dvc_can_add_it(project, given, added):
     file = Path(given) if given.endswith(".mp4") else Path(given, "a.mp4")
@@ -97,6 +104,9 @@ def test_git_ignores_the_footage_of_new_and_dvc_can_add_it(project, given, added
     video.write_mp4(file, FILMED, "25/1", 18)
     main(["new", given, "--task", "edit", "--name", "x", "--quick"])
     assert str(file) not in staged_by_git_add() and str(paths.files_table("x")) in staged_by_git_add()
+    if Path(given).is_dir():
+        file.with_name("later.MOV").write_bytes(b"a video")
+        assert not any(name.endswith(".MOV") for name in staged_by_git_add())
     drawn = paths.things("x") / "face/frame_0001.png"
     drawn.parent.mkdir(parents=True)
     drawn.write_bytes(b"a mask")

@@ -106,5 +106,5 @@ def test_the_stage_keeps_the_states_until_they_are_pruned(project, capsys):
     printed = capsys.readouterr().err
     assert "after phase 1 of 2" in printed and "phase 2 is trained anew, because its steps is 1, and was 3" in printed
     store_admin.prune()
-    assert "states of 1 phases of earlier models removed" in capsys.readouterr().out
+    assert "1 training phase removed" in capsys.readouterr().out
     assert len([*Store(paths.store()).phases.glob("*/*")]) == 2
