@@ -256,6 +256,6 @@ def show_dry_run(targets: list[Target], all_params: Params, *, allow_training: b
     steps = dry_run(targets, all_params, count_clips=True)
     table.show(steps, targets[0], all_params)
     for dataset in sorted({step.target.dataset for step in steps}):
-        foreign_files.require_none(dataset)
+        foreign_files.require_none(dataset, dry=True)
     require_runnable(steps, all_params, allow_training=allow_training)
     return sum(step.is_used and step.is_outdated for step in steps)

@@ -53,7 +53,6 @@ def serve(port: int, host: str, existing: bool = False, prefix: str = "", only: 
     url = _existing_url() if existing else f"http://{address}:{port}/api"
     reports_url = environment.with_dotenv().get(REPORTS_URL) or f"http://{address}:{port + 1}/"
     password = _password(existing=existing)
-    print(f"The reports are at {reports_url}")
     command = _prefect_command(url, existing=existing)
     os.environ.update(environment.variables(**{API_URL: url, REPORTS_URL: reports_url}))
     if not environment.configured(RETRIED_STATUSES, "client.retry_extra_codes"):

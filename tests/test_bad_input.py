@@ -131,20 +131,6 @@ def test_a_count_may_have_an_exponent():
     assert repr(load(paths.PARAMS).entry("smoke").train.steps) == "1000"
 
 
-@pytest.mark.parametrize(
-    "command",
-    [
-        "run smoke --dry --stage clips --stage train",
-        "new raw --name a --task edges --name b",
-        "study make a b --out c --seed 0 --seed 1",
-    ],
-)
-def test_an_option_does_not_lose_its_first_value(command, capsys):
-    with pytest.raises(SystemExit, match="2"):
-        main(command.split())
-    assert f"{command.split()[-2]}: is given twice, but takes one value" in capsys.readouterr().err
-
-
 def test_new_refuses_a_video_with_huge_frames():
     with av.open("huge.avi", "w") as container:  # only the header says so, which saves seconds
         stream = container.add_stream("mjpeg", rate=10, width=16_000, height=16_000)

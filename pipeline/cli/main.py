@@ -4,7 +4,6 @@ import argparse
 import os
 import sys
 from functools import cache
-from typing import Any
 
 from pipeline.cli import compare_videos, demos, edit_videos, manage_project, run_pipeline, share_datasets, use_models
 from pipeline.errors import InputError, storage_problem
@@ -55,31 +54,9 @@ class _PrintVersion(argparse.Action):
         parser.exit()
 
 
-class _StoreOnce(argparse.Action):
-    """Refuses a second value for an option. argparse would drop the first in silence."""
-
-    def __call__(self, parser: Any, namespace: argparse.Namespace, value: Any, option_string: Any = None) -> None:
-        if self in parser.given and parser.given[self] != value:
-            raise argparse.ArgumentError(self, "is given twice, but takes one value")
-        parser.given[self] = value
-        setattr(namespace, self.dest, value)
-
-
-class _Parser(argparse.ArgumentParser):
-    """The parser of the program, and of each command."""
-
-    def __init__(self, **options: Any) -> None:
-        super().__init__(**options)
-        self.register("action", None, _StoreOnce)
-
-    def parse_known_args(self, *arguments: Any, **options: Any) -> Any:
-        self.given: dict[argparse.Action, Any] = {}
-        return super().parse_known_args(*arguments, **options)
-
-
 @cache
 def build_parser() -> argparse.ArgumentParser:
-    parser = _Parser(
+    parser = argparse.ArgumentParser(
         prog="vid2vid",
         usage="%(prog)s COMMAND ...",
         description=DESCRIPTION,

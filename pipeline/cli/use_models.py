@@ -1,10 +1,19 @@
 """The commands that generate videos with a trained model, and export or import one."""
 
+import argparse
 from pathlib import Path
+from typing import Any
 
 from pipeline.cli.command import PALETTE_HELP, Commands, add_command, add_device_option, add_page_options
 
 TITLE = "Use a model"
+
+
+class _OneReference(argparse.Action):
+    def __call__(self, parser: argparse.ArgumentParser, namespace: argparse.Namespace, path: Any, *_: Any) -> None:
+        if namespace.reference:
+            parser.error("--reference is given twice: put the images into one folder, named like frame_0050.png")
+        namespace.reference = path
 
 
 def add_commands(commands: Commands) -> None:
@@ -55,6 +64,7 @@ def _add_synthesize(commands: Commands) -> None:
     first.add_argument("--first-frames", type=Path, metavar="FOLDER", help="images of the first frames")
     first.add_argument(
         "--reference",
+        action=_OneReference,
         type=Path,
         metavar="IMAGE",
         help="for a model of `new --reference`: a photograph of the person; or how the first frame looks; "

@@ -49,13 +49,13 @@ Files = dict[str, os.stat_result]
 """By their path in the output folder."""
 
 
-def require_none(dataset: str) -> None:
+def require_none(dataset: str, *, dry: bool = False) -> None:
     """Raises InputError if a stage of the dataset would delete or replace a foreign file."""
     for file in (paths.files_table, paths.clip_list, paths.file_hashes, paths.main_scores):
         writable(file, dataset)
     for target in (Target(stage, dataset) for stage in STAGES):
         if not target.is_frozen:
-            require_none_in(target)
+            require_none_in(target, dry=dry)
 
 
 def writable(file: Callable[[str], Path], dataset: str) -> Path:
@@ -66,8 +66,8 @@ def writable(file: Callable[[str], Path], dataset: str) -> Path:
     return path
 
 
-def require_none_in(target: Target) -> Files:
-    """Returns the files in the output folder. Raises InputError if one is foreign."""
+def require_none_in(target: Target, *, dry: bool = False) -> Files:
+    """Returns the files in the output folder, and lists them unless `dry`. Raises InputError if one is foreign."""
     if target.folder.is_file():
         raise InputError(f"{target.folder} is a file, but {target} needs this name for its folder: move it away")
     files = _list_files(target.folder)
@@ -78,7 +78,8 @@ def require_none_in(target: Target) -> Files:
                 f"{target.folder / name} would be deleted, because the stage {target.stage} replaces all of "
                 f"{target.folder}/: move your files from there to another folder"
             )
-        _write_list(target, files)
+        if not dry:
+            _write_list(target, files)
     return files
 
 

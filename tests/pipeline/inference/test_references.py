@@ -68,7 +68,7 @@ def test_a_dictionary_of_references_needs_frame_numbers(keys):
 def test_a_second_reference_option_is_refused(capsys):
     with pytest.raises(SystemExit):
         main(shlex.split("synthesize --model m --video a.mp4 --out b.mp4 --reference a.png --reference b.png"))
-    assert "--reference: is given twice" in capsys.readouterr().err
+    assert "--reference is given twice" in capsys.readouterr().err
 
 
 def test_a_truncated_reference_is_reported_at_once(tmp_path):
