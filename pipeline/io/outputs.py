@@ -38,7 +38,7 @@ def require_outside_stages(out: Path) -> None:
 
 
 def has_stage_manifest(folder: Path) -> bool:
-    """Datasets of others have a manifest.csv, too."""
+    """Returns whether a stage has written the folder's manifest.csv. Published datasets use that name, too."""
     with suppress(OSError), paths.manifest(folder).open("rb") as file:
         return file.readline().replace(b'"', b"").startswith(b"clip,key")
     return False

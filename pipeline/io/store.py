@@ -67,7 +67,7 @@ class Store:
         return self.root / "projects" / name
 
     def claim(self, keys: Iterable[str]) -> None:
-        """Records that the project uses these results. Other projects do not prune them until it has done so."""
+        """Records that the project uses these results. `prune` removes a result only if no project claims it."""
         claims = self.project / "claims"
         claims.mkdir(parents=True, exist_ok=True)
         for key in keys:

@@ -31,7 +31,7 @@ def show_size() -> None:
 def prune(unfinished: bool = False) -> None:
     """Removes the results that this project has used and no longer uses, unless another project claims them.
 
-    What stages and trainings have saved before they were interrupted is kept, except with `unfinished`.
+    The work of interrupted stages and trainings is kept, unless `unfinished` is set.
     """
     store = Store(paths.store())
     try:
